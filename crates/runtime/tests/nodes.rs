@@ -307,6 +307,49 @@ fn agree(peer: &TcpListener) -> TcpStream {
     stream
 }
 
+/// A new node sends a number as soon as it has started. Its peer has never met it, and puts it off at first.
+fn first_message(has_peer_its_address: bool) -> u64 {
+    let folder = tempfile::tempdir().unwrap();
+    let (ids, listener) = ([1, 2].map(NodeId), listen());
+    let config = |id: NodeId, listener| {
+        Config::new("test", id, folder.path().join(id.to_string()), listener).segment_bytes(8_192)
+    };
+    let mut target = config(ids[1], listen());
+    if has_peer_its_address {
+        target = target.peer(ids[0], listener.local_addr().unwrap());
+    }
+    let target = Node::start(target, &[]).unwrap();
+    let source = config(ids[0], listener).peer(ids[1], target.runtime.address());
+    let source = Node::start(source, &ids[1..]).unwrap();
+    source.runtime.request((7, 0)).unwrap();
+    target.hear()
+}
+
+#[test]
+fn messages_wait_for_the_first_handshake() {
+    assert_eq!(first_message(true), 7);
+}
+
+#[test]
+fn messages_wait_while_this_node_stores_the_identity_of_a_peer_that_does_not_dial() {
+    assert_eq!(first_message(false), 7);
+}
+
+#[test]
+fn no_message_waits_for_a_link_that_has_failed() {
+    let folder = tempfile::tempdir().unwrap();
+    let peer = listen();
+    let config = alone(folder.path()).peer(NodeId(2), peer.local_addr().unwrap());
+    let node = Node::start(config, &[NodeId(2)]).unwrap();
+    drop(peer.accept().unwrap());
+    // The node dials again, and this handshake gets no answer.
+    let _second = peer.accept().unwrap();
+    node.runtime.request((7, 0)).unwrap();
+    assert_eq!(node.hear(), 7);
+    let status = node.runtime.status().unwrap();
+    assert_eq!((status.links[0].waiting_bytes, status.dropped), (0, 1));
+}
+
 #[test]
 fn a_peer_that_does_not_read_costs_a_bounded_buffer() {
     let folder = tempfile::tempdir().unwrap();

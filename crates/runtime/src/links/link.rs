@@ -7,6 +7,10 @@
 //! | greeting | the peer agrees | up |
 //! | any | the peer has left | closed, until the peer is connected again |
 //! | any other but down | the socket fails, the peer refuses, or the handshake takes too long | down, with a longer pause |
+//!
+//! A new link is *opening* until it is up or has failed, and messages wait for it meanwhile: the other direction may be up
+//! already, and bring questions. Two nodes that meet for the first time put each other off until they have stored their
+//! identities. That is no failure.
 
 use std::io::{self, ErrorKind, Write};
 use std::mem;
@@ -57,6 +61,8 @@ pub(super) struct Link {
     pub(super) reason: String,
     /// Whether the peer has answered, or could not be reached.
     pub(super) is_tried: bool,
+    /// It has neither been up nor failed. Its messages wait, in the form of `VERSION`.
+    is_opening: bool,
 }
 
 pub(super) enum State {
@@ -85,11 +91,16 @@ impl Link {
             heard: None,
             reason: "not connected yet".into(),
             is_tried: false,
+            is_opening: true,
         }
     }
 
     pub(super) const fn is_up(&self) -> bool {
         matches!(self.state, State::Up(_))
+    }
+
+    pub(super) const fn takes_messages(&self) -> bool {
+        self.is_up() || self.is_opening
     }
 
     /// Whether bytes wait for the socket.
@@ -166,10 +177,13 @@ impl Link {
                 let received = receive(&mut stream, &mut answer);
                 match answer_in(&answer, self.version) {
                     Ok((Answer::Welcome, reply)) => {
-                        self.welcome(reply, &mut stream, identity)?;
+                        if !self.welcome(reply, &mut stream, identity)? {
+                            return Ok(None);
+                        }
                         self.state = State::Up(stream);
                         self.due = Instant::now();
                         self.is_tried = true;
+                        self.is_opening = false;
                         self.pause = PAUSE_MIN;
                         self.reason.clear();
                     }
@@ -198,13 +212,13 @@ impl Link {
         Ok(None)
     }
 
-    /// The peer agrees. One that wants to answer on this link is judged as if it had dialled.
+    /// The peer agrees. One that wants to answer on this link is judged as if it had dialled. `false`: this node has put it off.
     fn welcome(
         &mut self,
         reply: Option<Replied>,
         stream: &mut Stream,
         identity: &Identity,
-    ) -> io::Result<()> {
+    ) -> io::Result<bool> {
         let mut lives = identity.lives();
         let needed = lives.rules().begun;
         let (reply, claim) = reply.map_or((None, None), |(reply, claim)| (Some(reply), claim));
@@ -215,7 +229,7 @@ impl Link {
         }
         let Some(introduction) = reply.and_then(|reply| reply.introduction) else {
             lives.met(self.peer, claim.as_ref());
-            return Ok(());
+            return Ok(true);
         };
         let answer = lives.meet_again(self.peer, &introduction, claim.as_ref(), self.newest);
         drop(lives);
@@ -225,13 +239,16 @@ impl Link {
         stream.write_all(&bytes)?;
         if answer == Answer::Welcome {
             self.heard = Some(Reader::default());
-            return Ok(());
+            return Ok(true);
+        }
+        if answer == Answer::Later {
+            self.put_off("this node stores the identity of the peer first".into());
+            return Ok(false);
         }
         let refusal = answer.refusal(self.peer, identity.node);
         self.pause = if refusal.is_none() { PAUSE_MIN } else { PAUSE_MAX };
-        let reason = refusal.map(|refusal| refusal.to_string());
-        let later = || "this node stores the identity of the peer first".to_owned();
-        Err(io::Error::other(reason.unwrap_or_else(later)))
+        let reason = refusal.map_or_else(|| answer.to_string(), |refusal| refusal.to_string());
+        Err(io::Error::other(reason))
     }
 
     /// The next message of a peer that answers on this link.
@@ -270,6 +287,9 @@ impl Link {
     /// Dials again at once if the next handshake can succeed, and rarely otherwise. Once the log needs rules, a version without
     /// them is no help.
     pub(super) fn refused(&mut self, answer: &Answer, needed: u32) {
+        if *answer == Answer::Later {
+            return self.put_off(answer.to_string());
+        }
         let least = if needed == 0 { VERSION_MIN } else { VERSION_WITH_RULES };
         let older = match answer {
             Answer::OtherVersion { version } => {
@@ -277,10 +297,17 @@ impl Link {
             }
             _ => None,
         };
-        let is_near = older.is_some() || *answer == Answer::Later;
-        self.pause = if is_near { PAUSE_MIN } else { PAUSE_MAX };
+        self.pause = if older.is_some() { PAUSE_MIN } else { PAUSE_MAX };
         self.fail(answer.to_string());
         self.version = older.unwrap_or(VERSION);
+    }
+
+    /// One of the two nodes stores the identity of the other one first. The link is dialled again soon, and stays opening.
+    fn put_off(&mut self, reason: String) {
+        let kept = (mem::take(&mut self.queue), self.is_opening);
+        self.pause = PAUSE_MIN;
+        self.fail(reason);
+        (self.queue, self.is_opening) = kept;
     }
 
     pub(super) fn write(&mut self) {
@@ -298,6 +325,7 @@ impl Link {
         // The peer may be upgraded meanwhile.
         self.version = VERSION;
         self.queue = Queue::default();
+        self.is_opening = false;
         self.heard = None;
         self.is_tried = true;
         self.reason = reason;

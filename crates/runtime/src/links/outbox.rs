@@ -2,7 +2,7 @@
 //!
 //! A peer that contradicts this node may end it: see `standing`.
 //!
-//! Only a link that is up takes messages. Those that it cannot send at once wait in a buffer of bounded size.
+//! Only a link that is up, or opening for the first time, takes messages. Those that it cannot send at once wait in a buffer of bounded size.
 //!
 //! A peer that has no address for this node answers on the same link. This node does the same the other way round: `inbox`
 //! sends what waits for peers without a link.
@@ -123,7 +123,7 @@ impl Outbox {
         }
     }
 
-    /// Queues a message. Drops it when the link is down or its buffer is full, as a network may.
+    /// Queues a message. Drops it when the link has failed or its buffer is full, as a network may.
     ///
     /// # Errors
     ///
@@ -136,7 +136,9 @@ impl Outbox {
     ) -> Result<(), FrameError> {
         let link = self.links.iter_mut().find(|link| link.peer == peer && !link.is_closed());
         let (version, place) = match link {
-            Some(link) if link.is_up() => (link.version, link.queue.place(is_bulk, self.bytes_max)),
+            Some(link) if link.takes_messages() => {
+                (link.version, link.queue.place(is_bulk, self.bytes_max))
+            }
             Some(_) => (VERSION, None),
             None => {
                 let version = self.identity.lives().answers_in(peer);
