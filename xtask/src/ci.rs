@@ -4,10 +4,11 @@
 //! compiles everything in other ways, and runs the long tests.
 //!
 //! A failing step does not stop the others, so that one run shows everything. A tool that is not
-//! installed is named in the step's line and again at the end.
+//! installed is named in the step's line and again at the end. A step that does not end is stopped, and fails with what it has
+//! printed: test runners name the tests that take long.
 //!
 //! Steps of one group run side by side: alone, most of them leave a core idle. Real servers wait for clocks and disks more than
-//! they compute, so long tests and picked crates take the time that they leave, at a lower priority. Other tests and campaigns
+//! they compute, so long tests and picked crates take the time that they leave, at a lower priority. The ordinary tests
 //! have the machine for themselves.
 
 pub(crate) mod alone;
@@ -15,13 +16,14 @@ mod campaigns;
 mod cargo;
 mod floors;
 mod no_std;
+mod stop;
 mod tidy;
 
 pub(crate) use cargo::{PROGRAMS, ignored_tests};
 
-use std::sync::mpsc;
-use std::thread;
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
+use std::{process, thread};
 
 use crate::findings::Findings;
 use crate::table::{Table, seconds};
@@ -44,10 +46,18 @@ pub(crate) struct Args {
     /// Give the campaigns of the long tests N times their seeds.
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     times: u32,
+    /// Stop a step after this many minutes [default: 30, times `--times`].
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    minutes_max: Option<u32>,
     /// List the steps and what each requires.
     #[arg(long)]
     list: bool,
 }
+
+/// Twice the time of the longest step on two slow cores.
+const MINUTES_MAX: u32 = 30;
+/// How often the programs of a late step are stopped: it goes on with its next command.
+const STOP_PAUSE: Duration = Duration::from_millis(500);
 
 struct Step {
     name: &'static str,
@@ -99,12 +109,12 @@ const REST: &[Group] = &[
         step("picked-alone", "each crate builds outside", alone::step),
         step("no-std", "the promised crates compile without std", no_std::step),
     ],
-    &[step(
-        "campaign",
-        "the main job holds, and the page of concord shows what it prints",
-        campaigns::step,
-    )],
     &[
+        step(
+            "campaign",
+            "the main job holds, and the page of concord shows what it prints",
+            campaigns::step,
+        ),
         step("dist", "the archive for machines without Rust runs", dist::step),
         step(
             "determinism",
@@ -122,12 +132,14 @@ pub(crate) fn run(args: &Args) -> Answer {
     let groups = chosen(args)?;
     let mut workspace = Workspace::load()?;
     workspace.times = args.times;
+    let limit = Duration::from_secs(60) * args.minutes_max.unwrap_or(MINUTES_MAX * args.times);
+    let stop = || stop::descendants(process::id());
     let start = Instant::now();
     let mut results = Vec::new();
     for group in groups {
         let names: Vec<&str> = group.iter().map(|step| step.name).collect();
         eprintln!("     {} ...", names.join(", "));
-        results.extend(side_by_side(&group, &workspace)?);
+        results.extend(side_by_side(&group, &workspace, limit, &stop)?);
     }
     Ok(summary(&results, start.elapsed()))
 }
@@ -142,8 +154,14 @@ fn list() -> Table {
     table
 }
 
-/// Shows each step as it ends. The results keep the order of the steps.
-fn side_by_side(group: &[&'static Step], workspace: &Workspace) -> Result<Vec<Outcome>, String> {
+/// Shows each step as it ends, and calls `stop` while one outlasts `limit`. The results keep the order of the steps.
+fn side_by_side(
+    group: &[&'static Step],
+    workspace: &Workspace,
+    limit: Duration,
+    stop: &dyn Fn() -> Result<(), String>,
+) -> Result<Vec<Outcome>, String> {
+    let deadline = Instant::now() + limit;
     let (sender, ended) = mpsc::channel();
     thread::scope(|scope| {
         let start = |(at, step): (usize, &'static Step)| {
@@ -154,10 +172,30 @@ fn side_by_side(group: &[&'static Step], workspace: &Workspace) -> Result<Vec<Ou
         // Now the loop ends with the last step.
         drop(sender);
         let mut results = Vec::new();
-        for (at, (elapsed, findings)) in ended {
-            let name = group[at].name;
-            show(name, elapsed, &findings);
-            results.push((at, (name, elapsed, findings)));
+        let mut is_late = false;
+        loop {
+            let left = deadline.saturating_duration_since(Instant::now());
+            match ended.recv_timeout(if is_late { STOP_PAUSE } else { left }) {
+                Ok((at, (elapsed, mut findings))) => {
+                    if is_late {
+                        let limit = seconds(limit);
+                        let failure = format!("stopped after {limit} s: see --minutes-max");
+                        findings.failures.push(failure);
+                    }
+                    let name = group[at].name;
+                    show(name, elapsed, &findings);
+                    results.push((at, (name, elapsed, findings)));
+                }
+                Err(RecvTimeoutError::Timeout) => {
+                    is_late = true;
+                    if let Err(error) = stop() {
+                        // The scope would wait for the step for ever.
+                        eprintln!("error: a step does not end, and cannot be stopped: {error}");
+                        process::exit(2);
+                    }
+                }
+                Err(RecvTimeoutError::Disconnected) => break,
+            }
         }
         let panicked = running.into_iter().map(|step| step.join().is_err());
         if panicked.fold(false, |any, this| any | this) {
@@ -261,8 +299,31 @@ mod tests {
         const GOOD: &Step = &step("good", "", |_| Findings::default());
         const BAD: &Step = &step("bad", "", |_| panic!("on purpose"));
         let workspace = Workspace::load().unwrap();
-        assert_eq!(side_by_side(&[GOOD], &workspace).unwrap().len(), 1);
-        assert_eq!(side_by_side(&[BAD, GOOD], &workspace).unwrap_err(), "a step panicked");
+        let run = |group| side_by_side(group, &workspace, Duration::from_secs(60), &|| Ok(()));
+        assert_eq!(run(&[GOOD]).unwrap().len(), 1);
+        assert_eq!(run(&[BAD, GOOD]).unwrap_err(), "a step panicked");
+    }
+
+    #[test]
+    fn a_step_that_does_not_end_is_stopped_and_fails() {
+        use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+        static STOPS: AtomicU32 = AtomicU32::new(0);
+        // Both of its commands hang.
+        const HANGS: &Step = &step("hangs", "", |_| {
+            let start = Instant::now();
+            while STOPS.load(SeqCst) < 2 && start.elapsed().as_secs() < 20 {
+                thread::sleep(Duration::from_millis(5));
+            }
+            Findings::default()
+        });
+        let stop = || {
+            STOPS.fetch_add(1, SeqCst);
+            Ok(())
+        };
+        let (workspace, limit) = (Workspace::load().unwrap(), Duration::from_millis(100));
+        let results = side_by_side(&[HANGS], &workspace, limit, &stop).unwrap();
+        assert_eq!(results[0].2.failures, ["stopped after 0.1 s: see --minutes-max"]);
+        assert!(STOPS.load(SeqCst) >= 2);
     }
 
     #[test]

@@ -1,0 +1,67 @@
+//! Stops the programs of steps that do not end.
+//!
+//! A test that hangs is the grandchild of a cargo, and holds the pipe from which its step reads. So all descendants of the gate
+//! are stopped. They stay in the gate's process group, where an interrupt from the terminal reaches them.
+
+use std::process::Command;
+
+use crate::shell;
+
+/// Kills every program that `ancestor` has started, directly or not.
+pub(super) fn descendants(ancestor: u32) -> Result<(), String> {
+    let mut list = Command::new("ps");
+    list.args(["-A", "-o", "pid=", "-o", "ppid="]);
+    let found = below(ancestor, &shell::check(list)?);
+    // The shell has `kill` where the system has no such program. It fails for those that have ended meanwhile, such as `ps`.
+    let mut kill = Command::new("sh");
+    kill.args(["-c", "kill -9 \"$@\"", "sh"]).args(found.iter().map(u32::to_string));
+    shell::run(kill, None).map(drop)
+}
+
+/// `list` has a line for each process: its number, and that of its parent. Parents come before their children in the result, so
+/// that none starts a successor.
+fn below(ancestor: u32, list: &str) -> Vec<u32> {
+    let pair = |line: &str| {
+        let mut numbers = line.split_whitespace().map(str::parse::<u32>);
+        Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
+    };
+    let mut others: Vec<(u32, u32)> = list.lines().filter_map(pair).collect();
+    others.retain(|(process, _)| *process != ancestor);
+    let mut found = vec![ancestor];
+    while let Some(at) = others.iter().position(|(_, parent)| found.contains(parent)) {
+        found.push(others.remove(at).0);
+    }
+    found.split_off(1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_descendants_are_found_and_parents_first() {
+        let list = "  1  0\n 12 30\n 20  1\n 21  1\n 30 20\n 31 21\n 40 12\nno numbers\n";
+        assert_eq!(below(20, list), [30, 12, 40]);
+        assert_eq!(below(40, list), [0; 0]);
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn a_grandchild_is_stopped_and_its_pipe_ends() {
+        use std::io::{BufRead, BufReader, Read};
+        use std::process::Stdio;
+
+        let mut command = Command::new("sh");
+        command.args(["-c", "sh -c 'sleep 30 & echo started; wait; echo slept'; echo over"]);
+        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+        let mut output = BufReader::new(child.stdout.take().unwrap());
+        let mut printed = String::new();
+        output.read_line(&mut printed).unwrap();
+        let start = std::time::Instant::now();
+        descendants(child.id()).unwrap();
+        output.read_to_string(&mut printed).unwrap();
+        child.wait().unwrap();
+        assert_eq!(printed, "started\nover\n");
+        assert!(start.elapsed().as_secs() < 25, "the pipe stayed open");
+    }
+}
