@@ -226,7 +226,7 @@ mod tests {
     /// One test for all: to make a run simple takes most of the time.
     #[test]
     fn a_failing_seed_is_made_simple_written_down_and_replayed_to_the_same_hash() {
-        forbid_commits_above(20);
+        forbid_commits_above(6);
         let scenario = Scenario {
             protocol: Protocol::Raft,
             nodes: 5,
@@ -236,7 +236,7 @@ mod tests {
             fixed: None,
         };
         let artefact = Artefact::of_seed(&scenario, 3).expect("a case that can run");
-        let mut artefact = artefact.expect("more than 20 commits");
+        let mut artefact = artefact.expect("more than 6 commits");
         assert_eq!(artefact.violation.rule, "planted");
         // Fewer choices make a run simpler, although it may take more steps.
         let (found, shown) = (&artefact.found, &artefact.shown);
