@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use crate::common::folder;
+use crate::common::tools::PARALLEL;
 
 fn example(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/cluster").join(name)
@@ -30,19 +31,9 @@ fn program(folder: &Path, name: &str, script: &str) {
     fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).expect("a program");
 }
 
-/// Other programs have the same name.
-fn has_gnu_parallel() -> bool {
-    let version = Command::new("parallel").arg("--version").output();
-    let is_gnu = version.is_ok_and(|version| version.stdout.starts_with(b"GNU parallel"));
-    if !is_gnu {
-        println!("tool absent: GNU parallel");
-    }
-    is_gnu
-}
-
 #[test]
 fn gnu_parallel_runs_a_campaign() {
-    if !has_gnu_parallel() {
+    if PARALLEL.command().is_none() {
         return;
     }
     let here = folder("cluster-campaign");
@@ -56,7 +47,7 @@ fn gnu_parallel_runs_a_campaign() {
 
 #[test]
 fn gnu_parallel_checks_a_history_whose_name_has_spaces() {
-    if !has_gnu_parallel() {
+    if PARALLEL.command().is_none() {
         return;
     }
     let here = folder("cluster-history");
@@ -96,7 +87,7 @@ fn findings_are_no_reason_to_run_a_shard_again() {
     let concord = "echo \"$1\" >> calls; test \"$1\" = merge || exit $CODE";
     program(&here, "concord", concord);
     let mut scripts = vec![("slurm.sbatch", 1), ("kubernetes.yaml", 1)];
-    if has_gnu_parallel() {
+    if PARALLEL.command().is_some() {
         scripts.extend([("history.sh", 2), ("parallel.sh", 2)]);
     }
     for (name, shards) in scripts {

@@ -4,10 +4,10 @@ use std::collections::HashMap;
 use std::io::{BufRead, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
-use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
+use crate::common::tools::PYTHON;
 use crate::common::{concord, folder};
 
 type Store = Arc<Mutex<HashMap<String, String>>>;
@@ -50,11 +50,7 @@ fn serve(stream: TcpStream, number: usize, store: &Store) -> std::io::Result<()>
 
 #[test]
 fn the_script_records_a_history_that_holds() {
-    let python = Command::new("python3").arg("--version").stdout(Stdio::null()).status();
-    if !python.is_ok_and(|status| status.success()) {
-        println!("python3 absent: examples/record.py was not run");
-        return;
-    }
+    let Some(mut python) = PYTHON.command() else { return };
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let address = listener.local_addr().expect("an address").to_string();
     thread::spawn(move || {
@@ -66,7 +62,7 @@ fn the_script_records_a_history_that_holds() {
     });
     let here = folder("record");
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/record.py");
-    let recorded = Command::new("python3")
+    let recorded = python
         .arg(script)
         .args([&*address, "--seconds", "2", "--rate", "100"])
         .output()

@@ -25,6 +25,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 
+use crate::common::tools::{NODE, PYTHON, REDIS_BENCHMARK, Tool};
 use crate::common::{concord, folder};
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -276,10 +277,10 @@ fn clients_lose_nothing_while_nodes_are_killed() {
 }
 
 /// The clients that people use, and how to start them with a port and the file of steps.
-const CLIENTS: [(&str, &str, &str); 3] = [
-    ("redis-py", "python3", "redis-py.py"),
-    ("ioredis", "node", "ioredis.js"),
-    ("node-redis", "node", "node-redis.js"),
+const CLIENTS: [(&str, Tool, &str); 3] = [
+    ("redis-py", PYTHON, "redis-py.py"),
+    ("ioredis", NODE, "ioredis.js"),
+    ("node-redis", NODE, "node-redis.js"),
 ];
 
 // The gate reads the two lines that this test prints.
@@ -292,15 +293,12 @@ fn unmodified_clients_work() {
     let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/clients");
     let (mut tested, mut absent) = (Vec::new(), Vec::new());
     for (at, (name, program, script)) in (0..).zip(CLIENTS) {
-        let ran = Command::new(program)
-            .arg(data.join(script))
-            .arg((port + at).to_string())
-            .arg(data.join("steps.json"))
-            .output();
-        let Ok(ran) = ran else {
+        let Some(mut command) = program.command() else {
             absent.push(name);
             continue;
         };
+        command.arg(data.join(script)).arg((port + at).to_string()).arg(data.join("steps.json"));
+        let ran = command.output().expect("a client");
         let errors = String::from_utf8_lossy(&ran.stderr);
         if errors.contains("No module named 'redis'") || errors.contains("Cannot find module") {
             absent.push(name);
@@ -309,18 +307,16 @@ fn unmodified_clients_work() {
             tested.push(name);
         }
     }
-    let benchmark = Command::new("redis-benchmark")
-        .args(["-p", &port.to_string(), "-q", "-n", "500"])
-        .args(["-t", "set,get,incr,lpush,rpush,lpop,rpop,lrange,mset"])
-        .output();
-    match benchmark {
-        Ok(ran) => {
-            assert!(ran.status.success(), "redis-benchmark: {ran:?}");
-            tested.push("redis-benchmark");
-        }
-        Err(_) => absent.push("redis-benchmark"),
+    if let Some(mut benchmark) = REDIS_BENCHMARK.command() {
+        benchmark.args(["-p", &port.to_string(), "-q", "-n", "500"]);
+        benchmark.args(["-t", "set,get,incr,lpush,rpush,lpop,rpop,lrange,mset"]);
+        let ran = benchmark.output().expect("a client");
+        assert!(ran.status.success(), "redis-benchmark: {ran:?}");
+        tested.push("redis-benchmark");
     }
-    println!("clients tested: {}", tested.join(", "));
+    if !tested.is_empty() {
+        println!("clients tested: {}", tested.join(", "));
+    }
     if !absent.is_empty() {
         println!("clients absent: {}", absent.join(", "));
     }

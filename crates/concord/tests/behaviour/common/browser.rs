@@ -21,12 +21,11 @@ top.document.documentElement.setAttribute("data-found", encodeURIComponent(JSON.
 </script>
 "#;
 
-/// The first that is installed.
+/// The first that is installed, and calls itself Chromium or Chrome.
 pub(crate) fn browser() -> Option<&'static str> {
     let works = |name: &&&str| {
-        let mut command = Command::new(name);
-        command.arg("--version").stdout(Stdio::null()).stderr(Stdio::null());
-        command.status().is_ok_and(|status| status.success())
+        let version = Command::new(name).arg("--version").stdin(Stdio::null()).output();
+        version.is_ok_and(|it| String::from_utf8_lossy(&it.stdout).contains("Chrom"))
     };
     BROWSERS.iter().find(works).copied()
 }

@@ -2,6 +2,7 @@
 #![allow(dead_code, reason = "each test program uses its own part")]
 
 pub(crate) mod browser;
+pub(crate) mod tools;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

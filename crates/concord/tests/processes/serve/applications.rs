@@ -1,26 +1,26 @@
 //! Libraries and frameworks that keep their data in Redis, used as their documentation shows.
 
 use std::path::Path;
-use std::process::Command;
 
 use super::{Served, free_ports};
 use crate::common::folder;
+use crate::common::tools::{NODE, PYTHON, Tool};
 
 /// The package, and the program that uses it.
-const APPLICATIONS: [(&str, &str, &str); 5] = [
-    ("python-redis-lock", "python3", "lock.py"),
-    ("Django", "python3", "site_cache.py"),
-    ("Bull", "node", "queue.js"),
-    ("connect-redis", "node", "sessions.js"),
-    ("rate-limiter-flexible", "node", "limiter.js"),
+const APPLICATIONS: [(&str, Tool, &str); 5] = [
+    ("python-redis-lock", PYTHON, "lock.py"),
+    ("Django", PYTHON, "site_cache.py"),
+    ("Bull", NODE, "queue.js"),
+    ("connect-redis", NODE, "sessions.js"),
+    ("rate-limiter-flexible", NODE, "limiter.js"),
 ];
 
 /// Whether the program ran to its end. `None`: its package is not installed.
-fn run(program: &str, script: &str, port: u16) -> Option<Result<(), String>> {
+fn run(program: Tool, script: &str, port: u16) -> Option<Result<(), String>> {
     let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/applications");
-    let mut command = Command::new(program);
+    let mut command = program.command()?;
     command.arg(scripts.join(script)).env("URL", format!("redis://127.0.0.1:{port}/0"));
-    let ran = command.output().ok()?;
+    let ran = command.output().expect("an application");
     let errors = String::from_utf8_lossy(&ran.stderr);
     let is_absent = ["No module named", "Cannot find module"].iter().any(|it| errors.contains(it));
     (!is_absent).then(|| if ran.status.success() { Ok(()) } else { Err(errors.into_owned()) })

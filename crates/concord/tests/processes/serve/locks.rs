@@ -2,10 +2,11 @@
 
 use std::fs::File;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
 use super::{Served, free_ports, signal};
+use crate::common::tools::PYTHON;
 use crate::common::{concord, folder};
 
 const SCRIPT: &str = "tests/data/clients/locks.py";
@@ -13,6 +14,7 @@ const SCRIPT: &str = "tests/data/clients/locks.py";
 // redisson#2669: a lock was lost with its master, and two clients held it.
 #[test]
 fn locks_have_one_holder_while_leaders_are_killed_and_stand_still() {
+    let Some(mut python) = PYTHON.command() else { return };
     let here = folder("serve-locks");
     let port = free_ports();
     let served = Served::start(&here, &["--local", "3", "--port", &port.to_string()]);
@@ -20,7 +22,7 @@ fn locks_have_one_holder_while_leaders_are_killed_and_stand_still() {
     let mut processes: Vec<String> =
         (1..=3).map(|id| process(served.line(&format!("node {id} serves")))).collect();
     let history = here.join("locks.jsonl");
-    let mut clients = Command::new("python3")
+    let clients = python
         .arg(Path::new(env!("CARGO_MANIFEST_DIR")).join(SCRIPT))
         .args([port.to_string(), "6".to_owned()])
         .stdout(File::create(&history).expect("a file"))
@@ -37,15 +39,16 @@ fn locks_have_one_holder_while_leaders_are_killed_and_stand_still() {
         signal("-KILL", &processes[at]);
         processes[at] = process(served.line(&format!("node {} serves", at + 1)));
     }
-    let ended = clients.wait().expect("an end");
+    let ended = clients.wait_with_output().expect("an end");
     let text = std::fs::read_to_string(&history).expect("a history");
-    if text.is_empty() && !ended.success() {
-        println!("clients absent: redis-py, so its locks were not tested");
+    let errors = String::from_utf8_lossy(&ended.stderr);
+    if errors.contains("No module named 'redis'") {
+        println!("tool absent: redis-py: its locks were not tested");
         return;
     }
     let taken = text.lines().filter(|line| line.contains("\"ok\", \"f\": \"acquire\"")).count();
     let released = text.lines().filter(|line| line.contains("\"ok\", \"f\": \"release\"")).count();
-    assert!(taken > 50 && released + 20 > taken, "{taken} taken, {released} released");
+    assert!(taken > 50 && released + 20 > taken, "{taken} taken, {released} released\n{errors}");
     let checked = concord(&here, &["check", "locks.jsonl", "--model", "owned-mutex", "--explain"]);
     assert_eq!(checked.code, 0, "{checked:?}");
 }

@@ -7,6 +7,7 @@ use std::time::Instant;
 
 use super::{CONCORD, Client, PATIENCE, Served, free_ports};
 use crate::common::folder;
+use crate::common::tools::SYSTEMD_ANALYZE;
 
 /// Words of the page that stand for any text.
 const VARIABLES: [&str; 4] = ["ADDRESS", "DIRECTION", "N", "REASON"];
@@ -66,9 +67,9 @@ fn the_unit_starts_reloads_and_stops_a_node() {
     let unit = block("ini").replace("/usr/local/bin/concord", CONCORD);
     let file = here.join("concord.service");
     fs::write(&file, &unit).expect("a file");
-    match Command::new("systemd-analyze").arg("verify").arg(&file).output() {
-        Ok(ran) => assert!(ran.status.success() && ran.stderr.is_empty(), "{ran:?}"),
-        Err(_) => println!("systemd-analyze is absent: the unit is not verified"),
+    if let Some(mut analyze) = SYSTEMD_ANALYZE.command() {
+        let ran = analyze.arg("verify").arg(&file).output().expect("a verdict");
+        assert!(ran.status.success() && ran.stderr.is_empty(), "{ran:?}");
     }
 
     let line = |name: &str| unit.lines().find_map(|line| line.strip_prefix(name)).expect(name);

@@ -4,13 +4,13 @@ use std::fs;
 use std::io::Write;
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use runtime::{Stream, TlsClient};
 
 use super::{Client, Served, ctl, free_ports};
+use crate::common::tools::REDIS_CLI;
 use crate::common::{concord, folder};
 
 /// Writes the files of an authority, and of a node at this address.
@@ -79,9 +79,9 @@ fn a_cluster_with_tls_serves_its_clients_and_refuses_plain_text() {
     assert!(code == 0 && text.contains("leader"), "{text}");
 
     // An unmodified client, where it is installed.
-    let mut command = Command::new("redis-cli");
-    command.args(["--tls", "--cacert", authority, "-p", &number]);
-    if let Ok(ran) = command.args(["strlen", "k"]).output() {
+    if let Some(mut command) = REDIS_CLI.command() {
+        command.args(["--tls", "--cacert", authority, "-p", &number]);
+        let ran = command.args(["strlen", "k"]).output().expect("a reply");
         let text = String::from_utf8_lossy(&ran.stdout);
         assert_eq!(text.trim_end(), len.to_string(), "{ran:?}");
     }

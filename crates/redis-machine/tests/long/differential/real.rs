@@ -1,6 +1,6 @@
 //! A `redis-server` that this test starts, asks and ends.
 
-use std::io::{ErrorKind, Read, Write};
+use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -19,8 +19,18 @@ pub(super) struct Real {
 }
 
 impl Real {
-    /// `None`: there is no program of that name.
+    /// `None`: the program is absent, and a line for the gate says so. Other versions have other replies.
     pub(super) fn start() -> Option<Self> {
+        let version = Command::new("redis-server").arg("--version").stdin(Stdio::null()).output();
+        let absent = match version {
+            Ok(ran) if ran.stdout.starts_with(b"Redis server v=7.0.") => None,
+            Ok(_) => Some("the program of this name is not Redis 7.0"),
+            Err(_) => Some("not installed"),
+        };
+        if let Some(why) = absent {
+            println!("redis-server absent: {why}, so no reply was compared with a real one");
+            return None;
+        }
         // `PORT=21000` says where the ports begin.
         let port = std::env::var("PORT").ok().and_then(|port| port.parse().ok());
         let port: u16 = port.unwrap_or(22_000);
@@ -29,17 +39,14 @@ impl Real {
         // Another process may take a free port first.
         for port in (port + first..port + 1_000).filter(is_free) {
             let folder = tempfile::tempdir().unwrap();
-            let process = Command::new("redis-server")
+            let mut process = Command::new("redis-server")
                 .args(["--bind", "127.0.0.1", "--port", &port.to_string()])
                 .args(["--save", "", "--appendonly", "no", "--loglevel", "warning"])
                 .args(["--proto-max-bulk-len", &VALUE_BYTES_MAX.to_string()])
                 .current_dir(&folder)
                 .stdout(Stdio::null())
-                .spawn();
-            let mut process = match process {
-                Err(error) if error.kind() == ErrorKind::NotFound => return None,
-                process => process.unwrap(),
-            };
+                .spawn()
+                .unwrap();
             if let Some(stream) = connect(port, &mut process) {
                 let mut real = Self { process, stream, _folder: folder };
                 // The store of somebody else must not be emptied.

@@ -1,0 +1,32 @@
+//! Programs that some tests need, and that are not on every machine.
+//!
+//! Other programs have the same names: `parallel` of moreutils, `node` for packet radio. So a tool has to say what it is.
+
+use std::process::{Command, Stdio};
+
+/// The name of a program, and how its answer to `--version` begins.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Tool(&'static str, &'static str);
+
+pub(crate) const NODE: Tool = Tool("node", "v");
+pub(crate) const PARALLEL: Tool = Tool("parallel", "GNU parallel");
+pub(crate) const PYTHON: Tool = Tool("python3", "Python 3");
+pub(crate) const REDIS_BENCHMARK: Tool = Tool("redis-benchmark", "redis-benchmark ");
+pub(crate) const REDIS_CLI: Tool = Tool("redis-cli", "redis-cli ");
+pub(crate) const SYSTEMD_ANALYZE: Tool = Tool("systemd-analyze", "systemd ");
+
+impl Tool {
+    /// A command that starts the tool. `None`: it is absent, and a line for the gate says so.
+    pub(crate) fn command(self) -> Option<Command> {
+        let Self(name, version) = self;
+        let why = match Command::new(name).arg("--version").stdin(Stdio::null()).output() {
+            Ok(ran) if ran.stdout.starts_with(version.as_bytes()) => {
+                return Some(Command::new(name));
+            }
+            Ok(_) => "another program has this name",
+            Err(_) => "not installed",
+        };
+        println!("tool absent: {name}: {why}");
+        None
+    }
+}
