@@ -1,6 +1,7 @@
 //! The search against the definition: every order tried, on every tiny history and on many random small ones.
 
 use crate::common::{Toy, below, is_linearizable, keep_only, random_history};
+use crate::times::times;
 use checker::{
     CasRegister, Completion, KeyValue, KvInput, KvOutput, Limits, Model, Moment, Operation,
     OperationId, ProcessId, Recorder, RegisterInput, RegisterOutput, Value, Verdict, Violation,
@@ -58,7 +59,7 @@ fn check_evidence<M: Model>(
 fn campaign<M: Toy>(model: &M, seed: u64) -> (u64, u64) {
     let mut g = Gen::from_size_and_seed(64, seed);
     let (mut held, mut violated) = (0, 0);
-    for round in 0..60_000 {
+    for round in 0..times(60_000) {
         let operations = 1 + below(&mut g, 7);
         let mutations = round % 3;
         let heard_of = 2 + round % 5;
@@ -94,7 +95,7 @@ fn a_whole_store_gets_the_verdict_of_its_keys() {
     let (parts, mut g) = (KeyValue::new(Value::Nil), Gen::from_size_and_seed(64, 3));
     let whole = Whole::new(parts.clone());
     let mut held = 0;
-    for round in 0..10_000 {
+    for round in 0..times(10_000) {
         let operations = 1 + below(&mut g, 7);
         let history = random_history(&parts, &mut g, operations, 2 + round % 5, round % 3);
         let holds = judge(&whole, &history);

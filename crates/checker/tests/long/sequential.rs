@@ -9,6 +9,7 @@ use checker::{CasRegister, Completion, KeyValue, Operation, ProcessId, Value};
 use quickcheck::Gen;
 
 use crate::common::{Toy, below, is_linearizable, random_history};
+use crate::times::times;
 use definition::judge;
 
 /// Gives the operations to processes so that none overlaps with itself; an indeterminate one frees its process.
@@ -59,12 +60,12 @@ fn campaign<M: Toy>(model: &M, seed: u64, rounds: u64) -> [u64; 3] {
 
 #[test]
 fn random_registers_agree_with_the_definition() {
-    let counts = campaign(&CasRegister::new(Value::Int(0)), 11, 30_000);
+    let counts = campaign(&CasRegister::new(Value::Int(0)), 11, times(30_000));
     assert!(counts.iter().all(|count| *count > 300), "{counts:?}");
 }
 
 #[test]
 fn random_stores_of_two_keys_agree_with_the_definition() {
-    let counts = campaign(&KeyValue::new(Value::Nil), 12, 30_000);
+    let counts = campaign(&KeyValue::new(Value::Nil), 12, times(30_000));
     assert!(counts.iter().all(|count| *count > 300), "{counts:?}");
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::broadcast::{Said, below, broadcast, check_next, listener};
+use crate::times::times;
 use clocks::{CausalBuffer, Receipt};
 use quickcheck::Gen;
 
@@ -23,7 +24,7 @@ fn check_missing(buffer: &CausalBuffer<usize>, all: &[Said], here: &BTreeSet<(us
 
 #[test]
 fn any_arrival_order_with_duplicates_is_delivered_as_a_linear_extension() {
-    for seed in 0..400 {
+    for seed in 0..times(400) {
         let mut source = Gen::from_size_and_seed(8, seed);
         let actors = 1 + below(&mut source, 5);
         let all = broadcast(&mut source, actors, 60);
@@ -82,7 +83,7 @@ fn permutations(length: usize) -> Vec<Vec<usize>> {
 fn every_arrival_order_of_small_executions_is_delivered_in_causal_order() {
     let orders = permutations(6);
     assert_eq!(orders.len(), 720);
-    for seed in 0..40 {
+    for seed in 0..times(40) {
         let mut source = Gen::from_size_and_seed(8, seed);
         let all = broadcast(&mut source, 1 + seed as usize % 3, 6);
         for order in &orders {

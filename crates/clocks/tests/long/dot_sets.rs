@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use clocks::{Causality, ClockError, Dot, DotContext, DotSet, Span, VersionVector};
 use quickcheck::{Arbitrary, Gen};
 
+use crate::times::times;
+
 const SEEDS: u64 = 3_000;
 
 type Events = BTreeSet<(u8, u64)>;
@@ -87,7 +89,7 @@ fn order(a: &Events, b: &Events) -> Causality {
 }
 
 fn for_each_pair(mut check: impl FnMut(&Events, &Events, &mut Gen)) {
-    for seed in 0..SEEDS {
+    for seed in 0..times(SEEDS) {
         let g = &mut Gen::from_size_and_seed(100, seed);
         let (a, b) = (events(g), events(g));
         let union = &a | &b;
@@ -164,7 +166,7 @@ fn contexts_agree_with_the_definition() {
 
 #[test]
 fn spans_are_inserted_like_their_dots() {
-    for seed in 0..SEEDS {
+    for seed in 0..times(SEEDS) {
         let g = &mut Gen::from_size_and_seed(100, seed);
         let mut expected = events(g);
         let (mut set, mut context) = (set(&expected, g), context(&expected, g));
@@ -184,7 +186,7 @@ fn spans_are_inserted_like_their_dots() {
 
 #[test]
 fn contexts_without_gaps_are_their_vectors() {
-    for seed in 0..SEEDS {
+    for seed in 0..times(SEEDS) {
         let g = &mut Gen::from_size_and_seed(100, seed);
         let mut vector = || -> VersionVector<u8> {
             let dots = (0..usize::arbitrary(g) % 6)
@@ -209,7 +211,7 @@ fn contexts_without_gaps_are_their_vectors() {
 
 #[test]
 fn join_and_meet_are_a_lattice() {
-    for seed in 0..SEEDS {
+    for seed in 0..times(SEEDS) {
         let g = &mut Gen::from_size_and_seed(100, seed);
         let (a, b, c) = (events(g), events(g), events(g));
         let (a, b, c) = (context(&a, g), context(&b, g), context(&c, g));

@@ -3,6 +3,8 @@
 
 #[path = "../common/broadcast.rs"]
 mod broadcast;
+#[path = "../../../transport/tests/common/times.rs"]
+mod times;
 
 mod bloom;
 mod causal_buffer;

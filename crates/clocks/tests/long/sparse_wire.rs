@@ -8,6 +8,8 @@ use clocks::{
 };
 use quickcheck::{Arbitrary, Gen};
 
+use crate::times::times;
+
 const SEEDS: u64 = 2_000;
 
 /// A small counter, or one that only just fits.
@@ -76,7 +78,7 @@ fn check_canonical<T: Wire>(bytes: &[u8]) {
 
 #[test]
 fn every_value_has_one_encoding() {
-    for seed in 0..SEEDS {
+    for seed in 0..times(SEEDS) {
         let g = &mut Gen::from_size_and_seed(100, seed);
         let (a, b) = (vector(g, number), vector(g, number));
         check(&a, g);
@@ -102,7 +104,7 @@ fn every_value_has_one_encoding() {
 
 #[test]
 fn random_bytes_are_refused_or_canonical() {
-    for seed in 0..20 * SEEDS {
+    for seed in 0..times(20 * SEEDS) {
         let g = &mut Gen::from_size_and_seed(24, seed);
         let mut bytes = Vec::<u8>::arbitrary(g);
         if let Some(first) = bytes.first_mut() {

@@ -5,6 +5,8 @@
 use clocks::{TreeClock, VectorClock};
 use quickcheck::{Arbitrary, Gen};
 
+use crate::times::times;
+
 fn below(source: &mut Gen, bound: usize) -> usize {
     usize::arbitrary(source) % bound
 }
@@ -28,7 +30,7 @@ fn peer(source: &mut Gen, pattern: u64, slot: usize, width: usize) -> usize {
 
 #[test]
 fn tree_clocks_count_as_vector_clocks_in_random_executions() {
-    for seed in 0..240 {
+    for seed in 0..times(240) {
         let mut source = Gen::from_size_and_seed(8, seed);
         let width = 2 + below(&mut source, 14);
         let mut actors = actors(width);

@@ -1,6 +1,7 @@
 //! Expressions against their definitions, tried on every set of nodes.
 
 use crate::common::{bits, expression, for_each_expression, quorums};
+use crate::times::times;
 use quickcheck::{Arbitrary, Gen};
 use quorum::{Expression, QuorumError, QuorumSystem, Side};
 
@@ -41,7 +42,7 @@ fn all_meet(one: &[bool], other: &[bool]) -> bool {
 #[test]
 fn a_pair_is_a_system_exactly_if_every_read_quorum_meets_every_write_quorum() {
     let (mut built, mut refused) = (0, 0);
-    for seed in 0..1_500 {
+    for seed in 0..times(1_500) {
         let mut g = Gen::from_size_and_seed(100, seed);
         let (reads, writes) = match seed % 4 {
             0 => (
@@ -125,7 +126,7 @@ fn the_dual_is_the_default_for_the_other_side() {
 
 #[test]
 fn the_expression_of_a_weighted_system_has_its_quorums() {
-    for seed in 0..200 {
+    for seed in 0..times(200) {
         let mut g = Gen::from_size_and_seed(100, seed);
         let size = 1 + u32::arbitrary(&mut g) % 8;
         let members = (0..size).map(|node| (node, 1 + u64::from(u8::arbitrary(&mut g) % 9)));

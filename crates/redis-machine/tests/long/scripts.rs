@@ -1,10 +1,11 @@
 //! Scripts: what takes long in a build that is not optimised.
 
 use crate::store::{REFUSED, Store};
+use crate::times::times;
 
 #[test]
 fn restarted_nodes_give_the_same_replies_to_many_scripts() {
-    for seed in 100..200 {
+    for seed in 100..100 + times(100) {
         crate::random_scripts::compare(seed, 300);
     }
 }

@@ -7,6 +7,7 @@ use quickcheck::Gen;
 
 use super::definition::Facts;
 use super::toy::{LEVELS, Op, cas, failed, history, judge, keep_only, r, timed_out, w};
+use crate::times::times;
 
 /// Compares the verdicts of all levels with the definitions; which of them hold.
 fn agree(ops: &[Op], levels: &[Consistency]) -> Vec<Consistency> {
@@ -184,7 +185,7 @@ fn campaign(rounds: u64, seed: u64) -> [u64; LEVELS.len()] {
 
 #[test]
 fn random_histories_of_up_to_eight_operations_are_judged_as_defined() {
-    let rounds = 4_000;
+    let rounds = times(4_000);
     let held = campaign(rounds, 11);
     println!("{held:?}");
     for count in held {

@@ -12,6 +12,8 @@ use checker::{
     check_linearizable_in_full, generate, replay,
 };
 
+use crate::times::times;
+
 /// Verdicts of the fast check, and how often it did not apply.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
@@ -274,7 +276,7 @@ fn all_campaigns(rounds: u64) {
 
 #[test]
 fn every_fast_check_agrees_with_the_search_on_thousands_of_histories() {
-    all_campaigns(3_000);
+    all_campaigns(times(3_000));
 }
 
 #[test]

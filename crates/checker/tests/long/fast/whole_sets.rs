@@ -5,6 +5,7 @@ use checker::{
 };
 
 use super::agreement::{Dice, History, Tally, judge, shuffle, wild};
+use crate::times::times;
 
 fn wild_whole_set(dice: &mut Dice) -> History<SetInput, SetOutput> {
     let values = 1 + dice.below(3) as i64;
@@ -30,7 +31,7 @@ fn wild_whole_set(dice: &mut Dice) -> History<SetInput, SetOutput> {
 #[test]
 fn whole_reads_agree_with_the_search() {
     let (mut dice, mut tally) = (Dice::new(11), Tally::default());
-    for _ in 0..30_000 {
+    for _ in 0..times(30_000) {
         judge(&Set, &wild_whole_set(&mut dice), &mut tally);
     }
     println!("{tally:?}");

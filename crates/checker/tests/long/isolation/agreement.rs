@@ -11,6 +11,7 @@ use super::{
     definition::{is_kept, is_witness, keep_only},
     histories::{Random, Shape, built, random},
 };
+use crate::times::times;
 
 const LEVELS: [Consistency; 4] = [
     Consistency::StrongSessionPrefix,
@@ -77,7 +78,7 @@ fn assert_minimal(history: &Transactions, level: Consistency, anomaly: &Anomaly)
 
 #[test]
 fn lists_agree_with_the_definition() {
-    let counts = compare(0..6_000, LISTS);
+    let counts = compare(0..times(6_000), LISTS);
     println!("{counts:?}");
     for [holds, violated, ..] in counts.values() {
         assert!(*holds > 800 && *violated > 800, "{counts:?}");
@@ -87,7 +88,7 @@ fn lists_agree_with_the_definition() {
 #[test]
 fn registers_agree_with_the_definition() {
     let shape = Shape { is_list: false, ..LISTS };
-    let counts = compare(0..6_000, shape);
+    let counts = compare(0..times(6_000), shape);
     println!("{counts:?}");
     for [holds, violated, _] in counts.values() {
         assert!(*holds > 800 && *violated > 500, "{counts:?}");

@@ -9,6 +9,7 @@ use quickcheck::Gen;
 
 use super::lattice::{Answer, Counts, answer, check_lattice, check_map};
 use crate::common::below;
+use crate::times::times;
 
 type History = Vec<Operation<RegisterInput, RegisterOutput>>;
 
@@ -254,7 +255,7 @@ fn campaign(seed: u64, rounds: u64) -> Counts {
 
 #[test]
 fn random_histories_of_up_to_eight_operations_keep_the_lattice() {
-    let counts = campaign(1, 4_000);
+    let counts = campaign(1, times(4_000));
     for names in [
         &["linearizable"][..],
         &["sequential"],

@@ -8,6 +8,7 @@ use quickcheck::Gen;
 
 use super::lattice::{Answer, Counts, answer, check_lattice, check_map};
 use crate::common::below;
+use crate::times::times;
 
 /// A store with several snapshots: a transaction reads a random one of the last few, or, when torn, another for each
 /// step, so every level occurs.
@@ -118,7 +119,7 @@ const COMMON: [Consistency; 7] = [
 
 #[test]
 fn random_histories_of_transactions_keep_the_chain() {
-    let counts = campaign(1, 4_000);
+    let counts = campaign(1, times(4_000));
     for level in Consistency::ALL.into_iter().filter(|it| it.is_transactional()) {
         let sets = counts.0.iter();
         let seen = sets.filter(|(strongest, _)| strongest.contains(&level.name()));

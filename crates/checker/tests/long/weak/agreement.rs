@@ -4,6 +4,7 @@ use checker::transactions::{Ending, check, verify};
 use checker::{Consistency, Judgement, Limits, UnknownReason};
 
 use super::definition::{Op, Txn, WEAK, history, holds};
+use crate::times::times;
 
 pub(crate) struct Random(u64);
 
@@ -109,7 +110,7 @@ const OTHERS: [Consistency; 8] = [
 fn levels_without_sessions_and_adyas_agree_with_the_definition() {
     let mut source = Random::new(5);
     let mut counts = [[0; 3]; OTHERS.len()];
-    for round in 0..6_000 {
+    for round in 0..times(6_000) {
         let txns = random(&mut source, round % 2 == 0);
         let checked = history(&txns);
         // Most of the time would go into smaller evidence, of which the answers are independent.
@@ -155,10 +156,10 @@ fn campaign(seed: u64, histories: u32) -> [[u32; 3]; 2] {
 
 #[test]
 fn the_checkers_agree_with_the_definition_on_random_histories() {
-    let counts = campaign(1, 6_000);
-    println!("held of 6000, registers and lists: {counts:?}");
+    let counts = campaign(1, times(6_000));
+    println!("held, of registers and lists: {counts:?}");
     for count in counts.into_iter().flatten() {
-        assert!((1_000..5_000).contains(&count), "{counts:?}");
+        assert!((times(1_000)..times(5_000)).contains(&count), "{counts:?}");
     }
 }
 

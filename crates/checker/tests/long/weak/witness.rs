@@ -5,6 +5,7 @@ use checker::{Consistency, Error, Judgement, Limits, OperationId};
 
 use super::agreement::{Random, random};
 use super::definition::{WEAK, explains, history, txns};
+use crate::times::times;
 
 const ALL: [Consistency; 7] = [
     Consistency::StrictSerializable,
@@ -20,7 +21,7 @@ const ALL: [Consistency; 7] = [
 fn the_verifier_accepts_exactly_the_orders_that_the_definition_accepts() {
     let mut source = Random::new(11);
     let mut counts = [[0; 2]; 7];
-    for round in 0..12_000 {
+    for round in 0..times(12_000) {
         let txns = random(&mut source, round % 2 == 0);
         let checked = history(&txns);
         // Mostly the order of the history, sometimes mixed, sometimes with one too few or too many.
@@ -56,7 +57,7 @@ fn the_verifier_accepts_exactly_the_orders_that_the_definition_accepts() {
 fn every_witness_of_the_checkers_verifies() {
     let mut source = Random::new(12);
     let mut verified = 0;
-    for round in 0..4_000 {
+    for round in 0..times(4_000) {
         let txns = random(&mut source, round % 2 == 0);
         let checked = history(&txns);
         for level in WEAK {

@@ -192,7 +192,7 @@ fn purges_bring_nothing_back_and_lose_nothing() {
 /// writers at once, however long they go on.
 #[test]
 fn siblings_are_bounded_by_concurrent_writers() {
-    for seed in 0..20 {
+    for seed in 0..times(20) {
         let mut world = World::new(3, seed);
         let mut most = 0;
         for round in 0..150 {

@@ -4,6 +4,7 @@ use stores::strong::{Answer, Message, Wanted};
 use transport::{Process, Seeded};
 
 use super::world::{Draw, World};
+use crate::times::times;
 
 fn any_message(random: &mut Seeded) -> Message {
     let (operation, key) = random.question();
@@ -29,7 +30,7 @@ fn any_message(random: &mut Seeded) -> Message {
 #[test]
 fn hostile_messages_do_not_panic_and_lose_no_request() {
     let mut ignored = 0;
-    for seed in 0..2_000 {
+    for seed in 0..times(2_000) {
         let mut world = World::new(3);
         let mut random = Seeded::new(seed);
         for _ in 0..40 {

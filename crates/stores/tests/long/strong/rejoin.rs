@@ -6,11 +6,12 @@ use stores::strong::{Event, Standing, Store};
 use transport::{Recover, Seeded};
 
 use super::world::{Draw, World, majority};
+use crate::times::times;
 
 #[test]
 fn clusters_that_lose_disks_are_linearizable_under_faults() {
     let (mut losses, mut done) = (0, 0);
-    for seed in 0..1_500 {
+    for seed in 0..times(1_500) {
         let mut random = Seeded::new(seed);
         let members = [3, 3, 5][random.below(3)];
         let mut world = World::with_old_disks(&majority(members), seed, |config| {
