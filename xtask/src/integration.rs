@@ -73,9 +73,9 @@ pub(crate) fn run(args: &Args) -> Answer {
     failures.extend(differences);
     if !args.only_campaigns {
         eprintln!("     the tests marked `ignore` ...");
-        let findings = ignored_tests(&workspace);
-        println!("tests marked `ignore`: {}", findings.remarks());
-        failures.extend(findings.failures);
+        if !ignored_tests(&workspace)? {
+            failures.push("the tests marked `ignore`: see their output above".to_owned());
+        }
     }
     for failure in &failures {
         println!("FAIL {failure}");

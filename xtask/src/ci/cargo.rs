@@ -10,13 +10,14 @@
 //! | campaigns, exhaustive cases | `long` of a crate | optimised, with debug assertions and overflow checks |
 //! | servers, their clients, browsers | `processes` of `concord` | released, as its users have it |
 
+use std::collections::BTreeSet;
 use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::findings::Findings;
 use crate::shell;
-use crate::workspace::{Package, Workspace};
+use crate::workspace::{Package, Workspace, read};
 
 const BASELINE: &str =
     "--package clocks --no-default-features --lib --test dense --test agreement --test laws";
@@ -89,15 +90,6 @@ struct Runner {
     has_nextest: bool,
 }
 
-/// Which of the selected tests run.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Marked {
-    /// Those that are not marked `ignore`.
-    No,
-    /// Those that are.
-    Ignore,
-}
-
 impl Runner {
     fn find(workspace: &Workspace, findings: &mut Findings) -> Self {
         let has_nextest = shell::works(workspace.cargo(&["nextest", "--version"]));
@@ -113,26 +105,32 @@ impl Runner {
         workspace: &Workspace,
         profile: Option<&str>,
         selection: &[String],
-        marked: Marked,
     ) -> Result<String, String> {
+        let command = self.command(workspace, profile, selection);
+        // Long tests run beside real servers, whose clients do not wait for ever.
+        shell::check(if profile == Some("long") { shell::patient(command) } else { command })
+    }
+
+    fn command(
+        &self,
+        workspace: &Workspace,
+        profile: Option<&str>,
+        selection: &[String],
+    ) -> Command {
         // Tests print which tools they found here: see `TOOLS`.
-        let (words, option, last, ignored): (&[&str], _, &[&str], &[&str]) = if self.has_nextest {
+        let (words, option, last): (&[&str], _, &[&str]) = if self.has_nextest {
             let words = &["nextest", "run", "--no-fail-fast", "--no-tests=pass"];
             // The end of the output is shown when a test fails.
             let output = &["--success-output=immediate", "--failure-output=final"];
-            (words, "--cargo-profile", output, &["--run-ignored=only"])
+            (words, "--cargo-profile", output)
         } else {
             let words = &["test", "--no-fail-fast"];
-            (words, "--profile", &["--", "--show-output"], &["--ignored"])
+            (words, "--profile", &["--", "--show-output"])
         };
         let mut command = workspace.cargo(words);
         command.args(profile.map(|profile| [option, profile]).into_iter().flatten());
         command.args(selection).args(last);
-        if marked == Marked::Ignore {
-            command.args(ignored);
-        }
-        // Long tests run beside real servers, whose clients do not wait for ever.
-        shell::check(if profile == Some("long") { shell::patient(command) } else { command })
+        command
     }
 }
 
@@ -159,7 +157,7 @@ pub(super) fn tests(workspace: &Workspace) -> Findings {
     // tests that the loops of dense clocks stand behind.
     let baseline: Vec<String> = BASELINE.split(' ').map(str::to_owned).collect();
     for (selection, tools) in [(ordinary(workspace), &TOOLS[..1]), (baseline, &[])] {
-        judge(runner.run(workspace, None, &selection, Marked::No), tools, &mut findings);
+        judge(runner.run(workspace, None, &selection), tools, &mut findings);
     }
     findings
 }
@@ -168,7 +166,7 @@ pub(super) fn tests(workspace: &Workspace) -> Findings {
 pub(super) fn long_tests(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
     let runner = Runner::find(workspace, &mut findings);
-    let outcome = runner.run(workspace, Some("long"), &long(workspace), Marked::No);
+    let outcome = runner.run(workspace, Some("long"), &long(workspace));
     judge(outcome, &TOOLS[1..2], &mut findings);
     findings
 }
@@ -181,15 +179,27 @@ fn long(workspace: &Workspace) -> Vec<String> {
     selection
 }
 
-/// The tests marked `ignore`, which take minutes each: `cargo xtask integration` runs them.
-pub(crate) fn ignored_tests(workspace: &Workspace) -> Findings {
-    let mut findings = Findings::default();
-    let runner = Runner::find(workspace, &mut findings);
-    for selection in [ordinary(workspace), long(workspace)] {
-        let outcome = runner.run(workspace, Some("long"), &selection, Marked::Ignore);
-        judge(outcome, &[], &mut findings);
+/// The tests marked `ignore`, which take minutes each: `cargo xtask integration` runs them. Each is shown as it ends.
+pub(crate) fn ignored_tests(workspace: &Workspace) -> Result<bool, String> {
+    let runner = Runner::find(workspace, &mut Findings::default());
+    let mut selection = ["--all-features", "--tests", "--test=long"].map(str::to_owned).to_vec();
+    selection.extend(with_ignored_tests(workspace)?.iter().map(|name| format!("--package={name}")));
+    let mut command = runner.command(workspace, Some("long"), &selection);
+    command.arg(if runner.has_nextest { "--run-ignored=only" } else { "--ignored" });
+    shell::show(command)
+}
+
+/// The tests of other packages need no optimised build.
+fn with_ignored_tests(workspace: &Workspace) -> Result<BTreeSet<&str>, String> {
+    let mut names = BTreeSet::new();
+    for file in workspace.files()?.iter().filter(|file| file.ends_with(".rs")) {
+        let path = workspace.root.join(file);
+        if read(&path)?.lines().any(|line| line.trim_start().starts_with("#[ignore")) {
+            let owners = workspace.packages.iter().filter(|it| path.starts_with(it.folder()));
+            names.extend(owners.map(|package| package.name.as_str()));
+        }
     }
-    findings
+    Ok(names)
 }
 
 /// With its default features `concord` is built already, by the README's first command.
@@ -197,11 +207,7 @@ pub(super) fn processes(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
     let runner = Runner::find(workspace, &mut findings);
     let selection = ["--package=concord", "--test=processes"].map(str::to_owned);
-    judge(
-        runner.run(workspace, Some("release"), &selection, Marked::No),
-        &TOOLS[2..],
-        &mut findings,
-    );
+    judge(runner.run(workspace, Some("release"), &selection), &TOOLS[2..], &mut findings);
     findings
 }
 
@@ -210,9 +216,15 @@ fn judge(outcome: Result<String, String>, tools: &[Tool], findings: &mut Finding
         Ok(output) => {
             output.lines().filter_map(count).for_each(|count| findings.note(count));
             tools.iter().for_each(|tool| tool.find(&output, findings));
+            findings.absent.extend(absent_tools(&output).into_iter().map(str::to_owned));
         }
         Err(failure) => findings.failures.push(failure),
     }
+}
+
+/// Any test may print a line `tool absent: …`, and do less. Several may miss the same tool.
+fn absent_tools(output: &str) -> BTreeSet<&str> {
+    output.lines().filter_map(|line| line.trim_start().strip_prefix("tool absent: ")).collect()
 }
 
 /// Some tests need a tool that is not everywhere, and do less without it. They print a line `NAME tested: …`, a line
@@ -316,6 +328,22 @@ mod tests {
         let silent =
             ["clients", "applications"].map(|name| format!("no test printed which {name} it had"));
         assert_eq!(findings.failures, silent);
+    }
+
+    #[test]
+    fn each_absent_tool_is_named_once_and_fails_nothing() {
+        let output = "  tool absent: node: not installed\n  PASS x\n  tool absent: parallel: another program\n  tool absent: node: not installed\n";
+        let mut findings = Findings::default();
+        judge(Ok(output.to_owned()), &[], &mut findings);
+        assert_eq!(findings.absent, ["node: not installed", "parallel: another program"]);
+        assert_eq!(findings.verdict(), "PASS");
+    }
+
+    #[test]
+    fn only_packages_with_ignored_tests_are_built_for_them() {
+        let workspace = Workspace::load().unwrap();
+        let names = with_ignored_tests(&workspace).unwrap();
+        assert!(names.contains("checker") && !names.contains("xtask"), "{names:?}");
     }
 
     #[test]
