@@ -46,6 +46,9 @@ pub(crate) struct Args {
     /// Give the campaigns of the long tests N times their seeds.
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     times: u32,
+    /// Compile incrementally: the first run takes longer, those after a small change less.
+    #[arg(long)]
+    incremental: bool,
     /// Stop a step after this many minutes [default: 30, times `--times`].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     minutes_max: Option<u32>,
@@ -102,6 +105,7 @@ const REST: &[Group] = &[
             "no lint warns in long tests, nor without features",
             cargo::clippy_of_the_rest,
         ),
+        step("baseline", "clocks are right without vector instructions", cargo::baseline),
     ],
     &[
         step("long-tests", "campaigns and exhaustive cases hold", cargo::long_tests),
@@ -132,6 +136,7 @@ pub(crate) fn run(args: &Args) -> Answer {
     let groups = chosen(args)?;
     let mut workspace = Workspace::load()?;
     workspace.times = args.times;
+    workspace.is_built_once = !args.incremental;
     let limit = Duration::from_secs(60) * args.minutes_max.unwrap_or(MINUTES_MAX * args.times);
     let stop = || stop::descendants(process::id());
     let start = Instant::now();

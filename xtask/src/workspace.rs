@@ -19,6 +19,9 @@ pub(crate) struct Workspace {
     /// How many times their seeds the campaigns of the long tests have.
     #[serde(default = "once")]
     pub(crate) times: u32,
+    /// Whether ordinary builds do without the cache that speeds up the next one.
+    #[serde(default)]
+    pub(crate) is_built_once: bool,
 }
 
 const fn once() -> u32 {
@@ -73,6 +76,9 @@ impl Workspace {
     pub(crate) fn cargo(&self, words: &[&str]) -> Command {
         let mut command = shell::cargo();
         command.current_dir(&self.root).args(words).env("LONG_TIMES", self.times.to_string());
+        if self.is_built_once {
+            command.env("CARGO_PROFILE_DEV_INCREMENTAL", "false");
+        }
         command
     }
 

@@ -134,6 +134,7 @@ pub(super) fn crate_name(package: &Package) -> String {
 const PROFILE: &str = "
 [profile.dev]
 debug = \"line-tables-only\"
+incremental = false
 [profile.dev.package.\"*\"]
 debug = false
 ";

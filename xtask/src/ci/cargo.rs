@@ -68,13 +68,22 @@ fn clippy_driver() -> Option<PathBuf> {
     driver.is_file().then_some(driver)
 }
 
+/// Cargo for a command that runs no test. With huge pages the compiler's allocator saves it a twentieth of its time on Linux.
+fn compiling(workspace: &Workspace, words: &[&str]) -> Command {
+    let mut command = workspace.cargo(words);
+    if cfg!(target_os = "linux") {
+        command.env("MALLOC_CONF", "thp:always,metadata_thp:always");
+    }
+    command
+}
+
 fn lint(workspace: &Workspace, selections: &[Vec<String>]) -> Findings {
     if !shell::works(workspace.cargo(&["clippy", "--version"])) {
         return idle("clippy: no lint ran");
     }
     let mut findings = Findings::default();
     for selection in selections {
-        let mut command = workspace.cargo(&["clippy", "--quiet"]);
+        let mut command = compiling(workspace, &["clippy", "--quiet"]);
         command.arg("--target-dir").arg(checked(workspace));
         command.args(selection).args(["--", "-D", "warnings"]);
         findings.expect(shell::check(command));
@@ -137,7 +146,7 @@ impl Runner {
 /// The ordinary tests are built before they run, so that lints can be checked meanwhile.
 pub(super) fn compile(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
-    let mut command = workspace.cargo(&["test", "--quiet", "--no-run"]);
+    let mut command = compiling(workspace, &["test", "--quiet", "--no-run"]);
     command.args(ordinary(workspace));
     findings.expect(shell::check(command));
     findings
@@ -153,12 +162,16 @@ fn ordinary(workspace: &Workspace) -> Vec<String> {
 pub(super) fn tests(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
     let runner = Runner::find(workspace, &mut findings);
-    // With all features, every inner loop that this processor has; without, the baseline alone, in the
-    // tests that the loops of dense clocks stand behind.
-    let baseline: Vec<String> = BASELINE.split(' ').map(str::to_owned).collect();
-    for (selection, tools) in [(ordinary(workspace), &TOOLS[..1]), (baseline, &[])] {
-        judge(runner.run(workspace, None, &selection), tools, &mut findings);
-    }
+    judge(runner.run(workspace, None, &ordinary(workspace)), &TOOLS[..1], &mut findings);
+    findings
+}
+
+/// With all features the clocks use every inner loop that this processor has. Without features they use the baseline alone.
+pub(super) fn baseline(workspace: &Workspace) -> Findings {
+    let mut findings = Findings::default();
+    let runner = Runner::find(workspace, &mut findings);
+    let selection: Vec<String> = BASELINE.split(' ').map(str::to_owned).collect();
+    judge(runner.run(workspace, None, &selection), &[], &mut findings);
     findings
 }
 
