@@ -341,13 +341,16 @@ fn no_message_waits_for_a_link_that_has_failed() {
     let peer = listen();
     let config = alone(folder.path()).peer(NodeId(2), peer.local_addr().unwrap());
     let node = Node::start(config, &[NodeId(2)]).unwrap();
-    drop(peer.accept().unwrap());
+    let first = peer.accept().unwrap();
+    node.runtime.request((6, 0)).unwrap();
+    assert_eq!(node.hear(), 6);
+    drop(first);
     // The node dials again, and this handshake gets no answer.
     let _second = peer.accept().unwrap();
     node.runtime.request((7, 0)).unwrap();
     assert_eq!(node.hear(), 7);
     let status = node.runtime.status().unwrap();
-    assert_eq!((status.links[0].waiting_bytes, status.dropped), (0, 1));
+    assert_eq!((status.links[0].waiting_bytes, status.dropped), (0, 2));
 }
 
 #[test]

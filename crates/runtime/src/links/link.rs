@@ -61,8 +61,10 @@ pub(super) struct Link {
     pub(super) reason: String,
     /// Whether the peer has answered, or could not be reached.
     pub(super) is_tried: bool,
-    /// It has neither been up nor failed. Its messages wait, in the form of `VERSION`.
-    is_opening: bool,
+    /// While it has neither been up nor failed: how many messages wait, in the form of `VERSION`.
+    opening: Option<u64>,
+    /// The messages that have waited in vain.
+    pub(super) dropped: u64,
 }
 
 pub(super) enum State {
@@ -91,7 +93,8 @@ impl Link {
             heard: None,
             reason: "not connected yet".into(),
             is_tried: false,
-            is_opening: true,
+            opening: Some(0),
+            dropped: 0,
         }
     }
 
@@ -99,8 +102,14 @@ impl Link {
         matches!(self.state, State::Up(_))
     }
 
-    pub(super) const fn takes_messages(&self) -> bool {
-        self.is_up() || self.is_opening
+    /// Where to append a message. `None`: the link has failed, or there is no room.
+    pub(super) fn place(&mut self, is_bulk: bool, bytes_max: usize) -> Option<&mut Vec<u8>> {
+        if !self.is_up() && self.opening.is_none() {
+            return None;
+        }
+        let place = self.queue.place(is_bulk, bytes_max)?;
+        self.opening = self.opening.map(|messages| messages + 1);
+        Some(place)
     }
 
     /// Whether bytes wait for the socket.
@@ -183,7 +192,7 @@ impl Link {
                         self.state = State::Up(stream);
                         self.due = Instant::now();
                         self.is_tried = true;
-                        self.is_opening = false;
+                        self.opening = None;
                         self.pause = PAUSE_MIN;
                         self.reason.clear();
                     }
@@ -304,10 +313,10 @@ impl Link {
 
     /// One of the two nodes stores the identity of the other one first. The link is dialled again soon, and stays opening.
     fn put_off(&mut self, reason: String) {
-        let kept = (mem::take(&mut self.queue), self.is_opening);
+        let kept = (mem::take(&mut self.queue), self.opening.take());
         self.pause = PAUSE_MIN;
         self.fail(reason);
-        (self.queue, self.is_opening) = kept;
+        (self.queue, self.opening) = kept;
     }
 
     pub(super) fn write(&mut self) {
@@ -325,7 +334,7 @@ impl Link {
         // The peer may be upgraded meanwhile.
         self.version = VERSION;
         self.queue = Queue::default();
-        self.is_opening = false;
+        self.dropped += self.opening.take().unwrap_or(0);
         self.heard = None;
         self.is_tried = true;
         self.reason = reason;

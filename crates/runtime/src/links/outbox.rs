@@ -136,10 +136,7 @@ impl Outbox {
     ) -> Result<(), FrameError> {
         let link = self.links.iter_mut().find(|link| link.peer == peer && !link.is_closed());
         let (version, place) = match link {
-            Some(link) if link.takes_messages() => {
-                (link.version, link.queue.place(is_bulk, self.bytes_max))
-            }
-            Some(_) => (VERSION, None),
+            Some(link) => (link.version, link.place(is_bulk, self.bytes_max)),
             None => {
                 let version = self.identity.lives().answers_in(peer);
                 let waiting = waiting(&mut self.answers, peer);
@@ -256,8 +253,8 @@ impl Outbox {
     }
 
     /// Messages that were not sent.
-    pub(crate) const fn dropped(&self) -> u64 {
-        self.dropped
+    pub(crate) fn dropped(&self) -> u64 {
+        self.dropped + self.links.iter().map(|link| link.dropped).sum::<u64>()
     }
 
     pub(crate) fn states(&self) -> Vec<LinkState> {
