@@ -37,7 +37,7 @@ const STORES: [(&str, bool); 4] =
 fn read(name: &str) -> Option<Vec<u8>> {
     let path = folder().join(name);
     if !path.exists() {
-        println!("tool absent: the histories of real systems, which no clone has");
+        println!("tool absent: histories of real systems: not in {}", folder().display());
         return None;
     }
     Some(fs::read(path).expect("a readable file"))

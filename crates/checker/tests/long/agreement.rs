@@ -104,7 +104,7 @@ fn a_whole_store_gets_the_verdict_of_its_keys() {
         assert_eq!(holds, split.holds(), "{history:#?}");
         held += u64::from(holds);
     }
-    assert!(held > 5_000 && held < 9_500, "{held}");
+    assert!(held > times(5_000) && held < times(9_500), "{held}");
 }
 
 /// Three operations of seven kinds, in all ninety ways to overlap.

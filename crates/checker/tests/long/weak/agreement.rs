@@ -139,7 +139,7 @@ fn levels_without_sessions_and_adyas_agree_with_the_definition() {
     }
     println!("held, violated, open: {counts:?}");
     for [held, violated, open] in counts {
-        assert!(held > 400 && violated > 400 && open < 120, "{counts:?}");
+        assert!(held > 400 && violated > 400 && open < times(120), "{counts:?}");
     }
 }
 
