@@ -49,7 +49,7 @@ pub(crate) struct Args {
     /// Compile incrementally: the first run takes longer, those after a small change less.
     #[arg(long)]
     incremental: bool,
-    /// Stop a step after this many minutes [default: 30, times `--times`].
+    /// Stop a step after this many minutes [default: 45, times `--times`].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     minutes_max: Option<u32>,
     /// List the steps and what each requires.
@@ -57,10 +57,12 @@ pub(crate) struct Args {
     list: bool,
 }
 
-/// Twice the time of the longest step on two slow cores.
-const MINUTES_MAX: u32 = 30;
+/// Three times the longest step on two slow cores.
+const MINUTES_MAX: u32 = 45;
 /// How often the programs of a late step are stopped: it goes on with its next command.
 const STOP_PAUSE: Duration = Duration::from_millis(500);
+/// Then the gate gives up: a program that has lost its parent is not found, and may hold the output of a step.
+const STOPS_MAX: u32 = 240;
 
 struct Step {
     name: &'static str,
@@ -176,9 +178,10 @@ fn side_by_side(
         let running: Vec<_> = group.iter().copied().enumerate().map(start).collect();
         // Now the loop ends with the last step.
         drop(sender);
-        let mut results = Vec::new();
-        let mut is_late = false;
+        let mut results: Vec<(usize, Outcome)> = Vec::new();
+        let mut stops = 0;
         loop {
+            let is_late = stops > 0;
             let left = deadline.saturating_duration_since(Instant::now());
             match ended.recv_timeout(if is_late { STOP_PAUSE } else { left }) {
                 Ok((at, (elapsed, mut findings))) => {
@@ -192,10 +195,16 @@ fn side_by_side(
                     results.push((at, (name, elapsed, findings)));
                 }
                 Err(RecvTimeoutError::Timeout) => {
-                    is_late = true;
-                    if let Err(error) = stop() {
+                    stops += 1;
+                    let stopped = stop().and_then(|()| {
+                        (stops < STOPS_MAX).then_some(()).ok_or("its output stays open".to_owned())
+                    });
+                    if let Err(error) = stopped {
                         // The scope would wait for the step for ever.
-                        eprintln!("error: a step does not end, and cannot be stopped: {error}");
+                        let late =
+                            (0..group.len()).filter(|at| results.iter().all(|it| it.0 != *at));
+                        let late = late.map(|at| group[at].name).collect::<Vec<_>>().join(", ");
+                        eprintln!("error: {late} does not end, and cannot be stopped: {error}");
                         process::exit(2);
                     }
                 }

@@ -1,7 +1,7 @@
 //! Stops the programs of steps that do not end.
 //!
 //! A test that hangs is the grandchild of a cargo, and holds the pipe from which its step reads. So all descendants of the gate
-//! are stopped. They stay in the gate's process group, where an interrupt from the terminal reaches them.
+//! are stopped. A process group for each step would keep an interrupt from the terminal away from them.
 
 use std::process::Command;
 
@@ -9,13 +9,17 @@ use crate::shell;
 
 /// Kills every program that `ancestor` has started, directly or not.
 pub(super) fn descendants(ancestor: u32) -> Result<(), String> {
-    let mut list = Command::new("ps");
-    list.args(["-A", "-o", "pid=", "-o", "ppid="]);
-    let found = below(ancestor, &shell::check(list)?);
+    let found = below(ancestor, &shell::check(list())?);
     // The shell has `kill` where the system has no such program. It fails for those that have ended meanwhile, such as `ps`.
     let mut kill = Command::new("sh");
     kill.args(["-c", "kill -9 \"$@\"", "sh"]).args(found.iter().map(u32::to_string));
     shell::run(kill, None).map(drop)
+}
+
+fn list() -> Command {
+    let mut command = Command::new("ps");
+    command.args(["-A", "-o", "pid=", "-o", "ppid="]);
+    command
 }
 
 /// `list` has a line for each process: its number, and that of its parent. Parents come before their children in the result, so
@@ -51,6 +55,9 @@ mod tests {
         use std::io::{BufRead, BufReader, Read};
         use std::process::Stdio;
 
+        if !shell::works(list()) {
+            return println!("tool absent: ps: the gate cannot stop a step that does not end");
+        }
         let mut command = Command::new("sh");
         command.args(["-c", "sh -c 'sleep 30 & echo started; wait; echo slept'; echo over"]);
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
