@@ -88,7 +88,8 @@ use model::Model;
 /// worst. Session guarantees: O(n log n), writes follow reads O(n · k).
 ///
 /// The function calls `keep_going` before any work and then every few thousand cheap steps. [`Limits::bytes_max`]
-/// bounds the memory.
+/// bounds the memory. Its default is enough for a million operations of 1,000 sessions. With 20,000 sessions and 100,000 keys
+/// they take 2.5 GB.
 ///
 /// ```
 /// use checker::causal::{check, of_operations};

@@ -42,7 +42,12 @@ fn large(count: u64, sessions: u64, keys: u64) -> Transactions {
 
 fn measure(level: Consistency, count: u64, sessions: u64, keys: u64) {
     let history = large(count, sessions, keys);
-    let judgement = check(&history, level, &Limits::default(), &mut || true);
+    // The clocks of 20,000 sessions take 2.5 GB, more than the default allows.
+    let mut limits = Limits::default();
+    if sessions > 1_000 {
+        limits.bytes_max = limits.bytes_max.saturating_mul(4);
+    }
+    let judgement = check(&history, level, &limits, &mut || true);
     let Judgement::Holds(certificate) = judgement else {
         panic!("{level}: {judgement:?}");
     };
