@@ -195,11 +195,17 @@ fn long(workspace: &Workspace) -> Vec<String> {
 /// The tests marked `ignore`, which take minutes each: `cargo xtask integration` runs them. Each is shown as it ends.
 pub(crate) fn ignored_tests(workspace: &Workspace) -> Result<bool, String> {
     let runner = Runner::find(workspace, &mut Findings::default());
-    let mut selection = ["--all-features", "--tests", "--test=long"].map(str::to_owned).to_vec();
-    selection.extend(with_ignored_tests(workspace)?.iter().map(|name| format!("--package={name}")));
-    let mut command = runner.command(workspace, Some("long"), &selection);
-    command.arg(if runner.has_nextest { "--run-ignored=only" } else { "--ignored" });
-    shell::show(command)
+    let packages = with_ignored_tests(workspace)?;
+    let mut have_passed = true;
+    // Beside `--tests`, cargo disregards the name of a program.
+    for programs in ["--tests", "--test=long"] {
+        let mut selection = vec!["--all-features".to_owned(), programs.to_owned()];
+        selection.extend(packages.iter().map(|name| format!("--package={name}")));
+        let mut command = runner.command(workspace, Some("long"), &selection);
+        command.arg(if runner.has_nextest { "--run-ignored=only" } else { "--ignored" });
+        have_passed &= shell::show(command)?;
+    }
+    Ok(have_passed)
 }
 
 /// The tests of other packages need no optimised build.
