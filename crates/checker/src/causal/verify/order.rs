@@ -34,7 +34,10 @@ struct Replay {
     is_convergent: bool,
     placed: Placed,
     clocks: Vec<Rc<Clock>>,
-    /// The clock of each write until its last reader has joined it, and the number of readers left.
+    /// For each operation the one whose clock it joins: the write that it read. An indeterminate write with a reader joins the
+    /// previous operation of its session, because later ones may stand before it in the order and are not in its past.
+    joined: Vec<Option<usize>>,
+    /// The clock of each such operation until its last reader has joined it, and the number of readers left.
     snapshots: Vec<Option<Rc<Clock>>>,
     readers: Vec<usize>,
     /// The writes placed so far, by key and session, and when each was placed.
@@ -49,9 +52,17 @@ struct Replay {
 impl Replay {
     fn new(lines: &Lines, is_convergent: bool) -> Self {
         let count = lines.all.len();
+        let mut joined: Vec<_> = lines.all.iter().map(|line| line.source).collect();
+        for source in lines.all.iter().filter_map(|line| line.source) {
+            if let (Some(write), Some(joined)) = (lines.all.get(source), joined.get_mut(source))
+                && write.ending == Ending::Indeterminate
+            {
+                *joined = write.previous;
+            }
+        }
         let mut readers = vec![0_usize; count];
-        for line in &lines.all {
-            if let Some(readers) = line.source.and_then(|source| readers.get_mut(source)) {
+        for source in joined.iter().flatten() {
+            if let Some(readers) = readers.get_mut(*source) {
                 *readers = readers.saturating_add(1);
             }
         }
@@ -59,6 +70,7 @@ impl Replay {
             is_convergent,
             placed: Placed::new(lines),
             clocks: vec![Rc::default(); lines.sessions_count],
+            joined,
             snapshots: vec![None; count],
             readers,
             writes: BTreeMap::new(),
@@ -71,15 +83,15 @@ impl Replay {
 
     fn step(&mut self, operation: OperationId, line: &Line) -> Result<(), Error> {
         self.time = self.time.saturating_add(1);
-        let clock = self.clocks.get(line.session).cloned().unwrap_or_default();
-        let mut clock = self.learn(line, clock);
-        if !self.is_right(line, &clock) {
-            return Err(Error::WitnessIllegal { operation });
-        }
         let mut session = line.session;
         if line.ending == Ending::Indeterminate {
             session = self.next_session;
             self.next_session = session.saturating_add(1);
+        }
+        let clock = self.clocks.get(session).cloned().unwrap_or_default();
+        let mut clock = self.learn(operation, clock);
+        if !self.is_right(line, &clock) {
+            return Err(Error::WitnessIllegal { operation });
         }
         if let Some((key, _)) = line.written {
             self.write(key, session, operation.0, &clock);
@@ -96,9 +108,9 @@ impl Replay {
         Ok(())
     }
 
-    /// The clock joined with that of the write that this operation read.
-    fn learn(&mut self, line: &Line, mut clock: Rc<Clock>) -> Rc<Clock> {
-        if let Some(source) = line.source
+    /// The clock joined with that of the operation that `joined` names for this one.
+    fn learn(&mut self, operation: OperationId, mut clock: Rc<Clock>) -> Rc<Clock> {
+        if let Some(source) = self.joined.get(operation.0).copied().flatten()
             && let Some(snapshot) = self.snapshots.get_mut(source)
             && let Some(readers) = self.readers.get_mut(source)
             && let Some(theirs) = snapshot.clone()

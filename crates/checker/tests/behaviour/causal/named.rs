@@ -390,6 +390,20 @@ fn a_long_chain_of_readers_does_not_overflow_a_stack_or_forget_the_beginning() {
 }
 
 #[test]
+fn the_past_of_an_indeterminate_write_has_the_earlier_operations_of_its_session_and_no_others() {
+    let order = |places: [usize; 4]| Certificate::Order(places.map(OperationId).to_vec());
+    let (lost, other) = (timed_out(w(0, 'y', 1)), w(0, 'x', 2));
+    for level in [Causal, CausalConvergence] {
+        // The write of x stands first in both orders, and the reader of y misses it.
+        let later = history(&[lost, other, r(1, 'y', 1), r(1, 'x', 0)]);
+        assert_eq!(verify(&later, level, &order([1, 0, 2, 3])), Ok(()), "{level}");
+        let earlier = history(&[other, lost, r(1, 'y', 1), r(1, 'x', 0)]);
+        let illegal = Error::WitnessIllegal { operation: OperationId(3) };
+        assert_eq!(verify(&earlier, level, &order([0, 1, 2, 3])), Err(illegal), "{level}");
+    }
+}
+
+#[test]
 fn verify_refuses_every_kind_of_wrong_certificate() {
     let ops = [w(0, 'x', 1), w(1, 'x', 2), r(2, 'x', 1), r(2, 'x', 2), failed(w(3, 'x', 3))];
     let history = history(&ops);
