@@ -33,7 +33,7 @@ pub(crate) struct Args {
     /// One protocol only, by the name that `concord sim --protocol` takes.
     #[arg(long, default_value = "all", value_name = "NAME")]
     protocol: String,
-    /// Leave out the tests marked `ignore`, which take an hour.
+    /// Leave out the tests marked `ignore`, which take half an hour.
     #[arg(long)]
     only_campaigns: bool,
 }
