@@ -194,7 +194,9 @@ fn long(workspace: &Workspace) -> Vec<String> {
 
 /// The tests marked `ignore`, which take minutes each: `cargo xtask integration` runs them. Each is shown as it ends.
 pub(crate) fn ignored_tests(workspace: &Workspace) -> Result<bool, String> {
-    let runner = Runner::find(workspace, &mut Findings::default());
+    let mut findings = Findings::default();
+    let runner = Runner::find(workspace, &mut findings);
+    findings.absent.iter().for_each(|tool| println!("ABSENT: {tool}"));
     let packages = with_ignored_tests(workspace)?;
     let mut have_passed = true;
     // Beside `--tests`, cargo disregards the name of a program.
