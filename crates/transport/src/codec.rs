@@ -9,7 +9,7 @@ use bincode::error::EncodeError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::FrameError;
+use crate::{EncodingError, FrameError};
 
 mod body;
 
@@ -60,7 +60,7 @@ pub trait Codec {
 ///   endless loop.
 ///
 /// Like bincode itself it does not support serde's `flatten`, `untagged`, internally tagged enums
-/// and skipped fields.
+/// and fields that are skipped in one direction or by a condition. [`verify`](Self::verify) detects them.
 ///
 /// ```
 /// use transport::{Bincode, Codec, FrameError};
@@ -71,6 +71,55 @@ pub trait Codec {
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub struct Bincode;
 
+impl Bincode {
+    /// Checks that the encoding of `value` can be decoded again, and that decoding consumes all of it.
+    ///
+    /// It encodes twice and decodes once. Values may nest 112 deep here, so that they still decode inside a message.
+    ///
+    /// # Errors
+    ///
+    /// The cause, with the serde attributes that typically lead to it.
+    ///
+    /// ```
+    /// use transport::{Bincode, EncodingError};
+    /// #[derive(serde::Deserialize, serde::Serialize)]
+    /// struct Deposit {
+    ///     #[serde(skip_serializing_if = "Option::is_none")]
+    ///     note: Option<String>,
+    /// }
+    /// assert_eq!(Bincode::verify(&Deposit { note: Some("rent".into()) }), Ok(()));
+    /// assert_eq!(Bincode::verify(&Deposit { note: None }), Err(EncodingError::Mismatch));
+    /// ```
+    pub fn verify<T: Serialize + DeserializeOwned>(value: &T) -> Result<(), EncodingError> {
+        let mut bytes = Vec::new();
+        let len = write(value, &mut bytes, usize::MAX).map_err(|error| match error {
+            EncodeError::Serde(bincode::serde::EncodeError::SequenceMustHaveLength) => {
+                EncodingError::UnknownLength
+            }
+            _ => EncodingError::Unserializable,
+        })?;
+        let decoded: T = body::decode_with_margin(&bytes)?;
+        // With a skipped field, the bytes may happen to be those of another value. Lengths are compared because the order of a
+        // hash map differs between two equal values.
+        match write(&decoded, &mut bytes, 0) {
+            Ok(again) if again == len => Ok(()),
+            _ => Err(EncodingError::Mismatch),
+        }
+    }
+}
+
+/// Appends at most `bytes_max` bytes of the encoding, and returns its whole length.
+#[inline]
+fn write<T: Serialize + ?Sized>(
+    value: &T,
+    out: &mut Vec<u8>,
+    bytes_max: usize,
+) -> Result<u64, EncodeError> {
+    let mut writer = LimitedWriter { out, left: bytes_max, len: 0 };
+    bincode::serde::encode_into_writer(value, &mut writer, bincode::config::standard())?;
+    Ok(writer.len)
+}
+
 impl Codec for Bincode {
     fn encode<T: Serialize + ?Sized>(
         &self,
@@ -79,16 +128,12 @@ impl Codec for Bincode {
         bytes_max: usize,
     ) -> Result<(), FrameError> {
         let start = out.len();
-        let mut writer = LimitedWriter { out: &mut *out, left: bytes_max, len: 0 };
-        let config = bincode::config::standard();
-        let outcome = bincode::serde::encode_into_writer(value, &mut writer, config);
-        let len = writer.len;
-        let outcome = match outcome {
+        let outcome = match write(value, out, bytes_max) {
             Err(error) => Err(FrameError::Unencodable { reason: reason_of(&error) }),
-            Ok(()) if len > bytes_max as u64 => {
+            Ok(len) if len > bytes_max as u64 => {
                 Err(FrameError::Oversized { len, max: bytes_max as u64 })
             }
-            Ok(()) => Ok(()),
+            Ok(_) => Ok(()),
         };
         if outcome.is_err() {
             out.truncate(start);

@@ -1,8 +1,9 @@
 //! The context of a step: the clocks, the choices and the outbox.
 
+use alloc::vec::Vec;
 use core::fmt;
 
-use crate::{Choose, Effect, EffectOf, Effects, NodeId, Process, Time, Token};
+use crate::{Choose, Effect, EffectOf, Effects, NodeId, Process, Time, Token, Warning};
 
 /// The environment as a process sees it during one step.
 ///
@@ -45,6 +46,7 @@ pub struct Context<'a, P: Process> {
     wall: Time,
     choices: &'a mut dyn Choose,
     effects: &'a mut Effects<P>,
+    warnings: Option<&'a mut Vec<Warning>>,
 }
 
 impl<'a, P: Process> Context<'a, P> {
@@ -55,7 +57,24 @@ impl<'a, P: Process> Context<'a, P> {
         choices: &'a mut dyn Choose,
         effects: &'a mut Effects<P>,
     ) -> Self {
-        Self { now, wall, choices, effects }
+        Self { now, wall, choices, effects, warnings: None }
+    }
+
+    /// Collects the [warnings](Self::warn) of this step in `warnings`. Without this call they are discarded.
+    #[must_use]
+    pub const fn with_warnings(mut self, warnings: &'a mut Vec<Warning>) -> Self {
+        self.warnings = Some(warnings);
+        self
+    }
+
+    /// Reports a problem to the operator. It waits for no record, and passes through wrappers by itself.
+    ///
+    /// A process warns when a problem arises, not in every step while it lasts.
+    #[cold]
+    pub fn warn(&mut self, warning: Warning) {
+        if let Some(warnings) = &mut self.warnings {
+            warnings.push(warning);
+        }
     }
 
     /// This node's monotonic clock. It never goes back, and it may run fast or slow.
@@ -183,6 +202,7 @@ impl<'a, P: Process> Context<'a, P> {
             wall: self.wall,
             choices: &mut *self.choices,
             effects: inner,
+            warnings: self.warnings.as_deref_mut(),
         });
     }
 

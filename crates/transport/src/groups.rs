@@ -61,6 +61,7 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 use core::{fmt, mem};
 
+use crate::limits::Verify;
 use crate::{Context, Disk, Effect, Effects, INPUTS_PER_WAKE, Input, LimitError, Limits};
 use crate::{NodeId, Process, Recover, Rules, Time, Token};
 
@@ -85,6 +86,7 @@ pub struct Groups<P: Recover> {
     closed: BTreeSet<GroupId>,
     places: Places,
     weigh: fn(&P::Record) -> usize,
+    verify: Verify<P::Record>,
     /// Groups that wrote, each with its newest record of that step, until they know that it is durable.
     unsynced: VecDeque<(Token, GroupId)>,
     durable_to: Token,
@@ -181,9 +183,34 @@ impl<P: Recover<Record: Clone>> Process for Groups<P> {
     }
 
     fn fit(&mut self, limits: Limits<Self::Record>) -> Result<(), LimitError> {
-        let limits = limits.inside(RECORD_BYTES);
+        let limits = limits.inside(RECORD_BYTES).verified_by(self.verify);
         self.limits = Some(limits);
         self.members.values_mut().try_for_each(|member| member.process.fit(limits))
+    }
+
+    fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
+        let mut asked: BTreeMap<GroupId, Vec<P::Request>> = BTreeMap::new();
+        for request in queued {
+            match request {
+                Request::Ask { group, request } if self.members.contains_key(&group) => {
+                    asked.entry(group).or_default().push(request);
+                }
+                Request::Ask { group, request } => cx.emit_early(Event::Absent { group, request }),
+                Request::Open { group, .. } | Request::Close { group } => {
+                    cx.emit_early(Event::Refused { group, refusal: Refusal::Stopped });
+                }
+            }
+        }
+        for (&group, member) in &mut self.members {
+            let queued = asked.remove(&group).unwrap_or_default();
+            let shut_down = |cx: &mut Context<'_, P>| member.process.shut_down(queued, cx);
+            cx.nested_apart(&mut self.effects, member.newest, shut_down);
+            for effect in self.effects.drain() {
+                if let Effect::Emit { event, after } = effect {
+                    cx.emit_after(Event::Told { group, event }, after);
+                }
+            }
+        }
     }
 
     fn rules(&self) -> Rules {

@@ -34,6 +34,9 @@ pub use disk::Disk;
 mod effect;
 pub use effect::{Effect, EffectOf, Effects};
 
+mod encoding;
+pub use encoding::EncodingError;
+
 mod ends;
 pub use ends::{Ended, Ends};
 
@@ -68,10 +71,13 @@ mod rules;
 pub use rules::Rules;
 
 mod standing;
-pub use standing::Standing;
+pub use standing::{Founding, Standing};
 
 mod time;
 pub use time::Time;
+
+mod warning;
+pub use warning::Warning;
 
 mod weakness;
 pub use weakness::weakness;

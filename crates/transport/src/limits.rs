@@ -4,6 +4,11 @@ use core::fmt;
 
 use thiserror::Error;
 
+use crate::EncodingError;
+
+/// Checks that a value survives encoding and decoding.
+pub(crate) type Verify<R> = fn(&R) -> Result<(), EncodingError>;
+
 /// How long the messages and records of a process may be: [`Process::fit`](crate::Process::fit) receives it.
 ///
 /// ```
@@ -15,6 +20,7 @@ pub struct Limits<R> {
     bytes_max: usize,
     is_chosen: bool,
     measure: Option<fn(&R) -> usize>,
+    verify: Option<Verify<R>>,
 }
 
 /// A limit that was set for the process contradicts one that was set for its environment.
@@ -38,7 +44,7 @@ impl<R> Limits<R> {
     /// No message and no record may take more bytes. The limit is a default of the environment.
     #[must_use]
     pub const fn new(bytes_max: usize) -> Self {
-        Self { bytes_max, is_chosen: false, measure: None }
+        Self { bytes_max, is_chosen: false, measure: None, verify: None }
     }
 
     /// Says that a program has set the limit. Limits of the process that do not fit are an error then. Otherwise they
@@ -56,11 +62,18 @@ impl<R> Limits<R> {
         self
     }
 
+    /// Sets the function that checks whether a record can be decoded again.
+    #[must_use]
+    pub const fn verified_by(mut self, verify: fn(&R) -> Result<(), EncodingError>) -> Self {
+        self.verify = Some(verify);
+        self
+    }
+
     /// The limits for a process inside this one, whose messages and records become `bytes` longer.
     #[must_use]
     pub const fn inside<Q>(&self, bytes: usize) -> Limits<Q> {
         let bytes_max = self.bytes_max.saturating_sub(bytes);
-        Limits { bytes_max, is_chosen: self.is_chosen, measure: None }
+        Limits { bytes_max, is_chosen: self.is_chosen, measure: None, verify: None }
     }
 
     /// The most bytes of a message or a record.
@@ -80,6 +93,22 @@ impl<R> Limits<R> {
     pub fn measure(&self, record: &R) -> Option<usize> {
         self.measure.map(|measure| measure(record))
     }
+
+    /// Checks that a record can be decoded again. An environment that does not encode accepts every record.
+    ///
+    /// # Errors
+    ///
+    /// The record must not be stored or sent.
+    ///
+    /// ```
+    /// use transport::{EncodingError, Limits};
+    /// let limits = Limits::<u64>::new(100);
+    /// assert_eq!(limits.verify(&7), Ok(()));
+    /// assert!(limits.verified_by(|_| Err(EncodingError::Mismatch)).verify(&7).is_err());
+    /// ```
+    pub fn verify(&self, record: &R) -> Result<(), EncodingError> {
+        self.verify.map_or(Ok(()), |verify| verify(record))
+    }
 }
 
 impl<R> Clone for Limits<R> {
@@ -96,6 +125,7 @@ impl<R> fmt::Debug for Limits<R> {
             .field("bytes_max", &self.bytes_max)
             .field("is_chosen", &self.is_chosen)
             .field("measures", &self.measure.is_some())
+            .field("verifies", &self.verify.is_some())
             .finish()
     }
 }

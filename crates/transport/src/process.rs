@@ -6,7 +6,8 @@
 //! 2. *Total*: no input panics. What cannot be done is refused with an event; a refused request was
 //!    not executed.
 //! 3. *Ends*: every request gets exactly one final event, unless its process crashes first. Events
-//!    that implement [`Ends`](crate::Ends) say which they are.
+//!    that implement [`Ends`](crate::Ends) say which they are. Stopping a node counts as a crash, unless the
+//!    process implements [`Process::shut_down`].
 //! 4. *Bounded*: queues, loops and memory have limits that the configuration names.
 //!
 //! # Rules an environment keeps
@@ -31,7 +32,7 @@
 
 use alloc::vec::Vec;
 
-use crate::{Context, Effects, LimitError, Limits, NodeId, Rules, Standing, Time, Token};
+use crate::{Context, Effects, Founding, LimitError, Limits, NodeId, Rules, Standing, Time, Token};
 
 /// How many inputs an environment steps at most before it wakes a process whose deadline is past.
 /// Without a limit, a queue that is never empty would starve heartbeats and batches.
@@ -111,6 +112,21 @@ pub trait Process: Sized {
         Ok(())
     }
 
+    /// As [`fit`](Self::fit), with the functions that measure and verify *messages*: for a process whose messages carry
+    /// values of the user that no record contains. A wrapper with the same messages passes the call on.
+    fn fit_messages(&mut self, limits: Limits<Self::Message>) {
+        let _ = limits;
+    }
+
+    /// The last call before a node exits, whether it was stopped or has failed: the process emits a final event for each open
+    /// request, and for each of the `queued` ones, which were accepted but never stepped.
+    ///
+    /// It may come without [`Input::Start`], or after a step has panicked. The environment delivers only events that wait for no
+    /// further record, and discards all other effects. A wrapper passes the call on.
+    fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
+        let _ = (queued, cx);
+    }
+
     /// The rules of the log that bind others. The environment asks after every step, before it carries out its effects.
     fn rules(&self) -> Rules {
         Rules::default()
@@ -119,6 +135,11 @@ pub trait Process: Sized {
     /// This node's view of its cluster. The environment asks between steps, a few times a second.
     fn standing(&self) -> Standing {
         Standing::default()
+    }
+
+    /// How the cluster is founded. The environment asks together with [`standing`](Self::standing), and a wrapper passes on both.
+    fn founding(&self) -> Founding {
+        Founding::default()
     }
 }
 

@@ -31,3 +31,34 @@ pub struct Standing {
     /// Whether this node was a member by its own log, and perhaps is one.
     pub was_member: bool,
 }
+
+/// How the cluster of a node is founded: [`Process::founding`](crate::Process::founding) returns it.
+///
+/// ```
+/// use transport::{Founding, NodeId};
+/// let founding = Founding::new([1, 2, 3].map(NodeId).into(), false);
+/// assert!(!founding.waits_for_all && Founding::default().waits_for_all);
+/// ```
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+#[non_exhaustive]
+pub struct Founding {
+    /// The members that the first entry of the log names, in ascending order. Empty: the node does not have that entry. An
+    /// environment remembers them, and keeps nodes with different initial members apart.
+    pub initial_members: Vec<NodeId>,
+    /// Whether a node with an empty log starts only after it has reached all of [`Standing::members`] once. Default: yes.
+    pub waits_for_all: bool,
+}
+
+impl Founding {
+    /// A value with these fields.
+    #[must_use]
+    pub const fn new(initial_members: Vec<NodeId>, waits_for_all: bool) -> Self {
+        Self { initial_members, waits_for_all }
+    }
+}
+
+impl Default for Founding {
+    fn default() -> Self {
+        Self::new(Vec::new(), true)
+    }
+}

@@ -22,7 +22,7 @@ use serde::de::{
     SeqAccess, VariantAccess, Visitor,
 };
 
-use crate::FrameError;
+use crate::{EncodingError, FrameError};
 
 /// How deep values may nest: a struct in a list in an option is three.
 const DEPTH_MAX: u32 = 128;
@@ -30,12 +30,33 @@ const DEPTH_MAX: u32 = 128;
 /// How many elements without bytes one body may hold, over all its sequences and maps.
 const EMPTY_ELEMENTS_MAX: u32 = 1 << 16;
 
+/// The levels that messages and records may add around a value that was verified.
+const DEPTH_MARGIN: u32 = 16;
+
+const TOO_DEEP: &str = "values nest too deep";
+const NO_TYPES: &str = "the format does not name its types";
+
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, FrameError> {
+    decode_to_depth(bytes, DEPTH_MAX)
+}
+
+/// Decodes a value that must also decode as a part of another one.
+pub(super) fn decode_with_margin<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, EncodingError> {
+    decode_to_depth(bytes, DEPTH_MAX - DEPTH_MARGIN).map_err(|error| match error {
+        FrameError::Malformed { reason, .. } if reason == TOO_DEEP => EncodingError::TooDeep,
+        FrameError::Malformed { reason, .. } if reason == NO_TYPES => {
+            EncodingError::NotSelfDescribing
+        }
+        _ => EncodingError::Mismatch,
+    })
+}
+
+fn decode_to_depth<T: DeserializeOwned>(bytes: &[u8], depth_left: u32) -> Result<T, FrameError> {
     let mut input = Input {
         decoder: DecoderImpl::new(Rest(bytes), standard(), ()),
         empty_elements_left: EMPTY_ELEMENTS_MAX,
     };
-    let outcome = T::deserialize(Value { input: &mut input, depth_left: DEPTH_MAX });
+    let outcome = T::deserialize(Value { input: &mut input, depth_left });
     let left = input.left();
     match outcome {
         Ok(_) if left > 0 => Err(FrameError::TrailingBytes { count: left }),
@@ -120,7 +141,7 @@ impl<'a, 'de> Value<'a, 'de> {
     fn deeper(self) -> Result<Self, DecodeError> {
         match self.depth_left.checked_sub(1) {
             Some(depth_left) => Ok(Self { depth_left, ..self }),
-            None => Err(DecodeError::Other("values nest too deep")),
+            None => Err(DecodeError::Other(TOO_DEEP)),
         }
     }
 
@@ -258,7 +279,7 @@ impl<'de> Deserializer<'de> for Value<'_, 'de> {
     }
 
     fn deserialize_any<V: Visitor<'de>>(self, _visitor: V) -> Result<V::Value, DecodeError> {
-        Err(DecodeError::Other("the format does not name its types"))
+        Err(DecodeError::Other(NO_TYPES))
     }
 
     as_another! {

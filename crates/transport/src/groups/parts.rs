@@ -110,6 +110,9 @@ pub enum Refusal {
         /// The error of the process.
         reason: String,
     },
+    /// The node stopped before it handled the request.
+    #[error("the node has stopped")]
+    Stopped,
 }
 
 /// Requests of different groups need different names here. A request that is handed back has none.

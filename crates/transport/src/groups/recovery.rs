@@ -110,6 +110,7 @@ where
             closed: closed.into_keys().collect(),
             places: log,
             weigh: config.weigh,
+            verify: config.verify,
             unsynced: VecDeque::new(),
             durable_to,
             due: BTreeMap::new(),
