@@ -54,6 +54,13 @@ fn prefix<T: Command>(commands: &[T], entries_max: usize, bytes_max: usize, each
 /// assert_eq!(Deposit(7).weight_bytes(), 8);
 /// ```
 pub trait Command: Sized {
+    /// Whether each command is encoded and decoded once before it enters the log or a snapshot. A command that fails is
+    /// rejected with [`Refusal::Undecodable`](crate::Refusal::Undecodable); in the log it would prevent every restart.
+    ///
+    /// Set it to `false` only for a type of which every value is known to decode. The check needs an environment that encodes,
+    /// such as the crate `runtime`.
+    const VERIFY_ENCODING: bool = true;
+
     /// At least how many bytes its fields take on a wire. Raft adds some for the length of one text.
     fn weight_bytes(&self) -> usize {
         size_of_val(self)
@@ -66,18 +73,33 @@ pub trait Command: Sized {
     }
 }
 
-impl Command for () {}
-impl Command for u8 {}
-impl Command for u32 {}
-impl Command for u64 {}
+impl Command for () {
+    const VERIFY_ENCODING: bool = false;
+}
+
+impl Command for u8 {
+    const VERIFY_ENCODING: bool = false;
+}
+
+impl Command for u32 {
+    const VERIFY_ENCODING: bool = false;
+}
+
+impl Command for u64 {
+    const VERIFY_ENCODING: bool = false;
+}
 
 impl Command for transport::Bytes {
+    const VERIFY_ENCODING: bool = false;
+
     fn weight_bytes(&self) -> usize {
         self.len()
     }
 }
 
 impl Command for Vec<u8> {
+    const VERIFY_ENCODING: bool = false;
+
     fn weight_bytes(&self) -> usize {
         self.len()
     }

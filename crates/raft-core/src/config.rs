@@ -152,7 +152,11 @@ impl Config {
     ///
     /// Write the index and the state in one transaction. The state may be older than the newest snapshot:
     /// [`Event::Restore`](crate::Event::Restore) then replaces it as a whole, and the new index counts from
-    /// `is_last` on. It may also be ahead of the log on this node's disk.
+    /// `is_last` on.
+    ///
+    /// It may also be ahead of the log on this node's disk. The node then follows a leader, but neither campaigns nor votes for a
+    /// log that ends before `index`. So a restored database beside an empty log founds no cluster: the node warns
+    /// (`state-ahead-of-log`), and rejects requests with [`Refusal::StateAheadOfLog`](crate::Refusal::StateAheadOfLog).
     ///
     /// ```
     /// use std::time::Duration;
@@ -449,6 +453,12 @@ impl Config {
     #[must_use]
     pub const fn id(&self) -> NodeId {
         self.id
+    }
+
+    /// Whether [`follower_reads`](Self::follower_reads) is set.
+    #[must_use]
+    pub const fn has_follower_reads(&self) -> bool {
+        self.follower_reads
     }
 
     /// The voters of a new cluster, this node included, in order. The first leader writes them into the log. From

@@ -3,14 +3,14 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use transport::{Ends, NodeId, RequestId};
+use transport::{EncodingError, Ends, NodeId, RequestId};
 
 use crate::{Batch, Entries, Index, Members, Position, Term};
 
 /// The requests of a client to its node.
 ///
 /// Each request gets exactly one final event: [`Event::Refused`], [`Event::Proposed`],
-/// [`Event::Readable`], [`Event::Snapshotted`] or [`Event::Transferred`]. A crash of the node ends its
+/// [`Event::Readable`], [`Event::Snapshotted`] or [`Event::Transferred`]. Only a crash of the node ends its
 /// requests without one.
 ///
 /// ```
@@ -174,7 +174,8 @@ pub enum Event<T> {
         id: RequestId,
     },
     /// The members have changed for good: the entry that names them is committed. While they
-    /// [are joint](Members::is_joint), another change follows by itself.
+    /// [are joint](Members::is_joint), another change follows by itself, and leaving nodes are still needed:
+    /// [`Removals`](crate::Removals) tells when they are not.
     Members {
         /// The entry.
         index: Index,
@@ -279,4 +280,22 @@ pub enum Refusal {
     /// beginning.
     #[error("the state after that entry cannot be stored now")]
     BadSnapshot,
+    /// A command could be stored, but not read back: see [`Command::VERIFY_ENCODING`](crate::Command::VERIFY_ENCODING).
+    #[error("the command cannot be stored or sent: {0}")]
+    Undecodable(EncodingError),
+    /// No leader is known, and this node cannot become one, because the state of its application contains entries that its log
+    /// lacks: see [`Config::last_applied`](crate::Config::last_applied).
+    #[error(
+        "the application's state contains the entries up to {}, but the log ends at {}: this node cannot lead",
+        .applied.0, .last.0
+    )]
+    StateAheadOfLog {
+        /// The last entry in the state of the application.
+        applied: Index,
+        /// The last entry of the log.
+        last: Index,
+    },
+    /// The node stopped before the request entered the log.
+    #[error("the node has stopped")]
+    Stopped,
 }

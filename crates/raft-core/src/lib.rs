@@ -40,6 +40,9 @@ pub use raft::{Raft, Role};
 mod record;
 pub use record::{Checkpoint, Record, RecoverError};
 
+mod removals;
+pub use removals::Removals;
+
 mod rescue;
 pub use rescue::{Loss, Rescue};
 

@@ -101,8 +101,11 @@ impl SnapshotSchedule {
                     writing.part = Some(after);
                 }
             }
-            // The node has a newer snapshot already.
-            Event::Refused { request: Request::Snapshot { .. }, .. } => self.writing = None,
+            // The node has a newer snapshot already, or cannot store this one.
+            Event::Refused { request: Request::Snapshot { is_last, .. }, .. } => {
+                self.writing = None;
+                self.taken = self.taken.saturating_sub(u64::from(*is_last));
+            }
             Event::Restore { commands, is_first, is_last, .. } => {
                 if *is_first {
                     self.restart(0);

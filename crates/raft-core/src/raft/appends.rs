@@ -63,6 +63,14 @@ impl<T: Command> Sender<'_, T> {
         Some(Next { message, last, weight_bytes })
     }
 
+    /// An append without entries, in place of those from `next` on.
+    #[cold]
+    pub(super) fn empty(&self, next: Index) -> Message<T> {
+        let Self { log, term, commit, round, .. } = *self;
+        let (previous, entries) = (position_before(log, next), Entries::none());
+        Message::Append { term, previous, entries, commit, round }
+    }
+
     fn piece(&self, next: Index, to: Index) -> Option<Piece<T>> {
         let Self { log, config, .. } = *self;
         let entries =
@@ -77,19 +85,33 @@ pub(super) fn position_before<T>(log: &Log<T>, next: Index) -> Position {
     Position { term: log.term_at(index).unwrap_or_default(), index }
 }
 
-/// The commands of a snapshot after `previous`, as many as one message holds, and the number of the last one.
+/// The commands of a snapshot after `previous`, as many as one message holds; the number of the last one; and their weight.
 pub(super) fn next_part<T: Command>(
     snapshot: &Snapshot<T>,
     previous: Index,
     config: &Config,
     term: Term,
     round: u64,
-) -> (Message<T>, Index) {
-    let Snapshot { position, members, commands: all } = snapshot;
+) -> (Message<T>, Index, usize) {
     let (entries_max, bytes_max) = (config.append_entries_max, config.append_bytes_max);
-    let commands = all.chain_from(previous.next(), entries_max, bytes_max);
-    let last = commands.last().unwrap_or(previous);
-    let is_last = last >= all.last().index;
-    let snapshot = Box::new(SnapshotHead { position: *position, members: members.clone() });
-    (Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last }, last)
+    let commands = snapshot.commands.chain_from(previous.next(), entries_max, bytes_max);
+    let (last, bytes) = (commands.last().unwrap_or(previous), commands.weight_bytes());
+    let is_last = last >= snapshot.commands.last().index;
+    let snapshot = head(snapshot);
+    (Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last }, last, bytes)
+}
+
+/// A part without commands. The peer answers it like any other.
+pub(super) fn empty_part<T: Command>(
+    snapshot: &Snapshot<T>,
+    previous: Index,
+    term: Term,
+    round: u64,
+) -> Message<T> {
+    let (snapshot, commands) = (head(snapshot), Entries::none());
+    Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last: false }
+}
+
+fn head<T>(snapshot: &Snapshot<T>) -> Box<SnapshotHead> {
+    Box::new(SnapshotHead { position: snapshot.position, members: snapshot.members.clone() })
 }

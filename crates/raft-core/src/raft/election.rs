@@ -1,10 +1,10 @@
 //! Elections: timers, pre-votes and votes. §5.2, §5.4.1; dissertation §9.6.
 
-use transport::{Context, NodeId, Time, weakness};
+use transport::{Context, NodeId, Time, Warning, weakness};
 
 use super::loan::Loan;
 use super::{Raft, RoleState, Votes};
-use crate::{Command, Message, Position, Term};
+use crate::{Command, Message, Position, Refusal, Term};
 
 impl<T: Command> Raft<T> {
     /// Draws the next election timeout, between the configured one and twice it (§5.2).
@@ -34,6 +34,8 @@ impl<T: Command> Raft<T> {
         if known.1.is_none() {
             self.loan = Loan::Wanted;
         }
+        // It asks for pre-votes all the same: a rejection is what begins a loan.
+        self.warn_if_ahead_of_log(cx);
         let mut granted = Votes::default();
         if let Some(slot) = self.members.roll().slot(self.config.id()) {
             granted.add(slot);
@@ -66,6 +68,9 @@ impl<T: Command> Raft<T> {
         let Some(term) = self.term.next() else {
             return self.ignore();
         };
+        if self.lacks_applied(self.log.last()) {
+            return;
+        }
         let known = (self.term, self.leader());
         (self.term, self.vote, self.ballot_dirty) = (term, Some(self.config.id()), true);
         self.persist_ballot(cx);
@@ -80,6 +85,27 @@ impl<T: Command> Raft<T> {
             false => Message::Vote { term, last },
         };
         self.ask_peers(question, cx);
+    }
+
+    /// Whether a log that ends at `last` lacks entries that the application has applied. These were committed, so such a log
+    /// must not lead: its new entries would take their indexes, and the application would skip them. After a crash the election
+    /// restriction ensures the same; after a restore of the application's database alone, only this check does.
+    fn lacks_applied(&self, last: Position) -> bool {
+        last.index < self.config.last_applied
+    }
+
+    /// Says once why this node cannot win an election.
+    fn warn_if_ahead_of_log(&mut self, cx: &mut Context<'_, Self>) {
+        let last = self.log.last();
+        if self.lacks_applied(last) && !core::mem::replace(&mut self.has_withheld_election, true) {
+            let (applied, last) = (self.config.last_applied, last.index);
+            cx.warn(Warning::new("state-ahead-of-log", Refusal::StateAheadOfLog { applied, last }));
+        }
+    }
+
+    /// Whether a candidate whose log ends at `last` may get this node's vote (§5.4.1).
+    fn is_up_to_date(&self, last: Position) -> bool {
+        last >= self.log.last() && !self.lacks_applied(last)
     }
 
     fn ask_peers(&self, message: impl Fn() -> Message<T>, cx: &mut Context<'_, Self>) {
@@ -102,7 +128,7 @@ impl<T: Command> Raft<T> {
         last: Position,
         cx: &mut Context<'_, Self>,
     ) {
-        let would_vote = term > self.term && last >= self.log.last();
+        let would_vote = term > self.term && self.is_up_to_date(last);
         let granted = would_vote && !self.leader_is_alive_besides(from, cx);
         let term = if granted { term } else { self.term };
         self.reply(from, Message::PreVoteReply { term, granted }, cx);
@@ -173,7 +199,7 @@ impl<T: Command> Raft<T> {
         cx: &mut Context<'_, Self>,
     ) {
         let free = self.vote.is_none() || self.vote == Some(from);
-        let granted = term == self.term && free && last >= self.log.last();
+        let granted = term == self.term && free && self.is_up_to_date(last);
         let granted = granted
             || term == self.term && weakness("votes-twice-in-a-term") && last >= self.log.last()
             || term == self.term && weakness("older-log-elected") && free;

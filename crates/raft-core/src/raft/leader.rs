@@ -25,6 +25,11 @@ use crate::{Batch, Command, Entries, Index, Message, Term, Verdict};
 /// after its own does not extend the lease.
 const ROUNDS_MAX: usize = 64;
 
+/// The most bytes of entries in a probe, which may conflict or be sent twice. A heavier one is sent without them.
+const PROBE_BYTES_MAX: usize = 64 << 10;
+/// The same for its repetition at each heartbeat, which must not fill a slow link.
+const REPEATED_BYTES_MAX: usize = 1 << 10;
+
 /// The state that only a leader has.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Leadership {
@@ -144,9 +149,14 @@ impl<T: Command> Raft<T> {
         self.is_write_quorum_with_self(&leadership.peers, |peer| self.is_alive(peer, now))
     }
 
-    /// Whether a peer answered within the last election timeout.
+    /// Whether a peer answered within the last election timeout, plus the time that a part of its snapshot may take. Without
+    /// that allowance, a leader that needs the peer for its quorum would step down during each part, and begin again.
     pub(super) fn is_alive(&self, peer: &Progress, now: Time) -> bool {
-        now <= peer.heard.plus_nanos(self.config.election_timeout_ns)
+        let silence_ns = match &peer.mode {
+            Mode::Installing(install) => install.silence_ns(),
+            _ => 0,
+        };
+        now <= peer.heard.plus_nanos(self.config.election_timeout_ns.saturating_add(silence_ns))
     }
 
     /// Whether the voters that meet `test`, this node among them if it votes, are a write quorum.
@@ -213,13 +223,17 @@ impl<T: Command> Raft<T> {
                 return;
             };
             progress.sent(next.last, next.weight_bytes);
+            if next.weight_bytes > PROBE_BYTES_MAX && matches!(progress.mode, Mode::Probing { .. })
+            {
+                return cx.send_early(peer, sender.empty(progress.next));
+            }
             cx.send_early(peer, next.message);
         }
     }
 
     /// Sends every peer an empty append behind everything sent so far, so that a lost append shows as a
     /// conflict. With `repeats`, a peer whose log is not known gets its probe again instead, and a
-    /// snapshot that does not move is repeated.
+    /// snapshot that does not advance is probed.
     pub(super) fn heartbeat(&mut self, repeats: bool, cx: &mut Context<'_, Self>) {
         let (term, commit, now) = (self.term, self.commit, cx.now());
         let (base, last) = (self.log.base(), self.log.last().index);
@@ -236,8 +250,9 @@ impl<T: Command> Raft<T> {
             if peer == self.config.id() {
                 continue;
             }
+            let is_light = progress.probe_bytes <= REPEATED_BYTES_MAX;
             let previous = match &mut progress.mode {
-                Mode::Probing { waiting } if repeats && progress.next <= last => {
+                Mode::Probing { waiting } if repeats && is_light && progress.next <= last => {
                     *waiting = false;
                     self.replicate_to(slot, cx);
                     continue;
@@ -245,8 +260,7 @@ impl<T: Command> Raft<T> {
                 Mode::Installing(install) => {
                     let patience_ns = self.config.election_timeout_ns;
                     if repeats && now >= install.moved.plus_nanos(patience_ns) {
-                        install.rewind(now);
-                        self.send_snapshot(slot, cx);
+                        self.probe_snapshot(slot, cx);
                         continue;
                     }
                     // A peer that has it says so, and needs no snapshot any more.

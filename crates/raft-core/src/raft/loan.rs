@@ -99,7 +99,7 @@ impl<T: Command> Raft<T> {
     fn lend_part(&mut self, to: NodeId, previous: Index, cx: &mut Context<'_, Self>) {
         if let Some(snapshot) = &self.snapshots.newest {
             let term = self.log.last().term;
-            let (message, _) = next_part(snapshot, previous, &self.config, term, LOAN);
+            let (message, ..) = next_part(snapshot, previous, &self.config, term, LOAN);
             self.reply(to, message, cx);
         }
     }

@@ -207,10 +207,10 @@ impl<T: Command> Raft<T> {
     }
 
     /// Leadership is lost. Whether the next leader finishes the change is unknown, unless it is done.
-    pub(super) fn leave_changes(&mut self, cx: &mut Context<'_, Self>) {
+    pub(super) fn leave_changes(&mut self, refusal: Refusal, cx: &mut Context<'_, Self>) {
         let Changes { early, open } = core::mem::take(&mut self.waiting.changes);
         for (id, members) in early {
-            self.refuse(Request::Change { id, members }, Refusal::LostLeadership, cx);
+            self.refuse(Request::Change { id, members }, refusal, cx);
         }
         let index = self.members.last_change();
         let is_joint = self.members.current().is_some_and(Members::is_joint);

@@ -17,6 +17,7 @@
 //! # Invariants (figure 3)
 //!
 //! - *One vote a term*, durable before it is told.
+//! - *No vote for a log that lacks applied entries*, not even the own: see `Config::last_applied`.
 //! - *Leader append-only*: a leader never truncates its log; a follower never truncates a committed
 //!   entry, and only at a real conflict.
 //! - *Commit rule* (§5.4.2): a leader counts copies only of an entry of its own term, and its own
@@ -31,7 +32,7 @@
 //!
 //! `election` (timers, votes), `loan` (of entries to a node that could lead but for its log), `follower`
 //! (storing appends), `appends` (building them), `leader` (replication, commit, quorum check),
-//! `progress` (what the leader knows of one peer), `requests` (proposals until they end), `reads`,
+//! `progress` (what the leader knows of one peer), `install` (a snapshot in transit), `requests` (proposals until they end), `reads`,
 //! `apply` (pages for the application), `durability` (which part of the log is on disk), `snapshots`,
 //! `membership`, `transfer` (of the leadership), `scale` (what commands take).
 //!
@@ -43,6 +44,7 @@ mod apply;
 pub(crate) mod durability;
 mod election;
 mod follower;
+mod install;
 mod leader;
 mod loan;
 mod membership;
@@ -74,7 +76,7 @@ use loan::Loan;
 use membership::Membership;
 use requests::Waiting;
 use scale::Scale;
-use snapshots::{Arriving, Snapshots};
+use snapshots::{Arriving, Snapshots, Source};
 
 /// One node of a Raft cluster, as a [`Process`].
 ///
@@ -124,6 +126,8 @@ pub struct Raft<T> {
     bound_from: Option<Time>,
     /// When the disk last acknowledged a record, or had nothing to write.
     disk_heard: Time,
+    /// An election was withheld because the application's state is ahead of the log.
+    has_withheld_election: bool,
     ignored: u64,
 }
 
@@ -255,6 +259,29 @@ impl<T> Raft<T> {
         self.members.last_change()
     }
 
+    /// The members that founded the cluster. `None`: the log does not have its first entry, or that entry names no members.
+    ///
+    /// ```
+    /// use raft_core::{Config, Raft};
+    /// use transport::{NodeId, Recover};
+    /// let raft = Raft::<u64>::recover(&Config::new(NodeId(1), [NodeId(1)])?, vec![])?;
+    /// assert_eq!(raft.initial_members(), None, "no leader has written them yet");
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    #[must_use]
+    pub fn initial_members(&self) -> Option<&Members> {
+        self.changes(Index(1), Index(1)).next().map(|(_, members)| members)
+    }
+
+    /// Why this node does not become the leader although none is known, if the cause needs an operator: so far only
+    /// [`Refusal::StateAheadOfLog`].
+    #[must_use]
+    pub fn why_leaderless(&self) -> Option<Refusal> {
+        let (applied, last) = (self.config.last_applied, self.log.last().index);
+        let is_stuck = self.has_withheld_election && last < applied && self.leader().is_none();
+        is_stuck.then_some(Refusal::StateAheadOfLog { applied, last })
+    }
+
     /// The entries between two, both included, that name members.
     pub(crate) fn changes(
         &self,
@@ -334,6 +361,10 @@ impl<T: Command> Process for Raft<T> {
         self.log.replace_batches(|batch| scale.weigh(batch));
         self.snapshots.replace_batches(|batch| scale.weigh(batch));
         Ok(())
+    }
+
+    fn shut_down(&mut self, queued: Vec<Request<T>>, cx: &mut Context<'_, Self>) {
+        self.end_requests(queued, cx);
     }
 }
 
@@ -416,8 +447,9 @@ impl<T: Command> Raft<T> {
                 self.on_append(from, term, previous, members, commit, round, cx);
             }
             Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last } => {
-                let commands = Arriving { head: *snapshot, previous, commands, is_last };
-                self.on_install_snapshot(from, term, round, commands, cx);
+                let source = Source { node: from, term, is_loan: round == LOAN };
+                let part = Arriving { source, head: *snapshot, previous, commands, is_last };
+                self.on_install_snapshot(round, part, cx);
             }
             Message::PreVote { term, last } => self.on_pre_vote(from, term, last, cx),
             Message::Vote { term, last } | Message::TransferVote { term, last } => {
@@ -488,7 +520,7 @@ impl<T: Command> Raft<T> {
             if let Some(transfer) = leadership.transfer {
                 self.end_transfer(transfer, is_newer, cx);
             }
-            self.depose(cx);
+            self.depose(Refusal::LostLeadership, cx);
             self.reset_election(cx);
         }
         self.announce_leader(known, cx);
@@ -569,6 +601,7 @@ impl<T: Command> Recover for Raft<T> {
             leader_heard: None,
             bound_from: None,
             disk_heard: Time::ZERO,
+            has_withheld_election: false,
             ignored: 0,
         })
     }

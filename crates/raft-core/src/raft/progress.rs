@@ -2,9 +2,9 @@
 //!
 //! | mode | sends | leaves it when |
 //! |---|---|---|
-//! | probing | one append at a time, re-sent by each heartbeat | an append matches → streaming |
+//! | probing | one append at a time, re-sent by each heartbeat; a heavy one without its entries | an append matches → streaming |
 //! | streaming | appends in a row, `next` moving ahead, up to the window | one conflicts → probing |
-//! | installing | a snapshot, a few messages ahead | the peer's log reaches the snapshot → streaming |
+//! | installing | a snapshot, a few messages ahead: see `install` | the peer's log reaches the snapshot → streaming |
 //!
 //! In every mode, a peer whose next entry was compacted gets a snapshot.
 
@@ -12,6 +12,7 @@ use alloc::collections::VecDeque;
 
 use transport::Time;
 
+use super::install::Install;
 use crate::{Index, Position};
 
 /// Invariant: `matched < next`, and the indexes in flight rise.
@@ -30,6 +31,8 @@ pub(super) struct Progress {
     /// The last index of each unanswered append, and its size.
     in_flight: VecDeque<(Index, usize)>,
     in_flight_bytes: usize,
+    /// The size of the unanswered probe.
+    pub(super) probe_bytes: usize,
 }
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -37,44 +40,6 @@ pub(super) enum Mode {
     Probing { waiting: bool },
     Streaming,
     Installing(Install),
-}
-
-/// A snapshot on its way to a peer. Its commands are numbered from 1 on.
-#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-pub(super) struct Install {
-    pub(super) position: Position,
-    /// The last command that the peer has.
-    pub(super) held: Index,
-    /// The last command sent, if any message was.
-    pub(super) sent: Option<Index>,
-    /// Unanswered messages.
-    pub(super) in_flight: usize,
-    /// When it began, or was last answered or repeated.
-    pub(super) moved: Time,
-}
-
-impl Install {
-    /// The last command before the next message.
-    pub(super) fn previous(&self) -> Index {
-        self.sent.unwrap_or(self.held)
-    }
-
-    /// Sends everything that the peer does not have again.
-    pub(super) const fn rewind(&mut self, now: Time) {
-        (self.sent, self.in_flight, self.moved) = (None, 0, now);
-    }
-
-    /// The peer holds the commands up to `held`.
-    pub(super) fn answered(&mut self, held: Index, now: Time) {
-        self.in_flight = self.in_flight.saturating_sub(1);
-        if held < self.held {
-            // It crashed, and begins again.
-            self.rewind(now);
-        } else if held > self.held {
-            self.moved = now;
-        }
-        self.held = held;
-    }
 }
 
 impl Progress {
@@ -89,6 +54,7 @@ impl Progress {
             round_began: Time::ZERO,
             in_flight: VecDeque::new(),
             in_flight_bytes: 0,
+            probe_bytes: 0,
         }
     }
 
@@ -111,7 +77,7 @@ impl Progress {
     /// An append with entries up to `last` was sent.
     pub(super) fn sent(&mut self, last: Index, bytes: usize) {
         match &mut self.mode {
-            Mode::Probing { waiting } => *waiting = true,
+            Mode::Probing { waiting } => (*waiting, self.probe_bytes) = (true, bytes),
             Mode::Streaming => {
                 self.next = last.next();
                 self.in_flight.push_back((last, bytes));
@@ -132,7 +98,7 @@ impl Progress {
             }
             // While it is probed, `next` only falls. So it has everything before `next`, though perhaps
             // not on disk yet.
-            Mode::Probing { .. } => self.mode = Mode::Streaming,
+            Mode::Probing { .. } => (self.mode, self.probe_bytes) = (Mode::Streaming, 0),
             Mode::Streaming => {}
         }
         self.next = self.next.max(self.matched.next());
@@ -169,17 +135,11 @@ impl Progress {
             return;
         }
         self.forget_flight();
-        self.mode = Mode::Installing(Install {
-            position,
-            held: Index(0),
-            sent: None,
-            in_flight: 0,
-            moved: now,
-        });
+        self.mode = Mode::Installing(Install::new(position, now));
     }
 
     fn forget_flight(&mut self) {
         self.in_flight.clear();
-        self.in_flight_bytes = 0;
+        (self.in_flight_bytes, self.probe_bytes) = (0, 0);
     }
 }

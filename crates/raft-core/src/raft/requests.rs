@@ -114,7 +114,7 @@ impl<T: Command> Raft<T> {
         };
         let forwards = matches!(request, Request::Read { .. }) && self.forwards_reads();
         if !forwards && !matches!(self.role, RoleState::Leader(_)) {
-            return self.refuse(request, Refusal::NotLeader, cx);
+            return self.refuse(request, self.why_leaderless().unwrap_or(Refusal::NotLeader), cx);
         }
         if self.waiting.len() >= self.config.requests_max {
             return self.refuse(request, Refusal::Overloaded, cx);
@@ -135,7 +135,10 @@ impl<T: Command> Raft<T> {
             return self.gather(id, command, bytes, cx);
         }
         match self.scale.weigh_command(command) {
-            Some((command, bytes)) => self.gather(id, command, bytes, cx),
+            Some((command, Ok(bytes))) => self.gather(id, command, bytes, cx),
+            Some((command, Err(refusal))) => {
+                self.refuse(Request::Propose { id, command }, refusal, cx);
+            }
             None => self.ignore(),
         }
     }
@@ -261,10 +264,23 @@ impl<T: Command> Raft<T> {
         cx.emit_early(Event::Proposed { id, outcome });
     }
 
+    /// The node stops: each request gets its final event now.
+    pub(super) fn end_requests(&mut self, queued: Vec<Request<T>>, cx: &mut Context<'_, Self>) {
+        if let RoleState::Leader(leadership) = &mut self.role
+            && let Some(transfer) = leadership.transfer.take()
+        {
+            self.refuse(transfer.request(), Refusal::Stopped, cx);
+        }
+        self.depose(Refusal::Stopped, cx);
+        for (Ticket { id, .. }, _) in mem::take(&mut self.waiting.fates) {
+            cx.emit_early(Event::Proposed { id, outcome: Outcome::Unknown { term: self.term } });
+        }
+        queued.into_iter().for_each(|request| self.refuse(request, Refusal::Stopped, cx));
+    }
+
     /// Leadership is lost: what never entered the log is refused, what did is awaited.
     #[cold]
-    pub(super) fn depose(&mut self, cx: &mut Context<'_, Self>) {
-        let refusal = Refusal::LostLeadership;
+    pub(super) fn depose(&mut self, refusal: Refusal, cx: &mut Context<'_, Self>) {
         let commands = mem::take(&mut self.waiting.buffer);
         let ids = mem::take(&mut self.waiting.buffer_ids);
         for (id, command) in ids.into_iter().zip(commands) {
@@ -273,7 +289,7 @@ impl<T: Command> Raft<T> {
         self.waiting.uncommitted.clear();
         (self.waiting.buffer_bytes, self.waiting.uncommitted_bytes) = (0, 0);
         self.drop_reads(refusal, cx);
-        self.leave_changes(cx);
+        self.leave_changes(refusal, cx);
         let due = cx.now().plus_nanos(self.config.fate_patience_ns);
         let tickets = mem::take(&mut self.waiting.tickets);
         self.waiting.fates.extend(tickets.into_iter().map(|ticket| (ticket, due)));

@@ -2,7 +2,8 @@
 //!
 //! Raft bounds messages and records by [`Command::weight_bytes`](crate::Command::weight_bytes). A type that does not
 //! say its weight, or says too little, would lead to records that no disk takes and messages that no link carries. So a
-//! command is measured before it enters the log, and each batch once on every node.
+//! command is measured before it enters the log, and each batch once on every node. The same check rejects a command that
+//! could not be decoded again.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -30,26 +31,35 @@ impl<T> Scale<T> {
 }
 
 impl<T: Command> Scale<T> {
-    /// The command and its weight. `None` if the environment kept the command, which no correct one does.
-    pub(super) fn weigh_command(self, command: T) -> Option<(T, usize)> {
-        Batch::lend(command, |batch| self.weigh(batch).weight_bytes())
+    /// The command and its weight, or why it cannot be stored. `None` if the environment kept the command, which no correct
+    /// one does.
+    pub(super) fn weigh_command(self, command: T) -> Option<(T, Result<usize, Refusal>)> {
+        Batch::lend(command, |batch| {
+            if let Some(limits) = self.0.filter(|_| T::VERIFY_ENCODING) {
+                limits.verify(&Record::Append(batch.clone())).map_err(Refusal::Undecodable)?;
+            }
+            Ok(self.weigh(batch).weight_bytes())
+        })
     }
 
-    /// The commands of a snapshot, and why they cannot be stored if one does not fit into a frame.
+    /// The commands of a snapshot, and why they cannot be stored if one does not decode or does not fit into a frame.
     pub(super) fn weigh_all(self, commands: Vec<T>) -> (Vec<T>, Option<Refusal>) {
         let Some(limits) = self.0 else {
             return (commands, None);
         };
-        let mut heaviest = 0;
+        let (mut heaviest, mut undecodable) = (0, None);
         let commands = commands.into_iter().filter_map(|command| {
-            let (command, bytes) = self.weigh_command(command)?;
-            heaviest = heaviest.max(bytes);
+            let (command, weight) = self.weigh_command(command)?;
+            match weight {
+                Ok(bytes) => heaviest = heaviest.max(bytes),
+                Err(refusal) => undecodable = Some(refusal),
+            }
             Some(command)
         });
         let commands = commands.collect();
         let bytes_max = limits.bytes_max().saturating_sub(OVERHEAD_BYTES);
-        let refusal = Refusal::TooLarge { bytes: heaviest, bytes_max };
-        (commands, (heaviest > bytes_max).then_some(refusal))
+        let too_large = Refusal::TooLarge { bytes: heaviest, bytes_max };
+        (commands, undecodable.or((heaviest > bytes_max).then_some(too_large)))
     }
 
     /// The batch, with the weight that it has if its commands say less.

@@ -12,15 +12,17 @@
 //!
 //! - A snapshot contains committed entries only, and each newer one contains more.
 //! - The log is cut only behind a complete snapshot, so that the two together never have a gap.
+//! - A partial snapshot has one [`Source`]. Two nodes may order the commands of the same state differently, so parts of two
+//!   snapshots at the same position do not fit together. A restart discards it, and recovery begins anew at each first part.
 //! - An installed snapshot leaves no older entry, not even one at its own index: its term may differ.
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use transport::{Context, NodeId, RequestId, Time, Token};
+use transport::{Context, NodeId, RequestId, Time, Token, Warning};
 
-use super::appends::next_part;
+use super::appends::{empty_part, next_part};
 use super::progress::Mode;
 use super::{Raft, RoleState};
 use crate::batch::count_within;
@@ -30,9 +32,6 @@ use crate::{
     Refusal, Request, Snapshot, SnapshotHead, Term, Verdict,
 };
 
-/// The most unanswered messages of a snapshot. Few, so that they do not hold up heartbeats and appends.
-const IN_FLIGHT_MAX: usize = 4;
-
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Snapshots<T> {
     pub(super) newest: Option<Arc<Snapshot<T>>>,
@@ -40,13 +39,24 @@ pub(super) struct Snapshots<T> {
     /// slower than the snapshots are made would never get a whole one.
     sending: Option<Arc<Snapshot<T>>>,
     taking: Option<Draft<T>>,
-    incoming: Option<Draft<T>>,
+    incoming: Option<(Source, Draft<T>)>,
     /// The checkpoint of the newest, until it is durable. Then the log is cut.
     closing: Option<Token>,
 }
 
+/// The sender of a snapshot. All parts with the same source and position belong to one snapshot: a leader that restarts leads in
+/// another term, and a lender sends only a snapshot that is durable.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(super) struct Source {
+    pub(super) node: NodeId,
+    pub(super) term: Term,
+    /// A former leader lends under its old term, and may have written its snapshot again since.
+    pub(super) is_loan: bool,
+}
+
 /// The next commands of a snapshot, as they arrive.
 pub(super) struct Arriving<T> {
+    pub(super) source: Source,
     pub(super) head: SnapshotHead,
     pub(super) previous: Index,
     pub(super) commands: Entries<T>,
@@ -108,6 +118,8 @@ impl<T: Command> Raft<T> {
         let scale = self.scale;
         let (mut commands, refusal) = scale.weigh_all(commands);
         if let Some(refusal) = refusal {
+            let why = format_args!("no snapshot was taken, so the log keeps growing: {refusal}");
+            cx.warn(Warning::new("snapshot-rejected", why));
             let request = Request::Snapshot { id, index, commands, is_last };
             return self.refuse(request, refusal, cx);
         }
@@ -241,13 +253,33 @@ impl<T: Command> Raft<T> {
             return;
         };
         let end = snapshot.commands.last().index;
-        // The last message is sent even if it is empty.
-        while install.in_flight < IN_FLIGHT_MAX && install.sent.is_none_or(|sent| sent < end) {
+        while install.may_send(end) {
             let previous = install.previous();
-            let (message, last) = next_part(snapshot, previous, &self.config, self.term, round);
-            install.sent = Some(last);
-            install.in_flight += 1;
+            let (message, last, bytes) =
+                next_part(snapshot, previous, &self.config, self.term, round);
+            install.sent(last, bytes);
             cx.send_early(peer, message);
+        }
+    }
+
+    /// Asks a peer whose snapshot does not advance how much of it has arrived: see `install`.
+    #[cold]
+    pub(super) fn probe_snapshot(&mut self, slot: usize, cx: &mut Context<'_, Self>) {
+        // The peer gets the newest snapshot if the former one was given up.
+        self.send_snapshot(slot, cx);
+        let (Some(snapshot), RoleState::Leader(leadership)) =
+            (&self.snapshots.sending, &mut self.role)
+        else {
+            return;
+        };
+        leadership.begin_round(cx.now());
+        let round = leadership.round;
+        if let Some(Mode::Installing(install)) =
+            leadership.peers.get_mut(slot).map(|it| &mut it.mode)
+            && let Some(&peer) = self.members.roll().ids().get(slot)
+        {
+            install.probed(round, cx.now());
+            cx.send_early(peer, empty_part(snapshot, install.previous(), self.term, round));
         }
     }
 
@@ -268,7 +300,7 @@ impl<T: Command> Raft<T> {
             && let Mode::Installing(install) = &mut progress.mode
             && install.position == position
         {
-            install.answered(held, cx.now());
+            install.answered(round, held, cx.now());
             self.send_snapshot(slot, cx);
         }
         self.end_reads(cx);
@@ -280,12 +312,11 @@ impl<T: Command> Raft<T> {
     #[cold]
     pub(super) fn on_install_snapshot(
         &mut self,
-        from: NodeId,
-        term: Term,
         round: u64,
         arriving: Arriving<T>,
         cx: &mut Context<'_, Self>,
     ) {
+        let Source { node: from, term, .. } = arriving.source;
         let position = arriving.head.position;
         if term < self.term && round != LOAN {
             // The answer tells a deposed leader the newer term.
@@ -333,12 +364,12 @@ impl<T: Command> Raft<T> {
         arriving: Arriving<T>,
         cx: &mut Context<'_, Self>,
     ) -> Received {
-        let Arriving { head: SnapshotHead { position, members }, previous, commands, is_last } =
-            arriving;
-        let incoming = self.snapshots.incoming.take();
-        let mut draft = incoming
-            .filter(|draft| draft.snapshot.position == position)
-            .unwrap_or_else(|| Draft::new(position, members));
+        let Arriving { source, head, previous, commands, is_last } = arriving;
+        let SnapshotHead { position, members } = head;
+        let mut draft = match self.snapshots.incoming.take() {
+            Some((begun, draft)) if begun == source && draft.snapshot.position == position => draft,
+            _ => Draft::new(position, members),
+        };
         let held = draft.snapshot.commands.last().index;
         let follows = commands
             .start()
@@ -354,7 +385,7 @@ impl<T: Command> Raft<T> {
             }
         }
         let held = draft.snapshot.commands.last().index;
-        self.snapshots.incoming = Some(draft);
+        self.snapshots.incoming = Some((source, draft));
         Received::UpTo(held)
     }
 

@@ -23,6 +23,13 @@ pub(super) struct Transfer {
     is_told: bool,
 }
 
+impl Transfer {
+    /// The request that began it.
+    pub(super) const fn request<T>(&self) -> Request<T> {
+        Request::Transfer { id: self.id, to: self.asked }
+    }
+}
+
 impl<T: Command> Raft<T> {
     #[cold]
     pub(super) fn on_transfer(
@@ -102,11 +109,10 @@ impl<T: Command> Raft<T> {
         is_done: bool,
         cx: &mut Context<'_, Self>,
     ) {
-        let (id, to) = (transfer.id, transfer.asked);
         if is_done {
-            cx.emit_early(Event::Transferred { id });
+            cx.emit_early(Event::Transferred { id: transfer.id });
         } else {
-            self.refuse(Request::Transfer { id, to }, Refusal::NoSuccessor, cx);
+            self.refuse(transfer.request(), Refusal::NoSuccessor, cx);
         }
     }
 

@@ -8,9 +8,11 @@ mod paper;
 mod quorums;
 mod recovery;
 mod requests;
+mod restored;
 mod serde;
 #[cfg(feature = "serde")]
 mod served;
+mod slow_links;
 mod snapshots;
 mod stored;
 mod transcripts;

@@ -147,3 +147,54 @@ fn limits_that_a_program_set_itself_and_that_contradict_each_other_are_refused()
     );
     assert_eq!(start(1 << 20, 2 << 20), Ok(()));
 }
+
+#[derive(Debug, serde::Deserialize, serde::Serialize)]
+struct Json(serde_json::Value);
+
+impl Command for Json {}
+
+// databendlabs/openraft#677: the command was acknowledged, and no node could read its log again.
+#[test]
+fn a_command_that_does_not_decode_never_enters_the_log() {
+    let served = Served::<Json>::new(1, |config| config);
+    let leader = served.leader();
+    leader.request(Request::Propose { id: RequestId(1), command: Json(7.into()) }).unwrap();
+    served.wait(|_, event| {
+        assert!(!matches!(event, Event::Proposed { .. }), "{event:?}");
+        let cause = Refusal::Undecodable(transport::EncodingError::NotSelfDescribing);
+        matches!(event, Event::Refused { refusal, .. } if *refusal == cause)
+    });
+    assert_eq!(leader.inspect(|raft| raft.log().last().index.0), Some(1));
+}
+
+#[test]
+fn requests_that_are_open_at_a_stop_get_their_final_event() {
+    let served = Served::<u64>::new(2, |config| config);
+    let leader = served.leader();
+    let follower = served.nodes.iter().find(|node| node.address() != leader.address()).unwrap();
+    follower.stop().unwrap();
+    for id in (0..100).map(RequestId) {
+        let read = Request::Read { id };
+        leader
+            .request(if id.0 % 2 == 0 { Request::Propose { id, command: 7 } } else { read })
+            .unwrap();
+    }
+    leader.stop().unwrap();
+    let ended = served.events.try_iter().filter_map(|(_, event)| transport::Ends::ends(&event));
+    let mut ended: Vec<u64> = ended.map(|id| id.0).collect();
+    ended.sort_unstable();
+    assert_eq!(ended, (0..100).collect::<Vec<_>>());
+}
+
+#[test]
+fn a_snapshot_that_does_not_decode_does_not_replace_the_log() {
+    let served = Served::<Json>::new(1, |config| config);
+    served.wait(|_, event| matches!(event, Event::Committed(_)));
+    let (index, commands) = (raft_core::Index(1), vec![Json(7.into())]);
+    let snapshot = Request::Snapshot { id: RequestId(1), index, commands, is_last: true };
+    served.nodes[0].request(snapshot).unwrap();
+    served.wait(|_, event| {
+        assert!(!matches!(event, Event::Snapshotted { .. }), "it was stored");
+        matches!(event, Event::Refused { refusal: Refusal::Undecodable(_), .. })
+    });
+}

@@ -455,3 +455,91 @@ fn a_snapshot_that_arrives_begins_again_after_the_node_has_taken_its_own() {
     net.snapshot(3);
     assert_eq!(held(net.hear(3, 1, part(2, true))), Index(0));
 }
+
+/// A part with two commands of the snapshot at entry 50, and whether it is the last of two.
+fn part_of_two(term: u64, round: u64, is_last: bool, commands: [u64; 2]) -> Message<u64> {
+    let previous = Index(if is_last { 2 } else { 0 });
+    let commands = Batch::commands(Term(1), previous.next(), commands).unwrap();
+    let members = crate::common::members(&[1, 2, 3], &[]);
+    let snapshot = Box::new(SnapshotHead { position: at(1, 50), members });
+    let (term, commands) = (Term(term), Entries::new([commands]).unwrap());
+    Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last }
+}
+
+// Two nodes may list the same state in different orders, for example from a hash map.
+#[test]
+fn parts_of_two_senders_or_terms_never_form_one_snapshot() {
+    use transport::cluster::Cluster;
+    const LOAN: u64 = u64::MAX;
+    let ids @ [one, two, three] = [1, 2, 3].map(NodeId);
+    // The second sender with its term and round, after the leader 1 of term 1; and whether the follower restarts between them.
+    for (sender, term, round, restarts) in [
+        (two, 2, 0, false),
+        (one, 2, 0, false),
+        (two, 1, LOAN, false),
+        (one, 1, LOAN, false),
+        (two, 2, 0, true),
+    ] {
+        let case = format!("{sender}, term {term}, round {round}, restarts: {restarts}");
+        let config = |id| Config::new(id, ids).unwrap();
+        let mut cluster = Cluster::<raft_core::Raft<u64>>::new(ids, config).start().unwrap();
+        cluster.hear(three, one, part_of_two(1, 0, false, [1, 2])).unwrap();
+        if restarts {
+            cluster.crash(three, usize::MAX).unwrap();
+            cluster.restart(three).unwrap();
+        }
+        if round == LOAN {
+            // After two election timeouts it takes a loan.
+            (0..2).for_each(|_| cluster.wake(three).unwrap());
+        }
+        let answers = cluster.hear(three, sender, part_of_two(term, round, true, [2, 1])).unwrap();
+        let is_empty =
+            |it: &Message<u64>| matches!(it, Message::SnapshotReply { held: Index(0), .. });
+        assert!(answers.iter().any(is_empty), "{case}: {answers:?}");
+
+        cluster.hear(three, sender, part_of_two(term, round, false, [4, 3])).unwrap();
+        cluster.hear(three, sender, part_of_two(term, round, true, [2, 1])).unwrap();
+        // The disk still has the part of the first sender.
+        cluster.crash(three, usize::MAX).unwrap();
+        cluster.restart(three).unwrap();
+        let batches = cluster.process(three).unwrap().snapshot().unwrap().commands().batches();
+        let commands: Vec<u64> = batches.iter().flat_map(Batch::entries).copied().collect();
+        assert_eq!(commands, [4, 3, 2, 1], "{case}");
+    }
+}
+
+#[test]
+fn an_empty_snapshot_does_not_inherit_the_parts_of_an_unfinished_one() {
+    use transport::cluster::Cluster;
+    let ids @ [one, two, three] = [1, 2, 3].map(NodeId);
+    let config = |id| Config::new(id, ids).unwrap();
+    let mut cluster = Cluster::<raft_core::Raft<u64>>::new(ids, config).start().unwrap();
+    cluster.hear(three, one, part_of_two(1, 0, false, [1, 2])).unwrap();
+    // An environment may keep records that a checkpoint has made obsolete.
+    let mut records = cluster.nodes()[&three].disk().durable().to_vec();
+    let Message::InstallSnapshot { snapshot, .. } = part_of_two(2, 0, false, [1, 2]) else {
+        unreachable!("it builds a part");
+    };
+    let (term, previous, commands) = (Term(2), Index(0), Entries::none());
+    let empty =
+        Message::InstallSnapshot { term, round: 0, snapshot, previous, commands, is_last: true };
+    cluster.hear(three, two, empty).unwrap();
+    let newest = records.last().unwrap().token;
+    let later = cluster.nodes()[&three].disk().durable().iter().filter(|it| it.token > newest);
+    records.extend(later.cloned());
+    let raft =
+        <raft_core::Raft<u64> as transport::Recover>::recover(&config(three), records).unwrap();
+    assert_eq!(raft.snapshot().unwrap().commands().last().index, Index(0));
+}
+
+#[test]
+fn an_empty_snapshot_that_was_lost_is_sent_again() {
+    let mut net = Net::with(3, cut);
+    net.partition(&[3]);
+    net.elect(1);
+    net.snapshot(1);
+    net.run_ms(100);
+    net.heal();
+    net.run_ms(1_000);
+    assert_eq!(net.node(3).snapshot().map(|it| it.position().index), Some(Index(1)));
+}

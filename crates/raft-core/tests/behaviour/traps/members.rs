@@ -211,9 +211,32 @@ fn a_node_whose_removal_is_not_committed_may_still_campaign() {
     net.wire.clear();
     net.crash(1, 9);
     net.restart(1);
+    // Node 2 could also borrow the entry, but not from a node of a release without loans.
+    net.time_out(1);
+    assert_eq!(net.role(1), Role::PreCandidate);
     net.run_ms(3_000);
     assert_eq!(net.leader(), Some(2));
     assert!(settled(&net, 2, &[2], &[]));
+}
+
+#[test]
+fn a_node_that_stops_when_its_removal_is_reported_does_not_stop_the_cluster() {
+    let mut net = Net::growing(2, 2, |config| config);
+    net.elect(1);
+    net.change(1, &[2], &[]);
+    let is_removed = |net: &Net| {
+        let mut removals = raft_core::Removals::default();
+        net.events(1).iter().any(|event| {
+            matches!(event, Event::Members { members, .. } if removals.observe(members) == [NodeId(1)])
+        })
+    };
+    while !is_removed(&net) {
+        assert!(net.flush_or_deliver(), "the removal is never reported");
+    }
+    net.wire.clear();
+    net.crash(1, 0);
+    net.run_ms(3_000);
+    assert_eq!(net.leader(), Some(2));
 }
 
 // etcd#12359, tikv#9349: a voter that does not know the candidate denied its vote.

@@ -1,0 +1,217 @@
+//! Catch-up over a simulated link with limited bandwidth. hashicorp/consul#9609: a follower never finished its snapshot.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use raft_core::{Config, Index, Message, Raft, Request};
+use transport::cluster::Cluster;
+use transport::{Bytes, Input, NodeId, Process, RequestId};
+
+const LEADER: NodeId = NodeId(1);
+const OTHER: NodeId = NodeId(2);
+const SLOW: NodeId = NodeId(3);
+const IDS: [NodeId; 3] = [LEADER, OTHER, SLOW];
+const TICK: Duration = Duration::from_millis(10);
+/// 1 Mbit/s.
+const TICK_BYTES: usize = 1_250;
+/// A frame, and the headers of TCP and IP.
+const HEADER_BYTES: usize = 100;
+const COMMAND_BYTES: usize = 32 << 10;
+const COMMANDS: u64 = 384;
+const STATE_BYTES: usize = COMMAND_BYTES * COMMANDS as usize;
+
+type Nodes = Cluster<Raft<Bytes>>;
+
+/// The link into the slow node. It carries one message at a time, and queues the others without a limit.
+#[derive(Default)]
+struct Link {
+    /// Other messages overtake queued parts of a snapshot, as in `Runtime::start_with_bulk`.
+    has_bulk_queue: bool,
+    /// The number of the part with commands that is lost.
+    lost_part: Option<usize>,
+    parts: usize,
+    queue: VecDeque<(NodeId, Message<Bytes>)>,
+    /// The bytes of the first message that have arrived.
+    arrived: usize,
+    sent_bytes: usize,
+}
+
+fn bytes(message: &Message<Bytes>) -> usize {
+    match message {
+        Message::Append { entries, .. } | Message::InstallSnapshot { commands: entries, .. } => {
+            HEADER_BYTES + entries.weight_bytes()
+        }
+        _ => HEADER_BYTES,
+    }
+}
+
+const fn is_part(message: &Message<Bytes>) -> bool {
+    matches!(message, Message::InstallSnapshot { .. })
+}
+
+impl Link {
+    fn send(&mut self, from: NodeId, message: Message<Bytes>) {
+        self.sent_bytes += bytes(&message);
+        if is_part(&message) && bytes(&message) > HEADER_BYTES {
+            self.parts += 1;
+            if self.lost_part == Some(self.parts) {
+                return;
+            }
+        }
+        let overtakes = self.has_bulk_queue && !is_part(&message);
+        let parts = self.queue.iter().skip(1).rev().take_while(|(_, it)| overtakes && is_part(it));
+        self.queue.insert(self.queue.len() - parts.count(), (from, message));
+    }
+
+    /// One tick passes, for the nodes and for the link. All other links take no time.
+    fn tick(&mut self, nodes: &mut Nodes) {
+        nodes.advance(TICK);
+        self.arrived += TICK_BYTES;
+        while let Some(size) = self.queue.front().map(|(_, message)| bytes(message))
+            && size <= self.arrived
+        {
+            self.arrived -= size;
+            let (from, message) = self.queue.pop_front().unwrap();
+            nodes.step(SLOW, Input::Message { from, message }).unwrap();
+        }
+        if self.queue.is_empty() {
+            self.arrived = 0;
+        }
+        for id in IDS {
+            if nodes.process(id).and_then(Process::deadline).is_some_and(|due| due <= nodes.now()) {
+                nodes.step(id, Input::Wake).unwrap();
+            }
+        }
+        loop {
+            for from in [LEADER, OTHER] {
+                nodes.take(from, SLOW).into_iter().for_each(|message| self.send(from, message));
+            }
+            if nodes.wire.is_empty() {
+                return;
+            }
+            nodes.deliver(0).unwrap();
+        }
+    }
+
+    /// Runs until the slow node has applied the entries up to `index`. Returns the bytes sent, per byte of the state.
+    fn catch_up(
+        mut self,
+        nodes: &mut Nodes,
+        index: Index,
+        mut each_tick: impl FnMut(&mut Nodes, usize),
+    ) -> f64 {
+        for tick in 0..3 * STATE_BYTES / TICK_BYTES {
+            each_tick(nodes, tick);
+            self.tick(nodes);
+            if nodes.process(SLOW).unwrap().applied() >= index {
+                return self.sent_bytes as f64 / STATE_BYTES as f64;
+            }
+        }
+        panic!("not caught up after {} bytes for {STATE_BYTES}", self.sent_bytes);
+    }
+}
+
+fn command() -> Bytes {
+    vec![7; COMMAND_BYTES].into()
+}
+
+fn take_snapshot(nodes: &mut Nodes) {
+    let index = nodes.process(LEADER).unwrap().applied();
+    let commands = vec![command(); COMMANDS as usize];
+    let request = Request::Snapshot { id: RequestId(0), index, commands, is_last: true };
+    nodes.request(LEADER, request).unwrap();
+}
+
+/// The slow node restarts after it has missed 12 MiB. Returns the last of these entries too.
+fn behind(is_compacted: bool) -> (Nodes, Index) {
+    let config = |id| Config::new(id, IDS).unwrap().kept_bytes_max(0);
+    let mut nodes = Nodes::new(IDS, config).start().unwrap();
+    nodes.wake(LEADER).unwrap();
+    nodes.settle().unwrap();
+    nodes.crash(SLOW, usize::MAX).unwrap();
+    let command = command();
+    for id in (0..COMMANDS).map(RequestId) {
+        nodes.request(LEADER, Request::Propose { id, command: command.clone() }).unwrap();
+    }
+    nodes.settle().unwrap();
+    if is_compacted {
+        take_snapshot(&mut nodes);
+    }
+    nodes.run(Duration::from_secs(1)).unwrap();
+    nodes.restart(SLOW).unwrap();
+    let last = nodes.process(LEADER).unwrap().commit();
+    (nodes, last)
+}
+
+#[test]
+fn a_snapshot_is_sent_once_over_a_slow_link() {
+    for has_bulk_queue in [false, true] {
+        let (mut nodes, last) = behind(true);
+        let ratio =
+            Link { has_bulk_queue, ..Link::default() }.catch_up(&mut nodes, last, |_, _| {});
+        println!("snapshot: {ratio:.3}");
+        assert!(ratio < 1.1, "{ratio}");
+        assert!(nodes.process(SLOW).unwrap().snapshot().is_some());
+    }
+}
+
+#[test]
+fn a_long_log_is_sent_once_over_a_slow_link() {
+    let (mut nodes, last) = behind(false);
+    let ratio = Link::default().catch_up(&mut nodes, last, |_, _| {});
+    println!("log: {ratio:.3}");
+    assert!(ratio < 1.08, "{ratio}");
+}
+
+#[test]
+fn a_lost_part_costs_one_window_on_a_slow_link() {
+    for lost_part in [1, 6, 13].map(Some) {
+        let (mut nodes, last) = behind(true);
+        let link = Link { has_bulk_queue: true, lost_part, ..Link::default() };
+        let ratio = link.catch_up(&mut nodes, last, |_, _| {});
+        println!("snapshot with a lost part: {ratio:.3}");
+        assert!(ratio < 1.5, "{lost_part:?}: {ratio}");
+    }
+}
+
+#[test]
+fn a_slow_follower_catches_up_while_the_quorum_needs_it() {
+    for is_compacted in [true, false] {
+        let (mut nodes, last) = behind(is_compacted);
+        let ratio = Link::default().catch_up(&mut nodes, last, |nodes, tick| {
+            if tick == 100 {
+                nodes.crash(OTHER, usize::MAX).unwrap();
+            }
+        });
+        println!("without the other follower: {ratio:.3}");
+        assert!(ratio < 1.5, "compacted: {is_compacted}: {ratio}");
+    }
+}
+
+#[test]
+fn newer_snapshots_do_not_restart_a_transfer_on_a_slow_link() {
+    let (mut nodes, last) = behind(true);
+    let ratio = Link::default().catch_up(&mut nodes, last, |nodes, tick| match tick % 1_000 {
+        500 => nodes
+            .request(LEADER, Request::Propose { id: RequestId(1), command: "new".into() })
+            .unwrap(),
+        600 => take_snapshot(nodes),
+        _ => {}
+    });
+    assert!(ratio < 1.1, "{ratio}");
+}
+
+#[test]
+fn a_short_log_is_not_repeated_by_each_heartbeat() {
+    let mut nodes = Nodes::new(IDS, |id| Config::new(id, IDS).unwrap()).start().unwrap();
+    nodes.wake(LEADER).unwrap();
+    nodes.settle().unwrap();
+    nodes.partition(&[SLOW]);
+    nodes.request(LEADER, Request::Propose { id: RequestId(1), command: command() }).unwrap();
+    nodes.settle().unwrap();
+    nodes.heal();
+    let mut link = Link::default();
+    (0..100).for_each(|_| link.tick(&mut nodes));
+    assert_eq!(nodes.process(SLOW).unwrap().applied(), Index(2));
+    assert!(link.sent_bytes < COMMAND_BYTES * 3 / 2, "{}", link.sent_bytes);
+}
