@@ -3,11 +3,12 @@
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 
-use serde::Serialize;
+use serde::{Serialize, de::DeserializeOwned};
 use transport::{Bincode, Codec, FrameError, Limits, NodeId};
 
 use crate::log::CLUSTER_BYTES_MAX;
-use crate::{Error, Tls};
+use crate::notice::Notifier;
+use crate::{Error, Notice, Tls};
 
 /// A configuration of one node.
 ///
@@ -20,6 +21,7 @@ use crate::{Error, Tls};
 /// | `unsynced_bytes_max` | 64 MiB | a slow disk may cost less memory |
 /// | `requests_max` | 65,536 | clients may wait for less |
 /// | `allow_lost_disks` | refused | the process keeps its promises without its records |
+/// | `on_notice` | notices are discarded | the program should learn of warnings and of the node's exit: always, in production |
 /// | `tls` | plain text | anything but this machine is between the nodes |
 ///
 /// ```
@@ -48,6 +50,7 @@ pub struct Config {
     pub(crate) requests_max: usize,
     pub(crate) may_lose_disks: bool,
     pub(crate) tls: Option<Tls>,
+    pub(crate) notifier: Notifier,
 }
 
 impl Config {
@@ -76,6 +79,7 @@ impl Config {
             requests_max: 65_536,
             may_lose_disks: false,
             tls: None,
+            notifier: Notifier::default(),
         }
     }
 
@@ -149,10 +153,40 @@ impl Config {
         self
     }
 
+    /// Sets the function that receives each [`Notice`]: warnings of the process, messages that cannot be encoded or decoded, and
+    /// the exit of the node.
+    ///
+    /// It runs on the node's thread, so it must not block, and must not stop or drop the [`Runtime`](crate::Runtime).
+    ///
+    /// ```
+    /// use runtime::{Config, Notice};
+    /// let listener = std::net::TcpListener::bind("127.0.0.1:0")?;
+    /// let (exit, exited) = std::sync::mpsc::channel();
+    /// let config = Config::new("shop", transport::NodeId(1), "data", listener).on_notice(move |notice| match notice {
+    ///     Notice::Exited(result) => drop(exit.send(result)), // `main` waits in `exited.recv()`
+    ///     other => eprintln!("warning: {other}"),
+    /// });
+    /// # Ok::<(), std::io::Error>(())
+    /// ```
+    #[must_use]
+    pub fn on_notice(mut self, callback: impl FnMut(Notice) + Send + 'static) -> Self {
+        self.notifier = Notifier::new(callback);
+        self
+    }
+
     /// The limits that the process has to keep.
-    pub(crate) fn limits<R: Serialize>(&self) -> Limits<R> {
-        let bytes_max = self.message_bytes_max.min(self.record_bytes_max);
+    pub(crate) fn limits<R: Serialize + DeserializeOwned>(&self) -> Limits<R> {
+        self.limits_of(self.message_bytes_max.min(self.record_bytes_max))
+    }
+
+    /// The same for messages alone.
+    pub(crate) fn message_limits<M: Serialize + DeserializeOwned>(&self) -> Limits<M> {
+        self.limits_of(self.message_bytes_max)
+    }
+
+    fn limits_of<T: Serialize + DeserializeOwned>(&self, bytes_max: u32) -> Limits<T> {
         let limits = Limits::new(bytes_max as usize).measured_by(record_bytes);
+        let limits = limits.verified_by(Bincode::verify);
         if self.has_own_limits { limits.chosen() } else { limits }
     }
 

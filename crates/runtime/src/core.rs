@@ -5,18 +5,21 @@ use std::time::{Instant, SystemTime, UNIX_EPOCH};
 use serde::Serialize;
 use transport::{
     Bincode, Codec, Context, Effect, EffectOf, Effects, Gate, Input, Process, Rules, Seeded, Time,
-    Token,
+    Token, Warning,
 };
 
 use crate::links::Outbox;
 use crate::log::{Frames, Writer};
-use crate::{Error, Handler};
+use crate::notice::Notifier;
+use crate::{Error, Handler, Notice};
 
 pub(crate) struct Core<P: Process, H> {
     pub(crate) process: P,
     effects: Effects<P>,
     gate: Gate<P>,
     choices: Seeded,
+    /// The warnings of a step; empty between steps.
+    warnings: Vec<Warning>,
     /// The rules of the process that are written down.
     rules: Rules,
     /// The origin of the process's clock.
@@ -30,6 +33,7 @@ pub(crate) struct World<H> {
     pub(crate) outbox: Outbox,
     pub(crate) writer: Writer,
     pub(crate) handler: H,
+    pub(crate) notifier: Notifier,
     pub(crate) record_bytes_max: usize,
     pub(crate) unsynced_bytes_max: u64,
     /// Records of this round.
@@ -55,6 +59,7 @@ where
             effects: Effects::resume(newest),
             gate: Gate::resume(newest),
             choices: Seeded::new(seed),
+            warnings: Vec::new(),
             rules: Rules::default(),
             begin: Instant::now(),
             is_bulk,
@@ -62,11 +67,34 @@ where
         }
     }
 
-    pub(crate) fn step(&mut self, input: Input<P>) -> Result<(), Error> {
+    #[inline]
+    fn call(&mut self, call: impl FnOnce(&mut P, &mut Context<'_, P>)) {
         let wall = SystemTime::now().duration_since(UNIX_EPOCH);
         let wall = Time::ZERO + wall.unwrap_or_default();
-        let mut cx = Context::new(self.now(), wall, &mut self.choices, &mut self.effects);
-        self.process.step(input, &mut cx);
+        let cx = Context::new(self.now(), wall, &mut self.choices, &mut self.effects);
+        call(&mut self.process, &mut cx.with_warnings(&mut self.warnings));
+        if !self.warnings.is_empty() {
+            let notices = self.warnings.drain(..).map(Notice::Warning);
+            notices.for_each(|notice| self.world.notifier.notify(notice));
+        }
+    }
+
+    /// Delivers the last events, after the log was closed: those that waited for it, and those that end open requests.
+    pub(crate) fn shut_down(&mut self, queued: Vec<P::Request>) {
+        self.call(|process, cx| process.shut_down(queued, cx));
+        let durable = self.world.writer.progress().durable().max(self.gate.durable_to());
+        for effect in self.gate.durable(durable).chain(self.effects.drain()) {
+            if let Effect::Emit { event, after } = effect
+                && after <= durable
+            {
+                self.world.handler.event(event);
+            }
+        }
+        self.world.handler.flush();
+    }
+
+    pub(crate) fn step(&mut self, input: Input<P>) -> Result<(), Error> {
+        self.call(|process, cx| process.step(input, cx));
         let rules = self.process.rules();
         if rules != self.rules {
             // Before others can know that this node has said so.
@@ -139,7 +167,10 @@ impl<H> World<H> {
         match effect {
             Effect::Send { to, message, .. } => {
                 // A message that cannot be sent is one that the network has lost, and is counted there.
-                let _ = self.outbox.send(to, &message, is_bulk(&message));
+                if let Err(error) = self.outbox.send(to, &message, is_bulk(&message)) {
+                    let reason = error.to_string();
+                    self.notifier.notify(Notice::UnencodableMessage { peer: to, reason });
+                }
                 Ok(())
             }
             Effect::Emit { event, .. } => {

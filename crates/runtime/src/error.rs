@@ -2,7 +2,7 @@
 
 use std::io;
 
-use transport::{GateError, NodeId};
+use transport::{GateError, NodeId, Token};
 
 /// Why a node did not start, or why it ended by itself.
 ///
@@ -125,6 +125,21 @@ pub enum Error {
         /// The peer.
         peer: NodeId,
     },
+    /// A peer was rolled back to an old copy of its data directory, and has since formed a majority with nodes that did not
+    /// notice. Writes that only this node and the peer had stored are missing there. This node exits so that its copy of them is
+    /// not overwritten.
+    #[error(
+        "node {} was rolled back: it has lost its record {}, which node {} has seen, and continues with a majority that did not notice. Writes that only these two nodes had acknowledged are missing there, and remain in the data directory of node {}",
+        .peer.0, .lost.0, .node.0, .node.0
+    )]
+    PeerRolledBack {
+        /// The node that exits.
+        node: NodeId,
+        /// The node that was rolled back.
+        peer: NodeId,
+        /// The newest record of the peer that this node has seen. It is lost, with all others since the copy was made.
+        lost: Token,
+    },
     /// The peer goes on without the node, because its folder was repaired that way while the node was lost. The same
     /// follows.
     #[error("node {} was given up when the folder of node {} was repaired", .node.0, .peer.0)]
@@ -193,6 +208,12 @@ pub enum Error {
 }
 
 impl Error {
+    pub(crate) fn panicked(panic: &(dyn std::any::Any + Send)) -> Self {
+        let text = panic.downcast_ref::<&str>().map(ToString::to_string);
+        let reason = text.or_else(|| panic.downcast_ref::<String>().cloned());
+        Self::Panicked { reason: reason.unwrap_or_default() }
+    }
+
     pub(crate) fn io(action: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
         let action = action.into();
         move |error| Self::Io { action, reason: error.to_string() }

@@ -1,14 +1,17 @@
 //! The loop: one thread steps the process.
 //!
-//! Before its first round, a node that has no log yet meets the members of its list: see `links::standing`.
+//! Before its first round, a node that has no log yet meets the members of its list: see `links::standing`. A node that restarts
+//! takes no message until it has compared each reachable peer with what it knows of it, for [`CHECK_PATIENCE`] at most. Otherwise
+//! a leader that was elected with a rolled-back peer could overwrite the last copy of the lost entries first.
 //!
 //! A round carries out finished syncs, then steps at most [`INPUTS_PER_WAKE`] requests and messages, then wakes the
 //! process if its deadline has come. Records go to the log and messages to the sockets at the end of the round, so that
 //! one write carries many of them. The loop waits only when nothing is left to do, and never for one client, disk or peer.
 
 use std::net::SocketAddr;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError};
+use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, TryRecvError};
@@ -19,12 +22,15 @@ use transport::{INPUTS_PER_WAKE, Input, NodeId, Process};
 use crate::alarm::Alarm;
 use crate::core::Core;
 use crate::links::{Inbox, LinkState, Taken, WAKER};
+use crate::notice::Notifier;
 use crate::{Error, Handler};
 
 /// How often the view of the process is renewed.
 const LOOK_PAUSE: Duration = Duration::from_millis(20);
 /// How long a rescued node looks for the peers that it has given up.
 const RESCUE_PATIENCE: Duration = Duration::from_secs(3);
+/// How long a restarted node waits for the first handshakes before it takes messages.
+const CHECK_PATIENCE: Duration = Duration::from_secs(1);
 
 pub(crate) struct EventLoop<P: Process, H> {
     pub(crate) poll: Poll,
@@ -32,6 +38,8 @@ pub(crate) struct EventLoop<P: Process, H> {
     pub(crate) inbox: Inbox,
     pub(crate) core: Core<P, H>,
     pub(crate) requests: Receiver<P::Request>,
+    /// Set before the last requests are taken, so that none is accepted afterwards.
+    pub(crate) is_closed: Arc<RwLock<bool>>,
     pub(crate) orders: Receiver<Order<P>>,
     /// Messages dropped because the disk was behind.
     pub(crate) turned_away: Arc<AtomicU64>,
@@ -55,11 +63,29 @@ where
     P::Record: Serialize,
     H: Handler<P::Event>,
 {
-    pub(crate) fn run(mut self) -> Result<(), Error> {
-        let ran = self.rounds();
+    /// Returns why the node has exited, and the callback that must be told.
+    pub(crate) fn run(mut self) -> (Result<(), Error>, Notifier) {
+        let ran = self.guarded(|this| {
+            let ran = this.rounds();
+            // The identity of a cluster that was founded a moment ago is stored too.
+            this.looked = None;
+            this.look();
+            ran
+        });
         // Written records count even if the node is about to end.
         let closed = self.core.world.writer.close();
-        ran.and(closed)
+        *self.is_closed.write().unwrap_or_else(PoisonError::into_inner) = true;
+        let answered = self.guarded(|this| {
+            this.core.shut_down(this.requests.try_iter().collect());
+            Ok(())
+        });
+        (ran.and(closed).and(answered), std::mem::take(&mut self.core.world.notifier))
+    }
+
+    /// Turns a panic of the process or the handler into an error.
+    fn guarded(&mut self, work: impl FnOnce(&mut Self) -> Result<(), Error>) -> Result<(), Error> {
+        let result = catch_unwind(AssertUnwindSafe(|| work(self)));
+        result.unwrap_or_else(|panic| Err(Error::panicked(&*panic)))
     }
 
     fn rounds(&mut self) -> Result<(), Error> {
@@ -68,6 +94,7 @@ where
             return Ok(());
         }
         self.core.step(Input::Start)?;
+        let mut checks_until = Some(Instant::now() + CHECK_PATIENCE);
         loop {
             self.core.take_durable()?;
             if self.take_orders() {
@@ -75,14 +102,18 @@ where
                 return Ok(());
             }
             let mut is_busy = self.take_requests(INPUTS_PER_WAKE / 2)?;
-            is_busy |= self.take_messages(INPUTS_PER_WAKE / 2)?;
+            checks_until.take_if(|until| {
+                Instant::now() >= *until || !self.core.world.outbox.is_checking_peers()
+            });
+            is_busy |=
+                self.take_messages(if checks_until.is_some() { 0 } else { INPUTS_PER_WAKE / 2 })?;
             // One look at the clock is enough: a wait is rounded up to milliseconds.
             let now = Instant::now();
             if self.core.patience(now) == Some(Duration::ZERO) {
                 self.core.step(Input::Wake)?;
             }
             self.hand_over(now);
-            self.wait(&mut events, is_busy, now)?;
+            self.wait(&mut events, is_busy, checks_until.is_some(), now)?;
         }
     }
 
@@ -116,8 +147,8 @@ where
         let now = Instant::now();
         if self.looked.is_none_or(|looked| now >= looked + LOOK_PAUSE) {
             self.looked = Some(now);
-            let standing = self.core.process.standing();
-            self.core.world.outbox.identity().lives().stand(standing);
+            let (standing, founding) = (self.core.process.standing(), self.core.process.founding());
+            self.core.world.outbox.identity().lives().stand(standing, &founding);
         }
     }
 
@@ -182,10 +213,21 @@ where
         world.writer.push(&mut world.frames);
         world.outbox.flush(now);
         self.inbox.send_answers(&mut world.outbox);
+        for notices in [&mut self.inbox.notices, &mut world.outbox.notices] {
+            if !notices.is_empty() {
+                notices.drain(..).for_each(|notice| world.notifier.notify(notice));
+            }
+        }
         world.handler.flush();
     }
 
-    fn wait(&mut self, events: &mut Events, is_busy: bool, now: Instant) -> Result<(), Error> {
+    fn wait(
+        &mut self,
+        events: &mut Events,
+        is_busy: bool,
+        is_checking: bool,
+        now: Instant,
+    ) -> Result<(), Error> {
         self.alarm.arm();
         let has_work = is_busy || self.has_work();
         let timeout = if has_work {
@@ -194,7 +236,7 @@ where
             let dial = self.core.world.outbox.due();
             let dial = dial.map(|due| due.saturating_duration_since(now));
             let wake = self.core.patience(now);
-            dial.into_iter().chain(wake).min()
+            dial.into_iter().chain(wake).chain(is_checking.then_some(LOOK_PAUSE)).min()
         };
         self.poll(events, timeout)
     }

@@ -20,6 +20,9 @@ mod links;
 
 mod log;
 
+mod notice;
+pub use notice::Notice;
+
 mod runtime;
 pub use runtime::{Refused, Runtime};
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::thread::{self, JoinHandle};
 
 use crossbeam_channel::{Receiver, Sender, TrySendError, bounded, unbounded};
@@ -19,13 +19,15 @@ use crate::links::{Identity, Inbox, Lives, Meeting, Outbox, Refusals, WAKER};
 use crate::log::{Frames, Log, OsFolder, Owner, Progress, Writer};
 use crate::status::Status;
 use crate::stopped;
-use crate::{Config, Error, Handler};
+use crate::{Config, Error, Handler, Notice};
 
 /// A running node: a process with its own loop, log and links. The crate's page has an example.
 ///
 /// Dropping it stops the node, like [`stop`](Self::stop).
 pub struct Runtime<P: Process> {
     requests: Sender<P::Request>,
+    /// Held while a request is queued, so that each accepted request reaches the process.
+    is_closed: Arc<RwLock<bool>>,
     orders: Sender<Order<P>>,
     alarm: Arc<Alarm>,
     address: SocketAddr,
@@ -94,7 +96,7 @@ where
     ///
     /// Those of [`start`](Self::start).
     pub fn start_with_bulk<H: Handler<P::Event>>(
-        config: Config,
+        mut config: Config,
         protocol: &P::Config,
         handler: H,
         is_bulk: fn(&P::Message) -> bool,
@@ -111,11 +113,12 @@ where
             field: "message_bytes_max",
             reason: error.to_string(),
         })?;
+        process.fit_messages(config.message_limits());
 
         let folder = Arc::new(OsFolder::new(&config.folder));
         let mut lives = Lives::open(folder, config.node, config.may_lose_disks, P::RULES)?;
         lives.check_removed()?;
-        lives.durable(newest);
+        lives.begin_epoch(newest)?;
         let refusals = Arc::clone(lives.refusals());
         let meeting = Arc::clone(lives.meeting());
         let sockets = Error::io("prepare the sockets");
@@ -130,10 +133,12 @@ where
         let (requests, requests_in) = bounded(config.requests_max);
         let (orders, orders_in) = unbounded();
         let turned_away = Arc::new(AtomicU64::new(0));
+        let is_closed = Arc::new(RwLock::new(false));
         let world = World {
             outbox: parts.outbox,
             writer,
             handler,
+            notifier: std::mem::take(&mut config.notifier),
             record_bytes_max: config.record_bytes_max as usize,
             unsynced_bytes_max: config.unsynced_bytes_max as u64,
             frames: Frames::default(),
@@ -146,6 +151,7 @@ where
             inbox: parts.inbox,
             core: Core::new(process, newest, seed, is_bulk, world),
             requests: requests_in,
+            is_closed: Arc::clone(&is_closed),
             orders: orders_in,
             turned_away: Arc::clone(&turned_away),
             looked: None,
@@ -153,13 +159,15 @@ where
         let thread = thread::Builder::new()
             .name(format!("node {}", config.node))
             .spawn(move || {
-                let ended = event_loop.run();
+                let (ended, mut notifier) = event_loop.run();
                 drop(lock);
+                notifier.notify(Notice::Exited(ended.clone()));
                 ended
             })
             .map_err(Error::io("start the node's thread"))?;
         Ok(Self {
             requests,
+            is_closed,
             orders,
             alarm,
             address: parts.address,
@@ -179,6 +187,10 @@ impl<P: Process> Runtime<P> {
     ///
     /// Too many requests wait, or the node has ended. The request is handed back.
     pub fn request(&self, request: P::Request) -> Result<(), Refused<P::Request>> {
+        let is_closed = self.is_closed.read().unwrap_or_else(PoisonError::into_inner);
+        if *is_closed {
+            return Err(Refused::Stopped(request));
+        }
         match self.requests.try_send(request) {
             Ok(()) => {
                 self.ring();
@@ -222,7 +234,7 @@ impl<P: Process> Runtime<P> {
     /// The nodes that this one waits for before its process begins.
     ///
     /// A process that names members ([`Process::standing`]) and has no log begins when its node has met all of them once, or one
-    /// that has. So a wrong list of members never founds a second cluster beside an old one. A node that was rescued looks for the
+    /// that has, unless [`Process::founding`] says otherwise. So a wrong list of members never founds a second cluster beside an old one. A node that was rescued looks for the
     /// peers that it has given up first, for some seconds.
     #[must_use]
     pub fn awaited(&self) -> Vec<NodeId> {
@@ -265,13 +277,14 @@ impl<P: Process> Runtime<P> {
         self.address
     }
 
-    /// Whether the node still runs.
+    /// Whether the node still runs. [`Config::on_notice`] reports its exit without polling.
     #[must_use]
     pub fn is_running(&self) -> bool {
         matches!(&*self.ending(), Ending::Open(thread) if !thread.is_finished())
     }
 
-    /// Stops the node between two steps. What it has persisted is durable afterwards. A second call returns the same.
+    /// Stops the node between two steps. What it has persisted is durable afterwards, and the handler has received the final
+    /// events of open requests ([`Process::shut_down`]). A second call returns the same.
     ///
     /// # Errors
     ///
@@ -282,12 +295,9 @@ impl<P: Process> Runtime<P> {
         let mut ending = self.ending();
         let known = match std::mem::replace(&mut *ending, Ending::Known(Ok(()))) {
             Ending::Known(known) => known,
-            Ending::Open(thread) => thread.join().unwrap_or_else(|panic| {
-                let text = panic.downcast_ref::<&str>().map(ToString::to_string);
-                let reason = text.or_else(|| panic.downcast_ref::<String>().cloned());
-                let reason = reason.unwrap_or_default();
-                Err(Error::Panicked { reason })
-            }),
+            Ending::Open(thread) => {
+                thread.join().unwrap_or_else(|panic| Err(Error::panicked(&*panic)))
+            }
         };
         *ending = Ending::Known(known.clone());
         known

@@ -7,7 +7,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use runtime::{Config, Error, Runtime, StoppedLog};
+use runtime::{Config, Error, Notice, Runtime, StoppedLog};
 use transport::{Bincode, Context, Framing, Input, NodeId, Process, Recover, Rules, Stored, Time};
 
 /// Stores each number of its clients, and sends its peers how many it has.
@@ -287,6 +287,8 @@ fn an_identity_of_today_opens() {
 
 /// The first frame of version 1 of the links.
 type Hello = (u32, String, NodeId, NodeId, u32);
+/// The claim of version 4 for a process that names no members.
+const SILENT: [u8; 8] = [0; 8];
 const FRAMING: Framing<Bincode> = Framing::new(Bincode, 256);
 
 fn frame<T: serde::Serialize>(value: &T) -> Vec<u8> {
@@ -310,11 +312,11 @@ fn nodes_of_an_earlier_build_connect_in_both_directions() {
     let node = start(folder.path(), ONE, (TWO, earlier.local_addr().unwrap()));
 
     // It answers as its build does: with its version, and then with a welcome.
-    for version in [1, 2, 3] {
+    for version in [1, 2, 3, 4] {
         let (mut stream, _) = earlier.accept().unwrap();
         let hello: Hello = FRAMING.decode(&receive(&mut stream)).unwrap();
-        assert_eq!(hello, (4, "test".into(), ONE, TWO, 16 << 20));
-        (0..3).for_each(|_| drop(receive(&mut stream)));
+        assert_eq!(hello, (5, "test".into(), ONE, TWO, 16 << 20));
+        (0..4).for_each(|_| drop(receive(&mut stream)));
         stream.write_all(&frame(&(1_u8, version))).unwrap();
         drop(stream);
         let (mut stream, _) = earlier.accept().unwrap();
@@ -328,18 +330,23 @@ fn nodes_of_an_earlier_build_connect_in_both_directions() {
             assert_eq!(receive(&mut stream), frame(&1_u32), "the rules that it knows");
             stream.write_all(&frame(&(0_u32, None::<(u64, u64)>))).unwrap();
         }
+        if version > 3 {
+            assert_eq!(receive(&mut stream), frame(&SILENT));
+            stream.write_all(&frame(&SILENT)).unwrap();
+        }
         wait(|| is_linked(&node));
         drop(stream);
         wait(|| !is_linked(&node));
     }
 
-    for version in [1, 2, 3] {
+    for version in [1, 2, 3, 4] {
         let mut stream = TcpStream::connect(node.address()).unwrap();
         let hello: Hello = (version, "test".into(), TWO, ONE, 16 << 20);
         let mut greeting = frame(&hello);
         if version > 1 {
             greeting.extend(frame(&(7_u64, 0_u64)));
             greeting.extend((version > 2).then(|| frame(&0_u32)).into_iter().flatten());
+            greeting.extend((version > 3).then(|| frame(&SILENT)).into_iter().flatten());
             // Its life is kept first.
             while greet(&node, &greeting).1 == frame(&5_u8) {}
         }
@@ -349,7 +356,9 @@ fn nodes_of_an_earlier_build_connect_in_both_directions() {
             assert_eq!(receive(&mut stream), frame(&(1_u32, None::<(u64, u64)>)));
         }
         let count = u64::from(version) + 4;
-        stream.write_all(&frame(&(count, Vec::<u8>::new()))).unwrap();
+        let message = (count, Vec::<u8>::new());
+        let bytes = if version > 3 { frame(&(0_u8, 0_u64, message)) } else { frame(&message) };
+        stream.write_all(&bytes).unwrap();
         wait(|| heard(&node) == Some(count));
     }
 }
@@ -370,10 +379,10 @@ fn a_peer_that_talks_where_it_should_listen_costs_a_bounded_buffer() {
     let (mut stream, _) = chatty.accept().unwrap();
     let _hello = receive(&mut stream);
     (0..2).for_each(|_| drop(receive(&mut stream)));
-    let claim = receive(&mut stream);
+    let (claim, lineage) = (receive(&mut stream), receive(&mut stream));
     // It welcomes the node, knows no rules, and has a link of its own.
     let reply = frame(&(0_u32, None::<(u64, u64)>));
-    stream.write_all(&[frame(&0_u8), reply, claim].concat()).unwrap();
+    stream.write_all(&[frame(&0_u8), reply, claim, lineage].concat()).unwrap();
     wait(|| is_linked(&node));
     // The node may close the connection before it has arrived.
     let _ = stream.write_all(&vec![0; 1 << 20]);
@@ -450,8 +459,8 @@ fn a_peer_of_an_earlier_build_hears_no_answers_and_the_status_says_so() {
     assert!(link.down.unwrap().contains("this node needs its address"));
 }
 
-/// The second format of the file `identity`.
-type Identity = (u8, u64, Vec<(NodeId, u64, u64)>, u32, u32);
+/// Format 2 of the file `identity`: the own life, the peers, the rules, the cluster and the epochs.
+type Identity = (u8, u64, Vec<(NodeId, u64, u64, u64)>, (u32, u32), (u64, u64), Vec<(u64, u64)>);
 
 #[test]
 fn a_folder_that_needs_rules_opens_with_no_build_that_does_not_know_them() {
@@ -459,21 +468,19 @@ fn a_folder_that_needs_rules_opens_with_no_build_that_does_not_know_them() {
     let home = folder.path().join("n2");
     let (sender, events) = std::sync::mpsc::channel();
     let identity = home.join("identity");
-    let format = move || fs::read(&identity).unwrap()[9];
-    let written = format.clone();
+    let rules = move || FRAMING.decode::<Identity>(&fs::read(&identity).unwrap()).unwrap().3;
+    let written = rules.clone();
     let start = |handler: Box<dyn FnMut(()) + Send>| {
         let config = Config::new("test", TWO, &home, listen()).segment_bytes(4_096);
         Runtime::<Counter>::start(config, &vec![], handler)
     };
-    // The file has its new form before anybody hears of the rules.
+    // The file has the number before anybody hears of the rules.
     let node = start(Box::new(move |()| sender.send(written()).unwrap())).unwrap();
-    assert_eq!(format(), 0);
+    assert_eq!(rules(), (0, 0));
     node.request(1_010).unwrap();
-    assert_eq!(events.recv(), Ok(1));
+    assert_eq!(events.recv(), Ok((1, 0)));
     node.stop().unwrap();
-    let bytes = fs::read(home.join("identity")).unwrap();
-    let (format, life, peers, stated, begun): Identity = FRAMING.decode(&bytes).unwrap();
-    assert_eq!((format, peers, stated, begun), (1, vec![], 1, 0));
+    assert_eq!(rules(), (1, 0));
 
     // A process that meets rules which it does not know ends, and so does its next start.
     let node = start(Box::new(|()| {})).unwrap();
@@ -482,8 +489,22 @@ fn a_folder_that_needs_rules_opens_with_no_build_that_does_not_know_them() {
     let refusal = Error::Rules { needed: 2, known: 1 };
     assert_eq!(node.stop(), Err(refusal.clone()));
     assert_eq!(start(Box::new(|()| {})).map(drop), Err(refusal));
-    let bytes = fs::read(home.join("identity")).unwrap();
-    assert_eq!(bytes, frame(&(1_u8, life, Vec::<(NodeId, u64, u64)>::new(), 1_u32, 2_u32)));
+    assert_eq!(rules(), (1, 2));
+}
+
+#[test]
+fn an_identity_with_epochs_opens() {
+    let folder = tempfile::tempdir().unwrap();
+    // Node 2 with the life 7, and its peer 1 with the life 9 and the token 300 of the epoch 11.
+    let known: Identity = (2, 7, vec![(ONE, 9, 300, 11)], (1, 1), (5, 6), vec![(12, 0)]);
+    let bytes = include_bytes!("data/identity-with-epochs.bin");
+    assert_eq!(frame(&known), bytes);
+    let identity = folder.path().join("n2/identity");
+    fs::create_dir(folder.path().join("n2")).unwrap();
+    fs::write(&identity, bytes).unwrap();
+    start_unaddressed(folder.path()).stop().unwrap();
+    let kept: Identity = FRAMING.decode(&fs::read(identity).unwrap()).unwrap();
+    assert_eq!((kept.0, kept.1, kept.2, kept.3, kept.4), (2, 7, known.2, known.3, known.4));
 }
 
 #[test]
@@ -497,14 +518,14 @@ fn peers_that_do_not_know_the_rules_in_force_are_refused_and_cut_off() {
     // The rules 1 are in force.
     node.request(1_011).unwrap();
     assert_eq!(stream.read(&mut [0]).unwrap(), 0, "the link is closed");
-    assert_eq!(greet(&node, &frame(&hello)).1, frame(&(1_u8, 4_u32)), "it speaks version 4");
+    assert_eq!(greet(&node, &frame(&hello)).1, frame(&(1_u8, 5_u32)), "it speaks version 5");
 
     // The node dials with no version that has no rules either.
     for _ in 0..2 {
         let (mut stream, _) = earlier.accept().unwrap();
         let hello: Hello = FRAMING.decode(&receive(&mut stream)).unwrap();
-        assert_eq!(hello.0, 4);
-        (0..3).for_each(|_| drop(receive(&mut stream)));
+        assert_eq!(hello.0, 5);
+        (0..4).for_each(|_| drop(receive(&mut stream)));
         stream.write_all(&frame(&(1_u8, 2_u32))).unwrap();
     }
 
@@ -552,4 +573,81 @@ fn clocks_are_compared_over_the_links() {
     };
     wait(|| ahead(&pair.one).is_some_and(|ahead| ahead.abs() < 1_000));
     assert_eq!(two.awaited(), []);
+}
+
+/// The second node stores `count` numbers in each of `starts` starts, while it reaches nobody.
+fn write_alone(pair: &Pair, starts: u64, count: u64) {
+    for _ in 0..starts {
+        let alone = start_unaddressed(pair.folder.path());
+        let before = alone.inspect(|process| process.stored.len()).unwrap();
+        (0..count).for_each(|_| alone.request(0).unwrap());
+        wait(|| alone.inspect(|process| process.stored.len()) == Some(before + count as usize));
+        alone.stop().unwrap();
+    }
+}
+
+#[test]
+fn an_old_copy_is_refused_although_it_has_written_more_records_since() {
+    // After many starts, the peer has to ask for the epoch of the record that it knows.
+    for starts in [1, 8] {
+        let mut pair = Pair::new();
+        fs::remove_dir_all(pair.home()).unwrap();
+        copy(&pair.copied(), &pair.home());
+        write_alone(&pair, starts, 100);
+        pair.two = pair.start_two();
+        wait(|| !pair.two.is_running() || is_linked(&pair.two));
+        assert_eq!(pair.two.stop(), Err(Error::OldFolder { node: TWO, peer: ONE }), "{starts}");
+    }
+}
+
+#[test]
+fn a_node_that_has_restarted_often_since_its_peer_heard_of_it_is_welcome() {
+    let mut pair = Pair::new();
+    write_alone(&pair, 8, 1);
+    pair.two = pair.start_two();
+    pair.store(11);
+}
+
+#[test]
+fn a_restarted_node_takes_no_message_while_it_checks_a_peer_that_it_knows() {
+    let pair = Pair::new();
+    pair.one.stop().unwrap();
+    // The second node accepts the connection, and does not answer.
+    let (paused, begin) = (listen(), Instant::now());
+    let one = start(pair.folder.path(), ONE, (TWO, paused.local_addr().unwrap()));
+    let three = start(pair.folder.path(), NodeId(3), (ONE, one.address()));
+    three.request(7).unwrap();
+    wait(|| heard(&one) == Some(1));
+    assert!(begin.elapsed() >= Duration::from_secs(1), "{:?}", begin.elapsed());
+}
+
+#[test]
+fn a_link_that_closes_on_a_message_that_cannot_be_decoded_says_why() {
+    let folder = tempfile::tempdir().unwrap();
+    let (sender, notices) = std::sync::mpsc::channel();
+    let config = Config::new("test", ONE, folder.path(), listen()).segment_bytes(4_096);
+    let config = config.on_notice(move |notice| drop(sender.send(notice)));
+    let node = Runtime::<Counter>::start(config, &vec![], |()| {}).unwrap();
+    let hello: Hello = (1, "test".into(), TWO, ONE, 16 << 20);
+    let (mut stream, _) = greet(&node, &frame(&hello));
+    stream.write_all(&frame(&(7_u64, Vec::<u8>::new(), "a new field"))).unwrap();
+    let reason = "12 bytes too many".to_owned();
+    let notice = notices.recv_timeout(Duration::from_secs(20));
+    assert_eq!(notice, Ok(Notice::UndecodableMessage { peer: TWO, reason }));
+    node.stop().unwrap();
+    assert_eq!(notices.iter().collect::<Vec<_>>(), [Notice::Exited(Ok(()))]);
+}
+
+#[test]
+fn a_node_checks_the_peer_that_it_dials() {
+    let mut pair = Pair::new();
+    fs::remove_dir_all(pair.home()).unwrap();
+    copy(&pair.copied(), &pair.home());
+    // The old copy has a wrong address for the first node, and so never greets it.
+    pair.two = start(pair.folder.path(), TWO, (ONE, listen().local_addr().unwrap()));
+    pair.one.connect(TWO, pair.two.address());
+    wait(|| {
+        let down = pair.one.status().unwrap().links.remove(0).down;
+        down.expect("no link to an old copy").contains("another log")
+    });
 }

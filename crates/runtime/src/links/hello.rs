@@ -5,12 +5,14 @@
 //! | 1 | `Hello` | `Welcome` to `OtherLimit` |
 //! | 2 | `Hello`, `Introduction` | `Welcome` to `Encrypted` |
 //! | 3 | `Hello`, `Introduction`, `Known` | `Welcome` to `OtherRules`; `Welcome` is followed by `Reply` |
-//! | 4 | `Hello`, `Introduction`, `Known`, `Claim` | all; `Welcome` is followed by `Reply` and `Claim` |
+//! | 4 | `Hello`, `Introduction`, `Known`, `Claim` | `Welcome` to `OtherSurvivor`; `Welcome` is followed by `Reply` and `Claim` |
+//! | 5 | the same, and `Lineage` | all; `Welcome` is followed by `Reply`, `Claim` and `Lineage` |
 //!
 //! With TLS, all of this is encrypted. `Encrypted` alone is plain text, for a node that dials without TLS.
 //!
 //! A node takes all versions. One that is refused for its version dials again with that of its peer, so that a cluster
-//! can be upgraded node by node. Version 1 has no check for lost disks, and only version 4 compares clusters: see `standing`.
+//! can be upgraded node by node. Version 1 has no check for lost disks, version 4 compares clusters (`standing`), and version 5
+//! adds `epochs` and `cluster_id`.
 //!
 //! # Answers on the same link
 //!
@@ -24,20 +26,24 @@
 //!
 //! # After the handshake
 //!
-//! Up to version 3, each frame is a message. In version 4 it is a `Parcel`: a message with the newest durable token of its sender,
+//! Up to version 3, each frame is a message. From version 4 on it is a `Parcel`: a message with the newest durable token of its sender,
 //! or, each second, a `Pulse`.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use transport::{Bincode, Framing, NodeId};
+use transport::{Bincode, FrameError, Framing, NodeId};
 
-use super::Identity;
+use super::cluster_id::Reported;
+use super::epochs::{Mark, Report};
 use super::standing::Claim;
+use super::{Identity, Lives};
 use crate::Error;
 
 /// The newest version of the links.
-pub(super) const VERSION: u32 = 4;
+pub(super) const VERSION: u32 = 5;
+/// The first version with `Claim` and `Parcel`.
+pub(super) const VERSION_WITH_CLAIMS: u32 = 4;
 /// The first version with `Known` and `Reply`.
 pub(super) const VERSION_WITH_RULES: u32 = 3;
 /// The version without an introduction.
@@ -75,7 +81,70 @@ pub(super) struct Introduction {
     pub(super) newest: u64,
 }
 
-/// A frame of version 4 after the handshake.
+/// The frame that version 5 adds to both sides of the handshake.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) struct Lineage {
+    /// Repeated here, because a `Reply` has it only if the node answers on this link.
+    pub(super) introduction: Introduction,
+    pub(super) cluster: Reported,
+    pub(super) epochs: Report,
+    /// The receiver's token whose epoch the sender wants to know.
+    pub(super) asks: u64,
+}
+
+/// All that a peer has said about itself in a handshake, as far as its version has it.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Seen {
+    pub(super) introduction: Option<Introduction>,
+    pub(super) claim: Option<Claim>,
+    pub(super) epochs: Option<Report>,
+    pub(super) asks: u64,
+}
+
+impl Seen {
+    /// Reads the frames after `Known` or `Reply`, and returns the bytes after them.
+    pub(super) fn read(
+        version: u32,
+        introduction: Option<Introduction>,
+        bytes: &[u8],
+    ) -> Result<(Self, &[u8]), FrameError> {
+        let seen = Self { introduction, ..Self::default() };
+        if version < VERSION_WITH_CLAIMS {
+            return Ok((seen, bytes));
+        }
+        let (mut claim, rest) = FRAMING.decode_first::<Claim>(bytes)?;
+        if version < VERSION {
+            return Ok((Self { claim: Some(claim), ..seen }, rest));
+        }
+        let (Lineage { introduction, cluster, epochs, asks }, rest) = FRAMING.decode_first(rest)?;
+        claim.identity = Some(cluster);
+        let (introduction, claim, epochs) = (Some(introduction), Some(claim), Some(epochs));
+        Ok((Self { introduction, claim, epochs, asks }, rest))
+    }
+
+    /// The mark of a token that the peer reports on this connection.
+    pub(super) fn mark(&self, token: u64) -> Mark {
+        self.epochs.as_ref().map_or(Mark { token, ..Mark::default() }, |epochs| epochs.mark(token))
+    }
+
+    /// Appends the same frames about this node.
+    pub(super) fn write(
+        version: u32,
+        lives: &Lives,
+        peer: NodeId,
+        out: &mut Vec<u8>,
+    ) -> Result<(), FrameError> {
+        if version >= VERSION_WITH_CLAIMS {
+            FRAMING.encode(&lives.claim(peer), out)?;
+        }
+        if version >= VERSION {
+            FRAMING.encode(&lives.lineage(peer), out)?;
+        }
+        Ok(())
+    }
+}
+
+/// A frame after the handshake, from version 4 on.
 #[derive(Deserialize, Serialize)]
 pub(super) enum Parcel<M> {
     Message {
@@ -84,6 +153,8 @@ pub(super) enum Parcel<M> {
         message: M,
     },
     Pulse(Pulse),
+    /// The pulse of version 5.
+    IdentifiedPulse(Pulse, Reported),
 }
 
 /// So many bytes a parcel has besides its message.
@@ -128,6 +199,10 @@ pub(super) enum Answer {
     OtherHistory,
     Removed,
     OtherSurvivor,
+    /// The dialling node must report the epoch of this token, and dial again.
+    AskEpoch {
+        token: u64,
+    },
 }
 
 impl Hello {
@@ -152,8 +227,8 @@ impl Hello {
     }
 
     /// Whether a `Claim` follows, and one is expected.
-    pub(super) const fn has_claim(&self) -> bool {
-        self.version == VERSION
+    const fn has_claim(&self) -> bool {
+        self.version >= VERSION_WITH_CLAIMS && self.version <= VERSION
     }
 
     /// The answer to a node that knows these rules, as far as it does not depend on its folder.
@@ -230,6 +305,7 @@ impl fmt::Display for Answer {
             Self::OtherHistory => f.write_str("it has another log"),
             Self::Removed => f.write_str("this node was removed"),
             Self::OtherSurvivor => f.write_str("both went on without each other"),
+            Self::AskEpoch { .. } => f.write_str("it checks an older record of this node first"),
         }
     }
 }

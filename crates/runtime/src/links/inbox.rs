@@ -17,16 +17,15 @@ use mio::{Interest, Registry, Token};
 use serde::de::DeserializeOwned;
 use transport::{FrameError, NodeId};
 
-use super::hello::{Answer, FRAMING, Hello, Introduction, Known, Reply};
+use super::hello::{Answer, FRAMING, Hello, Known, Reply, Seen};
 use super::link::{SILENCE_MAX, is_transient};
 use super::outbox::{LinkState, Outbox};
 use super::parcels;
 use super::queue::Queue;
 use super::reader::{CHUNK_BYTES, Reader};
-use super::standing::Claim;
 use super::{INBOX, Identity, LISTENER};
 use crate::tls::notice_silence;
-use crate::{Error, Stream};
+use crate::{Error, Notice, Stream};
 
 /// A peer has one connection, and perhaps an old one that has not ended yet.
 const CONNECTIONS_MAX: usize = 256;
@@ -46,6 +45,8 @@ pub(crate) struct Inbox {
     refused: u64,
     /// Why the node must end.
     refusal: Option<Error>,
+    /// For the embedding program; the loop takes them in each round.
+    pub(crate) notices: Vec<Notice>,
 }
 
 struct Connection {
@@ -64,6 +65,7 @@ struct Peer {
     version: u32,
     known: Known,
     answers: Answers,
+    seen: Seen,
 }
 
 /// Whether this node sends on a connection that it has not dialled.
@@ -106,6 +108,7 @@ impl Inbox {
             first: 0,
             refused: 0,
             refusal: None,
+            notices: Vec::new(),
         })
     }
 
@@ -120,7 +123,8 @@ impl Inbox {
         }
     }
 
-    /// Passes messages to `take` until it has taken `limit` of them, or there is none left.
+    /// Passes messages to `take` until it has taken `limit` of them, or there is none left. With a limit of 0 it only
+    /// answers handshakes, and messages stay where they are.
     pub(crate) fn receive<M: DeserializeOwned, E>(
         &mut self,
         limit: usize,
@@ -138,6 +142,8 @@ impl Inbox {
             if let Err(reason) = outcome {
                 let refusal = reason.get_ref().and_then(|error| error.downcast_ref::<Error>());
                 self.refusal = self.refusal.take().or_else(|| refusal.cloned());
+                let peer = connection.peer.as_ref();
+                self.notices.extend(peer.and_then(|peer| parcels::undecodable(peer.id, &reason)));
                 if reason.kind() == ErrorKind::Unsupported {
                     connection.answer_plain();
                 }
@@ -146,7 +152,7 @@ impl Inbox {
                 self.refused += u64::from(is_stranger);
                 self.connections[at] = None;
             }
-            if left == 0 {
+            if left == 0 && limit > 0 {
                 self.first = at + 1;
                 return Ok(Taken::Some);
             }
@@ -297,7 +303,8 @@ impl Connection {
                 if *left == 0 {
                     return Ok(Ok(()));
                 }
-                match parcels::next(&mut self.reader, identity, peer.version, peer.id) {
+                match parcels::next(&mut self.reader, identity, peer.version, (peer.id, &peer.seen))
+                {
                     Ok(Some(message)) => {
                         *left -= 1;
                         take(peer.id, message)?;
@@ -321,9 +328,7 @@ impl Connection {
     }
 
     fn greet(&mut self, identity: &Identity) -> io::Result<()> {
-        let Some((hello, introduction, known, claim)) =
-            self.reader.take(greeting).map_err(invalid)?
-        else {
+        let Some((hello, known, seen)) = self.reader.take(greeting).map_err(invalid)? else {
             return Ok(());
         };
         // A node that stood still finds greetings of nodes that have given up and dialled again: with fewer records.
@@ -336,7 +341,8 @@ impl Connection {
         let mut answer = hello.answer(identity, known);
         let mut lives = identity.lives();
         if answer == Answer::Welcome {
-            answer = lives.meet(id, introduction.as_ref(), claim.as_ref()).heard_by(&hello);
+            lives.ask(id, seen.asks);
+            answer = lives.meet(id, &seen).heard_by(&hello);
         }
         let mut bytes = Vec::new();
         FRAMING.encode(&answer, &mut bytes).map_err(invalid)?;
@@ -349,16 +355,14 @@ impl Connection {
             let introduction = (answers == Answers::Asked).then(|| lives.own());
             let reply = Reply { known: Known(identity.known), introduction };
             FRAMING.encode(&reply, &mut bytes).map_err(invalid)?;
-            if hello.has_claim() {
-                FRAMING.encode(&lives.claim(id), &mut bytes).map_err(invalid)?;
-            }
+            Seen::write(hello.version, &lives, id, &mut bytes).map_err(invalid)?;
         }
         drop(lives);
         self.stream.write_all(&bytes)?;
         if answer != Answer::Welcome {
             return Err(ErrorKind::PermissionDenied.into());
         }
-        self.peer = Some(Peer { id, version: hello.version, known, answers });
+        self.peer = Some(Peer { id, version: hello.version, known, answers, seen });
         Ok(())
     }
 
@@ -374,7 +378,7 @@ impl Connection {
                 identity.lives().hears_answers(peer.id, peer.version);
                 Ok(())
             }
-            Some(answer) => Err(match answer.refusal(identity.node, peer.id) {
+            Some(answer) => Err(match identity.lives().refusal(&answer, peer.id) {
                 Some(refusal) => io::Error::new(ErrorKind::PermissionDenied, refusal),
                 None => ErrorKind::PermissionDenied.into(),
             }),
@@ -390,24 +394,19 @@ impl Connection {
     }
 }
 
-type Greeting = (Hello, Option<Introduction>, Known, Option<Claim>);
+type Greeting = (Hello, Known, Seen);
 
 /// The frames of the dialling node, and the bytes after them.
 fn greeting(bytes: &[u8]) -> Result<(Greeting, &[u8]), FrameError> {
     let (hello, rest) = FRAMING.decode_first::<Hello>(bytes)?;
     if !hello.is_introduced() {
-        return Ok(((hello, None, Known(0), None), rest));
+        return Ok(((hello, Known(0), Seen::default()), rest));
     }
     let (introduction, rest) = FRAMING.decode_first(rest)?;
-    if !hello.has_reply() {
-        return Ok(((hello, Some(introduction), Known(0), None), rest));
-    }
-    let (known, rest) = FRAMING.decode_first(rest)?;
-    if !hello.has_claim() {
-        return Ok(((hello, Some(introduction), known, None), rest));
-    }
-    let (claim, rest) = FRAMING.decode_first(rest)?;
-    Ok(((hello, Some(introduction), known, Some(claim)), rest))
+    let (known, rest) =
+        if hello.has_reply() { FRAMING.decode_first(rest)? } else { (Known(0), rest) };
+    let (seen, rest) = Seen::read(hello.version, Some(introduction), rest)?;
+    Ok(((hello, known, seen), rest))
 }
 
 fn invalid(error: FrameError) -> io::Error {

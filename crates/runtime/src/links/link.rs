@@ -23,13 +23,14 @@ use serde::de::DeserializeOwned;
 use transport::{FrameError, NodeId};
 
 use super::Identity;
+use super::epochs::Mark;
 use super::hello::{
-    Answer, FRAMING, Hello, Known, Reply, VERSION, VERSION_MIN, VERSION_WITH_RULES,
+    Answer, FRAMING, Hello, Known, Reply, Seen, VERSION, VERSION_MIN, VERSION_WITH_CLAIMS,
+    VERSION_WITH_RULES,
 };
 use super::parcels;
 use super::queue::Queue;
 use super::reader::Reader;
-use super::standing::Claim;
 use crate::Stream;
 use crate::tls::notice_silence;
 
@@ -51,12 +52,12 @@ pub(super) struct Link {
     pause: Duration,
     /// The version of the next handshake.
     pub(super) version: u32,
-    /// The newest token that the peer was known to have when the last handshake began.
-    newest: u64,
+    /// The newest record that the peer was known to have had when the last handshake began.
+    mark: Mark,
     /// The newest rules that the peer knows.
     pub(super) known: Known,
-    /// The peer answers on this link, and these of its bytes have arrived.
-    heard: Option<Reader>,
+    /// The peer answers on this link, with this handshake, and these of its bytes have arrived.
+    heard: Option<(Seen, Reader)>,
     /// Why it is down.
     pub(super) reason: String,
     /// Whether the peer has answered, or could not be reached.
@@ -88,7 +89,7 @@ impl Link {
             due: Instant::now(),
             pause: PAUSE_MIN,
             version: VERSION,
-            newest: 0,
+            mark: Mark::default(),
             known: Known(0),
             heard: None,
             reason: "not connected yet".into(),
@@ -100,6 +101,11 @@ impl Link {
 
     pub(super) const fn is_up(&self) -> bool {
         matches!(self.state, State::Up(_))
+    }
+
+    /// Whether its first handshake is still under way.
+    pub(super) const fn is_opening(&self) -> bool {
+        self.opening.is_some()
     }
 
     /// Where to append a message. `None`: the link has failed, or there is no room.
@@ -162,18 +168,15 @@ impl Link {
                 let first = Hello::new(self.version, identity, self.peer);
                 FRAMING.encode(&first, &mut hello).map_err(io::Error::other)?;
                 let lives = identity.lives();
-                self.newest = lives.newest(self.peer);
+                self.mark = lives.mark(self.peer);
                 if first.is_introduced() {
                     FRAMING.encode(&lives.own(), &mut hello).map_err(io::Error::other)?;
                 }
                 if first.has_reply() {
                     FRAMING.encode(&Known(identity.known), &mut hello).map_err(io::Error::other)?;
                 }
-                if first.has_claim() {
-                    FRAMING
-                        .encode(&lives.claim(self.peer), &mut hello)
-                        .map_err(io::Error::other)?;
-                }
+                Seen::write(self.version, &lives, self.peer, &mut hello)
+                    .map_err(io::Error::other)?;
                 drop(lives);
                 let host = self.address.ip().to_string();
                 let mut stream = Stream::connect_peer(stream, identity.tls.as_ref(), &host)?;
@@ -230,24 +233,31 @@ impl Link {
     ) -> io::Result<bool> {
         let mut lives = identity.lives();
         let needed = lives.rules().begun;
-        let (reply, claim) = reply.map_or((None, None), |(reply, claim)| (Some(reply), claim));
+        let (reply, seen) =
+            reply.map_or((None, Seen::default()), |(reply, seen)| (Some(reply), seen));
         self.known = reply.as_ref().map_or(Known(0), |reply| reply.known);
         if self.known.0 < needed {
             self.pause = PAUSE_MAX;
             return Err(io::Error::other(ignorant(needed)));
         }
-        let Some(introduction) = reply.and_then(|reply| reply.introduction) else {
-            lives.met(self.peer, claim.as_ref());
+        if reply.is_none_or(|reply| reply.introduction.is_none()) {
+            // The peer hears of a conflict when it dials. This node must know now: it may be the one that has to exit.
+            if self.version == VERSION && lives.contradiction(self.peer, &seen, self.mark).is_some()
+            {
+                self.pause = PAUSE_MAX;
+                return Err(io::Error::other(Answer::Apart.to_string()));
+            }
+            lives.met(self.peer, seen.claim.as_ref());
             return Ok(true);
-        };
-        let answer = lives.meet_again(self.peer, &introduction, claim.as_ref(), self.newest);
+        }
+        let answer = lives.meet_again(self.peer, &seen, self.mark);
         drop(lives);
         let mut bytes = Vec::new();
         FRAMING.encode(&answer, &mut bytes).map_err(io::Error::other)?;
         // The buffer of the socket is nearly empty.
         stream.write_all(&bytes)?;
         if answer == Answer::Welcome {
-            self.heard = Some(Reader::default());
+            self.heard = Some((seen, Reader::default()));
             return Ok(true);
         }
         if answer == Answer::Later {
@@ -266,11 +276,11 @@ impl Link {
         identity: &Identity,
         scratch: &mut [u8],
     ) -> io::Result<Option<M>> {
-        let (State::Up(stream), Some(heard)) = (&mut self.state, &mut self.heard) else {
+        let (State::Up(stream), Some((seen, heard))) = (&mut self.state, &mut self.heard) else {
             return Ok(None);
         };
         loop {
-            let message = parcels::next(heard, identity, self.version, self.peer)?;
+            let message = parcels::next(heard, identity, self.version, (self.peer, seen))?;
             if message.is_some() || !stream.is_readable() {
                 return Ok(message);
             }
@@ -285,10 +295,10 @@ impl Link {
     pub(super) fn beat(&mut self, identity: &Identity, now: Instant) {
         if self.is_up() && self.due <= now {
             self.due = now + PULSE_INTERVAL;
-            if self.version == VERSION
+            if self.version >= VERSION_WITH_CLAIMS
                 && let Some(place) = self.queue.place(false, usize::MAX)
             {
-                parcels::encode_pulse(identity, self.peer, place);
+                parcels::encode_pulse(identity, self.version, self.peer, place);
             }
         }
     }
@@ -296,7 +306,7 @@ impl Link {
     /// Dials again at once if the next handshake can succeed, and rarely otherwise. Once the log needs rules, a version without
     /// them is no help.
     pub(super) fn refused(&mut self, answer: &Answer, needed: u32) {
-        if *answer == Answer::Later {
+        if matches!(answer, Answer::Later | Answer::AskEpoch { .. }) {
             return self.put_off(answer.to_string());
         }
         let least = if needed == 0 { VERSION_MIN } else { VERSION_WITH_RULES };
@@ -349,14 +359,14 @@ fn answer_in(bytes: &[u8], version: u32) -> Result<(Answer, Option<Replied>), Fr
     if answer != Answer::Welcome || version < VERSION_WITH_RULES {
         return FRAMING.decode(bytes).map(|answer| (answer, None));
     }
-    if version < VERSION {
-        return FRAMING.decode(rest).map(|reply| (answer, Some((reply, None))));
+    let (reply, rest) = FRAMING.decode_first::<Reply>(rest)?;
+    match Seen::read(version, reply.introduction, rest)? {
+        (seen, []) => Ok((answer, Some((reply, seen)))),
+        (_, rest) => Err(FrameError::TrailingBytes { count: rest.len() }),
     }
-    let (reply, rest) = FRAMING.decode_first(rest)?;
-    FRAMING.decode(rest).map(|claim| (answer, Some((reply, Some(claim)))))
 }
 
-type Replied = (Reply, Option<Claim>);
+type Replied = (Reply, Seen);
 
 pub(super) fn ignorant(needed: u32) -> String {
     format!("it does not know the rules {needed} of the log")

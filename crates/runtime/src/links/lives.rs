@@ -1,63 +1,51 @@
-//! Lives: which folder a node keeps its log in, as its peers know it.
+//! Storage IDs (*lives*): detect a peer whose data directory was lost, replaced or rolled back.
 //!
 //! A node that returns without its records has forgotten votes and acknowledged writes, and its peers must not count
-//! it as the node that they knew. So a folder gets a random number when it is made, its *life*. A node introduces itself
-//! with its life and its newest durable token, and each peer keeps both.
+//! it as the node that they knew. So a data directory gets a random number when it is created, its life. A node introduces itself
+//! with its life, its newest durable token and its `epochs`, and each peer keeps them in the `file`.
 //!
 //! | a node comes with | then |
 //! |---|---|
-//! | a life that the peer does not know | it is kept first, and the node dials again |
-//! | the known life, and no less than the known token | welcome |
-//! | the known life, and a smaller token | refused: an old copy of the folder, or a disk that lost what it had synced |
-//! | another life | refused: the folder was lost or replaced |
-//! | anything, but a repair of this node's folder has given it up | refused |
+//! | a life that the peer does not know | it is stored first, and the node dials again |
+//! | the known life, and the known token in the known epoch | welcome |
+//! | the known life, and a smaller token, or the token in another epoch | rejected: an old copy, or a disk that lost what it had synced |
+//! | the known life, and no epoch for the known token | the peer asks for it, and the node dials again |
+//! | another life | rejected: the data directory was lost or replaced |
+//! | anything, but a forced recovery of this node has given it up | rejected |
 //! | no introduction (links of version 1) | welcome |
 //!
-//! `standing` says which of the two nodes ends then.
+//! `standing` says which of the two nodes exits then.
 //!
-//! Each message has the newest durable token of its sender. The receiver remembers it at once, and writes it down within a second,
-//! or when it stops. So a peer that lost records is noticed by all that have heard more from it, but for two cases: they never
-//! heard of these records, or they were killed within a second after them.
+//! Each message has the newest durable token of its sender. The receiver remembers it at once, and stores it within a second,
+//! or when it stops.
 //!
-//! A peer that was dialled may introduce itself in its answer. Its token is compared with the one that was known when the
+//! A peer that was dialled introduces itself in its answer. It is compared with the mark that was known when the
 //! greeting left: a later one may have arrived meanwhile, over another connection.
-//!
-//! # The file `identity`
-//!
-//! One frame of `transport::Framing` with the codec `Bincode`, replaced as a whole:
-//!
-//! | format | content |
-//! |---|---|
-//! | 0 | the life of this folder, and for each peer its number, its life and its newest known token |
-//! | 1 | the same, and two numbers of `transport::Rules`: stated, begun |
-//!
-//! The newest token of a peer that was given up is the greatest number. Its life is then 0, and 1 as soon as this node has taken
-//! clients without it. A node that was removed has such an entry for itself, with the number of the member that said so as
-//! its life.
-//!
-//! A folder without the file gets one. Format 1 takes the place of 0 when one of its numbers rises above 0. So builds
-//! that know no rules open no folder that needs some.
+
+mod file;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, Hasher, RandomState};
-use std::io;
+use std::io::{self, ErrorKind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use serde::{Deserialize, Serialize};
-use transport::{Bincode, Framing, NodeId, Rules, Standing, Token};
+use transport::{Founding, NodeId, Rules, Standing, Token};
 
 use super::clocks::{Clocks, wall_ms};
-use super::hello::{Answer, Introduction, Pulse, VERSION};
-use super::standing::{Claim, Folder as Records, Stage, compare};
+use super::cluster_id::{Agreement, ClusterId, Reported};
+use super::epochs::{Epochs, Mark};
+use super::hello::{Answer, Introduction, Lineage, Pulse, Seen, VERSION};
+use super::standing::{Claim, Ends, Folder as Records, Stage, compare};
 use crate::Error;
 use crate::log::Folder;
+use file::{Content, FILE};
 
-const FILE: &str = "identity";
-const PARTIAL: &str = "identity.partial";
-const FRAMING: Framing<Bincode> = Framing::new(Bincode, 1 << 20);
+/// How long a node must have been without a quorum before it exits because of a node of another cluster. One wrong address must not
+/// stop healthy members that are starting, or electing a leader.
+const FOREIGN_PATIENCE: Duration = Duration::from_secs(4);
 /// The token of a peer that was given up: no node has records after it.
 const GIVEN_UP: u64 = u64::MAX;
 /// The life of such a peer, once this node has taken clients without it.
@@ -84,7 +72,13 @@ pub(crate) struct Lives {
     node: NodeId,
     /// This node, with its newest durable token.
     own: Introduction,
+    epochs: Epochs,
+    /// The token whose epoch each peer has asked for.
+    asked: BTreeMap<NodeId, u64>,
     rules: Rules,
+    cluster: Agreement,
+    /// The version with the random ID of the cluster.
+    cluster_since: u64,
     /// The peers that this node dials. It answers others over the connections on which they are heard.
     dialled: BTreeSet<NodeId>,
     may_lose_disks: bool,
@@ -99,6 +93,9 @@ pub(crate) struct Lives {
     refusals: Refusals,
     /// The view of the process, as it was a moment ago.
     standing: Standing,
+    waits_for_all: bool,
+    /// When this node last worked with a majority, or started.
+    quorum_at: Instant,
     /// The peers that this node has met since its start or before.
     met: BTreeSet<NodeId>,
     meeting: Arc<Meeting>,
@@ -109,18 +106,23 @@ pub(crate) struct Lives {
     ending: Option<Error>,
 }
 
+#[derive(Default)]
 struct Peer {
     life: u64,
-    newest: u64,
+    mark: Mark,
     /// The version with this life.
     since: u64,
 }
 
-/// The content of the file. Later formats are later variants.
-#[derive(Deserialize, Serialize)]
-enum Stored {
-    First { own: u64, peers: Vec<(NodeId, u64, u64)> },
-    WithRules { own: u64, peers: Vec<(NodeId, u64, u64)>, stated: u32, begun: u32 },
+impl Peer {
+    /// The entry of a peer that was given up, or of this node after its removal.
+    fn given_up(life: u64) -> Self {
+        Self { life, mark: Mark { token: GIVEN_UP, ..Mark::default() }, ..Self::default() }
+    }
+
+    const fn is_given_up(&self) -> bool {
+        self.mark.token == GIVEN_UP
+    }
 }
 
 impl Lives {
@@ -131,44 +133,24 @@ impl Lives {
         may_lose_disks: bool,
         known: u32,
     ) -> Result<Self, Error> {
-        let names = folder.names().map_err(Error::io("list the folder"))?;
-        let action = || Error::io(format!("read {FILE}"));
-        let (life, peers, rules) = if names.iter().any(|name| name == FILE) {
-            let bytes = folder.open(FILE).and_then(|mut file| file.read_all());
-            let stored = FRAMING.decode(&bytes.map_err(action())?);
-            let stored = stored.map_err(|error| Error::Undecodable {
-                file: FILE.into(),
-                offset: 0,
-                reason: error.to_string(),
-            })?;
-            match stored {
-                Stored::First { own, peers } => (own, peers, Rules::default()),
-                Stored::WithRules { own, peers, stated, begun } => {
-                    (own, peers, Rules { stated, begun })
-                }
-            }
-        } else {
-            // The hasher's keys are random.
-            let own = RandomState::new().build_hasher().finish();
-            let peers = Vec::new();
-            replace(&*folder, &Stored::First { own, peers })
-                .map_err(Error::io(format!("write {FILE}")))?;
-            (own, Vec::new(), Rules::default())
-        };
+        let content = file::read(&*folder)?;
+        let is_new = content.is_none();
+        let Content { own, peers, rules, cluster, epochs } =
+            content.unwrap_or_else(|| Content { own: random(), ..Content::default() });
         check(rules, known)?;
-        let met = peers.iter().map(|&(id, ..)| id).collect();
-        let peer = |(id, life, newest)| {
-            let since = 0;
-            let peer = Peer { life, newest, since };
-            (id, peer)
-        };
-        Ok(Self {
+        let peer = |(id, life, mark)| (id, Peer { life, mark, ..Peer::default() });
+        let mut lives = Self {
             folder,
             node,
-            own: Introduction { life, newest: 0 },
+            own: Introduction { life: own, newest: 0 },
+            epochs,
+            asked: BTreeMap::new(),
             rules,
+            cluster: Agreement::new(cluster),
+            cluster_since: 0,
             dialled: BTreeSet::new(),
             may_lose_disks,
+            met: peers.iter().map(|&(id, ..)| id).collect(),
             peers: peers.into_iter().map(peer).collect(),
             version: 0,
             kept: 0,
@@ -176,12 +158,33 @@ impl Lives {
             keep_at: Instant::now(),
             refusals: Refusals::default(),
             standing: Standing::default(),
-            met,
+            waits_for_all: true,
+            quorum_at: Instant::now(),
             meeting: Arc::default(),
             clocks: Clocks::default(),
             hearing: BTreeMap::new(),
             ending: None,
-        })
+        };
+        if is_new {
+            lives.replace()?;
+        }
+        Ok(lives)
+    }
+
+    /// The node starts with the records up to `newest`. On a full disk the last epoch continues: the node can still serve reads.
+    pub(crate) fn begin_epoch(&mut self, newest: Token) -> Result<(), Error> {
+        self.durable(newest);
+        let before = self.epochs.clone();
+        self.epochs.begin(random(), newest.0);
+        match file::replace(&*self.folder, self.content()) {
+            Err(error)
+                if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) =>
+            {
+                self.epochs = before;
+                Ok(())
+            }
+            written => written.map_err(Error::io(format!("write {FILE}"))),
+        }
     }
 
     /// Refuses from now on all peers that this node has met, and these others, whatever they come with. A node that was removed
@@ -191,7 +194,7 @@ impl Lives {
         let met: Vec<NodeId> = self.peers.keys().copied().collect();
         for &id in met.iter().chain(others) {
             if !self.is_given_up(id) {
-                self.peers.insert(id, Peer { life: 0, newest: GIVEN_UP, since: 0 });
+                self.peers.insert(id, Peer::given_up(0));
             }
         }
         self.replace()
@@ -209,8 +212,7 @@ impl Lives {
     /// Writes down that this node was removed.
     pub(crate) fn leave(&mut self, peer: NodeId) {
         self.settle();
-        let removed = Peer { life: peer.0.into(), newest: GIVEN_UP, since: 0 };
-        self.peers.insert(self.node, removed);
+        self.peers.insert(self.node, Peer::given_up(peer.0.into()));
         // If this fails, the next start hears it again.
         let _ = self.replace();
     }
@@ -219,25 +221,52 @@ impl Lives {
     pub(crate) fn go_on_alone(&mut self) -> Result<(), Error> {
         let lost = self.peers.values_mut();
         let mut is_new = false;
-        for peer in lost.filter(|peer| peer.newest == GIVEN_UP && peer.life != REPLACED) {
+        for peer in lost.filter(|peer| peer.is_given_up() && peer.life != REPLACED) {
             (peer.life, is_new) = (REPLACED, true);
         }
         if is_new { self.replace() } else { Ok(()) }
     }
 
     pub(super) fn is_given_up(&self, peer: NodeId) -> bool {
-        self.peers.get(&peer).is_some_and(|known| known.newest == GIVEN_UP)
+        self.peers.get(&peer).is_some_and(Peer::is_given_up)
     }
 
     /// The peers that a rescue has given up, as long as this node has taken no client since.
     pub(super) fn lost(&self) -> impl Iterator<Item = NodeId> {
-        let is_lost = |known: &Peer| known.newest == GIVEN_UP && known.life != REPLACED;
+        let is_lost = |known: &Peer| known.is_given_up() && known.life != REPLACED;
         self.peers.iter().filter(move |(_, known)| is_lost(known)).map(|(&id, _)| id)
     }
 
     /// Renews the view of the process.
-    pub(crate) fn stand(&mut self, standing: Standing) {
-        self.standing = standing;
+    pub(crate) fn stand(&mut self, standing: Standing, founding: &Founding) {
+        if standing.reign.is_some() {
+            self.quorum_at = Instant::now();
+        }
+        let before = self.cluster.id;
+        self.cluster.update(self.node, &standing, &founding.initial_members, random);
+        (self.standing, self.waits_for_all) = (standing, founding.waits_for_all);
+        self.store_cluster(before);
+    }
+
+    /// Stores the identity of the cluster if it differs from the one `before`.
+    fn store_cluster(&mut self, before: ClusterId) {
+        if self.cluster.id != before {
+            self.version += 1;
+            if self.cluster.id.random != before.random {
+                self.cluster_since = self.version;
+            }
+            self.keep();
+        }
+    }
+
+    /// Why this node must exit, if a peer's answer says so.
+    pub(super) fn refusal(&self, answer: &Answer, peer: NodeId) -> Option<Error> {
+        let is_early = *answer == Answer::OtherHistory && !self.is_long_without_quorum();
+        answer.refusal(self.node, peer).filter(|_| !is_early)
+    }
+
+    fn is_long_without_quorum(&self) -> bool {
+        !self.has_majority() && self.quorum_at.elapsed() >= FOREIGN_PATIENCE
     }
 
     /// Whether this node works with a majority, as far as its process says.
@@ -248,7 +277,8 @@ impl Lives {
     /// The members that a new node has not met yet.
     pub(super) fn awaited(&self) -> Vec<NodeId> {
         let Standing { members, is_founded, .. } = &self.standing;
-        let is_awaited = |id: &&NodeId| !is_founded && **id != self.node && !self.met.contains(id);
+        let waits = self.waits_for_all && !is_founded;
+        let is_awaited = |id: &&NodeId| waits && **id != self.node && !self.met.contains(id);
         members.iter().filter(is_awaited).copied().collect()
     }
 
@@ -258,10 +288,38 @@ impl Lives {
 
     /// How this node stands, as it says to a peer.
     pub(super) fn claim(&self, peer: NodeId) -> Claim {
-        let known = self.peers.get(&peer).filter(|known| known.newest == GIVEN_UP);
+        let known = self.peers.get(&peer).filter(|known| known.is_given_up());
         let has_begun = self.meeting.is_over.load(Ordering::Relaxed);
         let replaced = known.map(|known| known.life == REPLACED);
-        Claim::new(&self.standing, has_begun, peer, replaced)
+        let mut claim = Claim::new(&self.standing, has_begun, peer, replaced);
+        (claim.identity, claim.dials_peer) = (Some(self.reported()), self.is_dialled(peer));
+        claim
+    }
+
+    fn reported(&self) -> Reported {
+        let (id, is_storing) = (self.cluster.id, self.cluster_since > self.kept);
+        Reported {
+            id: ClusterId { random: if is_storing { 0 } else { id.random }, ..id },
+            is_storing,
+        }
+    }
+
+    /// The part of the handshake with a peer that version 5 adds.
+    pub(super) fn lineage(&self, peer: NodeId) -> Lineage {
+        Lineage {
+            introduction: self.own,
+            cluster: self.reported(),
+            epochs: self.epochs.report(self.asked.get(&peer).copied().unwrap_or(0)),
+            asks: self.mark(peer).token,
+        }
+    }
+
+    /// The peer wants to know the epoch of this token in the next handshake.
+    pub(super) fn ask(&mut self, peer: NodeId, token: u64) {
+        if self.asked.len() == PEERS_MAX {
+            self.asked.pop_first();
+        }
+        self.asked.insert(peer, token);
     }
 
     /// A peer that says this has welcomed this node, or is welcome. One that has met the others vouches for them.
@@ -276,25 +334,29 @@ impl Lives {
         Pulse { newest: self.own.newest, claim: self.claim(peer), wall_ms: wall_ms() }
     }
 
-    /// The peer had this token when it sent a message.
-    pub(super) fn heard(&mut self, peer: NodeId, newest: u64) {
+    /// The peer had this record when it sent a message.
+    pub(super) fn heard(&mut self, peer: NodeId, mark: Mark) {
         if let Some(known) = self.peers.get_mut(&peer)
-            && known.newest < newest
+            && known.mark.token < mark.token
         {
-            known.newest = newest;
+            known.mark = mark;
             self.version += 1;
         }
     }
 
     /// Compares a linked peer again. `false`: they contradict each other, and one hears it when the link is dialled again.
     pub(super) fn hear_pulse(&mut self, peer: NodeId, pulse: &Pulse) -> bool {
-        self.heard(peer, pulse.newest);
         self.clocks.hear(peer, pulse.wall_ms, wall_ms());
         let own = self.claim(peer);
         let fits = compare((self.node, &own), (peer, &pulse.claim), Records::Fits).is_none();
         if fits {
             // It may have met the others since its greeting.
             self.met(peer, Some(&pulse.claim));
+            if let Some(reported) = pulse.claim.identity.filter(|_| own.has_peer) {
+                let before = self.cluster.id;
+                self.cluster.hear((self.node, own.reign), (peer, pulse.claim.reign), &reported);
+                self.store_cluster(before);
+            }
         }
         fits
     }
@@ -364,9 +426,13 @@ impl Lives {
         };
     }
 
-    /// The newest token that a peer is known to have.
-    pub(super) fn newest(&self, peer: NodeId) -> u64 {
-        self.peers.get(&peer).map_or(0, |known| known.newest)
+    /// The newest record that a peer is known to have had.
+    pub(super) fn mark(&self, peer: NodeId) -> Mark {
+        self.known(peer).map_or(Mark::default(), |known| known.mark)
+    }
+
+    fn known(&self, peer: NodeId) -> Option<&Peer> {
+        self.peers.get(&peer).filter(|known| !known.is_given_up())
     }
 
     pub(crate) const fn refusals(&self) -> &Refusals {
@@ -374,78 +440,91 @@ impl Lives {
     }
 
     /// Whether this node may act on messages of `peer`.
-    pub(super) fn meet(
-        &mut self,
-        peer: NodeId,
-        seen: Option<&Introduction>,
-        claim: Option<&Claim>,
-    ) -> Answer {
-        self.judge(peer, seen, claim, u64::MAX)
+    pub(super) fn meet(&mut self, peer: NodeId, seen: &Seen) -> Answer {
+        self.meet_again(peer, seen, self.mark(peer))
     }
 
-    /// As [`meet`](Self::meet), for a peer that answers a greeting. Its token was known to be `newest` when that left.
-    pub(super) fn meet_again(
-        &mut self,
-        peer: NodeId,
-        seen: &Introduction,
-        claim: Option<&Claim>,
-        newest: u64,
-    ) -> Answer {
-        self.judge(peer, Some(seen), claim, newest)
-    }
-
-    fn judge(
-        &mut self,
-        peer: NodeId,
-        seen: Option<&Introduction>,
-        claim: Option<&Claim>,
-        newest: u64,
-    ) -> Answer {
-        let known = self.peers.get(&peer).filter(|known| known.newest != GIVEN_UP);
-        let is_same = known.zip(seen).is_some_and(|(known, seen)| known.life == seen.life);
-        let is_older =
-            known.zip(seen).is_some_and(|(known, seen)| known.newest.min(newest) > seen.newest);
-        let records = match known.zip(seen) {
-            None => Records::Fits,
-            _ if self.may_lose_disks => Records::Fits,
-            _ if !is_same => Records::Other,
-            _ if is_older => Records::Older,
-            _ => Records::Fits,
-        };
-        let own = self.claim(peer);
-        let theirs = claim.copied().unwrap_or_default();
-        if let Some(ends) = compare((self.node, &own), (peer, &theirs), records) {
-            // A node of an earlier build does not say whether it works with a majority.
-            let may_work = claim.is_none() && own.stage == Stage::Member && !own.has_majority();
-            if may_work && records == Records::Other {
+    /// As [`meet`](Self::meet), for a peer that answers a greeting. `mark` was known when the greeting left.
+    pub(super) fn meet_again(&mut self, peer: NodeId, seen: &Seen, mark: Mark) -> Answer {
+        if let Some(answer) = self.contradiction(peer, seen, mark) {
+            self.report(answer.refusal(peer, self.node));
+            return answer;
+        }
+        if let Some(introduction) = seen.introduction {
+            if !self.peers.contains_key(&peer) && self.peers.len() == PEERS_MAX {
                 return Answer::Later;
             }
-            self.ending = self.ending.take().or_else(|| ends.own?.refusal(self.node, peer));
-            self.report(ends.peer.as_ref().and_then(|answer| answer.refusal(peer, self.node)));
-            return ends.peer.unwrap_or(Answer::Apart);
+            let has_lost = self.records(peer, seen, mark) != Some(Records::Fits);
+            self.remember(peer, introduction.life, seen.mark(introduction.newest), has_lost);
+            self.keep();
+            let is_kept = |known: &Peer| known.since <= self.kept;
+            if !self.peers.get(&peer).is_some_and(is_kept) {
+                return Answer::Later;
+            }
         }
-        let Some(seen) = seen else {
-            self.met(peer, claim);
-            return Answer::Welcome;
-        };
-        if known.is_none() && self.peers.len() == PEERS_MAX {
-            return Answer::Later;
-        }
-        let newest = known.filter(|_| is_same && !is_older).map_or(0, |known| known.newest);
-        let newest = newest.max(seen.newest);
-        if known.is_none_or(|known| !is_same || known.newest != newest) {
-            self.version += 1;
-            let since = known.filter(|_| is_same).map(|known| known.since);
-            let known = Peer { life: seen.life, newest, since: since.unwrap_or(self.version) };
-            self.peers.insert(peer, known);
-        }
-        self.keep();
-        let is_kept = |known: &Peer| known.since <= self.kept;
-        if !self.peers.get(&peer).is_some_and(is_kept) {
-            return Answer::Later;
-        }
-        self.met(peer, claim);
+        self.met(peer, seen.claim.as_ref());
         Answer::Welcome
+    }
+
+    /// The answer for a peer with which this node must not work. If this node has to exit, [`ending`](Self::ending) says so.
+    pub(super) fn contradiction(
+        &mut self,
+        peer: NodeId,
+        seen: &Seen,
+        mark: Mark,
+    ) -> Option<Answer> {
+        let records =
+            if self.may_lose_disks { Some(Records::Fits) } else { self.records(peer, seen, mark) };
+        let Some(records) = records else {
+            return Some(Answer::AskEpoch { token: mark.token });
+        };
+        let own = self.claim(peer);
+        let theirs = seen.claim.unwrap_or_default();
+        let Ends { own: ending, peer: answer, is_foreign } =
+            compare((self.node, &own), (peer, &theirs), records)?;
+        // A node of an earlier build does not say whether it works with a majority.
+        let may_work = seen.claim.is_none() && own.stage == Stage::Member && !own.has_majority();
+        if may_work && records == Records::Other {
+            return Some(Answer::Later);
+        }
+        let ending = match ending {
+            Some(_) if is_foreign && !own.has_majority() && !self.is_long_without_quorum() => None,
+            Some(Answer::OtherHistory) if records == Records::Older && !is_foreign => {
+                Some(Error::PeerRolledBack { node: self.node, peer, lost: Token(mark.token) })
+            }
+            ending => ending.and_then(|answer| answer.refusal(self.node, peer)),
+        };
+        self.ending = self.ending.take().or(ending);
+        Some(answer.unwrap_or(Answer::Apart))
+    }
+
+    /// Whether a peer still has the record of `mark`. `None`: it has not reported the epoch of that record.
+    fn records(&self, peer: NodeId, seen: &Seen, mark: Mark) -> Option<Records> {
+        let Some((known, introduction)) = self.known(peer).zip(seen.introduction) else {
+            return Some(Records::Fits);
+        };
+        if known.life != introduction.life {
+            return Some(Records::Other);
+        }
+        let is_older = mark.token > introduction.newest
+            || seen.epochs.as_ref().map_or(Some(false), |epochs| epochs.contradicts(mark))?;
+        Some(if is_older { Records::Older } else { Records::Fits })
+    }
+
+    /// Takes note of a peer that is welcome. With `has_lost`, it is welcome although it has lost records.
+    fn remember(&mut self, peer: NodeId, life: u64, mut mark: Mark, has_lost: bool) {
+        let next = self.version + 1;
+        let known = self.peers.get(&peer).filter(|known| known.life == life);
+        if let Some(known) = known.filter(|_| !has_lost)
+            && (known.mark.token, known.mark.epoch) > (mark.token, mark.epoch)
+        {
+            mark = known.mark;
+        }
+        if known.is_none_or(|known| known.mark != mark) {
+            self.version = next;
+        }
+        let since = known.map_or(next, |known| known.since);
+        self.peers.insert(peer, Peer { life, mark, since });
     }
 
     fn report(&self, refusal: Option<Error>) {
@@ -466,23 +545,23 @@ impl Lives {
         if self.kept == self.version {
             return;
         }
-        let stored = self.stored();
+        let content = self.content();
         let (folder, version) = (Arc::clone(&self.folder), self.version);
         let writing = thread::Builder::new().name("identity".into());
         let writing = writing.spawn(move || {
             let begin = Instant::now();
-            replace(&*folder, &stored).map(|()| (version, begin.elapsed()))
+            file::replace(&*folder, content).map(|()| (version, begin.elapsed()))
         });
         self.writing = writing.ok();
     }
 
-    fn stored(&self) -> Stored {
-        let peers = self.peers.iter();
-        let peers = peers.map(|(&id, it)| (id, it.life, it.newest)).collect();
-        let (own, Rules { stated, begun }) = (self.own.life, self.rules);
-        match stated.max(begun) {
-            0 => Stored::First { own, peers },
-            _ => Stored::WithRules { own, peers, stated, begun },
+    fn content(&self) -> Content {
+        Content {
+            own: self.own.life,
+            peers: self.peers.iter().map(|(&id, it)| (id, it.life, it.mark)).collect(),
+            rules: self.rules,
+            cluster: self.cluster.id,
+            epochs: self.epochs.clone(),
         }
     }
 
@@ -494,7 +573,7 @@ impl Lives {
     }
 
     fn replace(&mut self) -> Result<(), Error> {
-        replace(&*self.folder, &self.stored()).map_err(Error::io(format!("write {FILE}")))?;
+        file::replace(&*self.folder, self.content()).map_err(Error::io(format!("write {FILE}")))?;
         self.kept = self.version;
         Ok(())
     }
@@ -517,15 +596,9 @@ fn check(rules: Rules, known: u32) -> Result<(), Error> {
     if needed > known { Err(Error::Rules { needed, known }) } else { Ok(()) }
 }
 
-fn replace(folder: &dyn Folder, stored: &Stored) -> io::Result<()> {
-    let mut bytes = Vec::new();
-    FRAMING.encode(stored, &mut bytes).map_err(io::Error::other)?;
-    let mut file = folder.open(PARTIAL)?;
-    file.set_len(0)?;
-    file.write_at(0, &bytes)?;
-    file.sync()?;
-    folder.rename(PARTIAL, FILE)?;
-    folder.sync()
+fn random() -> u64 {
+    // The hasher's keys are random.
+    RandomState::new().build_hasher().finish()
 }
 
 #[cfg(test)]

@@ -5,6 +5,8 @@
 //! crate `transport`. A link that breaks loses the messages on it, and is dialled again.
 
 mod clocks;
+mod cluster_id;
+mod epochs;
 mod hello;
 mod inbox;
 mod link;
@@ -56,7 +58,7 @@ impl Identity {
         Framing::new(Bincode, self.message_bytes_max)
     }
 
-    /// For links of version 4.
+    /// For links of version 4 and later.
     const fn parcels(&self) -> Framing<Bincode> {
         Framing::new(Bincode, self.message_bytes_max.saturating_add(PARCEL_BYTES))
     }

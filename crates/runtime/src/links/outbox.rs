@@ -16,13 +16,13 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transport::{FrameError, NodeId, Rules};
 
-use super::hello::VERSION;
+use super::hello::{Answer, VERSION_WITH_CLAIMS};
 use super::link::{Link, State, ignorant};
 use super::parcels;
 use super::queue::Queue;
 use super::reader::CHUNK_BYTES;
 use super::{Identity, OUTBOX};
-use crate::Error;
+use crate::{Error, Notice};
 
 pub(crate) struct Outbox {
     registry: Registry,
@@ -36,6 +36,8 @@ pub(crate) struct Outbox {
     scratch: Vec<u8>,
     dropped: u64,
     refusal: Option<Error>,
+    /// For the embedding program; the loop takes them in each round.
+    pub(crate) notices: Vec<Notice>,
 }
 
 /// Messages for a peer that this node does not dial.
@@ -70,6 +72,7 @@ impl Outbox {
             scratch: vec![0; CHUNK_BYTES],
             dropped: 0,
             refusal: None,
+            notices: Vec::new(),
         }
     }
 
@@ -182,7 +185,10 @@ impl Outbox {
                     self.next = at + 1;
                     return Some((link.peer, message));
                 }
-                Err(error) => link.fail(error.to_string()),
+                Err(error) => {
+                    self.notices.extend(parcels::undecodable(link.peer, &error));
+                    link.fail(error.to_string());
+                }
             }
         }
         None
@@ -228,6 +234,12 @@ impl Outbox {
         awaited
     }
 
+    /// Whether the first handshake is under way with a peer of which this node knows records.
+    pub(crate) fn is_checking_peers(&self) -> bool {
+        let lives = self.identity.lives();
+        self.links.iter().any(|link| link.is_opening() && lives.mark(link.peer).token > 0)
+    }
+
     /// Whether the event belongs to a link of this outbox; then it is handled.
     pub(crate) fn on_event(&mut self, event: &mio::event::Event) -> bool {
         let at = event.token().0.wrapping_sub(OUTBOX);
@@ -237,14 +249,15 @@ impl Outbox {
         link.is_writable |= event.is_writable();
         match link.advance(event, &self.identity) {
             Ok(None) => {}
-            Ok(Some(refusal)) => {
-                let lives = self.identity.lives();
+            Ok(Some(answer)) => {
+                let mut lives = self.identity.lives();
+                if let Answer::AskEpoch { token } = answer {
+                    lives.ask(link.peer, token);
+                }
                 // A peer of an earlier build refuses this node without a look at the others.
-                let may_end = link.version == VERSION || !lives.has_majority();
-                let begun = lives.rules().begun;
-                drop(lives);
-                link.refused(&refusal, begun);
-                let refusal = refusal.refusal(self.identity.node, link.peer).filter(|_| may_end);
+                let may_end = link.version >= VERSION_WITH_CLAIMS || !lives.has_majority();
+                let refusal = lives.refusal(&answer, link.peer).filter(|_| may_end);
+                link.refused(&answer, lives.rules().begun);
                 self.refusal = self.refusal.take().or(refusal);
             }
             Err(error) => link.fail(error.to_string()),

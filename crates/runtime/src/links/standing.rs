@@ -1,14 +1,14 @@
-//! Which of two nodes ends when they contradict each other.
+//! Conflicts between nodes: which of two nodes exits when their cluster identities, memberships or logs contradict each other.
 //!
 //! Operators edit lists of members, restore old folders, reuse addresses and repair a cluster twice. So nodes tell each other
-//! how they stand, and compare it at each greeting and each second. No node ends that works with a majority, but for the last
-//! row of the second table.
+//! how they stand, and compare it at each greeting and each second. A node with a quorum does not exit, except in the two rows
+//! that say so.
 //!
 //! | stage of a node | it |
 //! |---|---|
 //! | silent | has no members: its protocol names none, or it waits until it is made a member |
-//! | new | has a list of members and no log. It waits until it has met all of them once |
-//! | begun | has met them, and founds a cluster |
+//! | new | has a list of members and no log. It waits until it has met all of them once, if its process wants that |
+//! | begun | founds a cluster |
 //! | member | has a log |
 //! | removed | is told so by a member that knows at least as many decided entries, and stays away from then on |
 //! | rescued | has given up others, and waits a moment for them before it takes clients |
@@ -17,35 +17,43 @@
 //! |---|---|
 //! | new, and a member whose log does not name it | the new one: `Stranger` |
 //! | two new ones with different lists | none, and they do not meet |
-//! | one comes with another folder than the other one knows | as below; one without a log in any case: `OtherFolder` |
-//! | one comes with fewer records than the other one knows | as below; if neither has a majority, the one that lost them: `OldFolder` |
-//! | members of two clusters | the one without a majority: `OtherHistory`. If both or neither have one, they refuse each other |
-//! | a removed node, and a member | the removed one: `Removed` |
-//! | one has given up the other | the one with the lower claim: 0 nothing, 1 rescued, 2 rescued, and clients came since, 3 a majority besides itself. Two of claim 2 both end, of two with claim 1 the one with the greater number: `GivenUp`, `OtherSurvivor` |
+//! | members of two clusters (`cluster_id`) | the one without a majority, after some seconds: `OtherHistory`. If both or neither have one, they refuse each other |
+//! | the same, and one is a single-node cluster that was configured with the other, which counts it as a member | the single node, although it is its own quorum: its member list was edited |
+//! | one comes with another folder than the other one knows | the one without a majority; one without a log in any case: `OtherFolder` |
+//! | one has lost records that the other one knows | the one without a majority: `PeerRolledBack` or `OldFolder`; if neither has one, the one that lost them |
+//! | a removed node, and a member | the removed one: `Removed`. None if it has a majority and may belong to another cluster |
+//! | one has given up the other | the one with the lower claim: 0 nothing, 1 rescued, 2 rescued, and clients came since, 3 a majority besides itself. Two of claim 2 both end, although each is its own quorum; of two with claim 1 the one with the greater number: `GivenUp`, `OtherSurvivor` |
 //!
 //! A node that was met in the same term with the same leader works with the same majority: this says nothing for it.
 
 use serde::{Deserialize, Serialize};
 use transport::{NodeId, Standing};
 
+use super::cluster_id::{Reported, checksum, differ};
 use super::hello::Answer;
 
 /// How a node stands, as it says to one peer.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) struct Claim {
     pub(super) stage: Stage,
-    /// The random number of the cluster; 0: none yet.
+    /// The cluster ID that the process keeps in its log; 0: none.
     cluster: u64,
     /// A checksum of the list of members.
     list: u64,
     commit: u64,
-    reign: Option<(u64, NodeId)>,
+    pub(super) reign: Option<(u64, NodeId)>,
     /// Whether its members include the peer.
     pub(super) has_peer: bool,
     /// Whether it is the only member.
     is_alone: bool,
     /// It has given up the peer, and has taken clients since.
     without_peer: Option<bool>,
+    /// Links of version 5 send it beside the claim. `None`: the link is older.
+    #[serde(skip)]
+    pub(super) identity: Option<Reported>,
+    /// Whether it has an address for the peer. Only the node itself knows.
+    #[serde(skip)]
+    pub(super) dials_peer: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
@@ -70,6 +78,8 @@ pub(super) enum Folder {
 pub(super) struct Ends {
     pub(super) own: Option<Answer>,
     pub(super) peer: Option<Answer>,
+    /// They belong to different clusters.
+    pub(super) is_foreign: bool,
 }
 
 impl Claim {
@@ -87,17 +97,17 @@ impl Claim {
             _ if has_begun => Stage::Begun,
             _ => Stage::New,
         };
-        let mut list = crc32fast::Hasher::new();
-        members.iter().for_each(|id| list.update(&id.0.to_le_bytes()));
         Self {
             stage,
             cluster: standing.cluster,
-            list: list.finalize().into(),
+            list: checksum(members),
             commit: standing.commit,
             reign: standing.reign,
             has_peer: members.contains(&peer),
             is_alone: members.len() == 1,
             without_peer,
+            identity: None,
+            dials_peer: false,
         }
     }
 
@@ -112,6 +122,31 @@ impl Claim {
 
     pub(super) const fn has_majority(&self) -> bool {
         self.reign.is_some()
+    }
+
+    /// Whether the two nodes are known to belong to different clusters.
+    fn is_foreign(&self, other: &Self) -> bool {
+        let Some((own, theirs)) = self.identity.zip(other.identity) else {
+            return differ(self.cluster, other.cluster);
+        };
+        // A single node whose first entry was compacted by an earlier release does not know its initial members. It does know
+        // that it has no peers, and a former peer would have told it.
+        let is_single = |one: &Self, known: Reported, other: &Self, theirs: Reported| {
+            let is_unknown = known.id.initial_members == 0 && theirs.id.initial_members != 0;
+            let are_members = one.stage == Stage::Member && other.stage == Stage::Member;
+            are_members && is_unknown && one.is_alone && !one.has_peer && one.reign != other.reign
+        };
+        differ(self.cluster, other.cluster)
+            || own.id.contradicts(&theirs.id)
+            || !self.is_related(other)
+                && (is_single(self, own, other, theirs) || is_single(other, theirs, self, own))
+    }
+
+    /// Whether the two nodes have a part of their cluster identity in common.
+    fn is_related(&self, other: &Self) -> bool {
+        let identities = self.identity.zip(other.identity);
+        self.cluster != 0 && self.cluster == other.cluster
+            || identities.is_some_and(|(own, theirs)| own.id.confirms(&theirs.id))
     }
 
     /// The strength of this claim between two nodes of which one has given up the other: see the table.
@@ -131,7 +166,8 @@ pub(super) fn compare(
     (peer_id, peer): (NodeId, &Claim),
     folder: Folder,
 ) -> Option<Ends> {
-    let ends = |own: Option<Answer>, peer: Option<Answer>| Some(Ends { own, peer });
+    let ends =
+        |own: Option<Answer>, peer: Option<Answer>| Some(Ends { own, peer, is_foreign: false });
     if own.without_peer.is_some() || peer.without_peer.is_some() {
         let fault = |claim: &Claim| match claim.without_peer {
             Some(_) => Answer::OtherSurvivor,
@@ -145,13 +181,17 @@ pub(super) fn compare(
         };
         return ends(own_ends.then(|| fault(own)), peer_ends.then(|| fault(peer)));
     }
+    if own.is_foreign(peer) {
+        let was_edited = own.is_alone && own.dials_peer && !own.has_peer && peer.has_peer;
+        let own_ends = peer.has_majority() && (!own.has_majority() || was_edited);
+        let peer_ends = own.has_majority() && !peer.has_majority();
+        let [own, peer] = [own_ends, peer_ends].map(|ends| ends.then_some(Answer::OtherHistory));
+        return Some(Ends { own, peer, is_foreign: true });
+    }
     let is_same_reign = own.has_majority() && own.reign == peer.reign;
     let fault = match folder {
         Folder::Other => Some(Answer::OtherFolder),
         Folder::Older => Some(Answer::OldFolder),
-        Folder::Fits if own.cluster != peer.cluster && own.cluster != 0 && peer.cluster != 0 => {
-            Some(Answer::OtherHistory)
-        }
         Folder::Fits => None,
     };
     if let Some(fault) = fault {
@@ -166,6 +206,10 @@ pub(super) fn compare(
     let knows_more = |one: &Claim, other: &Claim| {
         one.has_majority() && one.commit > 0 && one.commit >= other.commit && !one.has_peer
     };
+    let removed = |other: &Claim| {
+        let may_be_foreign = other.has_majority() && !is_same_reign && !own.is_related(peer);
+        (!may_be_foreign).then_some(Answer::Removed)
+    };
     match (own.stage, peer.stage) {
         (Stage::Member, Stage::New | Stage::Begun) if !own.has_peer => {
             ends(None, Some(Answer::Stranger))
@@ -176,12 +220,8 @@ pub(super) fn compare(
         (Stage::New | Stage::Begun, Stage::New | Stage::Begun) if own.list != peer.list => {
             ends(None, None)
         }
-        (Stage::Member, Stage::Member) if knows_more(own, peer) => {
-            ends(None, Some(Answer::Removed))
-        }
-        (Stage::Member, Stage::Member) if knows_more(peer, own) => {
-            ends(Some(Answer::Removed), None)
-        }
+        (Stage::Member, Stage::Member) if knows_more(own, peer) => ends(None, removed(peer)),
+        (Stage::Member, Stage::Member) if knows_more(peer, own) => ends(removed(own), None),
         _ => None,
     }
 }
@@ -189,6 +229,7 @@ pub(super) fn compare(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::links::cluster_id::ClusterId;
 
     const ONE: NodeId = NodeId(1);
     const TWO: NodeId = NodeId(2);
@@ -206,7 +247,7 @@ mod tests {
         let ends = compare((ONE, one), (TWO, two), folder);
         if folder == Folder::Fits {
             let mirrored = compare((TWO, two), (ONE, one), folder);
-            let turned = mirrored.map(|it| Ends { own: it.peer, peer: it.own });
+            let turned = mirrored.map(|it| Ends { own: it.peer, peer: it.own, ..it });
             assert_eq!(ends, turned);
         }
         ends.map(|ends| (ends.own, ends.peer))
@@ -242,6 +283,50 @@ mod tests {
         let old = Some((None, Some(Answer::OldFolder)));
         assert_eq!(ends(&works, &works, Folder::Older), old);
         assert_eq!(ends(&idle, &idle, Folder::Older), old);
+    }
+
+    /// A member without a cluster ID in its log, which follows `leader` in term 1.
+    fn identified(random: u64, initial_members: u64, leader: Option<NodeId>) -> Claim {
+        let identity =
+            Some(Reported { id: ClusterId { random, initial_members }, is_storing: false });
+        Claim {
+            commit: 9,
+            reign: leader.map(|leader| (1, leader)),
+            identity,
+            ..claim(Stage::Member)
+        }
+    }
+
+    #[test]
+    fn two_clusters_with_the_same_term_and_leader_both_continue() {
+        let (one, two) = (identified(5, 7, Some(ONE)), identified(6, 7, Some(ONE)));
+        for folder in [Folder::Fits, Folder::Other] {
+            assert_eq!(ends(&one, &two, folder), Some((None, None)), "{folder:?}");
+        }
+        assert_eq!(ends(&one, &identified(0, 7, None), Folder::Fits), None, "no ID yet");
+    }
+
+    #[test]
+    fn a_single_node_exits_only_if_its_own_list_was_edited() {
+        let others = identified(0, 8, Some(TWO));
+        // With a first entry, and without one.
+        for initial_members in [7, 0] {
+            let single = identified(5, initial_members, Some(ONE));
+            let single = Claim { is_alone: true, has_peer: false, commit: 1, ..single };
+            assert_eq!(ends(&single, &others, Folder::Fits), Some((None, None)));
+            let edited = Claim { dials_peer: true, ..single };
+            let ends = compare((ONE, &edited), (TWO, &others), Folder::Fits).expect("a conflict");
+            assert_eq!((ends.own, ends.peer), (Some(Answer::OtherHistory), None));
+        }
+    }
+
+    #[test]
+    fn a_majority_that_may_be_foreign_is_not_called_removed() {
+        let present = Claim { has_peer: false, ..identified(5, 0, Some(ONE)) };
+        let unknown = identified(0, 8, Some(TWO));
+        assert_eq!(ends(&present, &unknown, Folder::Fits), Some((None, None)));
+        let former = identified(5, 8, Some(TWO));
+        assert_eq!(ends(&present, &former, Folder::Fits), Some((None, Some(Answer::Removed))));
     }
 
     #[test]

@@ -3,6 +3,10 @@
 use super::*;
 use crate::log::OsFolder;
 
+fn seen(life: u64, newest: u64) -> Seen {
+    Seen { introduction: Some(Introduction { life, newest }), ..Seen::default() }
+}
+
 #[test]
 fn a_peer_is_welcome_once_its_life_is_kept() {
     let folder = tempfile::tempdir().unwrap();
@@ -10,11 +14,10 @@ fn a_peer_is_welcome_once_its_life_is_kept() {
         let folder = Arc::new(OsFolder::new(folder.path()));
         Lives::open(folder, NodeId(1), false, 0).unwrap()
     };
-    let (life, newest) = (7, 0);
-    let seen = Introduction { life, newest };
+    let (seen, other) = (seen(7, 0), seen(8, 0));
     let mut lives = open();
-    assert_eq!(lives.meet(NodeId(2), Some(&seen), None), Answer::Later);
-    while lives.meet(NodeId(2), Some(&seen), None) == Answer::Later {
+    assert_eq!(lives.meet(NodeId(2), &seen), Answer::Later);
+    while lives.meet(NodeId(2), &seen) == Answer::Later {
         thread::yield_now();
     }
     let own = lives.own().life;
@@ -22,9 +25,8 @@ fn a_peer_is_welcome_once_its_life_is_kept() {
     std::mem::forget(lives);
     let mut lives = open();
     assert_eq!(lives.own().life, own);
-    assert_eq!(lives.meet(NodeId(2), Some(&seen), None), Answer::Welcome);
-    let other = Introduction { life: 8, newest };
-    assert_eq!(lives.meet(NodeId(2), Some(&other), None), Answer::OtherFolder);
+    assert_eq!(lives.meet(NodeId(2), &seen), Answer::Welcome);
+    assert_eq!(lives.meet(NodeId(2), &other), Answer::OtherFolder);
 }
 
 #[test]
@@ -34,7 +36,7 @@ fn a_new_node_begins_when_a_linked_peer_has_met_the_others() {
     let mut lives = Lives::open(folder, NodeId(2), false, 0).unwrap();
     let members = [1, 2, 3].map(NodeId).to_vec();
     let standing = Standing { members, ..Standing::default() };
-    lives.stand(standing.clone());
+    lives.stand(standing.clone(), &Founding::default());
     let claim = |has_begun| Claim::new(&standing, has_begun, NodeId(2), None);
     // Node 3 reaches node 1 alone, after the greeting.
     lives.met(NodeId(1), Some(&claim(false)));
@@ -50,16 +52,16 @@ fn a_token_that_was_overtaken_is_no_lost_record() {
     let folder = tempfile::tempdir().unwrap();
     let folder = Arc::new(OsFolder::new(folder.path()));
     let mut lives = Lives::open(folder, NodeId(1), false, 0).unwrap();
-    let seen = |newest| Introduction { life: 7, newest };
-    while lives.meet(NodeId(2), Some(&seen(5)), None) == Answer::Later {
+    let seen = |newest| seen(7, newest);
+    while lives.meet(NodeId(2), &seen(5)) == Answer::Later {
         thread::yield_now();
     }
-    let known = lives.newest(NodeId(2));
-    assert_eq!(lives.meet(NodeId(2), Some(&seen(9)), None), Answer::Welcome);
+    let known = lives.mark(NodeId(2));
+    assert_eq!(lives.meet(NodeId(2), &seen(9)), Answer::Welcome);
     // The answer to a greeting from before that.
-    assert_eq!(lives.meet_again(NodeId(2), &seen(7), None, known), Answer::Welcome);
-    assert_eq!(lives.newest(NodeId(2)), 9);
-    assert_eq!(lives.meet_again(NodeId(2), &seen(4), None, known), Answer::OldFolder);
+    assert_eq!(lives.meet_again(NodeId(2), &seen(7), known), Answer::Welcome);
+    assert_eq!(lives.mark(NodeId(2)).token, 9);
+    assert_eq!(lives.meet_again(NodeId(2), &seen(4), known), Answer::OldFolder);
 }
 
 /// `concord serve` wrote these files once, and they never change: after `ctl rescue`, after the first client since, and after

@@ -1,0 +1,182 @@
+//! Cluster identity: the two values by which nodes of different clusters tell each other apart, and how members agree on them.
+//!
+//! | value | comes from | known |
+//! |---|---|---|
+//! | a checksum of the initial members | the first entry of the log (`Process::founding`) | as soon as the node has a log |
+//! | a random ID | one leader | some seconds after all members have first followed the same leader |
+//!
+//! Neither needs an entry of its own, so they exist for every process that names members. An absent value matches any.
+//!
+//! # Why a cluster gets one ID
+//!
+//! 1. An ID is stored once, and never replaced. A node says that it has none only if it is not storing one either.
+//! 2. Values pass only between a leader and a node that follows it in the same term, in both directions.
+//! 3. A leader draws the ID only when every member has said in its term that it has none.
+//!
+//! A member that said so can get an ID only from this leader or a later one, by 2. A later leader needs the same statement from this
+//! one, which has then drawn already or never will.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use transport::{NodeId, Standing};
+
+/// A term and its leader.
+type Reign = (u64, NodeId);
+
+/// The identity of a cluster. 0: the value is not known.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) struct ClusterId {
+    pub(super) random: u64,
+    pub(super) initial_members: u64,
+}
+
+/// The same, as a node reports it.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) struct Reported {
+    pub(super) id: ClusterId,
+    /// The node has a random ID that is not durable yet, and does not report it.
+    pub(super) is_storing: bool,
+}
+
+/// The state of the agreement at one node.
+#[derive(Debug, Default)]
+pub(super) struct Agreement {
+    pub(super) id: ClusterId,
+    /// For each peer, the newest reign in which it had no random ID.
+    lacking: BTreeMap<NodeId, Reign>,
+}
+
+impl ClusterId {
+    /// Whether a value that both know differs.
+    pub(super) const fn contradicts(&self, other: &Self) -> bool {
+        differ(self.random, other.random) || differ(self.initial_members, other.initial_members)
+    }
+
+    /// Whether a value that both know is equal.
+    pub(super) const fn confirms(&self, other: &Self) -> bool {
+        self.random != 0 && self.random == other.random
+            || self.initial_members != 0 && self.initial_members == other.initial_members
+    }
+}
+
+/// Whether both values are known, and differ.
+pub(super) const fn differ(one: u64, other: u64) -> bool {
+    one != 0 && other != 0 && one != other
+}
+
+/// A checksum of a list of members.
+pub(super) fn checksum(members: &[NodeId]) -> u64 {
+    let mut list = crc32fast::Hasher::new();
+    members.iter().for_each(|id| list.update(&id.0.to_le_bytes()));
+    list.finalize().into()
+}
+
+impl Agreement {
+    pub(super) const fn new(id: ClusterId) -> Self {
+        Self { id, lacking: BTreeMap::new() }
+    }
+
+    /// Takes the view of the process of `node`, and draws the random ID if it is time.
+    pub(super) fn update(
+        &mut self,
+        node: NodeId,
+        standing: &Standing,
+        initial_members: &[NodeId],
+        random: impl FnOnce() -> u64,
+    ) {
+        if !initial_members.is_empty() {
+            self.id.initial_members = checksum(initial_members).max(1);
+        }
+        let leads = |&(_, leader): &Reign| leader == node && standing.commit > 0;
+        let Some(reign) = standing.reign.filter(leads).filter(|_| self.id.random == 0) else {
+            return;
+        };
+        let lacks = |member: &NodeId| *member == node || self.lacking.get(member) == Some(&reign);
+        if standing.members.iter().all(lacks) {
+            self.id.random = random().max(1);
+        }
+    }
+
+    /// Takes the report of a linked peer. Each node comes with its reign.
+    pub(super) fn hear(
+        &mut self,
+        (node, own): (NodeId, Option<Reign>),
+        (peer, theirs): (NodeId, Option<Reign>),
+        reported: &Reported,
+    ) {
+        let is_between = |&(_, leader): &Reign| leader == node || leader == peer;
+        let Some(reign) = own.filter(|_| own == theirs).filter(is_between) else {
+            return;
+        };
+        if self.id.initial_members == 0 {
+            self.id.initial_members = reported.id.initial_members;
+        }
+        if self.id.random == 0 {
+            self.id.random = reported.id.random;
+        }
+        if self.id.random == 0 && !reported.is_storing {
+            self.lacking.insert(peer, reign);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use transport::{Choose, Seeded};
+
+    use super::*;
+
+    /// Leaders change at any time, nodes learn of that late, and reports are delayed, reordered and lost.
+    #[test]
+    fn members_never_store_two_ids_and_all_get_one() {
+        let members = [0, 1, 2].map(NodeId);
+        for seed in 0..2_000 {
+            let mut choices = Seeded::new(seed);
+            let mut nodes = members.map(|_| (Agreement::default(), (1, members[0])));
+            let (mut newest, mut wire, mut drawn) = ((1, members[0]), Vec::new(), 0);
+            for step in 0..700 {
+                let at = choices.choose(3) as usize;
+                let (agreement, reign) = &mut nodes[at];
+                match choices.choose(8) {
+                    0 if step < 100 => newest = (newest.0 + 1, members[at]),
+                    0 | 1 => *reign = newest,
+                    2 => {
+                        let (members, reign) = (members.to_vec(), Some(*reign));
+                        let standing =
+                            Standing { members, commit: 1, reign, ..Standing::default() };
+                        agreement.update(NodeId(at as u32), &standing, &[], || {
+                            drawn += 1;
+                            drawn
+                        });
+                    }
+                    3 | 4 => {
+                        let reported = Reported { id: agreement.id, is_storing: false };
+                        wire.push((members[at], *reign, reported));
+                    }
+                    _ if wire.is_empty() => {}
+                    _ => {
+                        let next = choices.choose(wire.len() as u64) as usize;
+                        let (peer, theirs, reported) = wire.swap_remove(next);
+                        agreement.hear(
+                            (members[at], Some(*reign)),
+                            (peer, Some(theirs)),
+                            &reported,
+                        );
+                    }
+                }
+            }
+            let ids: BTreeSet<u64> = nodes.iter().map(|(it, _)| it.id.random).collect();
+            assert_eq!((drawn, ids), (1, BTreeSet::from([1])), "seed {seed}");
+        }
+    }
+
+    #[test]
+    fn an_absent_value_matches_any() {
+        let id = |random, initial_members| ClusterId { random, initial_members };
+        assert!(id(1, 5).contradicts(&id(2, 5)) && id(0, 5).contradicts(&id(1, 6)));
+        assert!(!id(1, 0).contradicts(&id(0, 5)) && !id(1, 0).confirms(&id(0, 5)));
+    }
+}

@@ -1,0 +1,143 @@
+//! Epochs: detect a peer whose log was rolled back, even after it has written as many records again.
+//!
+//! Tokens alone cannot show that, because a rolled-back node uses the same tokens for other records. So each start of a node
+//! begins an *epoch* with a random ID, which is durable before the first record of that epoch is. A token and its epoch identify a
+//! record and all before it, as an index and a term do in Raft.
+//!
+//! | who | remembers | and at each handshake |
+//! |---|---|---|
+//! | a node | the token after which each of its epochs began | reports its newest epochs, and the one that the peer has asked for |
+//! | its peer | a [`Mark`]: the newest token that it has heard of, with its epoch | checks that the report gives this token the same epoch |
+//!
+//! An epoch without records is dropped at the next start, so a complete copy of a data directory passes the check.
+
+use serde::{Deserialize, Serialize};
+
+/// The epoch of records that an earlier release wrote, and of a mark that was heard over an earlier version of the links.
+const NONE: u64 = 0;
+/// The epoch into which the oldest ones are merged. It matches any.
+const MERGED: u64 = u64::MAX;
+/// With 18 bytes each at most, they fit into the file `identity` beside the peers.
+const EPOCHS_MAX: usize = 32_768;
+/// The newest epochs in a report. Five spans fit into a frame of the handshake.
+const RECENT: usize = 4;
+
+/// The epochs of this node, oldest first: the ID of each, and the token after which it began.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) struct Epochs(Vec<(u64, u64)>);
+
+/// The newest durable record that a peer is known to have had.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) struct Mark {
+    pub(super) token: u64,
+    pub(super) epoch: u64,
+}
+
+/// Some epochs of a node, as it reports them to a peer.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) struct Report(Vec<Span>);
+
+/// The tokens above `after`, up to `last`, belong to this epoch.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+struct Span {
+    epoch: u64,
+    after: u64,
+    last: u64,
+}
+
+impl Epochs {
+    /// Begins an epoch after the token `newest`.
+    pub(super) fn begin(&mut self, random: u64, newest: u64) {
+        if self.0.is_empty() {
+            self.0.push((NONE, 0));
+        }
+        self.0.retain(|&(_, after)| after < newest);
+        if self.0.len() >= EPOCHS_MAX {
+            self.0.splice(..2, [(MERGED, 0)]);
+        }
+        self.0.push((random.clamp(NONE + 1, MERGED - 1), newest));
+    }
+
+    /// The newest epochs, and that of the token `asked`.
+    pub(super) fn report(&self, asked: u64) -> Report {
+        let span = |at: usize| Span {
+            epoch: self.0[at].0,
+            after: self.0[at].1,
+            last: self.0.get(at + 1).map_or(u64::MAX, |&(_, after)| after),
+        };
+        if self.0.is_empty() {
+            return Report(vec![Span { epoch: NONE, after: 0, last: u64::MAX }]);
+        }
+        let recent = self.0.len().saturating_sub(RECENT);
+        let asked = self.0.partition_point(|&(_, after)| after < asked).checked_sub(1);
+        let older = asked.filter(|&at| at < recent);
+        Report(older.into_iter().chain(recent..self.0.len()).map(span).collect())
+    }
+}
+
+impl Report {
+    /// The mark of a token that the node has now.
+    pub(super) fn mark(&self, token: u64) -> Mark {
+        Mark { token, epoch: self.epoch_of(token).filter(|&epoch| epoch != MERGED).unwrap_or(NONE) }
+    }
+
+    /// Whether the node has another record under the token of `mark`. `None`: the report does not cover that token.
+    pub(super) fn contradicts(&self, mark: Mark) -> Option<bool> {
+        if mark.epoch == NONE {
+            return Some(false);
+        }
+        self.epoch_of(mark.token).map(|epoch| epoch != mark.epoch && epoch != MERGED)
+    }
+
+    fn epoch_of(&self, token: u64) -> Option<u64> {
+        let span = self.0.iter().find(|span| span.after < token && token <= span.last);
+        span.map(|span| span.epoch)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn started(starts: &[(u64, u64)]) -> Epochs {
+        let mut epochs = Epochs::default();
+        starts.iter().for_each(|&(random, newest)| epochs.begin(random, newest));
+        epochs
+    }
+
+    #[test]
+    fn a_token_that_was_written_again_has_another_epoch() {
+        let mark = started(&[(7, 0), (8, 10)]).report(0).mark(15);
+        let contradicts = |starts: &[(u64, u64)]| started(starts).report(15).contradicts(mark);
+        assert_eq!(contradicts(&[(7, 0), (8, 10), (9, 15)]), Some(false), "a restart");
+        assert_eq!(contradicts(&[(7, 0), (9, 10)]), Some(true), "a copy of the stopped node");
+        assert_eq!(
+            contradicts(&[(7, 0), (8, 10), (9, 14)]),
+            Some(true),
+            "a copy of the running one"
+        );
+        assert_eq!(contradicts(&[(9, 20)]), Some(true), "a copy that an earlier release continued");
+    }
+
+    #[test]
+    fn a_start_without_records_leaves_no_trace() {
+        let mark = started(&[(7, 0), (8, 10)]).report(0).mark(10);
+        assert_eq!(started(&[(7, 0), (9, 10)]).report(0).contradicts(mark), Some(false));
+        assert_eq!(started(&[(7, 0), (8, 10), (9, 10)]), started(&[(7, 0), (9, 10)]));
+    }
+
+    #[test]
+    fn an_old_epoch_is_reported_on_request_until_it_is_merged() {
+        let mut epochs = started(&[(7, 0)]);
+        let mark = epochs.report(0).mark(1);
+        let other = Mark { epoch: 8, ..mark };
+        (1..100).for_each(|start| epochs.begin(100 + start, start));
+        assert_eq!(epochs.report(0).contradicts(mark), None);
+        assert_eq!(epochs.report(1).contradicts(mark), Some(false));
+        assert_eq!(epochs.report(1).contradicts(other), Some(true));
+        epochs.0.extend((100..EPOCHS_MAX as u64).map(|start| (100 + start, start)));
+        epochs.begin(9, 1 << 20);
+        assert_eq!(epochs.0.len(), EPOCHS_MAX);
+        assert_eq!(epochs.report(1).contradicts(other), Some(false));
+    }
+}

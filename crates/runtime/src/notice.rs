@@ -1,0 +1,80 @@
+//! Notices: what a node reports to the embedding program, besides the events of its process.
+
+use std::fmt;
+use std::sync::{Mutex, PoisonError};
+
+use transport::{NodeId, Warning};
+
+use crate::Error;
+
+/// A problem of a running node, or its exit. [`Config::on_notice`](crate::Config::on_notice) receives them.
+///
+/// ```
+/// let notice = runtime::Notice::Exited(Err(runtime::Error::Panicked { reason: "overflow".into() }));
+/// assert_eq!(notice.to_string(), "the node has exited: the node panicked: overflow");
+/// ```
+#[derive(Clone, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub enum Notice {
+    /// The process has called [`Context::warn`](transport::Context::warn).
+    Warning(Warning),
+    /// A link was closed because the peer sent a message that this node cannot decode. The peer dials again.
+    UndecodableMessage {
+        /// The sender.
+        peer: NodeId,
+        /// The error of the decoder.
+        reason: String,
+    },
+    /// A message was dropped because it is too long or cannot be encoded.
+    UnencodableMessage {
+        /// The receiver.
+        peer: NodeId,
+        /// The error of the encoder.
+        reason: String,
+    },
+    /// The node has exited, with the result that [`Runtime::stop`](crate::Runtime::stop) returns. This is the last notice: no event
+    /// follows, and the data directory is unlocked.
+    Exited(Result<(), Error>),
+}
+
+impl fmt::Display for Notice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Warning(warning) => warning.fmt(f),
+            Self::UndecodableMessage { peer, reason } => write!(
+                f,
+                "the link from node {} was closed, because a message cannot be decoded: {reason}",
+                peer.0
+            ),
+            Self::UnencodableMessage { peer, reason } => {
+                write!(f, "a message to node {} was dropped: {reason}", peer.0)
+            }
+            Self::Exited(Ok(())) => f.write_str("the node has stopped"),
+            Self::Exited(Err(error)) => write!(f, "the node has exited: {error}"),
+        }
+    }
+}
+
+type Callback = Box<dyn FnMut(Notice) + Send>;
+
+/// The program's callback, if it has one. The mutex is never locked: it keeps [`Config`](crate::Config) `Sync`.
+#[derive(Default)]
+pub(crate) struct Notifier(Option<Mutex<Callback>>);
+
+impl Notifier {
+    pub(crate) fn new(callback: impl FnMut(Notice) + Send + 'static) -> Self {
+        Self(Some(Mutex::new(Box::new(callback))))
+    }
+
+    pub(crate) fn notify(&mut self, notice: Notice) {
+        if let Some(callback) = &mut self.0 {
+            callback.get_mut().unwrap_or_else(PoisonError::into_inner)(notice);
+        }
+    }
+}
+
+impl fmt::Debug for Notifier {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Notifier").field("is_set", &self.0.is_some()).finish()
+    }
+}
