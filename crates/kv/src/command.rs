@@ -125,6 +125,8 @@ pub enum Command {
 }
 
 impl raft_core::Command for Command {
+    const VERIFY_ENCODING: bool = false;
+
     fn weight_bytes(&self) -> usize {
         // At most the encoded size of tags, lengths, session and sequence.
         const OVERHEAD_BYTES: usize = 32;

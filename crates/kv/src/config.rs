@@ -9,6 +9,7 @@
 /// | `value_bytes_max` | 1 MiB | values are longer. It must be equal on all nodes |
 /// | `snapshot_entries` | 65,536 | a restart should read less (lower), or snapshots cost too much (higher) |
 /// | `snapshot_bytes` | 64 MiB | the same |
+/// | `wait_for_initial_members` | no | all members are up at the first start: recommended |
 ///
 /// ```
 /// use kv::Config;
@@ -23,6 +24,7 @@ pub struct Config {
     raft: raft_core::Config,
     pub(crate) limits: Limits,
     pub(crate) snapshots: Snapshots,
+    pub(crate) waits_for_initial_members: bool,
 }
 
 /// How much of the log makes a new snapshot worth its cost.
@@ -70,7 +72,16 @@ impl Config {
             raft,
             limits: Limits::DEFAULT,
             snapshots: Snapshots { entries: 65_536, bytes: 64 << 20 },
+            waits_for_initial_members: false,
         }
+    }
+
+    /// Lets a new node start only after it has reached every initial member: see
+    /// [`replica::Config::wait_for_initial_members`].
+    #[must_use]
+    pub const fn wait_for_initial_members(mut self) -> Self {
+        self.waits_for_initial_members = true;
+        self
     }
 
     /// How many entries the log may gain before a snapshot replaces them. It also waits until the log has gained as many

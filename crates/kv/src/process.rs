@@ -6,7 +6,9 @@ use alloc::vec::Vec;
 
 use raft_core::{Index, Raft, RecoverError};
 use replica::{EventOf, Plan, Replica};
-use transport::{Context, Input, LimitError, Limits, Process, Recover, Rules, Stored, Time};
+use transport::{
+    Context, Founding, Input, LimitError, Limits, Process, Recover, Rules, Standing, Stored, Time,
+};
 
 use crate::{Applied, Ask, Command, Config, Event, Machine, Refusal, Reply, Request};
 
@@ -100,8 +102,20 @@ impl Process for Kv {
         self.0.fit(limits)
     }
 
+    fn shut_down(&mut self, queued: Vec<Request>, cx: &mut Context<'_, Self>) {
+        self.0.shut_down_within(queued, cx);
+    }
+
     fn rules(&self) -> Rules {
         self.0.rules()
+    }
+
+    fn standing(&self) -> Standing {
+        self.0.standing()
+    }
+
+    fn founding(&self) -> Founding {
+        self.0.founding()
     }
 
     fn deadline(&self) -> Option<Time> {
@@ -206,7 +220,10 @@ impl Recover for Kv {
 
     fn recover(config: &Config, records: Vec<Stored<Self::Record>>) -> Result<Self, RecoverError> {
         let snapshots = config.snapshots;
-        let config = replica::Config::new(config.raft().clone(), Machine::new(config));
-        Replica::recover(&config.snapshots(snapshots.entries, snapshots.bytes), records).map(Self)
+        let mut replica = replica::Config::new(config.raft().clone(), Machine::new(config));
+        if config.waits_for_initial_members {
+            replica = replica.wait_for_initial_members();
+        }
+        Replica::recover(&replica.snapshots(snapshots.entries, snapshots.bytes), records).map(Self)
     }
 }

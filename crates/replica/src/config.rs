@@ -8,6 +8,7 @@ use core::time::Duration;
 /// |---|---|---|
 /// | `patience` | 4 s | how long a request of [`Routed`](crate::Routed) may take |
 /// | `requests_max` | 65,536 | how many requests a [`Routed`](crate::Routed) holds, and how many may wait for another state |
+/// | `wait_for_initial_members` | no | whether the first start of a cluster needs all its members, instead of a majority |
 /// | `snapshots` | 65,536 entries, 16 MiB | how much the log gains before a snapshot replaces it |
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Config<M> {
@@ -16,6 +17,7 @@ pub struct Config<M> {
     pub(crate) patience: Duration,
     pub(crate) requests_max: usize,
     pub(crate) snapshots: (u64, usize),
+    pub(crate) waits_for_initial_members: bool,
 }
 
 impl<M> Config<M> {
@@ -28,6 +30,7 @@ impl<M> Config<M> {
             patience: Duration::from_secs(4),
             requests_max: 65_536,
             snapshots: (65_536, 16 << 20),
+            waits_for_initial_members: false,
         }
     }
 
@@ -40,14 +43,25 @@ impl<M> Config<M> {
     /// The same settings for another machine.
     #[must_use]
     pub fn machine<N>(self, machine: N) -> Config<N> {
-        let Self { raft, patience, requests_max, snapshots, .. } = self;
-        Config { raft, machine, patience, requests_max, snapshots }
+        let Self { raft, patience, requests_max, snapshots, waits_for_initial_members, .. } = self;
+        Config { raft, machine, patience, requests_max, snapshots, waits_for_initial_members }
     }
 
     /// How long a request may take before it is refused, or its fate reported as unknown.
     #[must_use]
     pub const fn patience(mut self, patience: Duration) -> Self {
         self.patience = patience;
+        self
+    }
+
+    /// Lets a node with an empty log start only after it has reached every initial member once, or a member that has.
+    /// Recommended; it has an effect in the crate `runtime`.
+    ///
+    /// Without it, a majority of new nodes founds a cluster even if another node of their list has the data of an older one. That
+    /// node then exits and keeps its data directory, but clients see an empty service. With it, the new nodes exit instead.
+    #[must_use]
+    pub const fn wait_for_initial_members(mut self) -> Self {
+        self.waits_for_initial_members = true;
         self
     }
 

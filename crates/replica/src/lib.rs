@@ -30,4 +30,6 @@ mod routes;
 mod rules;
 pub use rules::Rule;
 
+mod unhashed;
+
 mod words;

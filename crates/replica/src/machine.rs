@@ -22,7 +22,7 @@ use crate::Rule;
 /// | times of the day | `clock`: the state knows by how much the wall clock differs |
 /// | watchers, blocking calls | [`Plan::Wait`], or `None` from `apply` |
 /// | a state of more than some 100,000 commands | `part` and `thaw`: a snapshot that is read in parts |
-/// | reads at any node of [`Routed`](crate::Routed) | `is_read`: a read is repeated if its leader is lost |
+/// | reads of [`Routed`](crate::Routed) that survive a leader change | `is_read`: a read is repeated if its leader is lost |
 /// | a database of its own | `applied` and `reached`: no command comes twice |
 /// | commands that a later build adds or corrects | `RULES`, `rules`, `rule` and `said`: see [`Rule`] |
 ///
@@ -72,7 +72,7 @@ pub trait Machine: Sized {
     type Reply;
 
     /// What the request takes. The leader asks this before anything enters the log, and may ask it again for the same
-    /// request. `now` is the leader's wall clock, and that of the next leader may be behind it; or it is the time of the log,
+    /// request. With follower reads, a follower asks first, and forwards everything but a [`Plan::Read`]. `now` is the leader's wall clock, and that of the next leader may be behind it; or it is the time of the log,
     /// if the machine has [`time`](Self::time).
     fn plan(&self, request: &Self::Request, now: Time, raft: &Raft<Self::Command>) -> Plan<Self>;
 
@@ -83,7 +83,8 @@ pub trait Machine: Sized {
     /// request came.
     fn read(&self, request: &Self::Request) -> Self::Reply;
 
-    /// Commands that rebuild the present state in an empty machine. They replace the log up to here.
+    /// Commands that rebuild the present state in an empty machine. They replace the log up to here. Their order may differ
+    /// between nodes. If one is too large or does not decode, the node keeps its log and warns (`snapshot-rejected`).
     fn snapshot(&self) -> Vec<Self::Command>;
 
     /// Forgets the whole state, before a snapshot is loaded.
@@ -110,8 +111,8 @@ pub trait Machine: Sized {
         self.reached(index);
     }
 
-    /// The log is applied up to `index`. Further commands come in a later step: a machine with a database of its own
-    /// commits here, together with this index.
+    /// The log is applied up to `index`. It is called after each batch, which may be a single command. A machine with a
+    /// database of its own commits here, together with this index; the commit need not wait for the disk.
     fn reached(&mut self, _index: Index) {}
 
     /// The last entry that the state contains, for a machine that counts them itself. After a restart it may have more
@@ -125,8 +126,15 @@ pub trait Machine: Sized {
     /// steady clock. So an offset or a leap of a wall clock, or a wrong clock of a former leader, neither ends a lease nor
     /// keeps it. It is a part of the state, and of its snapshots.
     ///
-    /// A node that restarts goes on from the last command, however old that is. While leases run, let [`due`](Self::due) ask
-    /// for a command every few seconds: they end late by so much at most, and by the time without a leader.
+    /// Return `Some` from the empty state on, or from the start of a cluster version on, and put `now` into every command.
+    ///
+    /// A lease never expires early, as long as monotonic clocks run at the right rate. It expires late by at most:
+    ///
+    /// - the time without a leader, and
+    /// - for each new leader, the delay with which it applied the last command: a heartbeat interval for a follower that kept
+    ///   up, and the age of that command for a node that has restarted or caught up since.
+    ///
+    /// To bound that age, let [`due`](Self::due) ask for a command every few seconds while leases run.
     fn time(&self) -> Option<Time> {
         None
     }
@@ -147,8 +155,8 @@ pub trait Machine: Sized {
         None
     }
 
-    /// The reply to a request of another node, as it travels there. A machine whose replies can be longer than a message of the
-    /// environment says so in their place.
+    /// The reply to a request of another node, as it travels there. A machine can replace a reply that is longer than a message.
+    /// Otherwise the other node repeats such a read on its own state, and such a write ends there as unknown.
     fn pass_on(&self, _request: &Self::Request, reply: Self::Reply) -> Self::Reply {
         reply
     }

@@ -137,18 +137,28 @@ pub(crate) enum Fate<R> {
     Unknown,
     /// Not executed, for this reason, with the leader that was known.
     Refused(Refusal, Option<NodeId>),
+    /// A read whose reply no link can carry: the asking node reads its own state instead.
+    ReadLocally,
+    /// Executed, but no link can carry the reply.
+    ReplyLost,
 }
 
 impl<R> Fate<R> {
     /// Whether another attempt may succeed, at this leader or the next one, and does no harm.
     pub(crate) fn may_repeat(&self, is_read: bool) -> bool {
-        use raft_core::Refusal::{BadMembers, FixedMembers, NoSuccessor, TooLarge};
+        use raft_core::Refusal as Raft;
         match self {
-            Self::Done(_) | Self::Refused(Refusal::TimedOut, _) => false,
-            Self::Refused(Refusal::Raft(refusal), _) => {
-                !matches!(refusal, BadMembers | FixedMembers | NoSuccessor | TooLarge { .. })
-            }
-            Self::NotTaken | Self::Refused(..) => true,
+            Self::Done(_) | Self::ReplyLost | Self::Refused(Refusal::TimedOut, _) => false,
+            Self::Refused(Refusal::Raft(refusal), _) => !matches!(
+                refusal,
+                Raft::BadMembers
+                    | Raft::FixedMembers
+                    | Raft::NoSuccessor
+                    | Raft::TooLarge { .. }
+                    | Raft::Undecodable(_)
+                    | Raft::StateAheadOfLog { .. }
+            ),
+            Self::NotTaken | Self::ReadLocally | Self::Refused(..) => true,
             Self::Unknown => is_read,
         }
     }

@@ -13,10 +13,11 @@
 //! `routes` has the stages of a request that travels. The replica adds no record to those of Raft.
 
 mod clock;
+mod identity;
+mod shutdown;
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
-use core::marker::PhantomData;
 use core::mem;
 use core::time::Duration;
 
@@ -24,14 +25,16 @@ use raft_core::{
     Batch, Command as _, Entries, Index, Outcome, Raft, Record, SnapshotSchedule, Term, Turn,
 };
 use transport::{
-    Context, Effect, Effects, Input, LimitError, Limits, NodeId, Process, Recover, RequestId,
-    Rules, Stored, Time, Token,
+    Context, Effect, Effects, Founding, Input, LimitError, Limits, NodeId, Process, Recover,
+    RequestId, Rules, Standing, Stored, Time, Token,
 };
 
 use crate::message::{Fate, MessageOf, Origin, Wire};
 use crate::routes::Routes;
 use crate::rules::Agreement;
+use crate::unhashed::Unhashed;
 use crate::{Config, Event, EventOf, Machine, Message, Plan, Refusal, Request};
+use identity::Identity;
 
 /// The names of the replica's own requests.
 const ALARM: RequestId = RequestId(u64::MAX - 1);
@@ -83,7 +86,9 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     /// The term of the last entry applied.
     applied_term: Term,
     pub(crate) agreement: Agreement,
-    messages: PhantomData<W>,
+    identity: Unhashed<Identity>,
+    /// What a link can carry, if the environment encodes messages.
+    pub(crate) link_limits: Unhashed<Option<Limits<W>>>,
 }
 
 /// One node of a replicated machine, which takes requests whether it leads or not, and forwards them to the leader.
@@ -98,6 +103,8 @@ pub(crate) struct Open<Q, R> {
     /// When it is given up; `None`: a [`Replica`] that does not route has the patience of its Raft node.
     pub(crate) due: Option<Time>,
 }
+
+type OpenOf<M> = Open<<M as Machine>::Request, <M as Machine>::Reply>;
 
 /// The requests that wait for another state. After each change they are planned again, the oldest first, in several steps
 /// where they are many. When [`TRIES_MAX`] of them have a command, the others wait for the change that it makes.
@@ -163,13 +170,14 @@ impl<M: Machine, W> Replica<M, W> {
     pub fn leads(&self) -> bool {
         self.raft.leader() == Some(self.raft.config().id())
     }
+}
 
+impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// A step inside a process with the same messages and records, whose events are made of these.
     pub fn step_within<P>(&mut self, input: Input<P>, cx: &mut Context<'_, P>)
     where
         P: Process<Message = W, Event: From<EventOf<M>>, Record = Record<M::Command>>,
         P::Request: Into<Request<M::Request>>,
-        W: Wire<M>,
     {
         match input {
             Input::Start => {
@@ -177,7 +185,7 @@ impl<M: Machine, W> Replica<M, W> {
                     self.routes.sent.life = cx.choose(u64::MAX);
                     self.routes.taken.first_term = self.raft.term().0;
                 }
-                self.set_clock(cx);
+                self.reset_clock(cx);
                 self.step_raft(Input::Start, cx);
             }
             Input::Message { from, message } => self.on_message(from, message.receive(), cx),
@@ -260,6 +268,7 @@ impl<M: Machine, W> Replica<M, W> {
             return;
         };
         let (request, stage) = match self.machine.plan(&open.ask, now, &self.raft) {
+            Plan::Read if P::Message::IS_ROUTED => return self.join_read_round(ticket, cx),
             Plan::Read => (raft_core::Request::Read { id }, Stage::Read),
             Plan::Write(command) => (raft_core::Request::Propose { id, command }, Stage::Write),
             Plan::Change(members, reply) => {
@@ -283,31 +292,38 @@ impl<M: Machine, W> Replica<M, W> {
             }
         };
         self.planned += 1;
-        let shares_round = P::Message::IS_ROUTED && matches!(stage, Stage::Read);
         open.stage = stage;
-        if shares_round {
-            self.routes.next_readers.push(ticket);
-            return self.ask_round(cx);
-        }
         self.step_raft(Input::Request(request), cx);
     }
 
+    /// Serves a parked request from this node's state, after the next read round. A round that is under way may have been
+    /// confirmed before the request came.
+    pub(crate) fn join_read_round<P: Around<M>>(&mut self, ticket: u64, cx: &mut Context<'_, P>) {
+        if let Some(open) = self.open.get_mut(&ticket) {
+            open.stage = Stage::Read;
+            self.planned += 1;
+            self.routes.next_readers.push(ticket);
+            self.ask_round(cx);
+        }
+    }
+
     fn wait(&mut self, ticket: u64) {
-        if let Some(open) = self.unplan(ticket) {
+        if let Some((open, _)) = self.unplan(ticket) {
             open.stage = Stage::Wait;
             self.waiting.tickets.insert(ticket);
         }
     }
 
-    /// Takes a request back from Raft, or from waiting.
-    pub(crate) fn unplan(&mut self, ticket: u64) -> Option<&mut Open<M::Request, M::Reply>> {
+    /// Takes a request back from Raft, or from waiting. Returns it, and whether it was planned as a read.
+    pub(crate) fn unplan(&mut self, ticket: u64) -> Option<(&mut OpenOf<M>, bool)> {
         let open = self.open.get_mut(&ticket)?;
+        let was_read = matches!(open.stage, Stage::Read);
         match mem::replace(&mut open.stage, Stage::Parked) {
             Stage::Read | Stage::Write | Stage::Settle(_) => self.planned -= 1,
             Stage::Wait => drop(self.waiting.tickets.remove(&ticket)),
             Stage::Parked | Stage::Away(..) => {}
         }
-        Some(open)
+        Some((open, was_read))
     }
 
     /// The state is another one: some of those who wait may go on.
@@ -388,11 +404,11 @@ impl<M: Machine, W> Replica<M, W> {
         let (id, fate) = match event {
             raft_core::Event::Committed(batch) => {
                 self.apply(&batch);
-                return self.set_clock(cx);
+                return self.follow_clock(&batch, cx);
             }
             raft_core::Event::Restore { position, commands, is_first, is_last } => {
                 self.load(position.index, &commands, is_first, is_last);
-                return self.set_clock(cx);
+                return self.reset_clock(cx);
             }
             raft_core::Event::Snapshotted { .. } => return,
             raft_core::Event::Proposed { id, outcome } => match outcome {
@@ -430,6 +446,7 @@ impl<M: Machine, W> Replica<M, W> {
                 (request.id(), reply.map_or(refused, Fate::Done))
             }
             raft_core::Event::Members { index, members } => {
+                self.note_members(&members);
                 return cx.emit_after(Event::Members { index, members }.into(), after);
             }
             raft_core::Event::Leader { term, leader } => {
@@ -560,8 +577,24 @@ impl<M: Machine, W: Wire<M>> Process for Replica<M, W> {
         self.raft.fit(limits)
     }
 
+    fn fit_messages(&mut self, limits: Limits<W>) {
+        self.link_limits.0 = Some(limits);
+    }
+
+    fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
+        self.shut_down_within(queued, cx);
+    }
+
     fn rules(&self) -> Rules {
         self.stated_rules()
+    }
+
+    fn standing(&self) -> Standing {
+        self.identity.0.standing(&self.raft)
+    }
+
+    fn founding(&self) -> Founding {
+        self.identity.0.founding(&self.raft)
     }
 
     fn deadline(&self) -> Option<Time> {
@@ -580,8 +613,12 @@ impl<M: Machine + Clone, W: Wire<M>> Recover for Replica<M, W> {
     ) -> Result<Self, raft_core::RecoverError> {
         let applied = config.machine.applied().unwrap_or_default();
         let raft = config.raft.clone().last_applied(applied);
+        // Every routed node reads by itself when the leader's reply is too long for a link.
+        let raft = if W::IS_ROUTED { raft.follower_reads() } else { raft };
+        let raft = Raft::recover(&raft, records)?;
         Ok(Self {
-            raft: Raft::recover(&raft, records)?,
+            identity: Unhashed(Identity::recovered(&raft, config.waits_for_initial_members)),
+            raft,
             machine: config.machine.clone(),
             effects: Effects::new(),
             open: BTreeMap::new(),
@@ -592,6 +629,7 @@ impl<M: Machine + Clone, W: Wire<M>> Recover for Replica<M, W> {
             routes: Routes {
                 patience: config.patience,
                 requests_max: config.requests_max,
+                reads_locally: config.raft.has_follower_reads(),
                 ..Routes::default()
             },
             snapshots: SnapshotSchedule::new(config.snapshots.0, config.snapshots.1),
@@ -603,7 +641,7 @@ impl<M: Machine + Clone, W: Wire<M>> Recover for Replica<M, W> {
             clock: None,
             applied_term: Term(0),
             agreement: Agreement::default(),
-            messages: PhantomData,
+            link_limits: Unhashed(None),
         })
     }
 }

@@ -49,7 +49,7 @@ pub enum Event<Q, R> {
         /// The request.
         id: RequestId,
     },
-    /// It may have been executed, or be executed yet.
+    /// It may have been executed, or be executed yet. A forwarded write whose reply is too long for a link ends so too.
     Unknown {
         /// The request.
         id: RequestId,
@@ -61,7 +61,8 @@ pub enum Event<Q, R> {
         /// The leader of that term, if known.
         leader: Option<NodeId>,
     },
-    /// The members of the cluster have changed for good. While they are joint, another change follows.
+    /// The members of the cluster have changed for good. While they are joint, another change follows, and leaving nodes are
+    /// still needed: [`raft_core::Removals`] tells when they are not.
     Members {
         /// The entry of the log that names them.
         index: Index,

@@ -4,24 +4,26 @@
 //! |---|---|---|
 //! | planned here | Raft or the machine answers | done, unknown, or parked again if it was not executed |
 //! | away | the leader answers | the same |
+//! | away | the leader's reply is too long for a link, or does not decode | a read is served here; a write ends as unknown |
 //! | away, and it reads | another node leads | parked again |
 //! | away, and it writes | another node has led for a second | unknown |
 //! | any | the patience ends | refused; a write in the log, or away: unknown |
 //!
-//! A request is given to one leader at a time, and to the next one only after it was certainly not executed. A read may be
+//! With follower reads, a read is served here from the start. A request is given to one leader at a time, and to the next one only after it was certainly not executed. A read may be
 //! repeated. `copies` has the rules for those that travel. A [`Replica`] that does not route answers instead of parking.
 
 mod copies;
 
 use alloc::vec::Vec;
+use core::fmt;
 use core::time::Duration;
 
 use raft_core::Refusal as Raft;
-use transport::{Context, Input, NodeId, Time, Token};
+use transport::{Context, Input, NodeId, Time, Token, Warning};
 
 use crate::message::{Attempt, Fate, MessageOf, Origin, Wire};
 use crate::replica::{Around, Open, Stage};
-use crate::{Answer, Event, Forward, Machine, Message, Refusal, Replica, Request};
+use crate::{Answer, Event, Forward, Machine, Message, Plan, Refusal, Replica, Request};
 use copies::{Sent, Taken};
 
 /// How long after a refusal the leader is asked again.
@@ -33,6 +35,8 @@ const ORPHAN: Duration = Duration::from_secs(1);
 pub(crate) struct Routes {
     pub(crate) patience: Duration,
     pub(crate) requests_max: usize,
+    /// Whether a follower serves reads from its own state.
+    pub(crate) reads_locally: bool,
     pub(crate) tickets: u64,
     /// The reads for which Raft confirms the leadership, and those that gather meanwhile.
     pub(crate) readers: Vec<u64>,
@@ -55,7 +59,7 @@ impl Routes {
     }
 }
 
-impl<M: Machine, W> Replica<M, W> {
+impl<M: Machine, W: Wire<M>> Replica<M, W> {
     pub(crate) fn on_message<P: Around<M>>(
         &mut self,
         from: NodeId,
@@ -84,6 +88,9 @@ impl<M: Machine, W> Replica<M, W> {
                 let open = self.open.get(&ticket);
                 let is_present = |open: &Open<_, _>| matches!(open.stage, Stage::Away(t, n) if (t, n) == (term, number));
                 if life == self.routes.sent.life && open.is_some_and(is_present) {
+                    if matches!(outcome, Fate::ReadLocally) {
+                        return self.join_read_round(ticket, cx);
+                    }
                     // The leader has answered only what is durable on a quorum.
                     self.ended(ticket, outcome, Token::NONE, cx);
                 }
@@ -96,13 +103,79 @@ impl<M: Machine, W> Replica<M, W> {
         if !P::Message::IS_ROUTED || self.leads() {
             return self.plan(ticket, cx);
         }
-        let (leader, term) = (self.raft.leader(), self.raft.term().0);
-        if let (Some(leader), Some(open)) = (leader, self.open.get_mut(&ticket)) {
-            let attempt = self.routes.sent.attempt(leader, term, ticket);
-            open.stage = Stage::Away(term, attempt.number);
-            let forward = Message::Forward(Forward { attempt, ask: open.ask.clone() });
-            self.send(leader, forward, Token::NONE, cx);
+        let (Some(leader), Some(open)) = (self.raft.leader(), self.open.get(&ticket)) else {
+            return;
+        };
+        if self.routes.reads_locally
+            && matches!(self.machine().plan(&open.ask, self.time(cx), &self.raft), Plan::Read)
+        {
+            return self.join_read_round(ticket, cx);
         }
+        let (ask, term) = (open.ask.clone(), self.raft.term().0);
+        let attempt = self.routes.sent.attempt(leader, term, ticket);
+        let forward = Message::Forward(Forward { attempt, ask });
+        if let Err(refusal) = self.send_checked(leader, forward, Token::NONE, cx) {
+            self.ended(
+                ticket,
+                Fate::Refused(Refusal::Raft(refusal), Some(leader)),
+                Token::NONE,
+                cx,
+            );
+        } else if let Some(open) = self.open.get_mut(&ticket) {
+            open.stage = Stage::Away(term, attempt.number);
+        }
+    }
+
+    /// Sends a message with a request or a reply of the user, unless the link would drop it or the peer could not decode it.
+    fn send_checked<P: Around<M>>(
+        &self,
+        to: NodeId,
+        message: MessageOf<M>,
+        after: Token,
+        cx: &mut Context<'_, P>,
+    ) -> Result<(), Raft> {
+        let Some(limits) = &self.link_limits.0 else {
+            self.send(to, message, after, cx);
+            return Ok(());
+        };
+        let Some(message) = W::send(message) else {
+            return Ok(());
+        };
+        limits.verify(&message).map_err(Raft::Undecodable)?;
+        let bytes_max = limits.bytes_max();
+        if let Some(bytes) = limits.measure(&message).filter(|&bytes| bytes > bytes_max) {
+            return Err(Raft::TooLarge { bytes, bytes_max });
+        }
+        self.send(to, message.receive(), after, cx);
+        Ok(())
+    }
+
+    /// Answers a forwarded request. If the link cannot carry the reply, the peer hears that instead.
+    fn answer<P: Around<M>>(
+        &self,
+        to: NodeId,
+        answer: Answer<M::Reply>,
+        was_read: bool,
+        after: Token,
+        cx: &mut Context<'_, P>,
+    ) {
+        let attempt = answer.attempt;
+        let Err(refusal) = self.send_checked(to, Message::Answer(answer), after, cx) else {
+            return;
+        };
+        if !was_read {
+            let cause: &dyn fmt::Display = match &refusal {
+                Raft::Undecodable(cause) => cause,
+                _ => &"it is longer than a message",
+            };
+            let why = format_args!(
+                "a request of node {} was executed, but its reply cannot be sent: {cause}",
+                to.0
+            );
+            cx.warn(Warning::new("reply-not-sent", why));
+        }
+        let outcome = if was_read { Fate::ReadLocally } else { Fate::ReplyLost };
+        self.send(to, Message::Answer(Answer { attempt, outcome }), after, cx);
     }
 
     /// Raft, the machine or another leader has answered.
@@ -113,7 +186,7 @@ impl<M: Machine, W> Replica<M, W> {
         after: Token,
         cx: &mut Context<'_, P>,
     ) {
-        let Some(open) = self.unplan(ticket) else {
+        let Some((open, was_read)) = self.unplan(ticket) else {
             return;
         };
         let may_repeat = P::Message::IS_ROUTED && fate.may_repeat(M::is_read(&open.ask));
@@ -130,13 +203,13 @@ impl<M: Machine, W> Replica<M, W> {
                     Fate::Refused(..) if may_repeat => Fate::NotTaken,
                     fate => fate,
                 };
-                return self.send(node, Message::Answer(Answer { attempt, outcome }), after, cx);
+                return self.answer(node, Answer { attempt, outcome }, was_read, after, cx);
             }
             (Origin::Own, Fate::Done(_)) => return,
             (Origin::Own, _) => return self.agreement.forget(),
             (Origin::Client(id), Fate::Done(reply)) => Event::Done { id, reply },
-            (Origin::Client(id), Fate::NotTaken) => Event::Lost { id },
-            (Origin::Client(id), Fate::Unknown) => Event::Unknown { id },
+            (Origin::Client(id), Fate::NotTaken | Fate::ReadLocally) => Event::Lost { id },
+            (Origin::Client(id), Fate::Unknown | Fate::ReplyLost) => Event::Unknown { id },
             (Origin::Client(id), Fate::Refused(refusal, leader)) => {
                 Event::Refused { request: Request { id, ask }, leader, refusal }
             }
@@ -162,7 +235,10 @@ impl<M: Machine, W> Replica<M, W> {
                 Stage::Away(..) | Stage::Write | Stage::Settle(_) if is_late && !is_read => {
                     Fate::Unknown
                 }
-                _ if is_late => Fate::Refused(Refusal::TimedOut, leader),
+                _ if is_late => {
+                    let cause = self.raft.why_leaderless();
+                    Fate::Refused(cause.map_or(Refusal::TimedOut, Refusal::Raft), leader)
+                }
                 Stage::Parked => {
                     self.route(ticket, cx);
                     continue;

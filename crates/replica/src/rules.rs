@@ -76,7 +76,10 @@ impl<M: Machine, W> Replica<M, W> {
     }
 
     /// Takes the next step towards rules that have not begun.
-    pub(crate) fn agree_on_rules<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+    pub(crate) fn agree_on_rules<P: Around<M>>(&mut self, cx: &mut Context<'_, P>)
+    where
+        W: Wire<M>,
+    {
         if !P::Message::IS_ROUTED || self.raft.leader().is_none() {
             return;
         }

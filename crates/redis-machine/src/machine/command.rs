@@ -14,6 +14,8 @@ pub struct Command {
 }
 
 impl raft_core::Command for Command {
+    const VERIFY_ENCODING: bool = false;
+
     fn weight_bytes(&self) -> usize {
         // The time and the length take at most ten bytes each.
         self.calls.bytes_len() + 20

@@ -7,14 +7,13 @@ mod long;
 mod orders;
 mod service;
 
-use std::cell::Cell;
 use std::time::Duration;
 
 use raft_core::{Index, Members, Raft, RecoverError};
 use replica::Routed;
 use transport::{
-    Bytes, Context, Ends, Input, LimitError, Limits, NodeId, Process, Recover, RequestId, Rules,
-    Standing, Stored, Time,
+    Bytes, Context, Ends, Founding, Input, LimitError, Limits, NodeId, Process, Recover, RequestId,
+    Rules, Standing, Stored, Time,
 };
 
 use crate::member::AddressBook;
@@ -232,10 +231,6 @@ pub struct Node {
     heard: Vec<Member>,
     /// How many addresses of the log it has reported.
     told: usize,
-    /// Whether it was a member at any time.
-    was_member: Cell<bool>,
-    /// The entry with the newest members of the log that it recovered.
-    recalled: Index,
 }
 
 impl From<replica::Event<Ask, Bytes>> for Event {
@@ -243,7 +238,8 @@ impl From<replica::Event<Ask, Bytes>> for Event {
         match event {
             replica::Event::Done { id, reply } => Self::Done { id, replies: reply },
             replica::Event::Refused { request, refusal, .. } => {
-                let is_late = refusal == replica::Refusal::TimedOut;
+                let stopped = replica::Refusal::Raft(raft_core::Refusal::Stopped);
+                let is_late = refusal == replica::Refusal::TimedOut || refusal == stopped;
                 let refusal = if is_late { Refusal::NoLeader } else { Refusal::Overloaded };
                 Self::Refused { id: request.id, refusal }
             }
@@ -390,27 +386,17 @@ impl Process for Node {
         self.routed.rules()
     }
 
+    fn shut_down(&mut self, queued: Vec<Request>, cx: &mut Context<'_, Self>) {
+        self.routed.shut_down_within(queued, cx);
+    }
+
+    /// The cluster ID of the log is compared as well: it is the only one that nodes of earlier releases know.
     fn standing(&self) -> Standing {
-        let raft = self.raft();
-        let (own, commit) = (raft.config().id(), raft.commit());
-        // After a start the commit index may be from before this node joined. Its log knows better, unless it gives that entry up.
-        let recalled = self.recalled.min(raft.members_since());
-        let is_recalled = commit < recalled;
-        let is_at_end = is_recalled || commit == Index(0);
-        let members = if is_at_end { raft.members() } else { raft.members_at(commit) };
-        let members = members.map_or(Vec::new(), Members::ids);
-        // A node that joins gets the entry that names it before it knows that this entry is decided. The others may not know it yet, and
-        // would take the node for a removed one.
-        let is_decided = is_recalled || commit > Index(0);
-        self.was_member.set(self.was_member.get() || is_decided && members.contains(&own));
-        Standing {
-            cluster: self.machine().rules().1,
-            members,
-            is_founded: raft.log().last().index > Index(0) || raft.snapshot().is_some(),
-            commit: commit.max(recalled).0,
-            reign: raft.leader().filter(|_| !is_recalled).map(|leader| (raft.term().0, leader)),
-            was_member: self.was_member.get(),
-        }
+        Standing { cluster: self.machine().rules().1, ..self.routed.standing() }
+    }
+
+    fn founding(&self) -> Founding {
+        self.routed.founding()
     }
 
     fn deadline(&self) -> Option<Time> {
@@ -427,7 +413,7 @@ impl Recover for Node {
         records: Vec<Stored<Self::Record>>,
     ) -> Result<Self, RecoverError> {
         let config = config.0.clone().machine(Service::new(config.1, config.id().0));
-        let routed = Routed::recover(&config, records)?;
+        let routed = Routed::recover(&config.wait_for_initial_members(), records)?;
         let raft = routed.raft();
         let mut heard = AddressBook::default();
         let snapshot = raft.snapshot().into_iter();
@@ -440,12 +426,7 @@ impl Recover for Node {
         for batch in raft.log().range(after.next(), raft.log().last().index) {
             batch.entries().iter().for_each(|entry| heard.hear(entry));
         }
-        // A founder is a member from the first entry on. The list of a node that joins has that node alone, as that of a lone founder.
-        let own = config.raft().id();
-        let is_named = raft.members().is_some_and(|members| members.ids().contains(&own));
-        let was_member = Cell::new(config.raft().voters().len() > 1 || is_named);
-        let recalled = raft.members_since();
         let heard = heard.members().copied().collect();
-        Ok(Self { heard, routed, told: 0, was_member, recalled })
+        Ok(Self { heard, routed, told: 0 })
     }
 }

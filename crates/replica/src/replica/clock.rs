@@ -1,9 +1,22 @@
-//! The time of commands, and the commands that the machine wants at a time.
+//! Log time: the clock that stamps commands, and the commands that the machine wants at a time.
+//!
+//! Each node counts on from the last command by its monotonic clock. A lease never expires early because of one invariant: *the
+//! stamps of two commands differ by at most the real time between them*.
+//!
+//! | a node applies | its clock | because |
+//! |---|---|---|
+//! | commands that it stamped in its present term | continues | it stamped them by this clock |
+//! | other commands, or a snapshot | restarts from the machine's time | their leader's clock may be behind this one, for example after a restart |
+//! | a blank entry, or statements about cluster versions | continues | they begin no lease. Each leader writes some, so going back would prolong a lease at every leader change |
+//!
+//! A new leader stamps nothing before it has applied all earlier entries.
 
+use raft_core::Batch;
 use transport::{Context, Input, Process, Time};
 
 use super::{ALARM, ALARM_PAUSE, Around, Replica};
-use crate::Machine;
+use crate::message::Wire;
+use crate::{Machine, Rule};
 
 impl<M: Machine, W> Replica<M, W> {
     /// When the machine wants a command of its own.
@@ -17,7 +30,10 @@ impl<M: Machine, W> Replica<M, W> {
         Some(self.alarm_from.max(cx.now() + due.since(now)))
     }
 
-    pub(super) fn sound_alarm<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+    pub(super) fn sound_alarm<P: Around<M>>(&mut self, cx: &mut Context<'_, P>)
+    where
+        W: Wire<M>,
+    {
         if self.alarm_at.is_none_or(|due| due > cx.now()) {
             return;
         }
@@ -31,20 +47,36 @@ impl<M: Machine, W> Replica<M, W> {
     }
 
     /// The time that commands get.
-    pub(super) fn time<P: Process>(&self, cx: &Context<'_, P>) -> Time {
+    pub(crate) fn time<P: Process>(&self, cx: &Context<'_, P>) -> Time {
         self.clock.map_or(cx.wall(), |(time, at)| time + cx.now().since(at))
     }
 
-    /// Counts on from the last command. The leader's own commands are older than its clock when they are applied.
-    pub(super) fn set_clock<P: Process>(&mut self, cx: &Context<'_, P>) {
+    /// Counts on from the machine's time.
+    pub(super) fn reset_clock<P: Process>(&mut self, cx: &Context<'_, P>) {
         if let Some(time) = self.machine.time() {
-            let own = self.clock.filter(|_| self.leads()).map(|_| self.time(cx));
-            self.clock = Some((own.map_or(time, |own| own.max(time)), cx.now()));
+            self.clock = Some((time, cx.now()));
         }
     }
 
-    /// Whether a leader does not know yet which rules and which time the log has: it has applied no entry of its own term.
+    /// Sets the clock after a batch was applied: see the table above.
+    pub(super) fn follow_clock<P: Process>(
+        &mut self,
+        batch: &Batch<M::Command>,
+        cx: &Context<'_, P>,
+    ) {
+        let Some(time) = self.machine.time() else {
+            return;
+        };
+        let is_own = self.leads() && batch.term() == self.raft.term();
+        let is_statement = |command| matches!(M::said(command), Some(Rule::Known { .. }));
+        let continues = is_own || batch.entries().iter().all(is_statement);
+        let own = self.clock.filter(|_| continues).map(|_| self.time(cx));
+        self.clock = Some((own.map_or(time, |own| own.max(time)), cx.now()));
+    }
+
+    /// Whether a leader does not know yet which cluster version and which time the log has: it has applied no entry of its own term.
     pub(super) fn is_behind(&self) -> bool {
-        self.machine.known_rules() > 0 && self.applied_term != self.raft.term()
+        self.applied_term != self.raft.term()
+            && (self.machine.known_rules() > 0 || self.machine.time().is_some())
     }
 }

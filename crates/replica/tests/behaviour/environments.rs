@@ -78,7 +78,7 @@ fn every_order_of_an_election_and_a_push_leads_to_the_same_queue() {
         })
         .run()
         .unwrap();
-    assert!(explored.violation.is_none(), "{explored:?}");
+    assert!(explored.holds(), "{explored:?}");
 }
 
 #[test]

@@ -159,4 +159,11 @@ fn two_new_rules_begin_one_after_the_other() {
         start_as(&mut cluster, id, 2, 1_000);
     }
     assert_eq!(machines(&cluster).map(|it| it.0), [2; 3]);
+    let log = cluster.process(IDS[0]).unwrap().raft().log();
+    let begun =
+        log.batches().iter().flat_map(|batch| batch.entries()).filter_map(|entry| match entry {
+            Entry::Says(Rule::Begins { rules, .. }) => Some(*rules),
+            _ => None,
+        });
+    assert_eq!(begun.collect::<Vec<_>>(), [1, 2]);
 }

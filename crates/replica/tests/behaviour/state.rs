@@ -87,3 +87,40 @@ fn a_machine_with_a_database_gets_no_command_twice() {
     assert!(node.raft().applied() > Index(51));
     assert_eq!((node.machine().executed, node.machine().numbers().len()), (50, 50));
 }
+
+#[test]
+fn a_snapshot_replaces_the_state_of_a_follower() {
+    let compacting = |id| {
+        let raft = config(id).raft().clone().kept_bytes_max(0);
+        Config::new(raft, Queue::default()).snapshots(40, 1 << 20)
+    };
+    let mut cluster = filled(compacting, 10);
+    cluster.partition(&[IDS[2]]);
+    for id in 11..=100 {
+        cluster.request(IDS[0], request(id, Ask::Push(id))).unwrap();
+        cluster.settle().unwrap();
+    }
+    cluster.heal();
+    cluster.run(Duration::from_secs(1)).unwrap();
+    let follower = cluster.process(IDS[2]).unwrap();
+    assert_eq!(follower.snapshots().1, 1, "loaded");
+    assert_eq!(follower.machine().numbers(), (1..=100).collect::<Vec<_>>());
+}
+
+#[test]
+fn a_restored_database_beside_an_empty_log_swallows_no_write() {
+    let restored = |id| {
+        let mut queue = Queue::with_database();
+        queue.applied = Some(Index(20));
+        Config::new(raft_core::Config::new(id, IDS).unwrap(), queue)
+    };
+    let mut cluster = Cluster::<replica::Routed<Queue>>::new(IDS, restored).start().unwrap();
+    cluster.request(IDS[0], request(1, Ask::Push(7))).unwrap();
+    cluster.run(Duration::from_secs(5)).unwrap();
+    let cause = raft_core::Refusal::StateAheadOfLog { applied: Index(20), last: Index(0) };
+    let (request, refusal) = (request(1, Ask::Push(7)), replica::Refusal::Raft(cause));
+    assert_eq!(
+        cluster.events(IDS[0]),
+        [replica::Event::Refused { request, leader: None, refusal }]
+    );
+}

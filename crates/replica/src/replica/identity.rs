@@ -1,0 +1,72 @@
+//! Cluster identity: this node's view of its membership, which the crate `runtime` compares with those of its peers.
+//!
+//! A peer may conclude from this view that a node was removed, and make it exit. So the view names the *committed* members, and a
+//! node counts as a member only once its addition is committed. After a restart the commit index is unknown, and the newest
+//! members of the log stand in until it is known again.
+
+use alloc::vec::Vec;
+
+use raft_core::{Index, Members, Raft};
+use transport::{Founding, Standing};
+
+use super::Replica;
+use crate::Machine;
+
+#[derive(Clone, Debug)]
+pub(super) struct Identity {
+    /// Whether this node was a member at any time.
+    was_member: bool,
+    /// The entry with the newest members of the recovered log.
+    recovered_change: Index,
+    waits_for_initial_members: bool,
+}
+
+impl Identity {
+    pub(super) fn recovered<T>(raft: &Raft<T>, waits_for_initial_members: bool) -> Self {
+        // A founder is a member from the first entry on. The list of a joining node has that node alone, as that of a lone founder.
+        let is_named = raft.members().is_some_and(|members| names(members, raft));
+        Self {
+            was_member: raft.config().voters().len() > 1 || is_named,
+            recovered_change: raft.members_since(),
+            waits_for_initial_members,
+        }
+    }
+
+    pub(super) fn standing<T>(&self, raft: &Raft<T>) -> Standing {
+        let commit = raft.commit();
+        // After a start the commit index may be from before this node joined. Its log knows better, unless it gives that entry up.
+        let recalled = self.recovered_change.min(raft.members_since());
+        let is_recalled = commit < recalled;
+        let is_at_end = is_recalled || commit == Index(0);
+        let members = if is_at_end { raft.members() } else { raft.members_at(commit) };
+        // A joining node gets the entry that names it before that entry is committed. The others may not know it yet, and would take
+        // the node for a removed one.
+        let is_decided = is_recalled || commit > Index(0);
+        let is_member = is_decided && members.is_some_and(|members| names(members, raft));
+        Standing {
+            cluster: 0,
+            members: members.map_or(Vec::new(), Members::ids),
+            is_founded: raft.log().last().index > Index(0) || raft.snapshot().is_some(),
+            commit: commit.max(recalled).0,
+            reign: raft.leader().filter(|_| !is_recalled).map(|leader| (raft.term().0, leader)),
+            was_member: self.was_member || is_member,
+        }
+    }
+
+    pub(super) fn founding<T>(&self, raft: &Raft<T>) -> Founding {
+        let initial_members = raft.initial_members().map_or(Vec::new(), Members::ids);
+        Founding::new(initial_members, self.waits_for_initial_members)
+    }
+}
+
+impl<M: Machine, W> Replica<M, W> {
+    /// These members are committed.
+    pub(super) fn note_members(&mut self, members: &Members) {
+        self.identity.0.was_member |= names(members, &self.raft);
+    }
+}
+
+fn names<T>(members: &Members, raft: &Raft<T>) -> bool {
+    let own = raft.config().id();
+    members.is_voter(own) || members.learners().contains(&own)
+}

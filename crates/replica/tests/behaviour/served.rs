@@ -1,0 +1,131 @@
+//! Nodes on the loopback address with data directories, for the tests that need the crate `runtime`.
+
+use std::net::{SocketAddr, TcpListener};
+use std::path::PathBuf;
+use std::sync::mpsc::{Receiver, channel};
+use std::time::{Duration, Instant};
+
+use raft_core::Command;
+use replica::{Config, Event, EventOf, Machine, Request, Routed};
+use runtime::{Error, Notice, Runtime};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use transport::{Ends, NodeId, RequestId};
+
+pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const MESSAGE_BYTES_MAX: usize = 64 << 10;
+
+/// A value that can be stored and sent.
+pub(crate) trait Data: Serialize + DeserializeOwned + Send + Sync + 'static {}
+impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> Data for T {}
+
+/// A machine that runs in the crate `runtime`.
+pub(crate) trait Service:
+    Machine<Request: Data, Command: Data + Command, Reply: Data> + Clone + Send + 'static
+{
+}
+impl<M: Machine<Request: Data, Command: Data, Reply: Data> + Clone + Send + 'static> Service for M {}
+
+/// The data directories of some nodes.
+pub(crate) struct Site(tempfile::TempDir);
+
+pub(crate) struct Node<M: Service> {
+    pub(crate) id: NodeId,
+    pub(crate) runtime: Runtime<Routed<M>>,
+    pub(crate) events: Receiver<EventOf<M>>,
+    pub(crate) notices: Receiver<Notice>,
+}
+
+/// The configuration of Raft. Other tests may take the processor away.
+pub(crate) fn raft(id: u32, voters: &[u32]) -> raft_core::Config {
+    let config = raft_core::Config::new(NodeId(id), voters.iter().copied().map(NodeId)).unwrap();
+    config.election_timeout(Duration::from_millis(500)).unwrap().members_change()
+}
+
+impl Site {
+    pub(crate) fn new() -> Self {
+        Self(tempfile::tempdir().unwrap())
+    }
+
+    pub(crate) fn directory(&self, id: u32) -> PathBuf {
+        self.0.path().join(id.to_string())
+    }
+
+    /// Starts nodes that know each other's addresses, and those of the `running` ones.
+    pub(crate) fn start<M: Service, const N: usize>(
+        &self,
+        configs: [Config<M>; N],
+        running: &[&Node<M>],
+    ) -> [Node<M>; N] {
+        let configs = configs.map(|config| (config, TcpListener::bind("127.0.0.1:0").unwrap()));
+        let new =
+            configs.iter().map(|(it, listener)| (it.raft().id(), listener.local_addr().unwrap()));
+        let old = running.iter().map(|node| (node.id, node.runtime.address()));
+        let peers: Vec<(NodeId, SocketAddr)> = new.chain(old).collect();
+        configs.map(|(config, listener)| {
+            let (id, (emit, events), (notify, notices)) =
+                (config.raft().id(), channel(), channel());
+            let links = runtime::Config::new("test", id, self.directory(id.0), listener)
+                .segment_bytes(1 << 16)
+                .message_bytes_max(MESSAGE_BYTES_MAX as u32)
+                .on_notice(move |notice| drop(notify.send(notice)));
+            let links =
+                peers.iter().fold(links, |links, &(peer, address)| links.peer(peer, address));
+            let runtime =
+                Runtime::start(links, &config, move |event| drop(emit.send(event))).unwrap();
+            running.iter().for_each(|node| node.runtime.connect(id, runtime.address()));
+            Node { id, runtime, events, notices }
+        })
+    }
+}
+
+impl<M: Service> Node<M> {
+    /// The final event of one request.
+    pub(crate) fn ask(&self, ask: M::Request) -> EventOf<M> {
+        assert!(
+            self.runtime.request(Request { id: RequestId(1), ask }).is_ok(),
+            "{:?}",
+            self.runtime.stop()
+        );
+        let mut events = std::iter::repeat_with(|| self.events.recv_timeout(PATIENCE).unwrap());
+        events.find(|event| event.ends().is_some()).unwrap()
+    }
+
+    /// Repeats a request until it is acknowledged.
+    pub(crate) fn done(&self, ask: &M::Request) -> M::Reply {
+        let begin = Instant::now();
+        loop {
+            if let Event::Done { reply, .. } = self.ask(ask.clone()) {
+                return reply;
+            }
+            assert!(begin.elapsed() < PATIENCE, "{} does not answer", self.id);
+        }
+    }
+
+    pub(crate) fn leads(&self) -> bool {
+        self.runtime.inspect(Routed::leads) == Some(true)
+    }
+
+    /// Waits until the node exits by itself.
+    pub(crate) fn exit(&self) -> Error {
+        loop {
+            if let Notice::Exited(result) = self.notices.recv_timeout(PATIENCE).expect("an exit") {
+                return result.unwrap_err();
+            }
+        }
+    }
+}
+
+/// The leader and a follower, once they have answered this request.
+pub(crate) fn roles<'a, M: Service>(nodes: &'a [Node<M>], ask: &M::Request) -> [&'a Node<M>; 2] {
+    nodes.iter().for_each(|node| drop(node.done(ask)));
+    [true, false].map(|leads| nodes.iter().find(|node| node.leads() == leads).unwrap())
+}
+
+pub(crate) fn wait(condition: impl Fn() -> bool) {
+    let begin = Instant::now();
+    while !condition() {
+        assert!(begin.elapsed() < PATIENCE, "waited too long");
+        std::thread::sleep(Duration::from_millis(5));
+    }
+}

@@ -1,0 +1,88 @@
+//! A node that stops or fails ends its open requests, and tells the program. hashicorp/raft#504.
+
+use raft_core::{Index, Raft};
+use replica::{Config, Machine, Plan, Request};
+use runtime::{Error, Refused};
+use transport::{Ended, Ends, RequestId, Time};
+
+use crate::served::{Node, Site, raft, roles, wait};
+
+const WAITS: u64 = 0;
+const PANICS: u64 = 13;
+
+#[derive(Clone, Debug)]
+struct Fragile;
+
+impl Machine for Fragile {
+    type Request = u64;
+    type Command = u64;
+    type Reply = ();
+
+    fn plan(&self, number: &u64, _: Time, _: &Raft<u64>) -> Plan<Self> {
+        if *number == WAITS { Plan::Wait } else { Plan::Write(*number) }
+    }
+    fn apply(&mut self, _: Index, number: &u64) -> Option<()> {
+        assert!(*number != PANICS, "an unlucky number");
+        Some(())
+    }
+    fn read(&self, _: &u64) {}
+    fn snapshot(&self) -> Vec<u64> {
+        Vec::new()
+    }
+    fn clear(&mut self) {}
+}
+
+fn config(id: u32, voters: &[u32]) -> Config<Fragile> {
+    Config::new(raft(id, voters), Fragile).patience(crate::served::PATIENCE)
+}
+
+fn submit(node: &Node<Fragile>, asks: &[u64]) {
+    for (id, &ask) in (1..).map(RequestId).zip(asks) {
+        node.runtime.request(Request { id, ask }).unwrap();
+    }
+}
+
+/// The final events of a node that has exited.
+fn endings(node: &Node<Fragile>) -> Vec<(u64, Ended<()>)> {
+    node.events.iter().filter_map(|event| Some((event.ends()?.0, event.ended()?))).collect()
+}
+
+#[test]
+fn a_stop_ends_open_requests_truthfully() {
+    let site = Site::new();
+    let nodes = site.start([1, 2].map(|id| config(id, &[1, 2])), &[]);
+    let [leader, follower] = roles(&nodes, &1);
+    // The follower holds its thread, so that the write cannot commit.
+    let (release, held) = std::sync::mpsc::channel::<()>();
+    let (holds, is_held) = std::sync::mpsc::channel();
+    std::thread::scope(|scope| {
+        let runtime = &follower.runtime;
+        scope.spawn(|| runtime.inspect(move |_| holds.send(()).is_ok() && held.recv().is_ok()));
+        is_held.recv().unwrap();
+        submit(leader, &[WAITS, 1]);
+        wait(|| leader.runtime.inspect(|node| node.open_len()) == Some(2));
+        leader.runtime.stop().unwrap();
+        drop(release);
+    });
+    assert_eq!(endings(leader), [(1, Ended::NotExecuted), (2, Ended::Unknown)]);
+    let late = Request { id: RequestId(3), ask: 1 };
+    assert_eq!(leader.runtime.request(late.clone()), Err(Refused::Stopped(late)));
+}
+
+#[test]
+fn requests_that_were_never_stepped_are_rejected() {
+    let site = Site::new();
+    let [node] = site.start([config(1, &[1, 2]).wait_for_initial_members()], &[]);
+    submit(&node, &[1, 2]);
+    node.runtime.stop().unwrap();
+    assert_eq!(endings(&node), [(1, Ended::NotExecuted), (2, Ended::NotExecuted)]);
+}
+
+#[test]
+fn a_node_that_panics_ends_its_requests_and_reports_its_exit() {
+    let site = Site::new();
+    let [node] = site.start([config(1, &[1])], &[]);
+    submit(&node, &[PANICS]);
+    assert_eq!(node.exit(), Error::Panicked { reason: "an unlucky number".into() });
+    assert_eq!(endings(&node), [(1, Ended::Unknown)]);
+}
