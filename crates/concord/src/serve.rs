@@ -11,20 +11,23 @@ mod watch;
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use redis_machine::{Eviction, Member, NodeConfig, Server, ServerConfig};
 use refusal::Contacts;
-use runtime::Tls;
+use runtime::{Notice, Tls};
 use transport::NodeId;
 
 use crate::ctl::client::{Access, Client};
 use crate::exit::{BadInput, Ending};
 use crate::journal::{Journal, Level};
 use crate::say::{log, note};
+
+/// Notices that wait to be logged. Further ones are dropped.
+const NOTICES_MAX: usize = 64;
 
 /// How often a signal, or the end of a node, is looked for.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -163,7 +166,8 @@ impl Serve {
         // A wrong file is found before the node becomes a member.
         let tls = self.tls.read()?;
         let (own, members) = self.members()?;
-        let server = self.start(own, members.clone(), tls.clone())?;
+        let (notify, notices) = mpsc::sync_channel(NOTICES_MAX);
+        let server = self.start(own, members.clone(), tls.clone(), notify)?;
         let mut contacts = Contacts::new(members.clone());
         contacts.learn(&server);
         if let Some(port) = self.metrics_port {
@@ -194,6 +198,7 @@ impl Serve {
                 server.introduce(member);
             }
             contacts.learn(&server);
+            notices.try_iter().for_each(|notice| watch.notice(&notice));
             watch.look(&server);
         }
         if stop.load(Ordering::Relaxed) {
@@ -315,6 +320,7 @@ impl Serve {
         own: Member,
         members: Vec<Member>,
         tls: Option<Tls>,
+        notify: mpsc::SyncSender<Notice>,
     ) -> Result<Server, BadInput> {
         let password = crate::ctl::password(self.password_file.as_deref())?;
         if !own.client_address.ip().is_loopback() && password.is_none() && !self.open {
@@ -353,7 +359,8 @@ impl Serve {
         if let Some(entries) = self.snapshot_entries {
             node = node.snapshots(entries, 16 << 20);
         }
-        let mut runtime = runtime::Config::new(&self.cluster, own.id, &self.data, links);
+        let mut runtime = runtime::Config::new(&self.cluster, own.id, &self.data, links)
+            .on_notice(move |notice| drop(notify.try_send(notice)));
         if let Some(tls) = &tls {
             tls::check(tls, own)?;
             runtime = runtime.tls(tls.clone());

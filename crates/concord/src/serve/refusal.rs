@@ -28,6 +28,13 @@ If most members of that cluster are lost for good, stop node {peer} and rescue i
   concord ctl rescue FOLDER";
 const OTHER_HISTORY: &str = "The cluster goes on without it. Keep the folder if something in it is still needed, and join with a new one:
   {join}";
+const ROLLED_BACK: &str = "Do not delete {data}: it may be the only copy of those writes. Save its keys:
+  concord ctl backup --folder {data} FILE
+Then choose:
+- to continue with the running cluster, write the missing keys again from the backup, and join with a new data directory:
+  {join}
+- to continue with this node's data, stop the other nodes for good, and recover this one:
+  concord ctl rescue {data}";
 const REMOVED: &str = "Clients connect to {server}. To make it a member again, join under a new number with a new folder:
   {join}";
 const SURVIVOR: &str = "Only one of the two can go on, and each may have writes that the other one lacks. Choose:
@@ -79,6 +86,7 @@ impl Serve {
     pub(super) fn ended(&self, error: &Error, own: Member, contacts: &Contacts) -> BadInput {
         let (peer, advice) = match error {
             Error::OtherFolder { peer, .. } | Error::OldFolder { peer, .. } => (peer, LOST),
+            Error::PeerRolledBack { peer, .. } => (peer, ROLLED_BACK),
             Error::GivenUp { peer, .. } => (peer, GIVEN_UP),
             Error::Stranger { peer, .. } => (peer, STRANGER),
             Error::OtherHistory { peer, .. } => (peer, OTHER_HISTORY),

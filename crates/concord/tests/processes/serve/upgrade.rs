@@ -187,7 +187,8 @@ fn upgrades_from_an_earlier_binary_lose_nothing_in_any_order() {
             let values = client.ask(&all).expect("a reply");
             let values = values.iter().skip(2).step_by(2);
             assert!(values.eq(&keys), "{order:?}: node {} has other keys", node + 1);
-            assert!(rules(port + node as u16) > old_rules, "{order:?}: node {}", node + 1);
+            let newest = <redis_machine::Node as transport::Process>::RULES;
+            assert_eq!(rules(port + node as u16), newest, "{order:?}: node {}", node + 1);
         }
         println!("{order:?}: {} keys", keys.len());
     }
