@@ -1,5 +1,7 @@
 //! Scripts: what takes long in a build that is not optimised.
 
+use std::time::{Duration, Instant};
+
 use crate::store::{REFUSED, Store};
 use crate::times::times;
 
@@ -10,11 +12,35 @@ fn restarted_nodes_give_the_same_replies_to_many_scripts() {
     }
 }
 
-/// Each would take seconds or gigabytes, if only instructions counted.
+/// How long the script runs until it is rejected: the shortest of up to three runs, the first within `enough`.
+fn time_to_rejection(store: &mut Store, script: &str, enough: Duration) -> Duration {
+    let mut shortest = Duration::MAX;
+    for _ in 0..3 {
+        let begin = Instant::now();
+        let reply = store.eval(script);
+        shortest = shortest.min(begin.elapsed());
+        assert!(reply.starts_with(REFUSED), "{script}: {}", &reply[..reply.len().min(200)]);
+        if shortest <= enough {
+            break;
+        }
+    }
+    shortest
+}
+
+/// Each would take seconds or gigabytes, if only instructions counted. The unit is the time of an empty loop up to the limit.
+///
+/// `BITCOUNT`, `BITOP`, `LCS` and `RANDOMKEY` are missing: they are charged far less than they cost.
 #[test]
 fn no_single_call_is_longer_than_a_script_may_be() {
     let mut store = Store::new();
     store.text(&["SET", "text", &"x".repeat(1 << 20)]);
+    for number in (0..5_000).map(|number| number.to_string()) {
+        store.text(&["RPUSH", "list", &number]);
+        store.text(&["SADD", "set", &number]);
+        store.text(&["HSET", "hash", &number, &number]);
+        store.text(&["ZADD", "sorted", &number, &number]);
+    }
+    let limit = 200 * time_to_rejection(&mut store, "while true do end", Duration::ZERO);
     for script in [
         "return #string.rep('x', 1e12)",
         "return #string.rep('x', 1e9)",
@@ -34,13 +60,20 @@ fn no_single_call_is_longer_than_a_script_may_be() {
         "while true do string.format('%99.99f', 1e300) end",
         "while true do redis.call('GET', 'text') end",
         "while true do redis.call('SETRANGE', 'other', 8000000, 'x') redis.call('DEL', 'other') end",
+        "while true do redis.call('GETRANGE', 'text', 0, -1) end",
+        "while true do redis.call('LRANGE', 'list', 0, -1) end",
+        "while true do redis.call('SMEMBERS', 'set') end",
+        "while true do redis.call('HGETALL', 'hash') end",
+        "while true do redis.call('ZRANGE', 'sorted', 0, -1, 'WITHSCORES') end",
+        "while true do redis.call('SORT', 'list') end",
         "while true do redis.sha1hex(('x'):rep(1e5)) end",
         "while true do loadstring(('x = 1 '):rep(1000)) end",
         "local t = {} while true do t[{}] = true end",
         "while true do coroutine.wrap(function() end)() end",
     ] {
-        let reply = store.eval(script);
-        assert!(reply.starts_with(REFUSED), "{script}: {}", &reply[..reply.len().min(200)]);
+        let time = time_to_rejection(&mut store, script, limit);
+        println!("{time:?} of {limit:?}: {script}");
+        assert!(time <= limit, "{script}: {time:?} of {limit:?}");
     }
 }
 
