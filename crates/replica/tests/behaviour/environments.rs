@@ -53,6 +53,19 @@ fn clients_see_one_queue_whatever_fails() {
 }
 
 #[test]
+fn clients_see_one_queue_with_follower_reads() {
+    let config = |id| {
+        let raft = config(id).raft().clone().follower_reads().kept_bytes_max(0);
+        replica::Config::new(raft, Queue::default()).snapshots(10, 1 << 20)
+    };
+    let trial = Trial { operations: 20, ..Trial::default() };
+    let proof = trial
+        .prove::<Routed<Queue>, _>(&IDS.map(config), &correct(), ask, Event::ended, 0..24)
+        .unwrap();
+    assert!(proof.holds() && proof.operations > 400, "{proof}");
+}
+
+#[test]
 fn a_trace_has_the_words_of_raft_and_of_the_machine() {
     let asked = request(3, Ask::Push(7));
     assert_eq!(Replica::<Queue>::request(&asked), "r3: Push(7)");
