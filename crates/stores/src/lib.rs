@@ -11,6 +11,8 @@ mod pages;
 
 mod purge;
 
+pub mod crdt;
+
 pub mod registers;
 
 pub mod strong;

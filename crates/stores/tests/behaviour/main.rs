@@ -1,5 +1,6 @@
-//! One test program for the three stores.
+//! One test program for the stores and the CRDTs.
 
+mod crdt;
 mod eventual;
 mod groups;
 mod partial;

@@ -1,0 +1,161 @@
+//! The observed-remove set without tombstones (Bieniusa and others, "An optimized conflict-free replicated set", 2012).
+//!
+//! Each insert gets a *dot*: its actor and a sequence number. The state is a version vector of all dots seen, and for each
+//! element the dots that keep it in the set. A dot that the vector covers and no element holds was removed.
+//!
+//! | operation | dots of the element | version vector |
+//! |---|---|---|
+//! | insert | only the new dot | gains the new dot |
+//! | remove | none | unchanged |
+//! | merge | those on both sides, and those on one side that the other has not seen | joined |
+//!
+//! Invariants: an element has at least one dot; its dots ascend; the vector covers them.
+
+use alloc::collections::BTreeMap;
+use alloc::vec;
+use alloc::vec::Vec;
+use core::borrow::Borrow;
+
+use clocks::{ClockError, Dot, VersionVector};
+
+use super::merge::insert_sorted;
+use super::{ActorId, Merge};
+
+/// An observed-remove set: a remove cancels only the inserts that its replica has seen, so a concurrent insert wins.
+///
+/// A removed element leaves no metadata behind. The size is O(actors + present elements × their concurrent inserts).
+///
+/// ```
+/// use stores::crdt::{Merge, OrSet};
+///
+/// let mut here = OrSet::new();
+/// here.insert(&'a', "milk")?;
+/// here.insert(&'a', "eggs")?;
+/// let mut there = here.clone();
+///
+/// here.clear();
+/// there.insert(&'b', "milk")?; // Concurrent with the removal.
+/// here.merge(&there);
+/// assert!(here.iter().eq(&["milk"]));
+/// # Ok::<(), clocks::ClockError>(())
+/// ```
+#[doc(alias = "Orswot", alias = "AWSet")]
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub struct OrSet<T, A = ActorId> {
+    pub(super) seen: VersionVector<A>,
+    pub(super) elements: BTreeMap<T, Vec<Dot<A>>>,
+}
+
+impl<T, A> OrSet<T, A> {
+    /// An empty set.
+    #[must_use]
+    pub const fn new() -> Self {
+        Self { seen: VersionVector::new(), elements: BTreeMap::new() }
+    }
+
+    /// Removes all elements that this replica has seen.
+    pub fn clear(&mut self) {
+        self.elements.clear();
+    }
+
+    /// The elements in ascending order.
+    pub fn iter(&self) -> impl ExactSizeIterator<Item = &T> + DoubleEndedIterator {
+        self.elements.keys()
+    }
+
+    /// The number of elements.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.elements.len()
+    }
+
+    /// Whether the set has no elements.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.elements.is_empty()
+    }
+}
+
+impl<T: Ord, A: Ord + Clone> OrSet<T, A> {
+    /// Inserts an element, and returns whether it was absent. Inserting a present element also counts as an update: it wins
+    /// over concurrent removes. O(log elements).
+    ///
+    /// # Errors
+    ///
+    /// [`ClockError::CounterExhausted`] after [`u64::MAX`] inserts by this actor. The set is then unchanged.
+    #[doc(alias = "add")]
+    pub fn insert(&mut self, actor: &A, element: T) -> Result<bool, ClockError> {
+        let dot = self.seen.tick(actor)?;
+        Ok(self.elements.insert(element, vec![dot]).is_none())
+    }
+
+    /// Removes an element, and returns whether it was present. O(log elements).
+    pub fn remove<Q: Ord + ?Sized>(&mut self, element: &Q) -> bool
+    where
+        T: Borrow<Q>,
+    {
+        self.elements.remove(element).is_some()
+    }
+
+    /// Whether the element is present. O(log elements).
+    #[must_use]
+    pub fn contains<Q: Ord + ?Sized>(&self, element: &Q) -> bool
+    where
+        T: Borrow<Q>,
+    {
+        self.elements.contains_key(element)
+    }
+}
+
+/// One pass over both sets: O(elements × log actors). Only new elements allocate.
+impl<T: Ord + Clone, A: Ord + Clone> Merge for OrSet<T, A> {
+    fn merge(&mut self, other: &Self) -> bool {
+        let seen = &self.seen;
+        let (mut has_changed, mut missing) = (false, Vec::new());
+        let mut adopt = |(element, dots): (&T, &Vec<Dot<A>>)| {
+            let unseen: Vec<_> = dots.iter().filter(|dot| !seen.contains(dot)).cloned().collect();
+            if !unseen.is_empty() {
+                missing.push((element.clone(), unseen));
+            }
+        };
+        let mut theirs = other.elements.iter().peekable();
+        self.elements.retain(|element, dots| {
+            while let Some(entry) = theirs.next_if(|(their, _)| *their < element) {
+                adopt(entry);
+            }
+            let their_dots = theirs.next_if(|(their, _)| *their == element);
+            let their_dots = their_dots.map_or(&[][..], |(_, dots)| dots);
+            if dots != their_dots {
+                has_changed |= merge_dotted((dots, seen), (their_dots, &other.seen), |dot| dot);
+            }
+            !dots.is_empty()
+        });
+        theirs.for_each(adopt);
+        insert_sorted(&mut self.elements, missing);
+        // An adopted element has a dot that was not seen, so the vector changes with it.
+        self.seen.merge(&other.seen) || has_changed
+    }
+}
+
+/// Merges two lists that ascend by dot, each with the dots that its replica has seen. Returns whether `ours` changed.
+pub(super) fn merge_dotted<E: Clone, A: Ord + Clone>(
+    (ours, we_saw): (&mut Vec<E>, &VersionVector<A>),
+    (theirs, they_saw): (&[E], &VersionVector<A>),
+    dot: impl Fn(&E) -> &Dot<A>,
+) -> bool {
+    let they_hold = |entry: &E| theirs.binary_search_by(|it| dot(it).cmp(dot(entry))).is_ok();
+    let before = ours.len();
+    ours.retain(|entry| they_hold(entry) || !they_saw.contains(dot(entry)));
+    let kept = ours.len();
+    ours.extend(theirs.iter().filter(|entry| !we_saw.contains(dot(entry))).cloned());
+    if ours.len() > kept {
+        ours.sort_unstable_by(|a, b| dot(a).cmp(dot(b)));
+    }
+    kept < before || ours.len() > kept
+}
+
+impl<T, A> Default for OrSet<T, A> {
+    fn default() -> Self {
+        Self::new()
+    }
+}

@@ -1,0 +1,40 @@
+//! Limits and corner cases of the CRDTs.
+
+use stores::crdt::{ClockError, Counter, DriftPolicy, Hlc, HlcStamp, LwwRegister, Merge};
+
+#[test]
+fn a_counter_rejects_an_overflow_and_sums_beyond_64_bits() {
+    let mut counter = Counter::new();
+    for actor in [1, 1, 2, 2] {
+        counter.add(&actor, i64::MAX).unwrap();
+    }
+    assert_eq!(counter.add(&1, 2), Err(ClockError::CounterExhausted));
+    assert_eq!(counter.value(), 4 * i128::from(i64::MAX));
+    counter.add(&1, i64::MIN).unwrap();
+    assert_eq!(counter.value(), 3 * i128::from(i64::MAX) - 1);
+}
+
+#[test]
+fn adding_zero_changes_nothing() {
+    let mut counter = Counter::new();
+    counter.add(&1, 0).unwrap();
+    assert_eq!(counter, Counter::new());
+}
+
+#[test]
+fn a_write_wins_over_a_value_from_the_future_or_fails() {
+    let mut future = LwwRegister::new();
+    future.set_at(&2, "old", HlcStamp::new(9_000, 0).unwrap());
+    let ahead_max_ms = 100;
+    for policy in [DriftPolicy::Reject { ahead_max_ms }, DriftPolicy::Clamp { ahead_max_ms }] {
+        let mut register = future.clone();
+        let result = register.set(&1, "new", &mut Hlc::new(policy), 1_000);
+        assert_eq!(result, Err(ClockError::TooFarAhead { ahead_ms: 8_000, ahead_max_ms }));
+        assert_eq!(register, future);
+    }
+    let mut register = future.clone();
+    let stamp = register.set(&1, "new", &mut Hlc::new(DriftPolicy::Off), 1_000);
+    assert_eq!(stamp, HlcStamp::new(9_000, 1));
+    assert!(future.merge(&register));
+    assert_eq!(future.get(), Some(&"new"));
+}
