@@ -1,5 +1,6 @@
 //! Byte strings that are shared, not copied.
 
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::borrow::Borrow;
@@ -16,6 +17,7 @@ use core::ops::Deref;
 /// let a = Bytes::from(&b"abc"[..]);
 /// let b = a.clone();
 /// assert_eq!(&*b, b"abc");
+/// assert_eq!(Bytes::from(10.to_string()), Bytes::from("10"));
 /// assert!(core::ptr::eq(a.as_ptr(), b.as_ptr()));
 /// ```
 #[derive(Clone, Eq, Hash, Ord, PartialEq, PartialOrd)]
@@ -69,6 +71,12 @@ impl From<Vec<u8>> for Bytes {
 impl From<&str> for Bytes {
     fn from(text: &str) -> Self {
         Self(Arc::from(text.as_bytes()))
+    }
+}
+
+impl From<String> for Bytes {
+    fn from(text: String) -> Self {
+        Self::from(text.into_bytes())
     }
 }
 

@@ -1,12 +1,18 @@
 //! A network in memory: one bounded channel per node.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::sync::{Arc, Weak};
+use alloc::task::Wake;
 use alloc::vec::Vec;
 use core::fmt;
 use core::num::NonZeroUsize;
+use core::sync::atomic::{Ordering, fence};
+use core::task::Waker;
 use core::time::Duration;
 
-use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, TryRecvError, TrySendError, bounded};
+use crossbeam_channel::{
+    Receiver, RecvTimeoutError, Sender, TryRecvError, TrySendError, bounded, select,
+};
 
 use crate::{Envelope, NodeId, ReceiveError, SendError, Transport};
 
@@ -40,6 +46,20 @@ pub struct ChannelEndpoint<M> {
     to_self: VecDeque<Envelope<M>>,
     to_self_next: bool,
     capacity: NonZeroUsize,
+    /// Present from the first waker until the endpoint notices that the last one was dropped.
+    wakes: Option<(Receiver<()>, Weak<Signal>)>,
+    /// Every peer has left, and the inbox is empty.
+    is_alone: bool,
+}
+
+/// The sending end of the wake-ups. Its channel holds one, so they coalesce and none is lost.
+struct Signal(Sender<()>);
+
+impl Wake for Signal {
+    fn wake(self: Arc<Self>) {
+        // A wake-up is already pending, or the endpoint is gone.
+        let _ = self.0.try_send(());
+    }
 }
 
 impl<M> ChannelEndpoint<M> {
@@ -58,9 +78,46 @@ impl<M> ChannelEndpoint<M> {
         let endpoint = |(node, inbox)| {
             let mut peers = senders.clone();
             peers.remove(&node);
-            Self { node, peers, inbox, to_self: VecDeque::new(), to_self_next: true, capacity }
+            Self {
+                node,
+                peers,
+                inbox,
+                to_self: VecDeque::new(),
+                to_self_next: true,
+                capacity,
+                wakes: None,
+                is_alone: false,
+            }
         };
         inboxes.into_iter().map(endpoint).collect()
+    }
+
+    /// A handle with which any thread makes the current or the next [`receive_timeout`](Transport::receive_timeout) return `None`
+    /// instead of waiting. Call it after queueing other work for the node's thread, such as a request.
+    ///
+    /// A waker counts as a peer: the endpoint reports [`ReceiveError::Disconnected`] only when all peers and all wakers are gone
+    /// and no wake-up is pending. So a node without peers can still wait for requests and timers.
+    ///
+    /// ```
+    /// use std::{num::NonZeroUsize, thread, time::Duration};
+    /// use transport::{ChannelEndpoint, NodeId, Transport};
+    ///
+    /// let mut endpoint = ChannelEndpoint::<u8>::network([NodeId(1)], NonZeroUsize::MIN).remove(0);
+    /// let waker = endpoint.waker();
+    /// thread::spawn(move || waker.wake());
+    /// assert_eq!(endpoint.receive_timeout(Duration::MAX), Ok(None));
+    /// ```
+    pub fn waker(&mut self) -> Waker {
+        if let Some(signal) = self.wakes.as_ref().and_then(|(_, signal)| signal.upgrade()) {
+            return signal.into();
+        }
+        let (sender, receiver) = bounded(1);
+        let signal = Arc::new(Signal(sender));
+        let earlier = self.wakes.replace((receiver, Arc::downgrade(&signal)));
+        if earlier.is_some_and(|(wakes, _)| !wakes.is_empty()) {
+            signal.wake_by_ref();
+        }
+        signal.into()
     }
 
     /// The node whose endpoint this is.
@@ -72,6 +129,15 @@ impl<M> ChannelEndpoint<M> {
     /// The other nodes of the network, in ascending order, also those that have left.
     pub fn peers(&self) -> impl ExactSizeIterator<Item = NodeId> + '_ {
         self.peers.keys().copied()
+    }
+
+    fn can_be_woken(&self) -> bool {
+        self.wakes.as_ref().is_some_and(|(wakes, signal)| {
+            let has_wakers = signal.strong_count() > 0;
+            // The signal of a waker that was just dropped must be visible.
+            fence(Ordering::Acquire);
+            has_wakers || !wakes.is_empty()
+        })
     }
 
     fn send_to_self(&mut self, envelope: Envelope<M>) -> Result<(), SendError<Envelope<M>>> {
@@ -117,7 +183,10 @@ impl<M> Transport for ChannelEndpoint<M> {
             Err(error) => match (self.to_self.pop_front(), error) {
                 (Some(envelope), _) => Ok(Some(envelope)),
                 (None, TryRecvError::Empty) => Ok(None),
-                (None, TryRecvError::Disconnected) => Err(ReceiveError::Disconnected),
+                (None, TryRecvError::Disconnected) => {
+                    self.is_alone = true;
+                    if self.can_be_woken() { Ok(None) } else { Err(ReceiveError::Disconnected) }
+                }
             },
         }
     }
@@ -126,11 +195,27 @@ impl<M> Transport for ChannelEndpoint<M> {
         if let Some(envelope) = self.try_receive()? {
             return Ok(Some(envelope));
         }
-        match self.inbox.recv_timeout(timeout) {
-            Ok(envelope) => Ok(Some(envelope)),
-            Err(RecvTimeoutError::Timeout) => Ok(None),
-            Err(RecvTimeoutError::Disconnected) => Err(ReceiveError::Disconnected),
+        let Some((wakes, _)) = &self.wakes else {
+            return match self.inbox.recv_timeout(timeout) {
+                Ok(envelope) => Ok(Some(envelope)),
+                Err(RecvTimeoutError::Timeout) => Ok(None),
+                Err(RecvTimeoutError::Disconnected) => Err(ReceiveError::Disconnected),
+            };
+        };
+        // A disconnected channel is always ready. It ends one wait, and is left out of the later ones.
+        let has_wakers = if self.is_alone {
+            wakes.recv_timeout(timeout) != Err(RecvTimeoutError::Disconnected)
+        } else {
+            select! {
+                recv(self.inbox) -> envelope => return Ok(envelope.ok()),
+                recv(wakes) -> wake => wake.is_ok(),
+                default(timeout) => true,
+            }
+        };
+        if !has_wakers {
+            self.wakes = None;
         }
+        Ok(None)
     }
 }
 

@@ -76,6 +76,7 @@ pub use node::{Node, Nodes};
 /// assert_eq!((cluster.events(two), cluster.events(three)), (&[7][..], &[][..]));
 ///
 /// cluster.crash(two, 0)?;
+/// assert!(cluster.running(two).is_err());
 /// cluster.heal();
 /// cluster.restart(two)?;
 /// assert_eq!(cluster.process(two).map(|node| node.value), Some(7));
@@ -164,6 +165,15 @@ impl<P: Recover, M> Cluster<P, M> {
     #[must_use]
     pub fn process(&self, node: NodeId) -> Option<&P> {
         self.nodes.get(&node)?.process()
+    }
+
+    /// The process of a node that must be up: [`process`](Self::process) for use with `?`.
+    ///
+    /// # Errors
+    ///
+    /// [`ClusterError::UnknownNode`] or [`ClusterError::Down`].
+    pub fn running(&self, node: NodeId) -> Result<&P, ClusterError> {
+        self.node(node)?.process().ok_or(ClusterError::Down { node })
     }
 
     /// The events that the client of a node received, across all crashes.

@@ -73,7 +73,8 @@ pub trait Transport {
     /// [`ReceiveError::Disconnected`] once every envelope is received and none can come.
     fn try_receive(&mut self) -> Result<Option<Envelope<Self::Message>>, ReceiveError>;
 
-    /// The next envelope for this node, waiting for it up to `timeout`; then `None`.
+    /// The next envelope for this node, waiting for it up to `timeout`; then `None`. A transport may offer a way to end the
+    /// wait early, also with `None`.
     ///
     /// # Errors
     ///

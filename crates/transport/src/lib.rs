@@ -31,6 +31,9 @@ pub use context::Context;
 mod disk;
 pub use disk::Disk;
 
+pub mod driver;
+pub use driver::Driver;
+
 mod effect;
 pub use effect::{Effect, EffectOf, Effects};
 

@@ -148,3 +148,59 @@ fn threads_exchange_everything_once_and_in_order_through_small_queues() {
         sender.join().expect("no panic");
     }
 }
+
+#[test]
+fn a_waker_ends_one_wait_whether_it_comes_before_or_during_it() {
+    for size in [1, 2] {
+        let mut nodes = network(size, 1);
+        let waker = nodes[0].waker();
+        waker.wake_by_ref();
+        nodes[0].waker().wake();
+        assert_eq!(nodes[0].receive_timeout(Duration::MAX), Ok(None));
+        assert!(waits(&mut nodes[0]), "two wake-ups coalesce");
+        thread::scope(|scope| {
+            scope.spawn(|| {
+                thread::sleep(Duration::from_millis(10));
+                waker.wake_by_ref();
+            });
+            assert_eq!(nodes[0].receive_timeout(Duration::MAX), Ok(None));
+        });
+    }
+}
+
+#[test]
+fn a_message_ends_the_wait_of_an_endpoint_with_a_waker() {
+    let mut nodes = network(2, 1);
+    let (mut two, mut one) = (nodes.remove(1), nodes.remove(0));
+    let _waker = one.waker();
+    let sender = thread::spawn(move || {
+        thread::sleep(Duration::from_millis(10));
+        two.send(envelope(2, 1, 7))
+    });
+    assert_eq!(one.receive_timeout(Duration::MAX), Ok(Some(envelope(2, 1, 7))));
+    assert_eq!(sender.join().expect("no panic"), Ok(()));
+    assert!(waits(&mut one), "the waker keeps it connected");
+}
+
+#[test]
+fn the_last_wake_up_is_received_before_the_disconnection() {
+    let mut alone = network(1, 1).remove(0);
+    alone.waker().wake();
+    drop(alone.waker());
+    assert_eq!(alone.receive_timeout(Duration::MAX), Ok(None));
+    assert_eq!(alone.receive_timeout(Duration::MAX), Err(ReceiveError::Disconnected));
+}
+
+#[test]
+fn a_dropped_waker_causes_no_busy_loop() {
+    let mut nodes = network(2, 1);
+    drop(nodes[0].waker());
+    assert_eq!(nodes[0].receive_timeout(Duration::MAX), Ok(None));
+    assert!(waits(&mut nodes[0]));
+}
+
+/// Whether a wait lasts for its whole timeout.
+fn waits(endpoint: &mut ChannelEndpoint<u64>) -> bool {
+    let (start, timeout) = (std::time::Instant::now(), Duration::from_millis(20));
+    endpoint.receive_timeout(timeout) == Ok(None) && start.elapsed() >= timeout
+}

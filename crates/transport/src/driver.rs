@@ -1,0 +1,320 @@
+//! The event loop of one node, for any process and any [`Transport`].
+//!
+//! A [`Driver`] owns a process, its outbox and its durability [`Gate`], and keeps the rules of an environment that
+//! [`Process`] states. It is sans-IO: the caller provides the time, the disk and the thread.
+//!
+//! # Transitions
+//!
+//! | call | condition | result |
+//! |---|---|---|
+//! | the first input of any kind | | steps `Start` before it |
+//! | [`request`](Driver::request), [`receive`](Driver::receive) | [`has_room`](Driver::has_room) | steps the input |
+//! | | no room | returns the request; drops the message |
+//! | [`durable`](Driver::durable) | the record was handed out | releases the effects that waited for it, and steps `Durable` |
+//! | [`wake`](Driver::wake) | the deadline has passed | steps `Wake` |
+//! | any input | the deadline has passed, and [`INPUTS_PER_WAKE`](crate::INPUTS_PER_WAKE) inputs came in a row | steps `Wake` after it |
+//! | any step | the process reuses a token | the driver stops for good, and hands out only the error |
+//!
+//! # Invariants
+//!
+//! - Effects are handed out in the order in which they pass the gate, and never before their records are durable.
+//! - The monotonic time that the process sees never decreases.
+//! - Effects that wait for the disk or for the caller are bounded, apart from those of wake-ups and acknowledgements.
+//! - [`pump`](Driver::pump) blocks only while the caller has nothing to do.
+//!
+//! # The loop
+//!
+//! ```
+//! # #[cfg(feature = "std")] {
+//! # use transport::{Context, Input, Process, Recover, Stored};
+//! # struct Log;
+//! # impl Process for Log {
+//! #     type Message = (); type Request = u64; type Event = u64; type Record = u64;
+//! #     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
+//! #         if let Input::Request(value) = input { cx.persist(value); cx.emit(value); }
+//! #     }
+//! #     fn deadline(&self) -> Option<Time> { None }
+//! # }
+//! # impl Recover for Log {
+//! #     type Config = (); type Error = std::convert::Infallible;
+//! #     fn recover(_: &(), _: Vec<Stored<u64>>) -> Result<Self, Self::Error> { Ok(Self) }
+//! # }
+//! use std::{num::NonZeroUsize, sync::mpsc, thread, time::Instant};
+//! use transport::driver::{Driver, Output};
+//! use transport::{ChannelEndpoint, NodeId, Time};
+//!
+//! let mut endpoint = ChannelEndpoint::network([NodeId(1)], NonZeroUsize::MIN).remove(0);
+//! let (client, requests) = mpsc::sync_channel(64);
+//! let waker = endpoint.waker();
+//! thread::spawn(move || {
+//!     client.send(7).unwrap();
+//!     waker.wake(); // ends the wait in `pump`
+//! });
+//!
+//! // `Log` persists each request, and then reports it.
+//! let mut driver = Driver::<Log>::recover(NodeId(1), &(), vec![], 1)?;
+//! let origin = Instant::now();
+//! let clock = || Time::ZERO + origin.elapsed();
+//! let (mut file, mut events) = (Vec::new(), Vec::new());
+//! while events.is_empty() {
+//!     driver.pump(&mut endpoint, clock)?;
+//!     while driver.has_room() && let Ok(request) = requests.try_recv() {
+//!         driver.request(request, clock())?;
+//!     }
+//!     while let Some(output) = driver.next_output(&mut endpoint)? {
+//!         match output {
+//!             Output::Write { record, .. } => file.push(record),
+//!             Output::Sync(token) => driver.durable(token, clock())?, // after fsync
+//!             Output::Event(event) => events.push(event),
+//!         }
+//!     }
+//! }
+//! assert_eq!((file, events), (vec![7], vec![7]));
+//! # }
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! A loop whose network is not a [`Transport`] calls [`receive`](Driver::receive), [`wake`](Driver::wake) and
+//! [`next_effect`](Driver::next_effect) instead, and sleeps until [`deadline`](Driver::deadline).
+
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use core::{fmt, mem};
+
+#[cfg(doc)]
+use crate::Transport;
+use crate::{
+    Context, Effect, EffectOf, Effects, Gate, GateError, Input, NodeId, Process, Recover, Seeded,
+    Stored, Time, Token, is_wake_due,
+};
+
+mod parts;
+pub use parts::{Busy, DriverError, Now, Output, OutputOf};
+
+mod pump;
+
+/// How many effects may wait for the caller before the driver takes no more messages and requests.
+const READY_MAX: usize = 4_096;
+
+/// Runs one process by the rules of the contract. The [module](self) shows the loop.
+pub struct Driver<P: Process> {
+    node: NodeId,
+    process: P,
+    effects: Effects<P>,
+    gate: Gate<P>,
+    /// Effects that have passed the gate.
+    ready: VecDeque<EffectOf<P>>,
+    choices: Seeded,
+    now: Now,
+    /// Inputs since the process was last woken or idle.
+    stepped: usize,
+    /// The newest record that was handed out, and the newest one whose sync was requested.
+    written_to: Token,
+    sync_to: Token,
+    is_started: bool,
+    /// Whether the caller may have held requests back since the last `pump`.
+    was_full: bool,
+    dropped: u64,
+    failure: Option<GateError>,
+}
+
+impl<P: Recover> Driver<P> {
+    /// Rebuilds the process of `node` from its durable records; a new node has none. See [`new`](Self::new) for `seed`.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Recover::recover`].
+    pub fn recover(
+        node: NodeId,
+        config: &P::Config,
+        records: Vec<Stored<P::Record>>,
+        seed: u64,
+    ) -> Result<Self, P::Error> {
+        let (process, effects) = P::resume(config, records)?;
+        Ok(Self::new(node, process, effects, seed))
+    }
+}
+
+impl<P: Process> Driver<P> {
+    /// Drives a process that has not started, with the outbox that [`Recover::resume`] returned. If messages or records have
+    /// a size limit, call [`Process::fit`] first.
+    ///
+    /// `seed` decides the random choices of the process, such as election timeouts. It must differ between nodes and between
+    /// starts of one node: a server takes it from the operating system.
+    #[must_use]
+    pub fn new(node: NodeId, process: P, effects: Effects<P>, seed: u64) -> Self {
+        let durable_to = effects.last_token();
+        Self {
+            node,
+            process,
+            effects,
+            gate: Gate::resume(durable_to),
+            ready: VecDeque::new(),
+            choices: Seeded::new(seed),
+            now: Now::from(Time::ZERO),
+            stepped: 0,
+            written_to: durable_to,
+            sync_to: durable_to,
+            is_started: false,
+            was_full: false,
+            dropped: 0,
+            failure: None,
+        }
+    }
+
+    /// Sets the limits of the gate before the first input, for example with [`Gate::with_bytes_max`].
+    #[must_use]
+    pub fn with_gate(mut self, configure: impl FnOnce(Gate<P>) -> Gate<P>) -> Self {
+        self.gate = configure(self.gate);
+        self
+    }
+
+    /// Steps a request of the local client.
+    ///
+    /// # Errors
+    ///
+    /// The driver has no [room](Self::has_room). The error returns the request, which was not executed.
+    pub fn request(
+        &mut self,
+        request: P::Request,
+        now: impl Into<Now>,
+    ) -> Result<(), Busy<P::Request>> {
+        if !self.has_room() {
+            return Err(Busy(request));
+        }
+        self.input(Input::Request(request), now.into());
+        Ok(())
+    }
+
+    /// Steps a message from a peer. Without [room](Self::has_room) the message is dropped, as a network may do.
+    pub fn receive(&mut self, from: NodeId, message: P::Message, now: impl Into<Now>) {
+        if self.has_room() {
+            self.input(Input::Message { from, message }, now.into());
+        } else {
+            self.count_dropped();
+        }
+    }
+
+    /// Reports that every record up to `token` is durable. A repeated or outdated report has no effect.
+    ///
+    /// # Errors
+    ///
+    /// [`DriverError::NotWritten`]: the driver has not handed out that record.
+    pub fn durable(&mut self, token: Token, now: impl Into<Now>) -> Result<(), DriverError> {
+        if token > self.written_to {
+            return Err(DriverError::NotWritten { token });
+        }
+        if token > self.gate.durable_to() {
+            self.sync_to = self.sync_to.max(token);
+            self.ready.extend(self.gate.durable(token));
+            self.input(Input::Durable(token), now.into());
+        }
+        Ok(())
+    }
+
+    /// Wakes the process if its deadline has passed. Call it whenever no other input is at hand.
+    pub fn wake(&mut self, now: impl Into<Now>) {
+        self.advance(now.into());
+        self.wake_if_due(false);
+        self.stepped = 0;
+    }
+
+    /// The next effect to carry out. Take all of them after every batch of inputs.
+    ///
+    /// # Errors
+    ///
+    /// [`DriverError::Contract`], on this and every later call. Stop the node.
+    pub fn next_effect(&mut self) -> Result<Option<EffectOf<P>>, DriverError> {
+        self.check()?;
+        let effect = self.ready.pop_front();
+        if let Some(Effect::Persist { token, .. } | Effect::Checkpoint { token, .. }) = &effect {
+            self.written_to = *token;
+        }
+        Ok(effect)
+    }
+
+    /// When to call [`wake`](Self::wake), on the monotonic clock; `None` if the process waits only for inputs.
+    #[must_use]
+    pub fn deadline(&self) -> Option<Time> {
+        if !self.is_started {
+            return Some(Time::ZERO);
+        }
+        self.process.deadline().filter(|&deadline| deadline < Time::MAX)
+    }
+
+    /// Whether the driver takes another request or message. It does not while the [gate](Gate::has_room) is full, while 4,096
+    /// effects wait for the caller, and after [`DriverError::Contract`].
+    #[must_use]
+    pub fn has_room(&self) -> bool {
+        self.failure.is_none() && self.gate.has_room() && self.ready.len() < READY_MAX
+    }
+
+    /// The process.
+    #[must_use]
+    pub const fn process(&self) -> &P {
+        &self.process
+    }
+
+    /// How many messages were dropped: incoming ones without room or for another node, and outgoing ones that the transport
+    /// rejected.
+    #[must_use]
+    pub const fn dropped(&self) -> u64 {
+        self.dropped
+    }
+
+    fn input(&mut self, input: Input<P>, now: Now) {
+        self.advance(now);
+        self.step(input);
+        self.stepped = self.stepped.saturating_add(1);
+        self.wake_if_due(true);
+    }
+
+    fn advance(&mut self, now: Now) {
+        self.now = Now { monotonic: self.now.monotonic.max(now.monotonic), wall: now.wall };
+        if !mem::replace(&mut self.is_started, true) {
+            self.step(Input::Start);
+        }
+    }
+
+    fn wake_if_due(&mut self, is_more: bool) {
+        if is_wake_due(self.deadline(), self.now.monotonic, self.stepped, is_more) {
+            self.stepped = 0;
+            self.step(Input::Wake);
+        }
+    }
+
+    fn step(&mut self, input: Input<P>) {
+        if self.failure.is_some() {
+            return;
+        }
+        let Now { monotonic, wall } = self.now;
+        let mut cx = Context::new(monotonic, wall, &mut self.choices, &mut self.effects);
+        self.process.step(input, &mut cx);
+        let passed = self.effects.drain().try_for_each(|effect| {
+            self.ready.extend(self.gate.pass(effect)?);
+            Ok(())
+        });
+        self.failure = passed.err();
+        self.was_full |= !self.has_room();
+    }
+
+    fn check(&self) -> Result<(), DriverError> {
+        self.failure.clone().map_or(Ok(()), |error| Err(error.into()))
+    }
+
+    const fn count_dropped(&mut self) {
+        self.dropped = self.dropped.saturating_add(1);
+    }
+}
+
+impl<P: Process> fmt::Debug for Driver<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Driver")
+            .field("node", &self.node)
+            .field("deadline", &self.deadline())
+            .field("gate", &self.gate)
+            .field("ready", &self.ready.len())
+            .field("dropped", &self.dropped)
+            .finish_non_exhaustive()
+    }
+}
