@@ -1,0 +1,42 @@
+//! A fault-injection test: Paxos under message loss, partitions, crashes, slow disks and clock faults.
+//!
+//! Each seed is one reproducible run, whose client history is checked for linearizability. The second
+//! campaign has a misconfigured node, to show a failure. In your project, this is the body of a test.
+//!
+//! Run it with `cargo run -p simulator --example fault_injection`.
+
+use std::error::Error;
+
+use paxos_core::{Config, Event, Paxos, QuorumSystem, Request};
+use simulator::{Proof, SimulatorError, Specification};
+use transport::{Choose, Ended, NodeId, RequestId};
+
+fn campaign(configs: &[Config]) -> Result<Proof, SimulatorError> {
+    // The specification: the first proposal wins, and every proposal returns the winner.
+    let consensus = Specification::new(None, |chosen, &value: &u64| *chosen.get_or_insert(value));
+    // An operation, as the input of the specification and as the request to a node.
+    let propose = |id: RequestId, _: &mut dyn Choose| (id.0, Request::Propose { id, value: id.0 });
+    let outcome = |event| match event {
+        Event::Decided { value, .. } => Some(Ended::Done(value)),
+        Event::Refused { .. } => Some(Ended::NotExecuted),
+        Event::Unknown { .. } => Some(Ended::Unknown),
+        _ => None,
+    };
+    simulator::prove::<Paxos<u64>, _>(configs, &consensus, propose, outcome, 0..50)
+}
+
+fn main() -> Result<(), Box<dyn Error>> {
+    let nodes = [0, 1, 2].map(NodeId);
+    let majority = QuorumSystem::majority(nodes)?;
+    let mut configs = nodes.map(|node| Config::new(node, majority.clone()).expect("a member"));
+    let correct = campaign(&configs)?;
+    println!("majority quorums: {correct}\n");
+    assert!(correct.holds());
+
+    // The last node does not know of its peers, so its quorum does not intersect theirs.
+    configs[2] = Config::new(nodes[2], QuorumSystem::majority([nodes[2]])?)?;
+    let broken = campaign(&configs)?;
+    println!("disjoint quorums: {broken}");
+    assert!(broken.failure.is_some());
+    Ok(())
+}
