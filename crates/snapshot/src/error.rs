@@ -1,5 +1,7 @@
-//! The reasons why a process cannot be traced, snapshotted or connected by FIFO links.
+//! The reasons why a process cannot be traced, snapshotted, restored or connected by FIFO links.
 
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 use core::convert::Infallible;
 
 use clocks::ClockError;
@@ -70,4 +72,47 @@ pub enum SnapshotError<E = Infallible> {
     /// The process inside refused its configuration or its records.
     #[error("the process inside: {0}")]
     Process(E),
+}
+
+/// The reason why a snapshot cannot be [restored](crate::GlobalSnapshot::restore), or one of its nodes
+/// [renamed](crate::GlobalSnapshot::rename).
+#[derive(Clone, Debug, Eq, Error, PartialEq)]
+#[non_exhaustive]
+pub enum RestoreError {
+    /// The members are not the nodes of the snapshot.
+    #[error(
+        "the members differ from the snapshot: missing [{}], unknown [{}]",
+        list(missing),
+        list(unknown)
+    )]
+    Members {
+        /// The nodes of the snapshot that are not members. Their state would be lost.
+        missing: Vec<NodeId>,
+        /// The members that are not in the snapshot.
+        unknown: Vec<NodeId>,
+    },
+    /// Messages are in transit on a channel, one of whose ends has no recorded state.
+    #[error("the channel from {from} to {to} holds messages, but one of its ends has no state")]
+    Channel {
+        /// The sender.
+        from: NodeId,
+        /// The receiver.
+        to: NodeId,
+    },
+    /// The node to rename is not in the snapshot.
+    #[error("{node} is not in the snapshot")]
+    UnknownNode {
+        /// The old ID.
+        node: NodeId,
+    },
+    /// The new ID belongs to another node of the snapshot.
+    #[error("{node} is already in the snapshot")]
+    NodeExists {
+        /// The new ID.
+        node: NodeId,
+    },
+}
+
+fn list(nodes: &[NodeId]) -> String {
+    nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }

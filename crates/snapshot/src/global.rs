@@ -6,6 +6,10 @@ use core::fmt;
 
 use transport::NodeId;
 
+#[cfg(feature = "serde")]
+mod channels;
+mod restore;
+
 /// The name of a snapshot. It is unique across all nodes and restarts.
 ///
 /// ```
@@ -58,7 +62,14 @@ pub struct GlobalSnapshot<S, M> {
     /// The recorded state of each member.
     pub states: BTreeMap<NodeId, S>,
     /// The messages in transit from the first node to the second, in the order of arrival. Every channel is included,
-    /// even an empty one.
+    /// even an empty one. Human-readable formats such as JSON write a sequence of `{from, to, messages}`.
+    #[cfg_attr(
+        feature = "serde",
+        serde(
+            with = "channels",
+            bound(serialize = "M: serde::Serialize", deserialize = "M: serde::Deserialize<'de>")
+        )
+    )]
     pub channels: BTreeMap<(NodeId, NodeId), Vec<M>>,
 }
 

@@ -15,7 +15,7 @@ mod config;
 pub use config::SnapshotConfig;
 
 mod error;
-pub use error::{SnapshotError, TraceError};
+pub use error::{RestoreError, SnapshotError, TraceError};
 
 mod fifo;
 pub use fifo::{
@@ -68,3 +68,6 @@ pub use verify::{Broken, NodeCut, verify_channels, verify_cut};
 mod waiting;
 
 mod words;
+
+#[doc(no_inline)]
+pub use {clocks, transport};

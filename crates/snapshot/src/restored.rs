@@ -30,7 +30,7 @@ use crate::life::WRAP_BYTES_MAX;
 ///
 /// ```
 /// use snapshot::bank::{Bank, Transfer};
-/// use snapshot::{Restored, RestoredConfig, SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting};
+/// use snapshot::{Restored, SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting};
 /// use transport::cluster::Cluster;
 /// use transport::{NodeId, RequestId};
 ///
@@ -45,13 +45,11 @@ use crate::life::WRAP_BYTES_MAX;
 ///
 /// // The 30 were in transit. All nodes are lost, and new ones take their places.
 /// assert_eq!(snapshot.channel(members[0], members[1]), [30]);
-/// let config = |node| {
-///     // A bank holds its balance in its configuration, and has no records.
-///     RestoredConfig::new(node, snapshot, snapshot.states[&node].balance(), vec![])
-/// };
-/// let cluster = Cluster::<Restored<Bank>>::new(members, config).start()?;
+/// // A bank holds its balance in its configuration, and has no records.
+/// let configs = snapshot.restore(members, |_, bank| (bank.balance(), vec![]))?;
+/// let cluster = Cluster::<Restored<Bank>>::new(members, |node| configs[&node].clone()).start()?;
 /// assert_eq!(members.map(|node| cluster.process(node).unwrap().process().balance()), [70, 130]);
-/// # Ok::<(), transport::cluster::ClusterError>(())
+/// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Eq, Hash, PartialEq)]
 pub struct Restored<P: Process> {
@@ -93,6 +91,9 @@ pub struct RestoredConfig<C, R, M> {
 
 impl<C, R, M: Clone> RestoredConfig<C, R, M> {
     /// The configuration of `node`, with the messages that were in transit to it.
+    ///
+    /// It sees one node, so it cannot check the membership: the state of a node that is left out is lost, and an unknown node
+    /// gets no messages. Prefer [`GlobalSnapshot::restore`](crate::GlobalSnapshot::restore), which rejects both.
     pub fn new<S>(
         node: NodeId,
         snapshot: &crate::GlobalSnapshot<S, M>,

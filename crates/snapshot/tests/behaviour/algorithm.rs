@@ -108,7 +108,7 @@ fn a_snapshot_puts_exactly_one_marker_on_each_channel() {
                 assert_eq!(*markers.borrow(), one_each.collect());
                 let counts: Vec<_> = world.nodes().map(Snapshotting::counts).collect();
                 let sent: u64 = counts.iter().map(|counts| counts.markers_sent).sum();
-                assert_eq!(sent, markers.borrow().values().sum());
+                assert_eq!(sent, markers.borrow().values().sum::<u64>());
                 assert!(counts.iter().all(|it| it.markers_late + it.markers_refused == 0));
                 // And one report for each member but the initiator.
                 let transfers = world.events.iter().filter(|(_, event)| {

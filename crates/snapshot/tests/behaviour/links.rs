@@ -140,7 +140,7 @@ fn what_a_crash_of_the_peer_took_is_counted_as_dropped() {
         ask(&mut world, 0..1);
         world.crash_at(110 * MS, 1, 120 * MS);
         world.run(1_000 * MS);
-        assert_eq!(world.node(1).process().kept, []);
+        assert_eq!(world.node(1).process().kept, [0_u64; 0]);
         let dropped = ended(SessionEnd::PeerRestarted, usize::from(is_durable));
         assert_eq!(world.events, [(NodeId(0), dropped)]);
     }

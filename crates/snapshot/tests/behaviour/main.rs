@@ -14,6 +14,7 @@ mod limits;
 mod links;
 mod order;
 mod restored;
+mod stored;
 mod traced;
 mod verifier;
 mod world;

@@ -1,0 +1,94 @@
+//! Restore planning: from a snapshot to the configuration of every node.
+//!
+//! Invariant: a successful [`GlobalSnapshot::restore`] assigns every recorded state and every message in transit to exactly
+//! one node, and every node has a recorded state.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::mem;
+
+use transport::NodeId;
+
+use crate::{GlobalSnapshot, RestoreError, RestoredConfig};
+
+impl<S, M> GlobalSnapshot<S, M> {
+    /// Returns the configuration of a [`Restored`](crate::Restored) process for each of `members`.
+    ///
+    /// `convert` turns the recorded state of a node into what its process recovers from: a configuration and records.
+    ///
+    /// # Errors
+    ///
+    /// The restore would lose state: [`RestoreError::Members`] if `members` are not exactly the nodes of the snapshot, and
+    /// [`RestoreError::Channel`] if a message is in transit from or to a node without a state.
+    ///
+    /// ```
+    /// use snapshot::{GlobalSnapshot, SnapshotId};
+    /// use transport::NodeId;
+    ///
+    /// let [a, b, c] = [0, 1, 2].map(NodeId);
+    /// let id = SnapshotId { initiator: a, incarnation: 1, number: 1 };
+    /// let channels = [((a, b), vec![10])].into();
+    /// let mut snapshot = GlobalSnapshot { id, states: [(a, 70), (b, 20)].into(), channels };
+    /// let convert = |_, &balance: &u64| (balance, Vec::<()>::new());
+    ///
+    /// let error = snapshot.restore([a, c], convert).unwrap_err();
+    /// assert_eq!(error.to_string(), "the members differ from the snapshot: missing [n1], unknown [n2]");
+    ///
+    /// snapshot.rename(b, c)?;
+    /// let configs = snapshot.restore([a, c], convert)?;
+    /// assert_eq!((configs[&c].process, &configs[&c].messages[..]), (20, &[(a, 10)][..]));
+    /// # Ok::<(), snapshot::RestoreError>(())
+    /// ```
+    pub fn restore<C, R>(
+        &self,
+        members: impl IntoIterator<Item = NodeId>,
+        mut convert: impl FnMut(NodeId, &S) -> (C, Vec<R>),
+    ) -> Result<BTreeMap<NodeId, RestoredConfig<C, R, M>>, RestoreError>
+    where
+        M: Clone,
+    {
+        let members: BTreeSet<NodeId> = members.into_iter().collect();
+        let recorded: BTreeSet<NodeId> = self.states.keys().copied().collect();
+        if members != recorded {
+            let missing = recorded.difference(&members).copied().collect();
+            let unknown = members.difference(&recorded).copied().collect();
+            return Err(RestoreError::Members { missing, unknown });
+        }
+        let mut inboxes: BTreeMap<NodeId, Vec<(NodeId, M)>> = BTreeMap::new();
+        for (from, to, message) in self.messages() {
+            if !recorded.contains(&from) || !recorded.contains(&to) {
+                return Err(RestoreError::Channel { from, to });
+            }
+            inboxes.entry(to).or_default().push((from, message.clone()));
+        }
+        let configs = self.states.iter().map(|(&node, state)| {
+            let (process, records) = convert(node, state);
+            let messages = inboxes.remove(&node).unwrap_or_default();
+            (node, RestoredConfig { process, records, messages })
+        });
+        Ok(configs.collect())
+    }
+
+    /// Gives the state and the channels of `old` to `new`, for a [`restore`](Self::restore) under other node IDs.
+    ///
+    /// The snapshot keeps its [`id`](Self::id). Node IDs *inside* states and messages do not change: the caller translates
+    /// them. To swap two IDs, go through an unused one.
+    ///
+    /// # Errors
+    ///
+    /// [`RestoreError::UnknownNode`] if `old` has no state, and [`RestoreError::NodeExists`] if `new` is another node of the
+    /// snapshot. The snapshot is then unchanged.
+    pub fn rename(&mut self, old: NodeId, new: NodeId) -> Result<(), RestoreError> {
+        let has_channel = self.channels.keys().any(|&(from, to)| from == new || to == new);
+        if old != new && (has_channel || self.states.contains_key(&new)) {
+            return Err(RestoreError::NodeExists { node: new });
+        }
+        let state = self.states.remove(&old).ok_or(RestoreError::UnknownNode { node: old })?;
+        self.states.insert(new, state);
+        let renamed = |node| if node == old { new } else { node };
+        let channels = mem::take(&mut self.channels).into_iter();
+        self.channels =
+            channels.map(|((from, to), list)| ((renamed(from), renamed(to)), list)).collect();
+        Ok(())
+    }
+}
