@@ -4,6 +4,7 @@
 //! memory; a part of a batch is a narrower view of it.
 
 use alloc::boxed::Box;
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
@@ -52,6 +53,7 @@ fn prefix<T: Command>(commands: &[T], entries_max: usize, bytes_max: usize, each
 /// struct Deposit(u64);
 /// impl Command for Deposit {}
 /// assert_eq!(Deposit(7).weight_bytes(), 8);
+/// assert_eq!((String::from("x = 1").weight_bytes(), 7_i64.weight_bytes()), (5, 8));
 /// ```
 pub trait Command: Sized {
     /// At least how many bytes its fields take on a wire. Raft adds some for the length of one text.
@@ -70,6 +72,14 @@ impl Command for () {}
 impl Command for u8 {}
 impl Command for u32 {}
 impl Command for u64 {}
+impl Command for i32 {}
+impl Command for i64 {}
+
+impl Command for String {
+    fn weight_bytes(&self) -> usize {
+        self.len()
+    }
+}
 
 impl Command for transport::Bytes {
     fn weight_bytes(&self) -> usize {

@@ -53,3 +53,6 @@ mod status;
 pub use status::{Peer, PeerState, Status};
 
 mod words;
+
+#[doc(no_inline)]
+pub use {quorum::QuorumSystem, transport};

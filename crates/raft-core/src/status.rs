@@ -42,6 +42,8 @@ pub struct Peer {
     pub is_voter: bool,
     /// The last entry that it certainly has on disk.
     pub matched: Index,
+    /// The next entry to send to it: the paper's `nextIndex`. Appends are pipelined, so it advances before they are acknowledged.
+    pub next: Index,
     /// When it last answered, on the leader's clock; the beginning of the leadership if it never did.
     pub heard: Time,
     /// How the leader sends to it.

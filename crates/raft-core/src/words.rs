@@ -171,6 +171,17 @@ fn terms<T>(log: &Log<T>) -> String {
 }
 
 /// Voters, then learners. Joint members stand on both sides of an *and*.
+impl core::fmt::Display for Role {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        f.pad(match self {
+            Self::Follower => "follower",
+            Self::PreCandidate => "pre-candidate",
+            Self::Candidate => "candidate",
+            Self::Leader => "leader",
+        })
+    }
+}
+
 impl core::fmt::Display for Members {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         let names = |system: &QuorumSystem<NodeId>| joined(system.members());

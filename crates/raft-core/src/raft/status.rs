@@ -21,6 +21,7 @@ impl<T: Command> Raft<T> {
     /// let status = cluster.process(NodeId(1)).unwrap().status();
     /// assert_eq!((status.role, status.peers.len()), (Role::Leader, 2));
     /// assert!(status.peers.iter().all(|peer| peer.matched == status.last.index));
+    /// assert_eq!((status.peers[0].next, status.role.to_string()), (status.last.index.next(), "leader".into()));
     /// # Ok::<(), transport::cluster::ClusterError>(())
     /// ```
     #[must_use]
@@ -53,6 +54,7 @@ impl<T: Command> Raft<T> {
             id,
             is_voter: members.is_some_and(|members| members.is_voter(id)),
             matched: progress.matched,
+            next: progress.next,
             heard: progress.heard,
             state: match progress.mode {
                 Mode::Probing { .. } => PeerState::Probing,
