@@ -14,7 +14,7 @@ use transport::NodeId;
 /// use paxos_core::Ballot;
 /// use transport::NodeId;
 /// let first = Ballot::above(None, NodeId(2)).unwrap();
-/// assert_eq!(first, Ballot { round: 1, node: NodeId(2) });
+/// assert_eq!(first, Ballot::new(1, NodeId(2)));
 /// // A node with a greater id needs no new round for a greater ballot.
 /// assert_eq!(Ballot::above(Some(first), NodeId(3)), Some(Ballot { round: 1, node: NodeId(3) }));
 /// assert_eq!(Ballot::above(Some(first), NodeId(1)), Some(Ballot { round: 2, node: NodeId(1) }));
@@ -32,6 +32,12 @@ impl Ballot {
     /// The last round that a node uses or accepts, 2⁴⁸. At a thousand rounds a second it is some nine thousand years
     /// away. A later one comes from a faulty or malicious sender.
     pub const ROUND_MAX: u64 = 1 << 48;
+
+    /// The ballot of `node` in `round`. To outbid another ballot, use [`above`](Self::above).
+    #[must_use]
+    pub const fn new(round: u64, node: NodeId) -> Self {
+        Self { round, node }
+    }
 
     /// The least ballot of `node` that is greater than `other`, or its first one without `other`. `None` after the last
     /// round, when a node stops proposing.

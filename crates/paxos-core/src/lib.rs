@@ -43,3 +43,6 @@ mod value;
 pub use value::Value;
 
 mod words;
+
+#[doc(no_inline)]
+pub use {quorum::QuorumSystem, transport};

@@ -1,5 +1,6 @@
 //! The values on which nodes can agree.
 
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::mem::size_of_val;
 
@@ -11,6 +12,7 @@ use core::mem::size_of_val;
 /// struct Leader(u32);
 /// impl Value for Leader {}
 /// assert_eq!(Leader(7).weight_bytes(), 4);
+/// assert_eq!((String::from("tea").weight_bytes(), 7_i64.weight_bytes()), (3, 8));
 /// ```
 pub trait Value: Clone + Eq {
     /// The approximate encoded size of the value in bytes.
@@ -24,6 +26,14 @@ impl Value for bool {}
 impl Value for u8 {}
 impl Value for u32 {}
 impl Value for u64 {}
+impl Value for i32 {}
+impl Value for i64 {}
+
+impl Value for String {
+    fn weight_bytes(&self) -> usize {
+        self.len()
+    }
+}
 
 impl Value for transport::Bytes {
     fn weight_bytes(&self) -> usize {
