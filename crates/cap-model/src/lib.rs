@@ -28,6 +28,9 @@ pub mod pacelc;
 
 pub mod partition;
 
+mod register;
+pub use register::{RegisterReply, RegisterSubject};
+
 pub mod sample;
 
 mod settings;
@@ -51,6 +54,9 @@ pub use strategy::{self, search};
 
 mod subject;
 pub use subject::{Ask, EventOf, Heard, InputOf, KeyOf, Operation, OutputOf, RequestOf, Subject};
+
+#[doc(no_inline)]
+pub use transport;
 
 mod witness;
 pub use witness::{Answered, Asked, Outcome, Splice, Unanswered, Witness};

@@ -76,10 +76,11 @@ mod partition;
 pub use partition::{Asking, Broken, PartitionChoice, PartitionHalf};
 
 use alloc::vec::Vec;
+use core::fmt;
 
 use objects::Model;
 
-use crate::{Adversary, CapError, Operation, Subject};
+use crate::{Adversary, CapError, Operation, Settings, Subject};
 
 /// The derived claims: the properties that each of the two operations gives up.
 ///
@@ -107,6 +108,23 @@ pub struct Derivation<M: Model> {
     pub controls: usize,
     /// The number of controls with a witness. If there is one, no claim is confirmed.
     pub controls_refuted: usize,
+}
+
+/// [`derive()`] with the default [`Settings`], and the same delay on every link.
+///
+/// # Errors
+///
+/// Those of [`Adversary::new`] and [`derive()`].
+///
+/// ```
+/// use cap_model::{pacelc::classify, sample::SampleStore};
+/// let derivation = classify(&SampleStore::local(3)?)?;
+/// assert!(derivation.to_string().starts_with("update PA/EL: "));
+/// # Ok::<(), cap_model::CapError>(())
+/// ```
+pub fn classify<S: Subject>(subject: &S) -> Result<Derivation<S::Model>, CapError> {
+    let adversary = Adversary::new(subject, &Settings::default())?;
+    derive(&adversary, &Injection::uniform(subject.nodes())?)
 }
 
 /// Derives the properties that each operation of the adversary's subject gives up.
@@ -162,5 +180,13 @@ impl<M: Model> Derivation<M> {
     #[must_use]
     pub fn claim(&self, operation: Operation) -> Option<&Claim<M>> {
         self.claims.iter().find(|claim| claim.operation == operation)
+    }
+}
+
+/// One line for each claim, with its evidence and doubts.
+impl<M: Model> fmt::Display for Derivation<M> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [update, observe] = &self.claims;
+        write!(f, "{update}\n{observe}")
     }
 }

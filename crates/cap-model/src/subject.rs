@@ -29,6 +29,7 @@ pub type KeyOf<S> = <<S as Subject>::Model as Model>::Key;
 /// transfer and a snapshot. If the observation may correctly miss the update, there is nothing to
 /// refute, and the adversary reports that.
 ///
+/// For a store with reads and writes, [`RegisterSubject`](crate::RegisterSubject) implements it from four functions.
 /// [`sample::SampleStore`](crate::sample::SampleStore) is a whole implementation to start from.
 ///
 /// ```

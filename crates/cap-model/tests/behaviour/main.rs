@@ -9,5 +9,6 @@ mod measure;
 mod pacelc;
 mod partition;
 mod patience;
+mod register;
 mod shape;
 mod theorem;

@@ -1,0 +1,149 @@
+//! A ready-made subject for stores with reads and writes.
+
+use alloc::boxed::Box;
+use core::fmt::{self, Debug};
+
+use objects::{Register, RegisterInput, RegisterOutput, Value};
+use transport::{NodeId, Process, RequestId};
+
+use crate::{Ask, Heard, Operation, Side, Subject};
+
+/// The value of the update. The register starts at 0.
+const WRITTEN: i64 = 1;
+
+/// A [`Subject`] from four functions, for a store that is judged as one register with the initial value 0.
+///
+/// Implement `Subject` itself for another model, or if clients must open a session first.
+///
+/// ```
+/// use cap_model::sample::{SampleEvent, SampleRequest, SampleStore};
+/// use cap_model::{RegisterReply, RegisterSubject, Subject, pacelc};
+///
+/// let store = SampleStore::majority(3)?;
+/// let subject = RegisterSubject::new(
+///     3,
+///     move |node| store.node(node),
+///     |id, value| SampleRequest::Write { id, value },
+///     |id| SampleRequest::Read { id },
+///     |event| match *event {
+///         SampleEvent::Written { id } => Some((id, RegisterReply::Written)),
+///         SampleEvent::Value { id, value } => Some((id, RegisterReply::Value(value))),
+///         SampleEvent::Overloaded { id } => Some((id, RegisterReply::Rejected)),
+///     },
+/// );
+/// assert_eq!(pacelc::classify(&subject)?.claims[0].words(), "PC/EC");
+/// # Ok::<(), cap_model::CapError>(())
+/// ```
+pub struct RegisterSubject<P: Process> {
+    nodes: u32,
+    node: Box<dyn Fn(NodeId) -> P + Send + Sync>,
+    write: fn(RequestId, i64) -> P::Request,
+    read: fn(RequestId) -> P::Request,
+    reply: ReplyOf<P::Event>,
+    serves: Option<fn(Side) -> bool>,
+    is_steady: fn(&[&P]) -> bool,
+}
+
+type ReplyOf<E> = fn(&E) -> Option<(RequestId, RegisterReply)>;
+
+/// The final response of a store to a request of a [`RegisterSubject`].
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub enum RegisterReply {
+    /// The write took effect.
+    Written,
+    /// The read returned this value. Report a key that was never written as 0.
+    Value(i64),
+    /// The request did not take effect.
+    Rejected,
+    /// The request may have taken effect.
+    Unknown,
+}
+
+impl<P: Process> RegisterSubject<P> {
+    /// Describes a cluster of `nodes` nodes, numbered from zero.
+    ///
+    /// `node` creates a node, `write` and `read` create requests, and `reply` translates the event that completes a request. It
+    /// returns `None` for any other event.
+    pub fn new(
+        nodes: u32,
+        node: impl Fn(NodeId) -> P + Send + Sync + 'static,
+        write: fn(RequestId, i64) -> P::Request,
+        read: fn(RequestId) -> P::Request,
+        reply: fn(&P::Event) -> Option<(RequestId, RegisterReply)>,
+    ) -> Self {
+        Self { nodes, node: Box::new(node), write, read, reply, serves: None, is_steady: |_| true }
+    }
+
+    /// Sets the sides on which the store guarantees responses: see [`Subject::serves`]. Default: majorities.
+    #[must_use]
+    pub fn serving(self, serves: fn(Side) -> bool) -> Self {
+        Self { serves: Some(serves), ..self }
+    }
+
+    /// Sets when the cluster is ready, for example once it has a leader: see [`Subject::is_steady`]. Default: at once.
+    #[must_use]
+    pub fn steady_when(self, is_steady: fn(&[&P]) -> bool) -> Self {
+        Self { is_steady, ..self }
+    }
+}
+
+impl<P> Subject for RegisterSubject<P>
+where
+    P: Process<Message: Clone + Debug, Request: Clone + Debug, Event: Clone + Debug> + Clone,
+{
+    type Process = P;
+    type Model = Register;
+
+    fn nodes(&self) -> u32 {
+        self.nodes
+    }
+
+    fn node(&self, id: NodeId) -> P {
+        (self.node)(id)
+    }
+
+    fn model(&self) -> Register {
+        Register::new(Value::Int(0))
+    }
+
+    fn input(&self, operation: Operation) -> RegisterInput {
+        match operation {
+            Operation::Update => RegisterInput::write(WRITTEN),
+            Operation::Prepare | Operation::Observe => RegisterInput::read(),
+        }
+    }
+
+    fn request(&self, ask: &Ask<'_, P::Event>) -> P::Request {
+        match ask.operation {
+            Operation::Update => (self.write)(ask.id, WRITTEN),
+            Operation::Prepare | Operation::Observe => (self.read)(ask.id),
+        }
+    }
+
+    fn hear(&self, event: &P::Event) -> Option<(RequestId, Heard<RegisterOutput>)> {
+        let (id, reply) = (self.reply)(event)?;
+        let heard = match reply {
+            RegisterReply::Written => Heard::Answered(RegisterOutput::Done),
+            RegisterReply::Value(value) => {
+                Heard::Answered(RegisterOutput::Value(Value::Int(value)))
+            }
+            RegisterReply::Rejected => Heard::Refused("rejected".into()),
+            RegisterReply::Unknown => Heard::Unknown("outcome unknown".into()),
+        };
+        Some((id, heard))
+    }
+
+    fn serves(&self, side: Side) -> bool {
+        self.serves.map_or_else(|| side.is_majority_of(self.nodes), |serves| serves(side))
+    }
+
+    fn is_steady(&self, nodes: &[&P]) -> bool {
+        (self.is_steady)(nodes)
+    }
+}
+
+impl<P: Process> Debug for RegisterSubject<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RegisterSubject").field("nodes", &self.nodes).finish_non_exhaustive()
+    }
+}
