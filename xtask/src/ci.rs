@@ -14,6 +14,7 @@
 pub(crate) mod alone;
 mod campaigns;
 mod cargo;
+mod examples;
 mod floors;
 mod no_std;
 mod stop;
@@ -102,6 +103,7 @@ const REST: &[Group] = &[
     &[
         step("docs", "the documentation builds, no warning", cargo::docs),
         step("doctests", "every documented example runs", cargo::doctests),
+        step("examples", "every example program runs", examples::step),
         step(
             "clippy-rest",
             "no lint warns in long tests, nor without features",

@@ -111,7 +111,9 @@ fn files(workspace: &Workspace, earlier: &Earlier) -> Result<Files, String> {
         let Some(today) = workspace.package(&member.name) else {
             continue;
         };
-        files.retain(|file, _| !is_program(file, &folder));
+        // Today's manifest may name today's examples, and cargo rejects it without them.
+        let examples = format!("{folder}/examples/");
+        files.retain(|file, _| !is_program(file, &folder) || file.starts_with(&examples));
         for file in earlier.files.iter().filter(|file| is_program(file, &folder)) {
             let bytes = fs::read(earlier.root.join(file));
             let bytes = bytes.map_err(|error| format!("{file}: {error}"))?;

@@ -1,0 +1,115 @@
+//! The step `examples`: every example program that ends by itself is built and run.
+//!
+//! The build has the profile and features of the ordinary tests, so it reuses their libraries. Cargo puts all examples of a
+//! workspace into one directory, so their names must differ.
+
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use crate::findings::Findings;
+use crate::shell;
+use crate::workspace::{Workspace, read};
+
+/// An example as its package and its name.
+type Example<'a> = (&'a str, &'a str);
+
+/// Only linted: a server, and a benchmark that simulates five hours.
+const NOT_RUN: &[Example<'static>] = &[("redis-machine", "serve"), ("simulator", "ping")];
+
+const LIMIT: Duration = Duration::from_secs(300);
+
+pub(super) fn step(workspace: &Workspace) -> Findings {
+    let mut findings = Findings::default();
+    let mut examples = examples(workspace);
+    let readme = read(&workspace.root.join("README.md"));
+    findings.expect(readme.and_then(|readme| check_names(&examples, NOT_RUN, &readme)));
+    examples.retain(|example| !NOT_RUN.contains(example));
+
+    let mut build = workspace.cargo(&["build", "--quiet"]);
+    build.args(workspace.everything());
+    build.args(examples.iter().map(|(_, name)| format!("--example={name}")));
+    if let Err(failure) = shell::check(build) {
+        findings.failures.push(failure);
+        return findings;
+    }
+    for &(package, name) in &examples {
+        let mut program = Command::new(workspace.program("debug/examples", name));
+        program.current_dir(&workspace.root).stdin(Stdio::null());
+        let outcome = shell::run(program, Some(LIMIT)).and_then(|run| judge(&run));
+        findings.expect(outcome.map_err(|error| format!("example {name} of {package} {error}")));
+    }
+    findings.note(format!("{} examples", examples.len()));
+    findings
+}
+
+fn examples(workspace: &Workspace) -> Vec<Example<'_>> {
+    let mut examples = Vec::new();
+    for package in &workspace.packages {
+        let targets = package.targets.iter().filter(|target| target.kind == ["example"]);
+        examples.extend(targets.map(|target| (package.name.as_str(), target.name.as_str())));
+    }
+    examples
+}
+
+/// Names are unique, and every example that is skipped or that the README shows exists.
+fn check_names(
+    examples: &[Example<'_>],
+    skipped: &[Example<'_>],
+    readme: &str,
+) -> Result<(), String> {
+    for (index, (package, name)) in examples.iter().enumerate() {
+        if let Some((other, _)) = examples[..index].iter().find(|(_, other)| other == name) {
+            return Err(format!("{other} and {package} both have an example {name}"));
+        }
+    }
+    let words: Vec<&str> = readme.split([' ', '`', '\n']).collect();
+    let shown = words.windows(4).filter_map(|words| match *words {
+        ["-p", package, "--example", name] => Some((package, name)),
+        _ => None,
+    });
+    match shown.chain(skipped.iter().copied()).find(|example| !examples.contains(example)) {
+        Some((package, name)) => Err(format!("{package} has no example {name}")),
+        None => Ok(()),
+    }
+}
+
+fn judge(run: &shell::Run) -> Result<(), String> {
+    match run.status {
+        None => Err(format!("did not end within {} s", LIMIT.as_secs())),
+        Some(status) if !status.success() => {
+            Err(format!("failed with {status}:\n{}", shell::tail(&run.output, 40)))
+        }
+        Some(_) if run.output.trim().is_empty() => Err("printed nothing".to_owned()),
+        Some(_) => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn duplicate_and_unknown_names_are_reported() {
+        let examples = [("a", "one"), ("b", "two")];
+        let readme = "| `cargo run -p a --example one` |\ncargo run -p b --example two\n";
+        assert_eq!(check_names(&examples, &[("b", "two")], readme), Ok(()));
+        let unknown = Err("b has no example two".to_owned());
+        assert_eq!(check_names(&examples[..1], &[], readme), unknown);
+        assert_eq!(check_names(&examples[..1], &[("b", "two")], ""), unknown);
+        let duplicate = Err("a and b both have an example one".to_owned());
+        assert_eq!(check_names(&[("a", "one"), ("b", "one")], &[], ""), duplicate);
+    }
+
+    #[test]
+    fn an_example_must_end_succeed_and_print() {
+        let rustc = |argument| {
+            let mut command = Command::new("rustc");
+            command.arg(argument);
+            shell::run(command, None).unwrap()
+        };
+        assert_eq!(judge(&rustc("--version")), Ok(()));
+        assert!(judge(&rustc("--no-such-option")).unwrap_err().starts_with("failed"));
+        assert!(judge(&shell::Run { status: None, ..rustc("--version") }).is_err());
+        assert!(judge(&shell::Run { output: String::new(), ..rustc("--version") }).is_err());
+    }
+}
