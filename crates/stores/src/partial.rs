@@ -5,7 +5,8 @@
 //! version of the first R answers (DeCandia and others, "Dynamo: Amazon's highly available key-value store", SOSP 2007,
 //! section 4.5). A quorum system may replace R and W.
 //!
-//! Of two versions the one with the greater *timestamp* (counter, node) stays: the last writer wins, by logical clocks.
+//! Of two versions the one with the greater *timestamp* (counter, node) stays: the last writer wins. The counter is a
+//! hybrid logical clock: it exceeds the writer's wall clock, in steps of 25 µs, and every counter that the writer has received.
 //! [`Store`] implements the algorithm as a [`transport::Process`]. It has no clock, thread, socket or file. It is the
 //! store that the staleness model of Bailis and others (VLDB 2012) describes.
 //!
@@ -18,7 +19,7 @@
 //! |---|---|---|
 //! | any | any | returns a version that some node wrote, or that there is none |
 //! | that intersect (R + W > N) | one node, one write after the other | is *regular* (Lamport 1986): it returns the last write that ended before it began, or one that overlaps it |
-//! | that intersect | several nodes | may miss a write that ended: a later write of another node that did not know of it may have the smaller timestamp |
+//! | that intersect | several nodes | may miss a write that ended, if an earlier write that its node had not received has the greater timestamp. That needs a wall clock that is ahead by the time between the two writes (less one step), or more than 40,000 writes a second, or [`Config::wall_clock`] off |
 //! | that do not | any | may miss a write that ended, for as long as messages take |
 //!
 //! It is **never linearizable**, because a read writes nothing back before it ends. Of two consecutive reads beside one

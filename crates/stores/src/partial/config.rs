@@ -29,6 +29,7 @@ pub enum Asks {
 /// |---|---|---|
 /// | `asks` | all | a read should cost R messages, and may take longer |
 /// | `read_repair` | no | replicas should catch up after a partition when their keys are read |
+/// | `wall_clock` | yes | the nodes have no usable wall clock, and each key has one writing node |
 /// | `patience` | 10 s | also: writes should outlast longer cuts, for they are sent again so long |
 ///
 /// ```
@@ -50,6 +51,7 @@ pub struct OneRound {
     enough: Enough,
     pub(super) asks: Asks,
     pub(super) read_repair: bool,
+    pub(super) wall_clock: bool,
 }
 
 /// The answers that suffice.
@@ -63,7 +65,7 @@ enum Enough {
 
 impl OneRound {
     const fn of(enough: Enough) -> Self {
-        Self { enough, asks: Asks::All, read_repair: false }
+        Self { enough, asks: Asks::All, read_repair: false, wall_clock: true }
     }
 }
 
@@ -128,6 +130,14 @@ impl Config {
     #[must_use]
     pub const fn read_repair(mut self, repairs: bool) -> Self {
         self.quorums.read_repair = repairs;
+        self
+    }
+
+    /// Sets whether timestamps follow the wall clock. Without it they are Lamport clocks, and a node that missed earlier
+    /// writes acknowledges a write that loses to them, however much later it is.
+    #[must_use]
+    pub const fn wall_clock(mut self, follows: bool) -> Self {
+        self.quorums.wall_clock = follows;
         self
     }
 

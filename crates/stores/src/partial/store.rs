@@ -25,6 +25,10 @@ use super::{
 };
 use crate::registers::{Kept, Members, Operations, Replica};
 
+/// The wall time of one counter step. The counters last until the year 2192, and keep pace with the wall clock up to 40,000
+/// writes a second.
+const TICK_NS: u64 = 25_000;
+
 /// One node of the partial store: a replica, and the operations of its own clients.
 ///
 /// A step costs O(log keys + members · log members), plus the cost of a checkpoint and of the alarms that are due. See
@@ -197,7 +201,8 @@ impl Store {
         let (version, answer, gate) = match &request {
             Request::Read { key, .. } => (Version::default(), self.look_up(key), self.replica.born),
             Request::Write { key, value, .. } => {
-                let heard = Timestamp { counter: self.counter, ..Timestamp::ZERO };
+                let counter = self.counter.max(self.wall_ticks(cx.wall()));
+                let heard = Timestamp { counter, ..Timestamp::ZERO };
                 let version = heard
                     .above(self.config.id())
                     .map(|timestamp| Version { timestamp, value: value.clone() });
@@ -219,6 +224,12 @@ impl Store {
             self.operations.answer_when_durable(cx.last_token(), number, answer);
         }
         self.ask(number, cx);
+    }
+
+    /// The wall clock as a counter. A clock beyond the last counter is broken, and must not use up the timestamps.
+    fn wall_ticks(&self, wall: Time) -> u64 {
+        let ticks = wall.as_nanos() / TICK_NS;
+        if self.config.quorums.wall_clock && ticks < Timestamp::COUNTER_MAX { ticks } else { 0 }
     }
 
     /// The members that an operation asks at first.

@@ -71,7 +71,33 @@ fn two_reads_beside_a_write_may_go_back_even_where_quorums_meet() {
     assert!(!world.is_written(write));
 }
 
-/// Why writers of one key should be one node: clocks are logical.
+#[test]
+fn a_later_write_wins_over_earlier_ones_that_its_node_missed() {
+    for (wall_clock, winner) in [(true, "new"), (false, "old")] {
+        let mut world = World::with(3, 2, 2, 0, |config| config.wall_clock(wall_clock));
+        world.partition(&[NodeId(2)]);
+        for _ in 0..2 {
+            world.write(0, "x", "old");
+            world.settle();
+        }
+        world.pass_ms(60_000);
+        world.heal();
+        let write = world.write(2, "x", "new");
+        world.settle();
+        assert!(world.is_written(write));
+        assert_eq!([0, 1, 2].map(|id| world.holds(id)), [(); 3].map(|()| value(winner)));
+    }
+}
+
+#[test]
+fn a_wall_clock_beyond_the_last_counter_is_ignored() {
+    let mut world = World::new(1, 1, 1);
+    world.set_wall(NodeId(0), transport::Time::MAX);
+    let write = world.write(0, "x", "a");
+    assert!(world.is_written(write));
+}
+
+/// Within one step of the wall clocks only the logical part orders writes.
 #[test]
 fn a_later_write_of_a_node_that_heard_of_nothing_is_lost() {
     let mut world = World::new(3, 2, 2);
