@@ -2,7 +2,8 @@
 //!
 //! The types are state-based (Shapiro, Preguiça, Baquero and Zawirski, "Conflict-free replicated data types", SSS 2011). A
 //! replica sends its whole state, and the receiver calls [`Merge::merge`]. States may be lost, duplicated and reordered:
-//! replicas that have received the same updates are equal. The types need no store and no network.
+//! replicas that have received the same updates are equal. The types need no store and no network. To have them
+//! stored and replicated, use `eventual::typed::CrdtStore`.
 //!
 //! | type | concurrent updates | size |
 //! |---|---|---|
@@ -53,6 +54,8 @@ pub use or_set::OrSet;
 
 #[cfg(feature = "serde")]
 mod serial;
+
+mod text;
 
 mod update;
 pub use update::{ActorId, Crdt, SetUpdate, Writer};

@@ -7,7 +7,8 @@
 //!
 //! It deliberately is **not** linearizable, nor even sequential: a read at another node may be older. It has no
 //! transactions, no last-writer-wins (a wall clock never decides which value is dropped), no ring and no membership
-//! changes. For one value at a time, see [`strong`](crate::strong).
+//! changes. For one value at a time, see [`strong`](crate::strong). The submodule `typed` (feature `codec`) stores
+//! [CRDTs](crate::crdt) in it, which resolve conflicts automatically, and adds causally consistent sessions.
 //!
 //! | type | meaning |
 //! |---|---|
@@ -141,6 +142,9 @@ pub use store::EventualStore;
 mod sums;
 
 mod table;
+
+#[cfg(feature = "codec")]
+pub mod typed;
 
 mod versions;
 pub use versions::{KeyVersions, Sibling, Versions};

@@ -7,6 +7,9 @@ extern crate alloc;
 #[cfg(any(feature = "std", test))]
 extern crate std;
 
+#[doc(no_inline)]
+pub use quorum::QuorumSystem;
+
 mod pages;
 
 mod purge;

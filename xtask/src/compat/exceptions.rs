@@ -162,6 +162,13 @@ const CHANGES: &[Change] = &[
         places: &["eventual::recovery::every_contradiction_in_the_records_is_named"],
     },
     Change {
+        package: "consistency",
+        reason: "a delete with an empty context is refused if the key has a value, because it would remove nothing",
+        places: &[
+            "eventual::schedules::replicas_converge_and_nothing_acknowledged_is_lost_or_resurrected",
+        ],
+    },
+    Change {
         package: "paxos-core",
         reason: "a request to learn begins no ballot while nothing is decided",
         places: &[

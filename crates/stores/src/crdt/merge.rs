@@ -3,6 +3,8 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
+use clocks::VersionVector;
+
 /// A state that can absorb the state of another replica: a join-semilattice.
 ///
 /// An implementation must be commutative, associative and idempotent, and each update of the type must be inflationary:
@@ -18,7 +20,7 @@ use alloc::vec::Vec;
 /// here.entry("home").or_default().0.add(&1, 10)?;
 /// there.entry("home").or_default().1.insert(&2, "new")?;
 ///
-/// assert!(here.merge(&there));
+/// assert!(Merge::merge(&mut here, &there));
 /// let (views, tags) = &here["home"];
 /// assert!(views.value() == 10 && tags.contains("new"));
 /// # Ok::<(), clocks::ClockError>(())
@@ -30,6 +32,8 @@ pub trait Merge {
 }
 
 /// The union of the keys, with the values of common keys merged. O(keys of both maps).
+///
+/// Call it as `Merge::merge(&mut ours, &theirs)`: the standard library has an unstable method of the same name.
 ///
 /// A key cannot be removed: the next merge would restore it. Keep the live keys in an [`OrSet`](super::OrSet) beside the
 /// map, or use one key of a store for each entry.
@@ -56,6 +60,13 @@ pub(super) fn insert_sorted<K: Ord, V>(map: &mut BTreeMap<K, V>, entries: Vec<(K
         map.extend(entries);
     } else {
         map.append(&mut entries.into_iter().collect());
+    }
+}
+
+/// The maximum of each entry.
+impl<A: Ord + Clone> Merge for VersionVector<A> {
+    fn merge(&mut self, other: &Self) -> bool {
+        Self::merge(self, other)
     }
 }
 

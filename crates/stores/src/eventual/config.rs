@@ -29,6 +29,7 @@ const OVERHEAD_BYTES: usize = 64;
 /// | `requests_max` | 65,536 | memory for answers that wait for the disk must be smaller |
 /// | `checkpoint_changes` | 1,024 | the log must be shorter. The next checkpoint waits for this many changed keys, or as many as there are keys |
 /// | `purge_interval` | never | keys are deleted and new ones follow. Set it on every node or on none |
+/// | `allow_empty_deletes` | no | clients expect `Deleted` for a delete with an empty context, which removes nothing |
 ///
 /// ```
 /// use core::time::Duration;
@@ -56,6 +57,7 @@ pub struct Config {
     pub(super) requests_max: usize,
     pub(super) checkpoint_changes: usize,
     pub(super) purge_interval_ns: Option<u64>,
+    pub(super) allows_empty_deletes: bool,
 }
 
 /// The reason why a configuration is not usable.
@@ -129,6 +131,7 @@ impl Config {
             requests_max: 65_536,
             checkpoint_changes: 1_024,
             purge_interval_ns: None,
+            allows_empty_deletes: false,
         })
     }
 
@@ -242,6 +245,14 @@ impl Config {
     pub fn purge_interval(mut self, interval: Duration) -> Result<Self, ConfigError> {
         self.purge_interval_ns = Some(positive_ns(interval, "purge_interval")?);
         Ok(self)
+    }
+
+    /// Sets whether a delete with an empty context succeeds without effect when the key has a value. By default it is
+    /// refused with [`Refusal::EmptyContext`](super::Refusal::EmptyContext).
+    #[must_use]
+    pub const fn allow_empty_deletes(mut self, allows: bool) -> Self {
+        self.allows_empty_deletes = allows;
+        self
     }
 
     /// The most bytes of one message in the encoding of `transport::Bincode`: the least frame limit of the codec. A key travels

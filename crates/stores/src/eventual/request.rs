@@ -37,7 +37,8 @@ pub enum Request {
         /// The versions of this key that the client has seen.
         context: CausalContext,
     },
-    /// Removes the siblings that the context covers. The others stay. An empty context removes nothing.
+    /// Removes the siblings that the context covers. The others stay. An empty context would remove nothing, so
+    /// it is refused if the key has a value: see [`Refusal::EmptyContext`].
     Delete {
         /// Unique among the requests this node holds.
         id: RequestId,
@@ -276,4 +277,10 @@ pub enum Refusal {
     /// The node already holds a request with this name. The earlier request continues and gets its own event.
     #[error("this node already holds a request of this name")]
     RepeatedId,
+    /// A delete has an empty context while the key has a value, so it would remove nothing.
+    /// [`Config::allow_empty_deletes`](super::Config::allow_empty_deletes) turns this check off.
+    #[error(
+        "a delete with an empty context removes nothing: read the key, and delete with the context"
+    )]
+    EmptyContext,
 }

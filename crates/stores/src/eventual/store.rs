@@ -158,11 +158,19 @@ impl Process for EventualStore {
     }
 }
 
+/// Whether a delete of a known key advances the key's clock.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(super) enum Deletes {
+    Plain,
+    /// It gets a dot like a put, so that a session can wait for it.
+    Numbered,
+}
+
 // Requests.
 impl EventualStore {
     fn on_request(&mut self, request: Request, cx: &mut Context<'_, Self>) {
         let id = request.id();
-        match self.perform(&request, cx) {
+        match self.perform(&request, Deletes::Plain, cx) {
             // A read waits for the disk too: it may show a write that is not durable yet.
             Ok(reply) => {
                 cx.emit_after(Event::Done { id, reply }, self.newest);
@@ -172,7 +180,12 @@ impl EventualStore {
         }
     }
 
-    fn perform(&mut self, request: &Request, cx: &mut Context<'_, Self>) -> Result<Reply, Refusal> {
+    pub(super) fn perform(
+        &mut self,
+        request: &Request,
+        deletes: Deletes,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<Reply, Refusal> {
         self.check(request)?;
         let (slot, key) = (self.config.slot(), request.key());
         let held = self.table.get(key);
@@ -180,11 +193,8 @@ impl EventualStore {
             Some(versions) => versions.clone(),
             None => Versions::new(self.config.members().len()).map_err(refusal)?,
         };
-        // The number of this node's first write of a key.
-        let first_above = match self.table.is_written(key) {
-            true => 0,
-            false => self.purges.floor,
-        };
+        let first_above = self.first_above(key);
+        let delete_has_dot = held.is_none() || deletes == Deletes::Numbered;
         let (dot, has_changed) = match request {
             Request::Get { .. } => (None, false),
             Request::Put { value, context, .. } => {
@@ -194,7 +204,7 @@ impl EventualStore {
                 let dot = versions.put(slot, context.clock(), value);
                 (Some(dot.map_err(refusal)?), true)
             }
-            Request::Delete { context, .. } if held.is_none() && !context.is_empty() => {
+            Request::Delete { context, .. } if delete_has_dot && !context.is_empty() => {
                 // A key that this node first learns from a client's context counts as written here.
                 self.check_keys(key)?;
                 versions.begin_above(slot, first_above).map_err(refusal)?;
@@ -224,8 +234,16 @@ impl EventualStore {
         })
     }
 
+    /// This node's first write of a key is numbered above all its writes of purged keys.
+    pub(super) fn first_above(&self, key: &[u8]) -> u64 {
+        match self.table.is_written(key) {
+            true => 0,
+            false => self.purges.floor,
+        }
+    }
+
     /// The reason to refuse a request without trying it.
-    fn check(&self, request: &Request) -> Result<(), Refusal> {
+    pub(super) fn check(&self, request: &Request) -> Result<(), Refusal> {
         let config = &self.config;
         if self.waiting_ids.contains(&request.id()) {
             return Err(Refusal::RepeatedId);
@@ -246,6 +264,13 @@ impl EventualStore {
         {
             let bytes_max = config.value_bytes_max;
             return Err(Refusal::ValueTooLong { bytes_max });
+        }
+        if let Request::Delete { key, context, .. } = request
+            && context.is_empty()
+            && !config.allows_empty_deletes
+            && self.table.get(key).is_some_and(|versions| !versions.siblings().is_empty())
+        {
+            return Err(Refusal::EmptyContext);
         }
         request.context().map_or(Ok(()), |context| self.check_context(request.key(), context))
     }
@@ -313,7 +338,7 @@ impl EventualStore {
     }
 
     /// Records that the answer just emitted may have to wait.
-    fn await_disk(&mut self, id: RequestId) {
+    pub(super) fn await_disk(&mut self, id: RequestId) {
         if self.newest > self.durable {
             self.waiting.push_back((self.newest, id));
             self.waiting_ids.insert(id);

@@ -7,3 +7,5 @@ mod partial;
 mod registers;
 mod stored;
 mod strong;
+#[cfg(feature = "codec")]
+mod typed;

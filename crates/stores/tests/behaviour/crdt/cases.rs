@@ -1,6 +1,6 @@
 //! Limits and corner cases of the CRDTs.
 
-use stores::crdt::{ClockError, Counter, DriftPolicy, Hlc, HlcStamp, LwwRegister, Merge};
+use stores::crdt::{ClockError, Counter, DriftPolicy, Hlc, HlcStamp, LwwRegister, Merge, OrSet};
 
 #[test]
 fn a_counter_rejects_an_overflow_and_sums_beyond_64_bits() {
@@ -37,4 +37,14 @@ fn a_write_wins_over_a_value_from_the_future_or_fails() {
     assert_eq!(stamp, HlcStamp::new(9_000, 1));
     assert!(future.merge(&register));
     assert_eq!(future.get(), Some(&"new"));
+}
+
+#[test]
+fn display_shows_the_value_without_metadata() {
+    let mut set = OrSet::new();
+    assert_eq!(set.to_string(), "{}");
+    set.insert(&1, "b").unwrap();
+    set.insert(&1, "a").unwrap();
+    assert_eq!(set.to_string(), "{a, b}");
+    assert_eq!(LwwRegister::<u8>::new().to_string(), "unset");
 }

@@ -64,6 +64,18 @@ fn a_write_reaches_the_peers_without_waiting_for_an_exchange() {
 }
 
 #[test]
+fn a_delete_with_an_empty_context_is_refused_if_the_key_has_a_value() {
+    let mut world = World::new(2, 1);
+    world.put(0, "fruit", "apple", &empty());
+    let delete = |id| Request::Delete { id, key: "fruit".into(), context: Default::default() };
+    assert_eq!(world.refused(0, delete), Refusal::EmptyContext);
+
+    let mut world = World::with(2, 1, |config| config.allow_empty_deletes(true));
+    let written = world.put(0, "fruit", "apple", &empty());
+    assert_eq!(world.delete(0, "fruit", &empty()), written);
+}
+
+#[test]
 fn an_empty_delete_and_a_repeated_one_change_nothing() {
     let mut world = World::new(2, 1);
     world.delete(0, "fruit", &empty());

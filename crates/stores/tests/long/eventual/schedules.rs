@@ -119,6 +119,7 @@ fn run(seed: u64, purge_interval: Option<Duration>) -> Tally {
     let count = [1, 2, 3, 3, 5][(seed % 5) as usize];
     let mut world = World::with(count, seed, |config| {
         let config = config
+            .allow_empty_deletes(true)
             .siblings_max(12)
             .and_then(|config| config.checkpoint_changes(8))
             .and_then(|config| config.page_keys_max(1 + seed as usize % 3))

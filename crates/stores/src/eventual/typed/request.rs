@@ -1,0 +1,148 @@
+//! Requests of clients, and the events of a replica.
+
+use serde::{Deserialize, Serialize};
+use transport::{Bytes, Ends, NodeId, RequestId};
+
+use super::Session;
+use crate::eventual;
+
+/// A request about one key. `U` is the [update type](crate::crdt::Crdt::Update) of the store's CRDT.
+///
+/// ```
+/// use stores::eventual::typed::{Action, Request, Session};
+/// use transport::RequestId;
+///
+/// let request = Request::update(RequestId(7), "likes", 1).in_session(Session::new());
+/// assert_eq!(request.action, Action::Update(1));
+/// ```
+#[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Request<U> {
+    /// Unique among the requests that the node holds.
+    pub id: RequestId,
+    /// The key.
+    pub key: Bytes,
+    /// What to do with it.
+    pub action: Action<U>,
+    /// The client's token. Without one the request never waits for another node, and may see stale values.
+    pub session: Option<Session>,
+}
+
+/// What a [`Request`] does.
+#[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
+#[non_exhaustive]
+pub enum Action<U> {
+    /// Reads the value.
+    Get,
+    /// Updates the value. An absent key starts from the type's default.
+    Update(U),
+    /// Removes the value that the node holds. See [deletes](super#deletes).
+    Delete,
+}
+
+impl<U> Request<U> {
+    /// A read, without a session.
+    #[must_use]
+    pub fn get(id: RequestId, key: impl Into<Bytes>) -> Self {
+        Self { id, key: key.into(), action: Action::Get, session: None }
+    }
+
+    /// An update, without a session.
+    #[must_use]
+    pub fn update(id: RequestId, key: impl Into<Bytes>, update: U) -> Self {
+        Self { id, key: key.into(), action: Action::Update(update), session: None }
+    }
+
+    /// A delete, without a session.
+    #[must_use]
+    pub fn delete(id: RequestId, key: impl Into<Bytes>) -> Self {
+        Self { id, key: key.into(), action: Action::Delete, session: None }
+    }
+
+    /// The same request as a part of this session.
+    #[must_use]
+    pub fn in_session(self, session: Session) -> Self {
+        Self { session: Some(session), ..self }
+    }
+}
+
+/// An event of a store of `T` with updates `U`. Each request gets one `Done` or `Refused`, unless its node crashes first.
+#[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
+#[non_exhaustive]
+pub enum Event<T, U> {
+    /// The request was executed, and the state that it reports is durable at this node.
+    Done {
+        /// The request.
+        id: RequestId,
+        /// The value after the request; `None` if the key is absent.
+        value: Option<T>,
+        /// The token for the client's next request, if this one had a session.
+        session: Option<Session>,
+    },
+    /// The request was not executed and never will be. Its token remains valid.
+    Refused {
+        /// The request.
+        request: Request<U>,
+        /// The reason.
+        refusal: Refusal,
+    },
+    /// Updates or a delete from other nodes have reached this key, and are durable here. One event may stand for several
+    /// updates. Events are not replayed after a restart.
+    Changed {
+        /// The key.
+        key: Bytes,
+    },
+    /// A warning of the underlying store: [`LimitsDiffer`](eventual::Event::LimitsDiffer) or
+    /// [`DiskLost`](eventual::Event::DiskLost).
+    Warning(eventual::Event),
+}
+
+impl<T, U> Ends for Event<T, U> {
+    fn ends(&self) -> Option<RequestId> {
+        match self {
+            Self::Done { id, .. } => Some(*id),
+            Self::Refused { request, .. } => Some(request.id),
+            Self::Changed { .. } | Self::Warning(_) => None,
+        }
+    }
+}
+
+/// The reason why a request was rejected.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, Hash, PartialEq, Serialize, thiserror::Error)]
+#[non_exhaustive]
+pub enum Refusal {
+    /// The underlying store rejected it.
+    #[error(transparent)]
+    Store(#[from] eventual::Refusal),
+    /// The node did not receive the session's versions of the key in time, or too many requests were waiting.
+    #[error(
+        "this node lacks a write of {origin} that the session depends on: retry, or ask that node"
+    )]
+    Behind {
+        /// The node that accepted one of the missing writes.
+        origin: NodeId,
+    },
+    /// The token, or the one that the response would carry, exceeds the limit.
+    #[error("the session would depend on {keys} keys, and session_keys_max is {keys_max}")]
+    SessionTooLarge {
+        /// The number of keys.
+        keys: usize,
+        /// The limit.
+        keys_max: usize,
+    },
+    /// The token names a write of a node that is not a member, or one that this node never accepted.
+    #[error("the session names an unknown write of {origin}: is the token from another cluster?")]
+    UnknownWrite {
+        /// The node that the token names.
+        origin: NodeId,
+    },
+    /// The stored bytes are not a value of the store's type. The key can still be deleted.
+    #[error("the stored value does not decode as the type of this store")]
+    Undecodable,
+    /// The updated value does not survive a round trip through bincode.
+    #[error("the value cannot be encoded and decoded with bincode: check its serde attributes")]
+    Unencodable,
+    /// [`Crdt::apply`](crate::crdt::Crdt::apply) failed, or no greater timestamp exists.
+    #[error("the update overflows a counter or the timestamp")]
+    Overflow,
+}

@@ -1,0 +1,133 @@
+//! Seeded schedules with lost, duplicated and reordered messages, crashes and skewed clocks.
+
+use std::time::Duration;
+
+use checker::{
+    Consistency, Judgement, Limits, Object, ObjectInput, ObjectOutput, ProcessId, Recorder,
+    Register, RegisterInput, RegisterOutput, Value, causal,
+};
+use stores::crdt::{Counter, LwwRegister};
+use stores::eventual::typed::{Config, Refusal, Request, Session};
+use transport::{Choose, NodeId, Seeded, Time};
+
+use super::world::{ID, Outcome, Storable, World};
+
+const KEYS: [&str; 3] = ["a", "b", "c"];
+
+struct Run<T: Storable> {
+    world: World<T>,
+    random: Seeded,
+}
+
+impl<T: Storable> Run<T> {
+    fn new(seed: u64) -> Self {
+        let world = World::with(|store| {
+            let store = store.purge_interval(Duration::from_millis(100)).unwrap();
+            Config::from(store).wait_max(Duration::from_millis(80))
+        });
+        Self { world, random: Seeded::new(seed) }
+    }
+
+    fn below(&mut self, bound: usize) -> usize {
+        self.random.choose(bound as u64) as usize
+    }
+
+    fn disturb(&mut self) {
+        let (node, wall_ms) = (NodeId(self.below(3) as u32), self.random.choose(10_000));
+        let (choice, place) = (self.below(16), self.below(self.world.0.wire.len().max(1)));
+        let cluster = &mut self.world.0;
+        match choice {
+            0 => cluster.crash(node, 0).and_then(|()| cluster.restart(node)).unwrap(),
+            1 => cluster.set_wall(node, Time::from_millis(wall_ms)),
+            2 => cluster.partition(&[node]),
+            3 | 4 => cluster.heal(),
+            5 => cluster.run(Duration::from_millis(150)).unwrap(),
+            _ if cluster.wire.is_empty() => {}
+            6 => cluster.wire.push_back(cluster.wire[place].clone()),
+            7..=10 => drop(cluster.wire.remove(place)),
+            _ => cluster.deliver(place).unwrap(),
+        }
+    }
+
+    /// Runs a request at a random node, after some faults.
+    fn request(&mut self, request: Request<T::Update>) -> Outcome<T> {
+        (0..3).for_each(|_| self.disturb());
+        let node = self.below(3) as u32;
+        self.world.send(node, request).unwrap_or_else(|| {
+            self.world.0.run(Duration::from_millis(80)).unwrap();
+            self.world.outcome(node).expect("a request ends by its deadline")
+        })
+    }
+}
+
+#[test]
+fn sessions_on_registers_keep_causal_convergence() {
+    let mut timeouts = 0;
+    for seed in 0..30 {
+        let mut run = Run::<LwwRegister<i64>>::new(seed);
+        let (mut sessions, mut recorder) = (vec![Session::new(); 3], Recorder::new());
+        for step in 0..60 {
+            let (client, key) = (run.below(3), KEYS[run.below(3)]);
+            let is_write = run.below(2) == 0;
+            let (request, input) = match is_write {
+                true => (Request::update(ID, key, step), RegisterInput::write(Value::from(step))),
+                false => (Request::get(ID, key), RegisterInput::read()),
+            };
+            let (value, session) = match run.request(request.in_session(sessions[client].clone())) {
+                Err(Refusal::Behind { .. }) => {
+                    timeouts += 1;
+                    continue;
+                }
+                outcome => outcome.unwrap(),
+            };
+            sessions[client] = session.unwrap();
+            let read = value.and_then(|it| it.get().copied()).map_or(Value::Nil, Value::from);
+            let output = if is_write { RegisterOutput::Done } else { RegisterOutput::Value(read) };
+            let input = ObjectInput::Register(input.at(key));
+            let id = recorder.invoke(ProcessId(client as u64), input, 0).unwrap();
+            recorder.ok(id, ObjectOutput::Register(output), 0).unwrap();
+        }
+        let model = Object::Register(Register::new(Value::Nil));
+        let history = model.reads_and_writes(&recorder.finish()).unwrap();
+        let level = Consistency::CausalConvergence;
+        let judgement = causal::check(&history, level, &Limits::default(), &mut || true);
+        assert!(matches!(judgement, Judgement::Holds(_)), "seed {seed}: {judgement:?}");
+    }
+    assert!(timeouts > 30, "the schedules must put nodes behind: {timeouts}");
+}
+
+/// Each update adds its own bit, so a value shows exactly which updates it contains.
+#[test]
+fn with_deletes_and_purges_a_session_sees_its_updates_since_the_last_delete() {
+    let mut purges = 0;
+    for seed in 0..30 {
+        let mut run = Run::<Counter>::new(seed);
+        let (mut sessions, mut own) = (vec![Session::new(); 3], [0_i128; 3]);
+        let (mut added, mut deleted) = (0_i128, 0_i128);
+        for step in 0..60 {
+            let (client, kind) = (run.below(3), run.below(4));
+            let request = match kind {
+                0 => Request::update(ID, "a", 1 << step),
+                1 => Request::delete(ID, "a"),
+                _ => Request::get(ID, "a"),
+            };
+            let (value, session) = match run.request(request.in_session(sessions[client].clone())) {
+                Err(Refusal::Behind { .. }) => continue,
+                outcome => outcome.unwrap(),
+            };
+            sessions[client] = session.unwrap();
+            match kind {
+                0 => (added, own[client]) = (added | 1 << step, own[client] | 1 << step),
+                1 => deleted = added,
+                _ => {}
+            }
+            let bits = value.map_or(0, |counter| counter.value());
+            assert_eq!(bits & !added, 0, "seed {seed}: an update counts twice");
+            assert_eq!(own[client] & !deleted & !bits, 0, "seed {seed}: an update is missing");
+        }
+        let bits = run.world.converged("a").map_or(0, |counter| counter.value());
+        assert_eq!(added & !deleted & !bits, 0, "seed {seed}: an update is lost");
+        purges += run.world.store(0).store().purges().dropped;
+    }
+    assert!(purges > 30, "the schedules must purge the key: {purges}");
+}
