@@ -7,4 +7,4 @@ pub use checker::*;
 
 #[cfg(feature = "stores")]
 #[doc(no_inline)]
-pub use stores::{eventual, partial, registers, strong};
+pub use stores::{QuorumSystem, crdt, eventual, partial, registers, strong};

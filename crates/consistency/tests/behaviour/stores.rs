@@ -2,8 +2,7 @@
 
 use consistency::registers::{Event, Request};
 use consistency::strong::{Config, Store};
-use consistency::{eventual, partial};
-use quorum::QuorumSystem;
+use consistency::{QuorumSystem, eventual, partial};
 use transport::cluster::Cluster;
 use transport::{NodeId, RequestId};
 
