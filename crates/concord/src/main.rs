@@ -31,7 +31,7 @@ use say::log;
 #[command(version = env!("CONCORD_VERSION"), propagate_version = true, arg_required_else_help = true, max_term_width = 80)]
 #[command(after_help = "\
 Examples:
-  concord sim                                   every protocol under every fault
+  concord sim                                   core protocols under every fault
   concord sim --protocol raft --seed 7 --history run.jsonl
                                                 one run, and what its clients saw
   concord check run.jsonl --model kv            check a recorded history

@@ -61,8 +61,9 @@ use crate::share::Share;
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
 Examples:
-  concord sim                   every protocol, 5 nodes, all faults
+  concord sim                   the core protocols, 5 nodes, all faults
   concord sim --seeds 10000     the same, longer: rare faults need more seeds
+  concord sim --protocol all    also CRDT counters and causal sessions
   concord sim --list            the protocols, their promises and checks
   concord sim --nodes 3 --seeds 500 --faults crash,partition
   concord sim --protocol raft --seed 7 --history run.jsonl
@@ -93,8 +94,8 @@ results.
 Exit codes: 0 everything held, 1 something was violated, 2 bad usage,
 3 something is unknown.")]
 pub(crate) struct Sim {
-    /// The protocol to run.
-    #[arg(long, value_name = "NAME", default_value = "all", value_parser = protocols_named())]
+    /// The protocol to run. `core` is all but counter and causal.
+    #[arg(long, value_name = "NAME", default_value = "core", value_parser = protocols_named())]
     protocol: Protocols,
     /// Nodes of the cluster.
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=64))]
@@ -120,7 +121,8 @@ pub(crate) struct Sim {
     #[arg(long, value_name = "LIST", default_value = "all", value_parser = faults_named)]
     faults: FaultSet,
     /// Write the clients' history of the seed as JSON lines, for `concord check`: raft and strong with
-    /// `--model kv`, paxos with `--model cas-register`. The other protocols have none.
+    /// `--model kv`, paxos with `--model cas-register`, causal with `--model register --consistency
+    /// causal-convergence`. The other protocols have none.
     #[arg(long, value_name = "FILE", requires = "seed")]
     history: Option<PathBuf>,
     /// The file for the first failing run. Default: concord-PROTOCOL-SEED.json in this folder.
@@ -153,21 +155,30 @@ pub(crate) struct Sim {
     list: bool,
 }
 
-/// One protocol, or all.
+/// One protocol, or a group of them.
 #[derive(Clone, Copy, Debug)]
-struct Protocols(Option<Protocol>);
+enum Protocols {
+    One(Protocol),
+    Core,
+    All,
+}
 
 impl Protocols {
     fn chosen(self) -> Vec<Protocol> {
-        self.0.map_or_else(|| Protocol::ALL.to_vec(), |one| vec![one])
+        match self {
+            Self::One(protocol) => vec![protocol],
+            Self::Core => Protocol::CORE.to_vec(),
+            Self::All => Protocol::ALL.to_vec(),
+        }
     }
 }
 
 fn protocols_named() -> impl TypedValueParser<Value = Protocols> {
     let names = Protocol::ALL.iter().map(|protocol| protocol.name());
-    PossibleValuesParser::new(names.chain(["all"])).map(|name| {
-        let named = |protocol: &&Protocol| protocol.name() == name;
-        Protocols(Protocol::ALL.iter().find(named).copied())
+    PossibleValuesParser::new(names.chain(["core", "all"])).map(|name| {
+        let group = if name == "core" { Protocols::Core } else { Protocols::All };
+        let named = Protocol::ALL.into_iter().find(|protocol| protocol.name() == name);
+        named.map_or(group, Protocols::One)
     })
 }
 
@@ -255,7 +266,7 @@ impl Sim {
 
     fn setting(&self, protocol: Protocol) -> Scenario {
         let mut faults = self.faults;
-        if self.protocol.0.is_none() && faults != FaultSet::all() {
+        if !matches!(self.protocol, Protocols::One(_)) && faults != FaultSet::all() {
             // Of a list for all protocols each takes the faults that may happen to it; the report says so.
             let admitted = (protocol.entry().faults)();
             for fault in self.faults.iter().filter(|&fault| !admitted.contains(fault)) {

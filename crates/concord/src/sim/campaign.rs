@@ -16,7 +16,7 @@ use super::situations::Situations;
 use super::tally::Tally;
 use crate::exit::BadInput;
 
-/// All protocols together end within half a minute on two slow cores.
+/// The core protocols together end within half a minute on two slow cores.
 pub(crate) const SEEDS_DEFAULT: u64 = 3_000;
 
 /// Seeds in which a swarm meets every fault.

@@ -5,6 +5,7 @@ mod paxos;
 mod raft;
 mod snapshot;
 mod strong;
+mod typed;
 
 use serde::{Deserialize, Serialize};
 
@@ -28,11 +29,26 @@ pub(crate) enum Protocol {
     Eventual,
     /// Global snapshots, consistent cuts of a running system.
     Snapshot,
+    /// CRDT counters in the eventual store.
+    Counter,
+    /// Causally consistent sessions in the eventual store.
+    Causal,
 }
 
 impl Protocol {
     /// In the order of a campaign.
-    pub(crate) const ALL: [Self; 5] =
+    pub(crate) const ALL: [Self; 7] = [
+        Self::Raft,
+        Self::Paxos,
+        Self::Strong,
+        Self::Eventual,
+        Self::Snapshot,
+        Self::Counter,
+        Self::Causal,
+    ];
+
+    /// Those of a campaign that names none. The others are further workloads of the eventual store.
+    pub(crate) const CORE: [Self; 5] =
         [Self::Raft, Self::Paxos, Self::Strong, Self::Eventual, Self::Snapshot];
 
     /// The system without its types.
@@ -43,6 +59,8 @@ impl Protocol {
             Self::Strong => Entry::of::<strong::Strong>(),
             Self::Eventual => Entry::of::<eventual::Eventual>(),
             Self::Snapshot => Entry::of::<snapshot::Snapshot>(),
+            Self::Counter => Entry::of::<typed::Counters>(),
+            Self::Causal => Entry::of::<typed::Causal>(),
         }
     }
 

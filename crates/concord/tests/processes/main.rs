@@ -13,4 +13,5 @@ mod plan_page;
 mod run_page;
 mod serve;
 mod sim;
+mod typed;
 mod version;

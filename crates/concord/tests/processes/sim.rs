@@ -86,11 +86,12 @@ fn a_client_that_asks_for_the_decision_in_a_loop_is_counted() {
 fn the_list_tells_what_each_protocol_promises_and_how_that_is_checked() {
     let ran = concord(&folder("list"), &["sim", "--list"]);
     assert_eq!(ran.code, 0, "{ran:?}");
-    for protocol in PROTOCOLS {
+    let protocols = [&PROTOCOLS[..], &["counter", "causal"]].concat();
+    for protocol in &protocols {
         assert!(ran.out.contains(&format!("{protocol}: ")), "{}", ran.out);
     }
-    assert_eq!(ran.out.matches("promises: ").count(), PROTOCOLS.len());
-    assert_eq!(ran.out.matches("checked:  ").count(), PROTOCOLS.len());
+    assert_eq!(ran.out.matches("promises: ").count(), protocols.len());
+    assert_eq!(ran.out.matches("checked:  ").count(), protocols.len());
 }
 
 #[test]

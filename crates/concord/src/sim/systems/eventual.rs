@@ -86,7 +86,9 @@ impl System for Eventual {
             .and_then(|config| config.page_bytes_max(limits.page_bytes_max))
             .and_then(|config| config.requests_max(limits.requests_max))
             .and_then(|config| config.checkpoint_changes(limits.checkpoint_changes))
-            .map_err(BadInput::new)?;
+            .map_err(BadInput::new)?
+            // The clients send deletes with any context, and each must spare what it has not seen.
+            .allow_empty_deletes(true);
         match limits.purge_interval_ms {
             0 => Ok(config),
             millis => {
