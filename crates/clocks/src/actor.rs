@@ -3,6 +3,7 @@
 use core::fmt;
 
 use crate::ClockError;
+use crate::text::{Form, Name};
 
 /// An actor in one of its lives.
 ///
@@ -73,6 +74,6 @@ impl<I> Actor<I> {
 /// `id#incarnation`.
 impl<I: fmt::Display> fmt::Display for Actor<I> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}#{}", self.id, self.incarnation)
+        write!(f, "{}#{}", Name(&self.id, Form::Alone), self.incarnation)
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! An [`HlcStamp`] is a number near 2^57 by default. **JavaScript rounds a JSON number above 2^53**, without
 //! an error: two stamps become equal, and the rounded one is a valid earlier stamp. As text, `"1020+1"`, it
-//! comes back unchanged.
+//! comes back unchanged. **This text does not sort**: where stamps are compared as strings, use
+//! [`as_sortable_text`](crate::as_sortable_text).
 //!
 //! Both forms are read, here and by default, so the two sides of a connection can change one after the other.
 //! A binary format gets the number.

@@ -9,6 +9,7 @@ use core::fmt;
 use core::num::NonZeroU64;
 
 use crate::ClockError;
+use crate::text::{Form, Name};
 
 /// Events of one actor in a row: those after number `after`, up to and with number `last`.
 ///
@@ -101,7 +102,7 @@ impl<A> Span<A> {
 impl<A: fmt::Display> fmt::Display for Span<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let first = self.after.saturating_add(1);
-        write!(f, "{}:{first}-{}", self.actor, self.last)
+        write!(f, "{}:{first}-{}", Name(&self.actor, Form::Span), self.last)
     }
 }
 

@@ -3,6 +3,8 @@
 use core::fmt;
 use core::num::NonZeroU64;
 
+use crate::text::{Form, Name};
+
 /// One event: the actor at which it happened, and the actor's number for it, 1 for the first.
 ///
 /// A counter of 0 means "no event" everywhere in this crate, so it cannot be written here: a dot
@@ -72,6 +74,6 @@ impl<A> Dot<A> {
 /// `actor:counter`.
 impl<A: fmt::Display> fmt::Display for Dot<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.actor, self.counter)
+        write!(f, "{}:{}", Name(&self.actor, Form::Counter), self.counter)
     }
 }

@@ -269,6 +269,10 @@ pub enum Defect {
     NotAllowed,
     /// A text is not what a value of this type prints.
     NotPrinted,
+    /// In a text, a counter is followed by another entry without a comma between them.
+    MissingComma,
+    /// In a text, a name in quotes is not exactly one string with valid escapes.
+    BadQuotes,
 }
 
 impl fmt::Display for ClockError {
@@ -391,7 +395,9 @@ impl fmt::Display for Defect {
             Self::NotCanonical => "the value is not in its canonical form",
             Self::UnknownTag => "nothing known begins like this",
             Self::NotAllowed => "no value has such a part",
-            Self::NotPrinted => "no value prints such a text",
+            Self::NotPrinted => "expected the form that `Display` prints for this type",
+            Self::MissingComma => "expected a comma after the counter, or quotes around the name",
+            Self::BadQuotes => "expected one quoted name, with the escapes of JSON",
         })
     }
 }

@@ -10,6 +10,7 @@
 use core::fmt;
 
 use crate::ClockError;
+use crate::text::{Form, Name};
 
 /// Lamport's logical clock: one 64-bit counter per process.
 ///
@@ -180,6 +181,6 @@ impl<A> LamportStamp<A> {
 /// `time@actor`.
 impl<A: fmt::Display> fmt::Display for LamportStamp<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}@{}", self.time, self.actor)
+        write!(f, "{}@{}", self.time, Name(&self.actor, Form::Alone))
     }
 }

@@ -90,6 +90,9 @@ mod serial;
 #[cfg(feature = "serde")]
 pub mod as_text;
 
+#[cfg(feature = "serde")]
+pub mod as_sortable_text;
+
 pub mod kernel;
 
 mod counters;

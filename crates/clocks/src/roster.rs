@@ -20,6 +20,7 @@ use alloc::vec::Vec;
 use core::borrow::Borrow;
 use core::fmt;
 
+use crate::text::{Form, Name};
 use crate::{ClockError, Defect, StableCut, VectorClock, kernel};
 
 /// The change that made the roster of an epoch out of the one before.
@@ -484,7 +485,7 @@ impl<A: fmt::Display> fmt::Display for Roster<A> {
         write!(f, "epoch {}:", self.epoch)?;
         for (slot, actor) in self.actors.iter().enumerate() {
             let separator = if slot == 0 { " " } else { ", " };
-            write!(f, "{separator}{actor}")?;
+            write!(f, "{separator}{}", Name(actor, Form::Member))?;
         }
         Ok(())
     }

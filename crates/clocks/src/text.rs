@@ -3,10 +3,12 @@
 //! Text comes from people and from logs, so entries may stand in any order, and spaces around a part are
 //! ignored. An error names the byte at which the text stops making sense.
 //!
-//! Names of actors are printed as they are, without quotes. A name that contains `, ` cannot be read back.
+//! [`name`] has the rules for the names of actors, and for the commas between entries.
 
 mod dots;
 mod itc;
+mod name;
+pub(crate) use name::{Form, Name};
 
 use alloc::vec::Vec;
 use core::str::FromStr;
@@ -52,17 +54,6 @@ impl<'a> Part<'a> {
         Ok(part.cut(open.len_utf8(), open.len_utf8() + inner.len()))
     }
 
-    /// The parts between commas; none of an empty text.
-    fn items(self) -> impl Iterator<Item = Self> {
-        let mut start = 0;
-        let pieces = self.text.split(", ").map(move |piece| {
-            let item = self.cut(start, start + piece.len());
-            start += piece.len() + ", ".len();
-            item
-        });
-        pieces.take(if self.text.is_empty() { 0 } else { usize::MAX })
-    }
-
     /// The parts before and after the last `separator`.
     fn halves(self, separator: char) -> Result<(Self, Self), ClockError> {
         let at = self.text.rfind(separator);
@@ -79,25 +70,38 @@ impl<'a> Part<'a> {
         self.text.parse().map_err(|_| self.error(Defect::TooLarge))
     }
 
-    fn name<A: FromStr>(self) -> Result<A, ClockError> {
-        self.text.parse().map_err(|_| self.error(Defect::NotPrinted))
+    fn counters(self) -> Result<Vec<u64>, ClockError> {
+        let list = self.within('[', ']')?;
+        if list.text.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut start = 0;
+        let counters = list.text.split(',').map(|piece| {
+            let counter = list.cut(start, start + piece.len());
+            start += piece.len() + 1;
+            counter.number()
+        });
+        counters.collect()
     }
 
-    fn counters(self) -> Result<Vec<u64>, ClockError> {
-        self.within('[', ']')?.items().map(Self::number).collect()
+    /// `[1, 0, 4]` in `epoch_default`, or `epoch 3: [1, 0, 4]`.
+    fn clock(self, epoch_default: u64) -> Result<VectorClock, ClockError> {
+        let has_epoch = self.text.trim_start().starts_with("epoch ");
+        let (epoch, list) = if has_epoch { self.epoch()? } else { (epoch_default, self) };
+        VectorClock::from_vec(epoch, list.counters()?)
     }
 
     fn dot<A: FromStr>(self) -> Result<Dot<A>, ClockError> {
         let (actor, counter) = self.halves(':')?;
         let zero = counter.error(Defect::ZeroCounter);
-        Dot::new(actor.name()?, counter.number()?).ok_or(zero)
+        Dot::new(actor.name(Form::Counter)?, counter.number()?).ok_or(zero)
     }
 
     fn vector<A: FromStr + Ord + Clone>(self) -> Result<VersionVector<A>, ClockError> {
-        let entries = self.within('{', '}')?.items();
+        let entries = self.within('{', '}')?.items(Form::Counter);
         let pairs = entries.map(|entry| {
             let (actor, counter) = entry.halves(':')?;
-            Ok((actor.name()?, counter.number()?))
+            Ok((actor.name(Form::Counter)?, counter.number()?))
         });
         VersionVector::from_pairs(pairs.collect::<Result<Vec<_>, ClockError>>()?)
     }
@@ -115,7 +119,7 @@ impl<'a> Part<'a> {
     }
 }
 
-/// As printed: `milliseconds+count`.
+/// As printed: `milliseconds+count`, also in the fixed width of `{:#}`.
 ///
 /// ```
 /// use clocks::{ClockError, Defect, HlcStamp};
@@ -165,7 +169,7 @@ impl<A: FromStr> FromStr for LamportStamp<A> {
         let whole = Part::whole(text);
         let at = text.find('@').ok_or(whole.error(Defect::NotPrinted))?;
         let (time, actor) = (whole.cut(0, at), whole.cut(at + 1, text.len()));
-        Ok(Self::new(time.number()?, actor.name()?))
+        Ok(Self::new(time.number()?, actor.name(Form::Alone)?))
     }
 }
 
@@ -202,14 +206,16 @@ impl<I: FromStr> FromStr for Actor<I> {
 
     fn from_str(text: &str) -> Result<Self, ClockError> {
         let (id, incarnation) = Part::whole(text).halves('#')?;
-        let (id, incarnation) = (id.name()?, incarnation.number()?);
+        let (id, incarnation) = (id.name(Form::Alone)?, incarnation.number()?);
         Ok(Self { id, incarnation })
     }
 }
 
 /// As printed: `{a:1, b:4}`, in any order. A counter of 0 means that there is no event.
 ///
-/// A name that contains `, ` cannot be read back.
+/// The space after a comma is optional. A name may be in double or single quotes, with the escapes of JSON, so the
+/// clocks in the logs of ShiViz and GoVector are read too. A name needs quotes if it contains `, `, or `:digits` before
+/// a comma, a semicolon or whitespace, or if it begins or ends with whitespace. `Display` adds them.
 ///
 /// # Errors
 ///
@@ -220,8 +226,9 @@ impl<I: FromStr> FromStr for Actor<I> {
 ///
 /// let vector: VersionVector<String> = "{bob:2, alice:1}".parse()?;
 /// assert_eq!(vector.to_string(), "{alice:1, bob:2}");
-/// let refused = ClockError::Malformed { offset: 8, defect: Defect::NotPrinted };
-/// assert_eq!("{bob:2, alice}".parse::<VersionVector<String>>(), Err(refused));
+/// assert_eq!(r#"{"alice":1,"bob":2}"#.parse(), Ok(vector));
+/// let refused = ClockError::Malformed { offset: 6, defect: Defect::MissingComma };
+/// assert_eq!("{bob:2; alice:1}".parse::<VersionVector<String>>(), Err(refused));
 /// # Ok::<(), ClockError>(())
 /// ```
 impl<A: FromStr + Ord + Clone> FromStr for VersionVector<A> {
@@ -253,7 +260,10 @@ impl<A: FromStr + Ord + Clone> FromStr for NamedClock<A> {
 /// As printed: `epoch 4: a, b`, the actors in any order.
 ///
 /// The text does not say which roster this one followed, so it is read as a first one, as by
-/// [`Roster::new`]. A name that contains `, ` cannot be read back.
+/// [`Roster::new`].
+///
+/// **Separate bare names by a comma and a space.** A bare name may contain a comma, as `thread[x,5,main]` does, so
+/// `epoch 4: a,b` has one member, and prints as `epoch 4: "a,b"`. Quotes work as in a [`VersionVector`].
 ///
 /// # Errors
 ///
@@ -271,12 +281,43 @@ impl<A: FromStr + Ord + Clone> FromStr for Roster<A> {
 
     fn from_str(text: &str) -> Result<Self, ClockError> {
         let (epoch, actors) = Part::whole(text).epoch()?;
-        let actors = actors.items().map(Part::name);
+        let actors = actors.items(Form::Member).enumerate().map(|(index, actor)| {
+            // The empty name sorts first. Anywhere else it is a surplus comma.
+            if index > 0 && actor.text.is_empty() {
+                return Err(actor.error(Defect::NotPrinted));
+            }
+            actor.name(Form::Member)
+        });
         Self::new(epoch, actors.collect::<Result<Vec<A>, _>>()?)
     }
 }
 
-/// As printed: `[1, 0, 4]`, in epoch 0, which is not part of the text.
+impl<A> Roster<A> {
+    /// Parses a clock of this roster. Text without an epoch, as `Display` prints it, gets the epoch of the roster.
+    ///
+    /// # Errors
+    ///
+    /// [`ClockError::Malformed`]; [`ClockError::TooManySlots`]; [`ClockError::EpochMismatch`] if the text names another
+    /// epoch; [`ClockError::UnknownSlot`] if it has an event in a slot that the roster does not have.
+    ///
+    /// ```
+    /// let roster = clocks::Roster::new(4, ["a", "b"])?;
+    /// let mut clock = roster.clock();
+    /// clock.tick(1)?;
+    /// assert_eq!(roster.parse_clock(&clock.to_string())?, clock);
+    /// assert!(roster.parse_clock("epoch 3: [0, 1]").is_err());
+    /// # Ok::<(), clocks::ClockError>(())
+    /// ```
+    pub fn parse_clock(&self, text: &str) -> Result<VectorClock, ClockError> {
+        let mut clock = self.clock();
+        clock.merge(&Part::whole(text).clock(self.epoch())?)?;
+        Ok(clock)
+    }
+}
+
+/// As `{:#}` prints it, `epoch 3: [1, 0, 4]`, or as `{}` prints it, `[1, 0, 4]`.
+///
+/// Text without an epoch is read in epoch 0. [`Roster::parse_clock`] reads it in the epoch of a roster.
 ///
 /// # Errors
 ///
@@ -286,13 +327,15 @@ impl<A: FromStr + Ord + Clone> FromStr for Roster<A> {
 /// use clocks::VectorClock;
 ///
 /// assert_eq!("[1, 0, 4]".parse(), VectorClock::from_counters(&[1, 0, 4]));
-/// assert!("[1, 0, 4".parse::<VectorClock>().is_err());
+/// let clock = clocks::Roster::new(3, ["a", "b"])?.clock();
+/// assert_eq!(format!("{clock:#}").parse(), Ok(clock));
+/// # Ok::<(), clocks::ClockError>(())
 /// ```
 impl FromStr for VectorClock {
     type Err = ClockError;
 
     fn from_str(text: &str) -> Result<Self, ClockError> {
-        Self::from_counters(&Part::whole(text).counters()?)
+        Part::whole(text).clock(0)
     }
 }
 

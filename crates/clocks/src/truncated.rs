@@ -14,6 +14,7 @@ use alloc::vec::Vec;
 use core::cmp::{Ordering, Reverse};
 use core::fmt;
 
+use crate::text::{Form, Name};
 use crate::{Causality, Dot, VersionVector};
 
 /// A version vector cut to a limit: some of its entries, and how many are missing.
@@ -315,7 +316,7 @@ impl<A: fmt::Display> fmt::Display for Truncated<A> {
         f.write_str("{")?;
         let mut separator = "";
         for (actor, counter) in self.iter() {
-            write!(f, "{separator}{actor}:{counter}")?;
+            write!(f, "{separator}{}:{counter}", Name(actor, Form::Counter))?;
             separator = ", ";
         }
         if !self.is_complete() {

@@ -610,9 +610,15 @@ impl fmt::Debug for VectorClock {
     }
 }
 
-/// The counters in the order of the slots, such as `[1, 0, 4]`. The epoch is not shown.
+/// The counters in the order of the slots, such as `[1, 0, 4]`.
+///
+/// `{:#}` adds the epoch, as in `epoch 3: [1, 0, 4]`. Use it for text that is parsed again: `parse` reads text without an
+/// epoch in epoch 0.
 impl fmt::Display for VectorClock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if f.alternate() {
+            write!(f, "epoch {}: ", self.epoch)?;
+        }
         f.write_str("[")?;
         for (slot, counter) in self.iter() {
             let separator = if slot == 0 { "" } else { ", " };

@@ -17,7 +17,7 @@ use crate::ClockError;
 ///
 /// Every 64-bit number is a stamp, so [`from_u64`](Self::from_u64) and decoding cannot fail. 8 bytes,
 /// in memory and on the wire. JavaScript rounds such a number in JSON: write it there as text, with the
-/// feature `serde` and `#[serde(with = "clocks::as_text")]`.
+/// feature `serde` and `#[serde(with = "clocks::as_sortable_text")]`.
 ///
 /// Source: Kulkarni, Demirbas, Madappa, Avva and Leone, "Logical Physical Clocks and Consistent
 /// Snapshots in Globally Distributed Databases" (2014), on compact timestamping.
@@ -171,9 +171,23 @@ impl HlcStamp {
     }
 }
 
-/// `milliseconds+count`.
+/// `milliseconds+count`. This text does not sort; that of `{:#}` has a fixed width, and sorts as the stamps do.
+///
+/// ```
+/// let stamp = clocks::HlcStamp::new(1_020, 2)?;
+/// assert_eq!(format!("{stamp}"), "1020+2");
+/// assert_eq!(format!("{stamp:#}"), "000000000001020+00002");
+/// assert_eq!(format!("{stamp:#}").parse(), Ok(stamp));
+/// # Ok::<(), clocks::ClockError>(())
+/// ```
 impl fmt::Display for HlcStamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}+{}", self.physical_ms(), self.logical())
+        let (physical_ms, logical) = (self.physical_ms(), self.logical());
+        if f.alternate() {
+            // The digits of 2^48 - 1 and of 2^16 - 1.
+            write!(f, "{physical_ms:015}+{logical:05}")
+        } else {
+            write!(f, "{physical_ms}+{logical}")
+        }
     }
 }

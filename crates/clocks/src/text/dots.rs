@@ -3,8 +3,8 @@
 use alloc::vec::Vec;
 use core::str::FromStr;
 
-use super::Part;
-use crate::{ClockError, Defect, Dot, DotContext, DotSet, DottedVersionVector, Span};
+use super::{Form, Part};
+use crate::{ClockError, Defect, DotContext, DotSet, DottedVersionVector, Span};
 
 /// As printed: `actor:first-last`.
 ///
@@ -32,17 +32,15 @@ impl Part<'_> {
         let after = first.number()?.checked_sub(1);
         let after = after.ok_or(first.error(Defect::ZeroCounter))?;
         let is_empty = last.error(Defect::NotPrinted);
-        Span::new(actor.name()?, after, last.number()?).ok_or(is_empty)
+        Span::new(actor.name(Form::Span)?, after, last.number()?).ok_or(is_empty)
     }
 
     fn spans<A: FromStr>(self) -> Result<Vec<Span<A>>, ClockError> {
-        self.within('{', '}')?.items().map(Self::span).collect()
+        self.within('{', '}')?.items(Form::Span).map(Self::span).collect()
     }
 }
 
 /// As printed: `{a:1-3, a:5-5, b:1-1}`, in any order; spans may overlap.
-///
-/// A name that contains `, ` cannot be read back.
 ///
 /// # Errors
 ///
@@ -89,8 +87,6 @@ impl<A: FromStr + Ord + Clone> FromStr for DotContext<A> {
 
 /// As printed: `(a:4, {a:2, b:1})`, the dot and its past.
 ///
-/// A name that contains `, ` cannot be read back.
-///
 /// # Errors
 ///
 /// [`ClockError::Malformed`], [`ClockError::DuplicateActor`], and [`ClockError::DotInPast`].
@@ -109,10 +105,7 @@ impl<A: FromStr + Ord + Clone> FromStr for DottedVersionVector<A> {
 
     fn from_str(text: &str) -> Result<Self, ClockError> {
         let inner = Part::whole(text).within('(', ')')?;
-        let at = inner.text.find(", {");
-        let at = at.ok_or(inner.error(Defect::NotPrinted))?;
-        let dot: Dot<A> = inner.cut(0, at).dot()?;
-        let past = inner.cut(at + ", ".len(), inner.text.len()).vector()?;
-        Self::new(dot, past).map_err(|refused| refused.error)
+        let (dot, past) = inner.entry_and_rest().ok_or(inner.error(Defect::NotPrinted))?;
+        Self::new(dot.dot()?, past.vector()?).map_err(|refused| refused.error)
     }
 }

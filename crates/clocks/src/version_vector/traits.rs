@@ -8,6 +8,7 @@ use core::hash::{Hash, Hasher};
 use super::VersionVector;
 use super::iter::{VersionVectorIntoIter, VersionVectorIter};
 use crate::Dot;
+use crate::text::{Form, Name};
 
 /// Joins with every dot: the least vector that contains the events of this one, and the dots.
 ///
@@ -124,13 +125,13 @@ impl<A: fmt::Debug> fmt::Debug for VersionVector<A> {
     }
 }
 
-/// The actors with their counters, such as `{a:1, b:4}`.
+/// The actors with their counters, such as `{a:1, b:4}`. A name is quoted if `parse` could not read it otherwise.
 impl<A: fmt::Display> fmt::Display for VersionVector<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("{")?;
         for (index, (actor, counter)) in self.iter().enumerate() {
             let separator = if index == 0 { "" } else { ", " };
-            write!(f, "{separator}{actor}:{counter}")?;
+            write!(f, "{separator}{}:{counter}", Name(actor, Form::Counter))?;
         }
         f.write_str("}")
     }

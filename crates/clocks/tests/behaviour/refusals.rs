@@ -271,7 +271,9 @@ fn every_defect_says_what_is_wrong() {
             (D::NotCanonical, "the value is not in its canonical form"),
             (D::UnknownTag, "nothing known begins like this"),
             (D::NotAllowed, "no value has such a part"),
-            (D::NotPrinted, "no value prints such a text"),
+            (D::NotPrinted, "expected the form that `Display` prints for this type"),
+            (D::MissingComma, "expected a comma after the counter, or quotes around the name"),
+            (D::BadQuotes, "expected one quoted name, with the escapes of JSON"),
         ],
     );
 }

@@ -141,3 +141,142 @@ fn other_text_is_refused_where_it_goes_wrong() {
     assert_eq!(roster("4: 1, 2"), refused(0, Defect::NotPrinted));
     assert_eq!(roster("epoch 4: 1, x"), refused(12, Defect::NotPrinted));
 }
+
+fn vector(pairs: &[(&str, u64)]) -> VersionVector<String> {
+    VersionVector::from_pairs(pairs.iter().map(|&(name, counter)| (name.to_owned(), counter)))
+        .unwrap()
+}
+
+fn roster(names: &[&str]) -> Roster<String> {
+    Roster::new(4, names.iter().map(ToString::to_string)).unwrap()
+}
+
+/// <https://github.com/syncany/syncany/issues/123>
+#[test]
+fn a_comma_after_a_counter_ends_an_entry_whatever_follows() {
+    for gap in ["", " ", "\t", "\n", "\r\n  ", "\u{a0}"] {
+        let expected = vector(&[("alice", 3), ("bob", 1)]);
+        assert_eq!(format!("{{alice:3,{gap}bob:1}}").parse(), Ok(expected.clone()));
+        assert_eq!(format!("{{alice :{gap}3{gap},bob: 1}}").parse(), Ok(expected));
+        assert_eq!(format!("[1,{gap}0,4]").parse(), VectorClock::from_counters(&[1, 0, 4]));
+        let set: DotSet<String> = format!("{{a:1-3,{gap}b:2-2}}").parse().unwrap();
+        assert_eq!(set.to_string(), "{a:1-3, b:2-2}");
+        let write: DottedVersionVector<String> = format!("(a:4,{gap}{{a:2,b:1}})").parse().unwrap();
+        assert_eq!(write.to_string(), "(a:4, {a:2, b:1})");
+        assert_eq!(format!("epoch 4: h:1,{gap}h:2").parse(), Ok(roster(&["h:1", "h:2"])));
+    }
+}
+
+#[test]
+fn entries_without_a_comma_are_rejected_and_not_fused() {
+    let missing = |offset| Some(ClockError::Malformed { offset, defect: Defect::MissingComma });
+    for gap in [";", "; ", " ", "\t", "\n", "\u{a0}"] {
+        assert_eq!(format!("{{a:3{gap}b:1}}").parse::<VersionVector<String>>().err(), missing(4));
+        assert_eq!(format!("{{a:1-3{gap}b:1-1}}").parse::<DotSet<String>>().err(), missing(6));
+        assert_eq!(format!("epoch 4: h:1{gap}h:2").parse::<Roster<String>>().err(), missing(12));
+    }
+    assert_eq!("a:3,b:1".parse::<Dot<String>>().err(), missing(3));
+    assert_eq!(r#"{"a":3 "b":1}"#.parse::<VersionVector<String>>().ok(), None);
+    assert_eq!("{a, b:1}".parse::<VersionVector<String>>().ok(), None);
+    assert_eq!("epoch 4: h:1,".parse::<Roster<String>>().ok(), None);
+}
+
+/// <https://github.com/DistributedClocks/shiviz/issues/70>
+#[test]
+fn quotes_are_not_part_of_a_name() {
+    let expected = vector(&[("alice", 3), ("bob", 1)]);
+    for text in [r#"{"alice":3, "bob":1}"#, r#"{"bob" : 1,"alice":3}"#, "{'alice': 3, bob: 1}"] {
+        assert_eq!(text.parse(), Ok(expected.clone()), "{text}");
+    }
+    let text = r#"{"a:1, b":2,"\u00fc\ud83d\ude00\/\"\n":1}"#;
+    assert_eq!(text.parse(), Ok(vector(&[("a:1, b", 2), ("ü😀/\"\n", 1)])));
+    assert_eq!(r#"epoch 4: "a","b, c" ,d"#.parse(), Ok(roster(&["a", "b, c", "d"])));
+    assert_eq!(r#"{"7":1}"#.parse(), VersionVector::from_pairs([(7_u8, 1)]));
+    for name in [r#""a" "b""#, r#""\x""#, r#""\ud83d""#, r#""\u12""#, r#"\"a\""#] {
+        let rejected = ClockError::Malformed { offset: 1, defect: Defect::BadQuotes };
+        assert_eq!(format!("{{{name}:1}}").parse::<VersionVector<String>>(), Err(rejected));
+    }
+}
+
+#[test]
+fn bare_names_that_earlier_releases_printed_keep_their_value() {
+    let names = [
+        "thread[x,5,main]",
+        "10.0.0.1:2379",
+        "a,b",
+        "a,",
+        "a;b",
+        "a b",
+        "",
+        "o'b",
+        "a:1-2,b",
+        "\"a",
+    ];
+    for name in names {
+        assert_eq!(format!("{{{name}:3, z:1}}").parse(), Ok(vector(&[(name, 3), ("z", 1)])));
+        assert_eq!(format!("epoch 4: {name}, z").parse(), Ok(roster(&[name, "z"])));
+    }
+    assert_eq!("a, b:3".parse(), Ok(Dot::new("a, b".to_owned(), 3).unwrap()));
+    let write: DottedVersionVector<String> = "(a, b:3, {})".parse().unwrap();
+    assert_eq!(write.to_string(), r#"("a, b":3, {})"#);
+    assert_eq!("7@h:1 x".parse(), Ok(LamportStamp::new(7, "h:1 x".to_owned())));
+    let bare = vector(&[("10.0.0.1:2379", 3), ("thread[x,5,main]", 10)]);
+    assert_eq!(bare.to_string(), "{10.0.0.1:2379:3, thread[x,5,main]:10}");
+    assert_eq!(roster(&["a,b"]).to_string(), r#"epoch 4: "a,b""#);
+}
+
+#[test]
+fn any_name_is_read_back() {
+    let pieces = [
+        "a", "1", ":", ":2", "-3", ",", ", ", " ", ";", "\"", "'", "\\", "\n", "\u{1}", "\u{a0}",
+        "{", "}", "#", "@",
+    ];
+    for seed in 0..3_000 {
+        let mut g = Gen::from_size_and_seed(12, seed);
+        let mut name = || -> String {
+            (0..u8::arbitrary(&mut g) % 6).map(|_| *g.choose(&pieces).unwrap()).collect()
+        };
+        let (one, other) = (name(), name());
+        if one == other {
+            continue;
+        }
+        let past = vector(&[(&one, 1), (&other, 2)]);
+        comes_back(past.clone());
+        comes_back(roster(&[&one, &other]));
+        comes_back(DottedVersionVector::new(Dot::new(one.clone(), 3).unwrap(), past).unwrap());
+        comes_back(LamportStamp::new(7, one.clone()));
+        let actors = [one.clone(), other.clone()].map(|id| (Actor::new(id, 2), 1));
+        comes_back(VersionVector::from_pairs(actors).unwrap());
+        let spans = [one, other].map(|name| Span::new(name, 1, 3).unwrap());
+        comes_back(DotSet::from_spans(spans).unwrap());
+    }
+}
+
+#[test]
+fn the_clock_of_a_roster_is_read_back_in_its_epoch() {
+    let roster = roster(&["a", "b"]);
+    let mut clock = roster.clock();
+    clock.tick(0).unwrap();
+    assert_eq!(format!("{clock:#}"), "epoch 4: [1, 0]");
+    assert_eq!(format!("{clock:#}").parse(), Ok(clock.clone()));
+    for text in ["[1, 0]", "epoch 4: [1, 0]", "[1]", "[1, 0, 0]"] {
+        assert_eq!(roster.parse_clock(text), Ok(clock.clone()));
+        assert_eq!(roster.parse_clock(text).unwrap().slots(), 2);
+    }
+    let mismatch = ClockError::EpochMismatch { own: 4, other: 0 };
+    assert_eq!(roster.parse_clock("epoch 0: [1, 0]"), Err(mismatch));
+    assert_eq!(roster.parse_clock("[0, 0, 1]"), Err(ClockError::UnknownSlot { slot: 2, slots: 2 }));
+}
+
+/// <https://github.com/cachapa/sql_crdt/issues/2>
+#[test]
+fn the_fixed_width_text_of_hybrid_stamps_sorts_as_the_stamps() {
+    let times = [0, 9, 10, 1_700_000_000_000, 10_u64.pow(14) - 1, HlcStamp::PHYSICAL_MS_MAX];
+    let counts = [0, 2, 10, 9_999, u16::MAX];
+    let stamps = times.map(|ms| counts.map(|count| HlcStamp::new(ms, count).unwrap())).concat();
+    let texts: Vec<String> = stamps.iter().map(|stamp| format!("{stamp:#}")).collect();
+    assert!(stamps.is_sorted() && texts.is_sorted(), "{texts:?}");
+    for (stamp, text) in stamps.into_iter().zip(texts) {
+        assert_eq!((text.len(), text.parse()), (21, Ok(stamp)));
+    }
+}

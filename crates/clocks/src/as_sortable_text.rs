@@ -1,0 +1,41 @@
+//! A hybrid stamp as text that sorts in the order of the stamps: `#[serde(with = "clocks::as_sortable_text")]`.
+//!
+//! The text has a fixed width of 21 bytes, as `format!("{stamp:#}")` prints it. Use it where stamps are compared as
+//! strings: in JavaScript, in a text column of SQL, in file names. The shorter text of [`as_text`](crate::as_text) does
+//! not sort, because `"1020+10"` comes before `"1020+2"`.
+//!
+//! Both texts and the number are read. A binary format gets the number.
+//!
+//! ```
+//! use clocks::HlcStamp;
+//!
+//! #[derive(serde::Serialize, serde::Deserialize)]
+//! struct Row {
+//!     #[serde(with = "clocks::as_sortable_text")]
+//!     written: HlcStamp,
+//! }
+//!
+//! let row = Row { written: HlcStamp::new(1_020, 2)? };
+//! let json = serde_json::to_string(&row)?;
+//! assert_eq!(json, r#"{"written":"000000000001020+00002"}"#);
+//! assert_eq!(serde_json::from_str::<Row>(&json)?.written, row.written);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+use serde::{Serialize, Serializer};
+
+use crate::HlcStamp;
+pub use crate::as_text::deserialize;
+
+/// Writes the text of fixed width; a binary format gets the number.
+///
+/// # Errors
+///
+/// Those of the format.
+pub fn serialize<S: Serializer>(stamp: &HlcStamp, serializer: S) -> Result<S::Ok, S::Error> {
+    if serializer.is_human_readable() {
+        serializer.collect_str(&format_args!("{stamp:#}"))
+    } else {
+        stamp.serialize(serializer)
+    }
+}
