@@ -161,12 +161,25 @@ fn zone_of(entry: &Entry<'_>, zones: &mut Vec<Zone>) -> Result<usize, PlanError>
     if let Some(place) = zones.iter().position(|zone| zone.name == name) {
         return Ok(place);
     }
+    // A typing error would add a zone, and the plan would seem to survive the loss of one.
+    if let Some(Zone { name: other, .. }) =
+        zones.iter().find(|zone| folded(&zone.name) == folded(name))
+    {
+        return Err(entry.wrong(format_args!(
+            "zone {name:?} differs from zone {other:?} only in case or whitespace: use one spelling"
+        )));
+    }
     if zones.len() == ZONES_MAX {
         return Err(entry.wrong(format_args!("there are more than {ZONES_MAX} zones")));
     }
     let (name, failure) = (name.to_owned(), None);
     zones.push(Zone { name, failure });
     Ok(zones.len() - 1)
+}
+
+/// A name in lower case and without whitespace.
+fn folded(name: &str) -> String {
+    name.split_whitespace().collect::<String>().to_lowercase()
 }
 
 /// Reads `[zones]` for the zones that nodes named: the failure probability of each, and the delays between them.

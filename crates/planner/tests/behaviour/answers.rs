@@ -95,3 +95,22 @@ fn ranges_are_not_placed_whatever_the_zones_are() {
     let refused = plan.with_servers(5, None, None).expect_err("zones");
     assert!(refused.to_string().contains("leave out the zones"));
 }
+
+#[test]
+fn zones_that_differ_only_in_case_or_whitespace_are_rejected() {
+    let read = |zone: &str| {
+        let nodes =
+            format!("a = {{ zone = 'eu' }}\nb = {{ zone = 'us' }}\nc = {{ zone = '{zone}' }}");
+        let candidate = "[[candidate]]\nname = 'x'\nreads = 'a*b'\n";
+        Plan::read("plan.toml", &format!("[nodes]\n{nodes}\n{candidate}"))
+    };
+    for zone in ["EU", "eu ", " Eu", "eu\u{a0}", "e u"] {
+        let Err(PlanError::Value { line: 4, message, .. }) = read(zone) else {
+            panic!("{zone:?} is not rejected in its line");
+        };
+        assert!(message.contains("differs from zone \"eu\" only in case"), "{message}");
+    }
+    for zone in ["eu", "eu2", "Asia Pacific"] {
+        assert_eq!(read(zone).err(), None);
+    }
+}
