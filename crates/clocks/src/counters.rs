@@ -7,10 +7,12 @@
 //!
 //! Invariants: every entry beyond the slots is zero, so that an operation can take whole lines. On the heap
 //! there are `start` entries and then whole lines, enough for the slots. That `start` is the start of a
-//! cache line is only a matter of speed: nothing is wrong if an allocation has moved.
+//! cache line is only a matter of speed: nothing is wrong if an allocation has moved. No counter on the heap
+//! exceeds `bound`, which lets AVX2 merge counters below 2^32 with fewer instructions. So there is no mutable access to the
+//! slice: every write is a method that maintains the bound.
 
 use alloc::vec::Vec;
-use core::ops::{Deref, DerefMut};
+use core::ops::Deref;
 use core::slice;
 
 use crate::Causality;
@@ -28,7 +30,7 @@ pub(crate) struct Counters {
 enum Room {
     Inline(Line),
     // A vector, because a boxed slice cannot have spare capacity at its end.
-    Heap { entries: Vec<u64>, start: usize },
+    Heap { entries: Vec<u64>, start: usize, bound: u64 },
 }
 
 impl Counters {
@@ -41,25 +43,68 @@ impl Counters {
             let mut entries: Vec<u64> = Vec::with_capacity(length.saturating_add(SURPLUS));
             let start = entries.as_ptr().align_offset(size_of::<Line>()).min(SURPLUS);
             entries.resize(start.saturating_add(length), 0);
-            Room::Heap { entries, start }
+            Room::Heap { entries, start, bound: 0 }
         };
         Self { slots, room }
     }
 
     pub(crate) fn new(counters: &[u64]) -> Self {
+        Self::bounded(counters, bound_of(counters))
+    }
+
+    /// A copy of `counters`, none of which exceeds `bound`.
+    fn bounded(counters: &[u64], bound: u64) -> Self {
         let mut new = Self::zeros(counters.len());
-        new.copy_from_slice(counters);
+        if let Some(entries) = new.lines_mut().as_flattened_mut().get_mut(..counters.len()) {
+            entries.copy_from_slice(counters);
+        }
+        new.set_bound(|_| bound);
         new
+    }
+
+    /// Sets the counter in `slot`. Nothing happens beyond the slots.
+    #[inline]
+    pub(crate) fn set(&mut self, slot: usize, counter: u64) {
+        let entry = match &mut self.room {
+            _ if slot >= self.slots => None,
+            Room::Inline(line) => line.get_mut(slot),
+            Room::Heap { entries, start, bound } => {
+                *bound |= counter;
+                entries.get_mut(*start + slot)
+            }
+        };
+        if let Some(entry) = entry {
+            *entry = counter;
+        }
+    }
+
+    /// A number that no counter exceeds.
+    #[inline]
+    fn bound(&self) -> u64 {
+        match &self.room {
+            Room::Inline(line) => bound_of(line),
+            Room::Heap { bound, .. } => *bound,
+        }
+    }
+
+    /// Updates the stored bound. Inline counters have none.
+    #[inline]
+    fn set_bound(&mut self, new: impl FnOnce(u64) -> u64) {
+        if let Room::Heap { bound, .. } = &mut self.room {
+            *bound = new(*bound);
+        }
     }
 
     #[inline]
     pub(crate) const fn as_slice(&self) -> &[u64] {
         let entries = match &self.room {
             Room::Inline(line) => line,
-            Room::Heap { entries, start } => match entries.as_slice().split_at_checked(*start) {
-                Some((_, entries)) => entries,
-                None => &[],
-            },
+            Room::Heap { entries, start, .. } => {
+                match entries.as_slice().split_at_checked(*start) {
+                    Some((_, entries)) => entries,
+                    None => &[],
+                }
+            }
         };
         match entries.split_at_checked(self.slots) {
             Some((counters, _)) => counters,
@@ -77,23 +122,29 @@ impl Counters {
     pub(crate) fn lines(&self) -> &[Line] {
         match &self.room {
             Room::Inline(line) => slice::from_ref(line),
-            Room::Heap { entries, start } => {
+            Room::Heap { entries, start, .. } => {
                 entries.get(*start..).unwrap_or_default().as_chunks().0
             }
         }
     }
 
-    /// As [`lines`](Self::lines). Entries beyond the slots must stay zero.
+    /// As [`lines`](Self::lines). Entries beyond the slots must stay zero, and the bound must be maintained.
     #[inline]
     fn lines_mut(&mut self) -> &mut [Line] {
         match &mut self.room {
             Room::Inline(line) => slice::from_mut(line),
-            Room::Heap { entries, start } => {
+            Room::Heap { entries, start, .. } => {
                 let entries = entries.get_mut(*start..).unwrap_or_default();
                 entries.as_chunks_mut().0
             }
         }
     }
+}
+
+/// The bitwise or of all counters: at least their maximum, below the same powers of two, and cheaper.
+#[inline]
+fn bound_of(counters: &[u64]) -> u64 {
+    counters.iter().fold(0, |bound, counter| bound | counter)
 }
 
 /// Up to so many counters, a loop in place takes less time than the call of a vector loop.
@@ -110,15 +161,32 @@ impl Counters {
         };
         match (own.first_chunk_mut::<FEW>(), other.first_chunk::<FEW>()) {
             (Some(own), Some(other)) if self.slots <= FEW => kernel::join_array(own, other),
-            _ => kernel::join_array(own, other),
+            _ => kernel::join_line(own, other),
         }
     }
 
-    /// [`join`](Self::join) where one of them lies on the heap.
+    /// [`join`](Self::join) where at least one of them lies on the heap.
     // Never inlined, so that a merge of few slots takes little room where it stands.
     #[inline(never)]
     fn join_many(&mut self, other: &Self) -> bool {
-        kernel::join_lines(self.lines_mut(), other.lines())
+        if let Room::Heap { entries: own, start: own_start, bound } = &mut self.room
+            && let Room::Heap { entries: other, start: other_start, bound: other_bound } =
+                &other.room
+            && let Some(own) = own.get_mut(*own_start..)
+            && let Some(other) = other.get(*other_start..)
+        {
+            *bound |= other_bound;
+            return kernel::join_lines(own.as_chunks_mut().0, other.as_chunks().0, *bound);
+        }
+        self.join_mixed(other)
+    }
+
+    /// [`join`](Self::join) where only one of them lies on the heap.
+    #[cold]
+    #[inline(never)]
+    fn join_mixed(&mut self, other: &Self) -> bool {
+        self.set_bound(|bound| bound | other.bound());
+        kernel::join_lines(self.lines_mut(), other.lines(), u64::MAX)
     }
 
     /// The order of these counters and those of `other`.
@@ -155,6 +223,7 @@ impl Counters {
 
     /// Makes these counters the join of two others of the same length.
     pub(crate) fn join_into(&mut self, left: &Self, right: &Self) {
+        self.set_bound(|_| left.bound() | right.bound());
         kernel::join_lines_into(self.lines_mut(), left.lines(), right.lines());
     }
 }
@@ -168,20 +237,11 @@ impl Deref for Counters {
     }
 }
 
-impl DerefMut for Counters {
-    #[inline]
-    fn deref_mut(&mut self) -> &mut [u64] {
-        let slots = self.slots;
-        let entries = self.lines_mut().as_flattened_mut();
-        entries.get_mut(..slots).unwrap_or_default()
-    }
-}
-
 impl Clone for Counters {
     fn clone(&self) -> Self {
         match &self.room {
             Room::Inline(line) => Self { slots: self.slots, room: Room::Inline(*line) },
-            Room::Heap { .. } => Self::new(self),
+            Room::Heap { bound, .. } => Self::bounded(self, *bound),
         }
     }
 
@@ -189,6 +249,7 @@ impl Clone for Counters {
     #[inline]
     fn clone_from(&mut self, source: &Self) {
         if self.slots == source.slots {
+            self.set_bound(|_| source.bound());
             self.lines_mut().copy_from_slice(source.lines());
         } else {
             *self = source.clone();
@@ -223,6 +284,27 @@ mod tests {
             let counters = [Counters::zeros(slots), Counters::new(&alloc::vec![7; slots])];
             let aligned = |it: &Counters| it.as_ptr().addr().is_multiple_of(size_of::<Line>());
             assert!(counters.iter().all(aligned), "{slots} slots");
+        }
+    }
+
+    #[test]
+    fn no_write_leaves_a_counter_above_the_bound() {
+        const LARGE: u64 = 1 << 32;
+        let (small, large) = (Counters::new(&[1; 20]), Counters::new(&[LARGE; 20]));
+        assert_eq!((small.bound(), large.bound()), (1, LARGE));
+        let writes: [&dyn Fn(&mut Counters); 7] = [
+            &|own| own.set(19, LARGE),
+            &|own| assert!(own.join(&large)),
+            &|own| assert!(own.join(&Counters::new(&[LARGE]))),
+            &|own| own.join_into(&small, &large),
+            &|own| own.join_into(&large, &small),
+            &|own| own.clone_from(&large),
+            &|own| *own = large.clone(),
+        ];
+        for (index, write) in writes.into_iter().enumerate() {
+            let mut own = small.clone();
+            write(&mut own);
+            assert!(own.contains(&LARGE) && own.bound() >= LARGE, "write {index}");
         }
     }
 

@@ -150,6 +150,24 @@ impl VectorDelta {
     /// Raises the counters of a clock of `epoch`, all or none of them, and returns whether one
     /// changed.
     pub(crate) fn apply_to(&self, epoch: u64, counters: &mut [u64]) -> Result<bool, ClockError> {
+        let mut has_changed = false;
+        for span in self.spans_for(epoch, counters)? {
+            if let Some(own) = counters.get_mut(span.actor)
+                && *own < span.last()
+            {
+                *own = span.last();
+                has_changed = true;
+            }
+        }
+        Ok(has_changed)
+    }
+
+    /// The spans, if all of them can be applied to these counters.
+    pub(crate) fn spans_for(
+        &self,
+        epoch: u64,
+        counters: &[u64],
+    ) -> Result<&[Span<usize>], ClockError> {
         if self.epoch != epoch {
             let (own, other) = (epoch, self.epoch);
             return Err(ClockError::EpochMismatch { own, other });
@@ -160,16 +178,7 @@ impl VectorDelta {
             let known = counters.get(slot).copied();
             span.check_follows(known.ok_or(ClockError::UnknownSlot { slot, slots })?)?;
         }
-        let mut has_changed = false;
-        for span in &self.spans {
-            if let Some(own) = counters.get_mut(span.actor)
-                && *own < span.last()
-            {
-                *own = span.last();
-                has_changed = true;
-            }
-        }
-        Ok(has_changed)
+        Ok(&self.spans)
     }
 
     /// The epoch of the two clocks.

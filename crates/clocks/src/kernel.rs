@@ -172,11 +172,21 @@ pub(crate) fn join(own: &mut [u64], other: &[u64]) -> bool {
     slices::join(find_best(), own, other)
 }
 
-/// [`join`] of whole lines.
-pub(crate) fn join_lines(own: &mut [Line], other: &[Line]) -> bool {
+/// [`join`] of whole lines, in which no entry exceeds `bound`.
+#[inline(always)]
+pub(crate) fn join_lines(own: &mut [Line], other: &[Line], bound: u64) -> bool {
     match best() {
-        Some(target) => target.join(own, other),
+        Some(target) => target.join_bounded(own, other, bound),
         None => first(own, other, Target::join),
+    }
+}
+
+/// [`join`] of one line.
+#[inline(never)]
+pub(crate) fn join_line(own: &mut Line, other: &Line) -> bool {
+    match best() {
+        Some(target) => target.join_line(own, other),
+        None => first(own, other, Target::join_line),
     }
 }
 
@@ -188,7 +198,7 @@ pub(crate) fn join_array<const N: usize>(own: &mut [u64; N], other: &[u64; N]) -
     }
     let (own, own_rest) = own.as_chunks_mut();
     let (other, other_rest) = other.as_chunks();
-    join_lines(own, other) | loops::few(own_rest, other_rest, loops::raise)
+    join_lines(own, other, u64::MAX) | loops::few(own_rest, other_rest, loops::raise)
 }
 
 /// Lowers each entry of `own` to that of `other`, or to zero beyond it. Returns whether one changed.

@@ -143,9 +143,9 @@ impl VectorClock {
     #[inline]
     pub fn tick(&mut self, slot: usize) -> Result<Dot<usize>, ClockError> {
         let slots = self.slots();
-        let counter = self.counters.get_mut(slot).ok_or(ClockError::UnknownSlot { slot, slots })?;
+        let counter = self.counters.get(slot).ok_or(ClockError::UnknownSlot { slot, slots })?;
         let dot = kernel::next(slot, *counter)?;
-        *counter = dot.number();
+        self.counters.set(slot, dot.number());
         Ok(dot)
     }
 
@@ -197,9 +197,7 @@ impl VectorClock {
         let own = self.counters.get(slot).ok_or(ClockError::UnknownSlot { slot, slots })?;
         let dot = kernel::next(slot, (*own).max(remote.get(slot)))?;
         self.counters.join(&remote.counters);
-        if let Some(own) = self.counters.get_mut(slot) {
-            *own = dot.number();
-        }
+        self.counters.set(slot, dot.number());
         Ok(dot)
     }
 
@@ -329,7 +327,14 @@ impl VectorClock {
     /// # Ok::<(), ClockError>(())
     /// ```
     pub fn apply(&mut self, delta: &VectorDelta) -> Result<bool, ClockError> {
-        delta.apply_to(self.epoch, &mut self.counters)
+        let mut has_changed = false;
+        for span in delta.spans_for(self.epoch, &self.counters)? {
+            if self.get(span.actor) < span.last() {
+                self.counters.set(span.actor, span.last());
+                has_changed = true;
+            }
+        }
+        Ok(has_changed)
     }
 
     /// Compares this clock with `other`. O(slots), less for most concurrent clocks.
@@ -489,8 +494,10 @@ impl VectorClock {
         Ok(Self::from_counters(&counters)?.with_epoch(epoch))
     }
 
-    pub(crate) fn counters_mut(&mut self) -> &mut [u64] {
-        &mut self.counters
+    /// Sets the counter in `slot`, for decoders. Nothing happens beyond the width.
+    #[inline]
+    pub(crate) fn set(&mut self, slot: usize, counter: u64) {
+        self.counters.set(slot, counter);
     }
 
     #[cold]

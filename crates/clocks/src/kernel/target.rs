@@ -120,9 +120,25 @@ impl Target {
     }
 
     /// Raises each entry of `own` to that of `other`, as far as both reach. Returns whether one changed.
-    #[inline]
+    #[inline(always)]
     pub(super) fn join(self, own: &mut [Line], other: &[Line]) -> bool {
         call!(self, join(own, other))
+    }
+
+    /// [`join`](Self::join) of entries of which none exceeds `bound`.
+    #[inline(always)]
+    pub(super) fn join_bounded(self, own: &mut [Line], other: &[Line], bound: u64) -> bool {
+        match (self, u32::try_from(bound).is_ok()) {
+            #[cfg(all(feature = "std", target_arch = "x86_64"))]
+            (Self::Avx2(token), true) => avx2::join_small(token, own, other),
+            _ => self.join(own, other),
+        }
+    }
+
+    /// [`join`](Self::join) of one line, without a loop.
+    #[inline(always)]
+    pub(super) fn join_line(self, own: &mut Line, other: &Line) -> bool {
+        call!(self, join_line(own, other))
     }
 
     /// Lowers each entry of `own` to that of `other`, or to zero beyond it. Returns whether one changed.
@@ -166,6 +182,11 @@ impl Target {
 /// The portable loops with the instructions that the whole program is compiled for.
 mod baseline {
     use super::{Line, loops};
+
+    #[inline(never)]
+    pub(super) fn join_line(own: &mut Line, other: &Line) -> bool {
+        loops::join(own, other)
+    }
 
     #[inline(never)]
     pub(super) fn join(own: &mut [Line], other: &[Line]) -> bool {

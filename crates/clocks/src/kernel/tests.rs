@@ -301,3 +301,27 @@ fn the_selected_kernel_is_the_best_that_is_available() {
 fn without_std_the_baseline_is_all_there_is() {
     assert!(Kernel::available().eq([Kernel::Baseline]));
 }
+
+#[test]
+fn bounded_joins_and_joins_of_one_line_are_the_definition() {
+    for target in Kernel::available().map(Target::of) {
+        for bound in [u64::from(u32::MAX), (1 << 33) - 1, u64::MAX] {
+            for (lines, share) in (1..5).flat_map(|lines| (0..4).map(move |share| (lines, share))) {
+                let (own, other) = pair(lines * LINE, lines as u64, share);
+                let cut = |entries: Vec<u64>| entries.iter().map(|it| it & bound).collect();
+                let (own, other): (Vec<u64>, Vec<u64>) = (cut(own), cut(other));
+                let expected: Vec<u64> = own.iter().zip(&other).map(|(a, b)| *a.max(b)).collect();
+                let other = other.as_chunks().0;
+
+                let mut joined = own.clone();
+                let has_changed = target.join_bounded(joined.as_chunks_mut().0, other, bound);
+                assert_eq!((&joined, has_changed), (&expected, own != expected));
+                assert!(!target.join_bounded(joined.as_chunks_mut().0, other, bound));
+
+                let mut line = own.as_chunks().0[0];
+                let has_changed = target.join_line(&mut line, &other[0]);
+                assert_eq!((&line[..], has_changed), (&expected[..LINE], own[..LINE] != line));
+            }
+        }
+    }
+}

@@ -10,15 +10,24 @@
 //! Each loop needs a token of `archmage`, the proof that the processor has the instructions. The loops take
 //! whole lines of eight entries, so that no vector is loaded that was stored in two parts or through a mask:
 //! such a load is slow, and the next merge of a clock reads what the one before has stored.
+//!
+//! They count indices, because `zip` stays a call in a build with `lto = "off"`, and a merge then takes five times as long.
+
+use core::ops::Range;
 
 use archmage::intrinsics::x86_64 as intrinsics;
 use archmage::{X64V2Token, X64V3Token, X64V4Token, arcane};
 
-use super::{Line, loops};
+use super::{LINE, Line, loops};
 
 /// The portable loops, compiled for SSE4.2: it compares signed 64-bit numbers, two at once.
 pub(super) mod sse42 {
     use super::{Line, X64V2Token, arcane, loops};
+
+    #[arcane]
+    pub(in crate::kernel) fn join_line(_: X64V2Token, own: &mut Line, other: &Line) -> bool {
+        loops::join(own, other)
+    }
 
     #[arcane]
     pub(in crate::kernel) fn join(_: X64V2Token, own: &mut [Line], other: &[Line]) -> bool {
@@ -51,14 +60,38 @@ macro_rules! loops_in_vectors {
     ($token:ident, $lanes:literal) => {
         const LANES: usize = $lanes;
 
+        /// The vectors of a line.
+        const VECTORS: Range<usize> = 0..LINE / LANES;
+
+        #[inline(always)]
+        fn vector(line: &Line, index: usize) -> &[u64; LANES] {
+            &line.as_chunks().0[index]
+        }
+
+        #[inline(always)]
+        fn vector_mut(line: &mut Line, index: usize) -> &mut [u64; LANES] {
+            &mut line.as_chunks_mut().0[index]
+        }
+
+        #[arcane]
+        pub(in crate::kernel) fn join_line(_: $token, own: &mut Line, other: &Line) -> bool {
+            let mut changes = none();
+            for at in VECTORS {
+                let (own, other) = (vector_mut(own, at), vector(other, at));
+                let joined = greater(load(own), load(other), &mut changes);
+                store(own, joined);
+            }
+            is_any(changes)
+        }
+
         #[arcane]
         pub(in crate::kernel) fn join(_: $token, own: &mut [Line], other: &[Line]) -> bool {
             let mut changes = none();
-            for (own, other) in own.iter_mut().zip(other) {
-                let (own, other) = (own.as_chunks_mut().0, other.as_chunks().0);
-                for (own, other) in own.iter_mut().zip(other) {
-                    let changed = greater(load(own), load(other), &mut changes);
-                    store(own, changed);
+            for line in 0..own.len().min(other.len()) {
+                for at in VECTORS {
+                    let (own, other) = (vector_mut(&mut own[line], at), vector(&other[line], at));
+                    let joined = greater(load(own), load(other), &mut changes);
+                    store(own, joined);
                 }
             }
             is_any(changes)
@@ -67,11 +100,11 @@ macro_rules! loops_in_vectors {
         #[arcane]
         pub(in crate::kernel) fn meet(_: $token, own: &mut [Line], other: &[Line]) -> bool {
             let mut changes = none();
-            for (own, other) in own.iter_mut().zip(other) {
-                let (own, other) = (own.as_chunks_mut().0, other.as_chunks().0);
-                for (own, other) in own.iter_mut().zip(other) {
-                    let changed = smaller(load(own), load(other), &mut changes);
-                    store(own, changed);
+            for line in 0..own.len().min(other.len()) {
+                for at in VECTORS {
+                    let (own, other) = (vector_mut(&mut own[line], at), vector(&other[line], at));
+                    let met = smaller(load(own), load(other), &mut changes);
+                    store(own, met);
                 }
             }
             is_any(changes)
@@ -84,11 +117,11 @@ macro_rules! loops_in_vectors {
             left: &[Line],
             right: &[Line],
         ) {
-            for ((out, left), right) in out.iter_mut().zip(left).zip(right) {
-                let (left, right) = (left.as_chunks().0, right.as_chunks().0);
-                let out = out.as_chunks_mut().0;
-                for ((out, left), right) in out.iter_mut().zip(left).zip(right) {
-                    store(out, greater(load(left), load(right), &mut none()));
+            for line in 0..out.len().min(left.len()).min(right.len()) {
+                for at in VECTORS {
+                    let (left, right) = (vector(&left[line], at), vector(&right[line], at));
+                    let joined = greater(load(left), load(right), &mut none());
+                    store(vector_mut(&mut out[line], at), joined);
                 }
             }
         }
@@ -96,9 +129,9 @@ macro_rules! loops_in_vectors {
         #[arcane]
         pub(in crate::kernel) fn less(_: $token, left: &[Line], right: &[Line]) -> (bool, bool) {
             let mut less = (none(), none());
-            for (left, right) in left.iter().zip(right) {
-                let (left, right) = (left.as_chunks().0, right.as_chunks().0);
-                for (left, right) in left.iter().zip(right) {
+            for line in 0..left.len().min(right.len()) {
+                for at in VECTORS {
+                    let (left, right) = (vector(&left[line], at), vector(&right[line], at));
                     differ(load(left), load(right), &mut less);
                 }
                 if is_any(less.0) && is_any(less.1) {
@@ -113,13 +146,29 @@ macro_rules! loops_in_vectors {
 /// Four entries at once.
 pub(super) mod avx2 {
     use super::intrinsics::{
-        __m256i, _mm256_blendv_epi8, _mm256_cmpgt_epi64, _mm256_loadu_si256, _mm256_movemask_epi8,
-        _mm256_or_si256, _mm256_set1_epi64x, _mm256_setzero_si256, _mm256_storeu_si256,
-        _mm256_xor_si256,
+        __m256i, _mm256_blendv_epi8, _mm256_cmpgt_epi64, _mm256_loadu_si256, _mm256_max_epu32,
+        _mm256_movemask_epi8, _mm256_or_si256, _mm256_set1_epi64x, _mm256_setzero_si256,
+        _mm256_storeu_si256, _mm256_testz_si256, _mm256_xor_si256,
     };
-    use super::{Line, X64V3Token, arcane};
+    use super::{LINE, Line, Range, X64V3Token, arcane};
 
     loops_in_vectors!(X64V3Token, 4);
+
+    /// [`join`] of entries below 2^32. AVX2 has a maximum of 32-bit numbers, which replaces four instructions.
+    #[arcane]
+    pub(in crate::kernel) fn join_small(_: X64V3Token, own: &mut [Line], other: &[Line]) -> bool {
+        let mut changes = none();
+        for line in 0..own.len().min(other.len()) {
+            for at in VECTORS {
+                let own = vector_mut(&mut own[line], at);
+                let before = load(own);
+                let joined = _mm256_max_epu32(before, load(vector(&other[line], at)));
+                changes = _mm256_or_si256(changes, _mm256_xor_si256(before, joined));
+                store(own, joined);
+            }
+        }
+        _mm256_testz_si256(changes, changes) == 0
+    }
 
     #[target_feature(enable = "avx2")]
     #[inline]
@@ -185,7 +234,7 @@ macro_rules! avx512 {
         $logic:ident, $test:ident
     ) => {
         use super::intrinsics::{$load, $logic, $max, $min, $store, $test, $vector, $zero};
-        use super::{Line, X64V4Token, arcane};
+        use super::{LINE, Line, Range, X64V4Token, arcane};
 
         loops_in_vectors!(X64V4Token, $lanes);
 

@@ -423,12 +423,12 @@ fn decode_changes(base: &VectorClock, input: &mut Reader<'_>) -> Result<VectorCl
     for _ in 0..count {
         let gap = usize::try_from(input.u64()?).ok();
         let slot = gap.and_then(|gap| next.checked_add(gap));
-        let counter = slot.and_then(|slot| stamp.counters_mut().get_mut(slot));
-        let counter = counter.ok_or_else(|| input.malformed_before(Defect::TooLarge))?;
+        let slot = slot.filter(|&slot| slot < stamp.slots());
+        let slot = slot.ok_or_else(|| input.malformed_before(Defect::TooLarge))?;
         let increment = input.u64()?;
-        let raised = counter.checked_add(increment).and_then(|it| it.checked_add(1));
-        *counter = raised.ok_or_else(|| input.malformed_before(Defect::TooLarge))?;
-        next = slot.unwrap_or(next).saturating_add(1);
+        let raised = stamp.get(slot).checked_add(increment).and_then(|it| it.checked_add(1));
+        stamp.set(slot, raised.ok_or_else(|| input.malformed_before(Defect::TooLarge))?);
+        next = slot.saturating_add(1);
     }
     Ok(stamp)
 }

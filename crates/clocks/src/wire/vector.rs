@@ -19,8 +19,8 @@ impl Wire for VectorClock {
         let epoch = input.u64()?;
         let slots = input.count(1, Self::SLOTS_MAX)?;
         let mut clock = Self::zeros(epoch, slots);
-        for counter in clock.counters_mut() {
-            *counter = input.u64()?;
+        for slot in 0..slots {
+            clock.set(slot, input.u64()?);
         }
         Ok(clock)
     }
