@@ -1,26 +1,36 @@
 //! Dense merges under criterion: `cargo bench -p benches --bench vector_clock_merge`.
 //!
-//! The same contenders, laps and checks as the page `cargo xtask bench clocks`, which compares within
-//! one round; criterion runs them one after the other. Times here are of the wall clock and include
-//! one copy of the clock every lap of up to 16 merges, for everybody.
+//! The contenders, laps and checks are those of `cargo xtask bench merge`, and the run ends with its table. Criterion runs
+//! the contenders one after the other. Its times are of the wall clock, and include one copy of the clock for every lap
+//! of up to 16 merges. The table is measured afterwards, in CPU time and in interleaved rounds.
 
+use std::path::Path;
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use benches::clocks::{Chain, Changing, Contender, merge};
-use criterion::{
-    AxisScale, BenchmarkId, Criterion, PlotConfiguration, Throughput, criterion_group,
-    criterion_main,
-};
+use benches::clocks::{Chain, Changing, Contender, Curve, Effort, Plot, merge};
+use benches::{Error, Options, ended, print_line};
+use criterion::{AxisScale, BenchmarkId, Criterion, PlotConfiguration, Throughput};
+
+fn main() -> ExitCode {
+    let mut criterion = Criterion::default().configure_from_args();
+    merges(&mut criterion);
+    criterion.final_summary();
+    // Test runners and profilers start this program too, and expect only criterion's output.
+    let has = |flag: &str| std::env::args().any(|argument| argument.starts_with(flag));
+    let is_measuring =
+        has("--bench") && !["--list", "--test", "--profile-time"].into_iter().any(has);
+    ended(if is_measuring { table() } else { Ok(()) })
+}
+
+fn table() -> Result<(), Error> {
+    let plot = Plot::open(&Path::new(env!("CARGO_TARGET_TMPDIR")).join("merge.svg"))?;
+    let curve = Curve::measure(Effort::of(Options::default()))?;
+    plot.draw(&curve)?;
+    print_line(&curve.table(&plot))
+}
 
 fn merges(criterion: &mut Criterion) {
-    println!("Loops of dense clocks: {}", clocks::kernel::Kernel::selected());
-    if cfg!(not(feature = "minerva")) {
-        println!(
-            "NOT IN THIS BUILD: {}. It states a newer compiler than it needs; add `--features \
-             minerva --ignore-rust-version` to see it.",
-            merge::MINERVA
-        );
-    }
     let mut group = criterion.benchmark_group("vector_clock_merge");
     group
         .warm_up_time(Duration::from_millis(200))
@@ -32,7 +42,7 @@ fn merges(criterion: &mut Criterion) {
         let entries = n as u64;
         group.throughput(Throughput::ElementsAndBytes { elements: entries, bytes: 8 * entries });
         let chain = Chain::new(n, Changing::Half, 1);
-        for mut contender in merge::contenders(&chain) {
+        for mut contender in merge::main_contenders(&chain) {
             assert_eq!(contender.answer(), chain.end, "{}", contender.name());
             let id = BenchmarkId::new(contender.name(), n);
             group.bench_function(id, |bencher| {
@@ -53,6 +63,3 @@ fn time_of(contender: &mut Contender, merges: u64) -> Duration {
     let share = merges as f64 / (laps * contender.operations()) as f64;
     start.elapsed().mul_f64(share)
 }
-
-criterion_group!(benches, merges);
-criterion_main!(benches);

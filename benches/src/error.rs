@@ -91,8 +91,22 @@ pub fn ended(result: Result<(), Error>) -> ExitCode {
 }
 
 /// Writes a line to standard output.
-pub(crate) fn print_line(text: &str) -> Result<(), Error> {
+///
+/// # Errors
+///
+/// [`Error::Closed`], [`Error::Output`].
+pub fn print_line(text: &str) -> Result<(), Error> {
     write_line(io::stdout(), text)
+}
+
+/// Writes a row to standard output, as one line of JSON.
+///
+/// # Errors
+///
+/// [`Error::Closed`], [`Error::Output`].
+pub fn print_json(row: &impl serde::Serialize) -> Result<(), Error> {
+    let line = serde_json::to_string(row).map_err(|error| Error::Output { why: error.to_string() });
+    print_line(&line?)
 }
 
 /// Writes a line of prose to standard error, which may well be closed.

@@ -1,10 +1,12 @@
 #![doc = include_str!("../README.md")]
 
+#[cfg(feature = "suite")]
 mod compare;
+#[cfg(feature = "suite")]
 pub use compare::{Comparison, Cost, Rate, interleave};
 
 mod error;
-pub use error::{Error, ended};
+pub use error::{Error, ended, print_json, print_line};
 
 mod measure;
 pub use measure::{Sample, Usage, cpu_ns, measure};
@@ -12,21 +14,27 @@ pub use measure::{Sample, Usage, cpu_ns, measure};
 mod options;
 pub use options::Options;
 
+#[cfg(feature = "suite")]
 mod report;
+#[cfg(feature = "suite")]
 pub use report::Report;
 
 mod spread;
 pub use spread::Spread;
 
+#[cfg(feature = "suite")]
 pub mod cap_model;
 
 pub mod clocks;
 
+#[cfg(feature = "suite")]
 pub mod consistency;
 
+#[cfg(feature = "suite")]
 pub mod raft;
 
 #[cfg(feature = "serve")]
 pub mod serve;
 
+#[cfg(feature = "suite")]
 pub mod simulator;

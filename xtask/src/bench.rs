@@ -16,9 +16,13 @@ const MADSIM_PROGRAM: &str = "CONCORD_BENCH_MADSIM";
 /// Tells the benchmark `serve` where the server is.
 const SERVER_PROGRAM: &str = "CONCORD_BENCH_SERVER";
 
+/// The benchmarks that show the project's targets only on request.
+const WITH_TARGETS: [&str; 2] = ["merge", "clocks"];
+
 /// `cargo xtask bench`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Examples: cargo xtask bench simulator --quick
+#[command(after_help = "Examples: cargo xtask bench merge
+          cargo xtask bench simulator --quick
           cargo xtask bench clocks -- --samples 3 --svg merge.svg
           cargo xtask bench clocks -- --help")]
 pub(crate) struct Args {
@@ -30,6 +34,9 @@ pub(crate) struct Args {
     /// One JSON object a result on standard output.
     #[arg(long)]
     json: bool,
+    /// Compare `merge` or `clocks` with the project's own targets.
+    #[arg(long)]
+    targets: bool,
     /// List the benchmarks.
     #[arg(long)]
     list: bool,
@@ -73,8 +80,12 @@ pub(crate) fn run(args: &Args) -> Answer {
 }
 
 fn benchmark(workspace: &Workspace, name: &str, args: &Args) -> Command {
-    let mut command = workspace.cargo(&["run", "--profile", "measured", "--package", "benches"]);
+    // The profile `bench` optimises only the code that a merge runs.
+    let profile = if name == "merge" { "bench" } else { "measured" };
+    let mut command = workspace.cargo(&["run", "--profile", profile, "--package", "benches"]);
     match name {
+        // Its peers are in every build.
+        "merge" => &mut command,
         // One of its peers states a newer compiler than it needs.
         "clocks" => command.args(["--features", "peers,minerva", "--ignore-rust-version"]),
         "raft" => command.args(["--features", "consensus"]),
@@ -87,6 +98,7 @@ fn benchmark(workspace: &Workspace, name: &str, args: &Args) -> Command {
     command.args(["--bin", name, "--"]);
     command.args(args.quick.then_some("--quick"));
     command.args(args.json.then_some("--json"));
+    command.args((args.targets && WITH_TARGETS.contains(&name)).then_some("--targets"));
     command.args(&args.options);
     // So that a file named there is where the person stands.
     command.current_dir(".");
@@ -105,7 +117,7 @@ fn build_server(workspace: &Workspace) -> Result<std::path::PathBuf, String> {
 fn build_madsim(workspace: &Workspace, name: &str) -> Result<std::path::PathBuf, String> {
     let target = workspace.scratch().join("madsim");
     let mut command = workspace.cargo(&["build", "--profile", "measured", "--package", "benches"]);
-    command.args(["--bin", name]).arg("--target-dir").arg(&target);
+    command.args(["--features", "suite", "--bin", name]).arg("--target-dir").arg(&target);
     let flags = std::env::var("RUSTFLAGS").unwrap_or_default();
     command.env("RUSTFLAGS", format!("{flags} --cfg madsim").trim());
     if !shell::show(command)? {

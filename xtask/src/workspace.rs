@@ -97,7 +97,7 @@ impl Workspace {
         self.packages.iter().find(|package| package.name == name)
     }
 
-    /// Arguments that select the whole workspace with all features but those of `benches`, its peers. All steps use the
+    /// Arguments that select the whole workspace with all features but those that build the peers of `benches`. All steps use the
     /// same selection, so that every crate is built once.
     pub(crate) fn everything(&self) -> Vec<String> {
         let members = self.packages.iter();
@@ -107,6 +107,7 @@ impl Workspace {
                 let names = package.features.keys();
                 names.map(|feature| format!("{}/{feature}", package.name))
             })
+            .chain(["benches/suite".to_owned()])
             .collect();
         vec!["--workspace".to_owned(), "--features".to_owned(), features.join(",")]
     }

@@ -1,13 +1,11 @@
 //! Logical clocks beside their peers: nanoseconds, allocations and bytes.
 
-use std::fs::File;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use benches::clocks::{
-    Bar, Chain, Changing, Effort, On, Page, Picture, Row, Size, Timed, array, bytes, causal, chart,
-    compare, cycles_per_ns, hlc, interval, merge, sparse, time, time_anew, tree,
+    Bar, Chain, Changing, Curve, Effort, On, Page, Plot, Size, array, bytes, causal, compare,
+    cycles_per_ns, hlc, interval, merge, merge_targets, sparse, time, time_anew, tree,
 };
 use benches::{Error, Options, ended};
 use clap::Parser;
@@ -25,6 +23,9 @@ struct Command {
     /// Draws the merge curve to this file
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
+    /// Also compare the results with the project's own targets
+    #[arg(long)]
+    targets: bool,
 }
 
 const METHOD: &str = "\
@@ -44,7 +45,7 @@ Traps
   are of five sets of buffers, each made anew. memcpy never reads its target; a merge reads there
   the result of the merge before.
   crdts merges by value: one row clones, as its interface wants; one applies the dots by reference.
-  minerva makes a new clock for each merge. Bars are held against the interface as it is.
+  minerva makes a new clock for each merge.
   The hash of the standard library's maps is seeded anew in each process.
   The tutorial's map and the Fx variant are written here; the comparison stops as early as it can.
   Names of actors are random numbers below 2^32 where clocks are sparse, since minerva has no larger.
@@ -54,17 +55,16 @@ Traps
   The counting allocator is in everybody's time. No figure says what another machine does.";
 
 fn main() -> ExitCode {
-    let Command { options, svg } = Command::parse();
-    ended(run(options, svg.as_deref()))
+    let Command { options, svg, targets } = Command::parse();
+    ended(run(options, svg.as_deref(), targets))
 }
 
-fn run(options: Options, svg: Option<&Path>) -> Result<(), Error> {
+fn run(options: Options, svg: Option<&Path>, targets: bool) -> Result<(), Error> {
     let kernel = Kernel::selected().to_string();
     let speed = cycles_per_ns();
-    let mut page = Page::new(options.json, Some(kernel.clone()), speed);
-    let rounds = options.samples.map_or(if options.quick { 3 } else { 9 }, |k| k as usize);
-    let effort = Effort::new(rounds, options.quick);
-    let picture = svg.map(|path| open(path).map(|file| (file, path))).transpose()?;
+    let mut page = Page::new(options.json, Some(kernel.clone()), speed).with_targets(targets);
+    let effort = Effort::of(options);
+    let plot = svg.map(Plot::open).transpose()?;
     page.prose(METHOD)?;
     page.prose(&machine(&kernel, speed))?;
     if cfg!(not(all(feature = "peers", feature = "minerva"))) {
@@ -74,8 +74,8 @@ fn run(options: Options, svg: Option<&Path>) -> Result<(), Error> {
         )?;
     }
     let curve = dense(&mut page, effort)?;
-    if let Some((file, path)) = picture {
-        draw(&file, &curve, &kernel).map_err(|why| unwritten(path, &*why))?;
+    if let Some(plot) = plot {
+        plot.draw(&curve)?;
     }
     fixed(&mut page, effort)?;
     if !options.quick {
@@ -106,92 +106,18 @@ fn machine(kernel: &str, speed: Option<f64>) -> String {
     format!("This run\n  Loops of dense clocks: {kernel}. Core: {speed}. Built for {built_for}.")
 }
 
-fn dense(page: &mut Page, effort: Effort) -> Result<Vec<(usize, Vec<Timed>)>, Error> {
+fn dense(page: &mut Page, effort: Effort) -> Result<Curve, Error> {
     let mut curve = Vec::new();
     for n in merge::SIZES {
         let case = "dense merge, half changing";
         let chain = Chain::new(n, Changing::Half, 1);
         let timed = time_anew(case, || merge::contenders(&chain), effort)?;
-        let hash_map = On::Peer(merge::HASH_MAP);
-        let mut bars = match n {
-            3 | 4 | 8 => {
-                vec![(hash_map, Bar::Times(20.0)), (On::Peer(merge::MEMCPY), Bar::WithinTimes(1.5))]
-            }
-            64 => vec![(hash_map, Bar::Times(50.0)), (On::Peer(merge::CRDTS), Bar::Times(60.0))],
-            1024 => vec![(hash_map, Bar::Times(90.0))],
-            _ => vec![],
-        };
-        let mut others = Vec::new();
-        for (peer, bar, loops) in bars_of_loops(n) {
-            if loops.contains(&Kernel::selected()) {
-                bars.push((On::Peer(peer), bar));
-            } else {
-                let names: Vec<String> = loops.iter().map(Kernel::to_string).collect();
-                others.push(Row::not_run(case, n, peer, bar, &names.join(", ")));
-            }
-        }
+        let targets = merge_targets(n, Kernel::selected(), &timed).into_iter();
+        let bars: Vec<_> = targets.map(|(peer, bar)| (On::Peer(peer), bar)).collect();
         page.case(case, Size::Entries(n), &timed, &bars)?;
-        for row in others {
-            page.not_run(row)?;
-        }
         curve.push((n, timed));
     }
-    Ok(curve)
-}
-
-/// The bars of a dense merge that depend on the loops that the processor runs.
-fn bars_of_loops(n: usize) -> Vec<(&'static str, Bar, &'static [Kernel])> {
-    const AVX_512: &[Kernel] = &[Kernel::Avx512];
-    const OTHERS: &[Kernel] = &[Kernel::Baseline, Kernel::Sse42, Kernel::Avx2];
-    const VECTORS: &[Kernel] = &[Kernel::Avx2, Kernel::Avx512];
-    let within = |times, loops| (merge::MEMCPY, Bar::WithinTimes(times), loops);
-    match n {
-        64 => vec![within(1.6, AVX_512), within(1.8, OTHERS)],
-        1024 => vec![
-            within(1.5, AVX_512),
-            within(1.8, OTHERS),
-            (merge::OUR_BASELINE, Bar::Times(3.5), VECTORS),
-        ],
-        _ => vec![],
-    }
-}
-
-/// Before anything is measured: whether the picture can be written. What is there stays until then.
-fn open(path: &Path) -> Result<File, Error> {
-    let file = File::options().append(true).create(true).open(path);
-    file.map_err(|why| unwritten(path, &why))
-}
-
-fn unwritten(path: &Path, why: &dyn std::error::Error) -> Error {
-    Error::Output { why: format!("{}: {why}", path.display()) }
-}
-
-/// The processor's own name where the system tells it, and its family.
-fn machine_kind() -> String {
-    let family = std::env::consts::ARCH.replace('_', "-");
-    let told = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
-    let mut lines = told.lines().filter_map(|line| line.split_once(':'));
-    match lines.find(|(field, _)| field.trim() == "model name") {
-        Some((_, name)) => format!("{} ({family})", name.trim()),
-        None => family,
-    }
-}
-
-fn draw(
-    mut file: &File,
-    curve: &[(usize, Vec<Timed>)],
-    kernel: &str,
-) -> Result<(), Box<dyn std::error::Error>> {
-    let picture = Picture {
-        title: "A merge of two clocks, half of the entries changing",
-        subtitle: &format!(
-            "Lower is better. Both axes are logarithmic. On {}, {kernel} kernel.",
-            machine_kind()
-        ),
-    };
-    let svg = chart(curve, merge::LINES, picture)?;
-    file.set_len(0)?;
-    Ok(file.write_all(svg.as_bytes())?)
+    Ok(Curve(curve))
 }
 
 fn fixed(page: &mut Page, effort: Effort) -> Result<(), Error> {
@@ -250,16 +176,14 @@ fn sparse_merges(page: &mut Page, effort: Effort) -> Result<(), Error> {
 
 fn comparisons(page: &mut Page, effort: Effort, quick: bool) -> Result<(), Error> {
     let sizes: &[usize] = if quick { &[64] } else { &merge::SIZES };
-    for (case, pair, times_max) in [
-        ("compare, full scan", compare::Pair::Full, 1.5),
-        ("compare, concurrent", compare::Pair::Concurrent, 0.5),
+    let peers = (On::FastestOf(compare::PEERS), Bar::Times(5.0));
+    let memcpy = (On::Peer(merge::MEMCPY), Bar::WithinTimes(1.5));
+    for (case, pair, bars) in [
+        ("compare, full scan", compare::Pair::Full, vec![memcpy, peers]),
+        ("compare, concurrent", compare::Pair::Concurrent, vec![peers]),
     ] {
         for &n in sizes {
             let timed = time_anew(case, || compare::contenders(n, pair), effort)?;
-            let bars = [
-                (On::Peer(merge::MEMCPY), Bar::WithinTimes(times_max)),
-                (On::FastestOf(compare::PEERS), Bar::Times(5.0)),
-            ];
             page.case(case, Size::Entries(n), &timed, if n == 64 { &bars } else { &[] })?;
         }
     }

@@ -38,7 +38,7 @@ fn main() -> ExitCode {
     eprintln!(
         "This build cannot measure madsim, which simulates only under `--cfg madsim`.\n\
          `cargo xtask bench simulator` builds and calls it; by hand:\n  \
-         RUSTFLAGS='--cfg madsim' cargo build --release -p benches --bin simulator_madsim \
+         RUSTFLAGS='--cfg madsim' cargo build --release -p benches --features suite --bin simulator_madsim \
          --target-dir target/madsim"
     );
     ExitCode::from(2)

@@ -2,7 +2,7 @@
 
 use std::hint::black_box;
 
-use crate::{Error, Spread, cpu_ns, measure};
+use crate::{Error, Options, Spread, cpu_ns, measure};
 
 /// A library that can do the work of a case, a lap of some operations at a time.
 pub struct Contender {
@@ -158,6 +158,13 @@ impl Effort {
     pub const fn new(rounds: usize, quick: bool) -> Self {
         let round_ns = if quick { 1_000_000 } else { 2_000_000 };
         Self { rounds, round_ns }
+    }
+
+    /// The effort that the command line requests: 9 rounds by default, 3 with `--quick`.
+    #[must_use]
+    pub fn of(options: Options) -> Self {
+        let rounds_default = if options.quick { 3 } else { 9 };
+        Self::new(options.samples.map_or(rounds_default, |rounds| rounds as usize), options.quick)
     }
 }
 

@@ -36,6 +36,7 @@ pub const MINERVA: &str = "minerva 0.3.1";
 pub const LINES: &[Line<'_>] = &[
     line(CRDTS, CRDTS, [206, 92, 0], 2, false),
     line(MINERVA, MINERVA, [173, 100, 190], 2, false),
+    line(VCLOCK, VCLOCK, [150, 130, 30], 2, false),
     line(HASH_MAP, HASH_MAP, [196, 60, 80], 2, false),
     line(OUR_BASELINE, "clocks without std", [60, 130, 190], 2, true),
     line(OURS, OURS, [0, 120, 215], 4, false),
@@ -75,6 +76,14 @@ pub fn contenders(chain: &Chain) -> Vec<Contender> {
         .chain([memcpy(chain)])
         .chain(maps(chain, &(0..chain.start.len()).collect::<Vec<_>>()))
         .collect()
+}
+
+/// The contenders of the merge table: ours, memcpy, the textbook clock, `crdts` and `vclock`.
+#[must_use]
+pub fn main_contenders(chain: &Chain) -> Vec<Contender> {
+    let ids: Vec<usize> = (0..chain.start.len()).collect();
+    let peers = [sip, crdts_by_value, vclock].map(|peer| peer(chain, &ids));
+    [ours(chain), memcpy(chain)].into_iter().chain(peers).collect()
 }
 
 /// The peers that name their actors, for a chain over the actors `ids` in rising order.

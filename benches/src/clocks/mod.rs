@@ -9,27 +9,45 @@ pub use chart::{Line, Picture, chart};
 mod contender;
 pub use contender::{Contender, Effort, Timed, time, time_anew};
 
+mod curve;
+pub use curve::{Curve, Plot};
+
 mod data;
 pub use data::{Chain, Changing, Random, at_line};
 
 mod map;
 pub use map::{Fx, FxClock, MapClock, SipClock};
 
+#[cfg(feature = "suite")]
 mod page;
+#[cfg(feature = "suite")]
 pub use page::{On, Page, Size};
 
 mod row;
 pub use row::{Bar, Row};
 
+#[cfg(feature = "suite")]
 mod speed;
+#[cfg(feature = "suite")]
 pub use speed::cycles_per_ns;
 
+mod targets;
+pub use targets::merge_targets;
+
+#[cfg(feature = "suite")]
 pub mod array;
+#[cfg(feature = "suite")]
 pub mod bytes;
+#[cfg(feature = "suite")]
 pub mod causal;
+#[cfg(feature = "suite")]
 pub mod compare;
+#[cfg(feature = "suite")]
 pub mod hlc;
+#[cfg(feature = "suite")]
 pub mod interval;
 pub mod merge;
+#[cfg(feature = "suite")]
 pub mod sparse;
+#[cfg(feature = "suite")]
 pub mod tree;

@@ -1,8 +1,9 @@
 //! The page: a table a case, then every bar with its verdict; or JSON lines.
 
-use super::{Bar, Row, Timed, row::times};
+use super::row::{nanoseconds, times};
+use super::{Bar, Row, Timed};
 use crate::Error;
-use crate::error::{note, print_line};
+use crate::error::{note, print_json, print_line};
 
 /// On whose row a bar stands.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -45,6 +46,7 @@ impl Size {
 #[derive(Debug)]
 pub struct Page {
     json: bool,
+    has_targets: bool,
     kernel: Option<String>,
     cycles_per_ns: Option<f64>,
     rows: Vec<Row>,
@@ -54,7 +56,14 @@ impl Page {
     /// A page; with `json`, one object a row on standard output and prose on standard error.
     #[must_use]
     pub const fn new(json: bool, kernel: Option<String>, cycles_per_ns: Option<f64>) -> Self {
-        Self { json, kernel, cycles_per_ns, rows: Vec::new() }
+        Self { json, has_targets: false, kernel, cycles_per_ns, rows: Vec::new() }
+    }
+
+    /// Sets whether the page shows the project's own targets. By default it does not.
+    #[must_use]
+    pub const fn with_targets(mut self, has_targets: bool) -> Self {
+        self.has_targets = has_targets;
+        self
     }
 
     /// Writes prose.
@@ -84,6 +93,7 @@ impl Page {
         bars: &[(On<'_>, Bar)],
     ) -> Result<(), Error> {
         let (ours, peers) = timed.split_first().ok_or(Error::NoSamples)?;
+        let bars = if self.has_targets { bars } else { &[] };
         let mut rows = Vec::new();
         let own = self.row(case, size, ours, None);
         let own_bars: Vec<Bar> =
@@ -123,7 +133,12 @@ impl Page {
     /// # Errors
     ///
     /// [`Error::Output`].
-    pub fn bytes(&mut self, case: &str, rows: Vec<Row>) -> Result<(), Error> {
+    pub fn bytes(&mut self, case: &str, mut rows: Vec<Row>) -> Result<(), Error> {
+        if !self.has_targets {
+            for row in &mut rows {
+                (row.bar, row.met, row.figure) = (None, None, None);
+            }
+        }
         if !self.json {
             print_line(&format!("\n{case}"))?;
             for row in &rows {
@@ -137,30 +152,20 @@ impl Page {
         self.keep(rows)
     }
 
-    /// Keeps a bar about loops that do not run on this processor.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Output`].
-    pub fn not_run(&mut self, row: Row) -> Result<(), Error> {
-        self.keep(vec![row])
-    }
-
     /// Writes every bar, and whether it is met.
     ///
     /// # Errors
     ///
     /// [`Error::Output`].
     pub fn bars(&self) -> Result<(), Error> {
+        if !self.has_targets {
+            return Ok(());
+        }
         let barred = self.rows.iter().filter(|row| row.bar.is_some());
         let missed = barred.clone().filter(|row| row.met == Some(false)).count();
-        self.prose("\nBars")?;
+        self.prose("\nTargets")?;
         for row in barred.clone() {
-            let verdict = match row.met {
-                Some(true) => "met".to_owned(),
-                Some(false) => "NOT met".to_owned(),
-                None => format!("({} loops)", row.kernel.as_deref().unwrap_or("other")),
-            };
+            let verdict = if row.met == Some(true) { "met" } else { "NOT met" };
             self.prose(&format!(
                 "  {:<44} {:>5}  {:<30} {:>16} {:>12}  {verdict}",
                 row.case,
@@ -170,7 +175,7 @@ impl Page {
                 row.figure.as_deref().unwrap_or("-"),
             ))?;
         }
-        self.prose(&format!("  {} bars, {missed} NOT met", barred.count()))
+        self.prose(&format!("  {} targets, {missed} NOT met", barred.count()))
     }
 
     /// Writes every row in which a peer needs less time than we do: bounds and our own variants too.
@@ -202,11 +207,7 @@ impl Page {
 
     fn keep(&mut self, rows: Vec<Row>) -> Result<(), Error> {
         if self.json {
-            for row in &rows {
-                let line = serde_json::to_string(row)
-                    .map_err(|error| Error::Output { why: error.to_string() })?;
-                print_line(&line)?;
-            }
+            rows.iter().try_for_each(print_json)?;
         }
         self.rows.extend(rows);
         Ok(())
@@ -243,8 +244,8 @@ impl Page {
         let mut line = format!(
             "  {:<34} {:>10} {:>21} {cycles:>8} {:>8.2}",
             timed.name,
-            ns(spread.median),
-            format!("({}..{})", ns(spread.min), ns(spread.max)),
+            nanoseconds(spread.median),
+            format!("({}..{})", nanoseconds(spread.min), nanoseconds(spread.max)),
             timed.allocations,
         );
         if let Some(row) = rows.first()
@@ -280,17 +281,6 @@ fn verdict(row: &Row) -> String {
             format!("  [{bar}: NOT met, {figure}]")
         }
         (None, _) => String::new(),
-    }
-}
-
-/// Nanoseconds in three figures or more.
-fn ns(value: f64) -> String {
-    if value >= 100.0 {
-        format!("{value:.0}")
-    } else if value >= 10.0 {
-        format!("{value:.1}")
-    } else {
-        format!("{value:.2}")
     }
 }
 

@@ -53,7 +53,7 @@ pub struct Row {
     pub ratio_range: Option<[f64; 2]>,
     /// The bar on this row.
     pub bar: Option<String>,
-    /// Whether the bar is met; `null` if it is about loops that do not run on this processor.
+    /// Whether the bar is met; `null` without one.
     pub met: Option<bool>,
     /// The figure that the bar is about.
     pub figure: Option<String>,
@@ -130,27 +130,6 @@ impl Row {
         self
     }
 
-    /// A bar about loops that do not run on this processor: a row without a measurement.
-    ///
-    /// ```
-    /// use benches::clocks::{Bar, Row};
-    /// let row = Row::not_run("merge", 64, "memcpy", Bar::WithinTimes(1.8), "AVX2");
-    /// assert_eq!((row.met, row.figure.as_deref()), (None, Some("not run")));
-    /// ```
-    #[must_use]
-    pub fn not_run(case: &str, n: usize, peer: &str, bar: Bar, kernel: &str) -> Self {
-        Self {
-            bench: "clocks",
-            case: case.to_owned(),
-            n,
-            peer: Some(peer.to_owned()),
-            bar: Some(bar.to_string()),
-            figure: Some("not run".to_owned()),
-            kernel: Some(kernel.to_owned()),
-            ..Self::default()
-        }
-    }
-
     fn figure_of(&self, bar: Bar) -> Option<String> {
         let told =
             |figure, places, bar, unit| Some(format!("{}{unit}", told_apart(figure, places, bar)));
@@ -160,6 +139,17 @@ impl Row {
             Bar::Allocations(bar) => told(self.allocations?, 2, bar, ""),
             Bar::Bytes(_) => self.bytes.map(|bytes| format!("{bytes} bytes")),
         }
+    }
+}
+
+/// Nanoseconds in three figures or more.
+pub(super) fn nanoseconds(value: f64) -> String {
+    if value >= 100.0 {
+        format!("{value:.0}")
+    } else if value >= 10.0 {
+        format!("{value:.1}")
+    } else {
+        format!("{value:.2}")
     }
 }
 

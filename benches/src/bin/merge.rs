@@ -1,0 +1,41 @@
+//! Vector clock merges beside memcpy, a hash map, `crdts` and `vclock`, on one screen.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use benches::clocks::{Curve, Effort, Plot};
+use benches::{Error, Options, ended, print_json, print_line};
+use clap::Parser;
+
+/// Vector clock merges beside memcpy, a hash map, crdts and vclock
+#[derive(Parser)]
+#[command(after_help = "Example: cargo xtask bench merge -- --svg merge.svg")]
+struct Command {
+    #[command(flatten)]
+    options: Options,
+    /// Where to write the plot [default: merge.svg beside this program]
+    #[arg(long, value_name = "FILE")]
+    svg: Option<PathBuf>,
+    /// Also compare the results with the project's own targets
+    #[arg(long)]
+    targets: bool,
+}
+
+fn main() -> ExitCode {
+    ended(run(Command::parse()))
+}
+
+fn run(Command { options, svg, targets }: Command) -> Result<(), Error> {
+    let beside_program = || std::env::current_exe().unwrap_or_default().with_file_name("merge.svg");
+    let plot = Plot::open(&svg.unwrap_or_else(beside_program))?;
+    let curve = Curve::measure(Effort::of(options))?;
+    plot.draw(&curve)?;
+    if options.json {
+        return curve.rows(targets).iter().try_for_each(print_json);
+    }
+    print_line(&curve.table(&plot))?;
+    if targets {
+        print_line(&format!("\n{}", curve.targets()))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,196 @@
+//! The merge curve: the time of a dense merge at each size, as a table of one screen, as rows and as a plot.
+
+use std::fmt::Write as _;
+use std::fs::File;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+
+use clocks::kernel::Kernel;
+
+use super::merge::{self, CRDTS, HASH_MAP, MEMCPY, VCLOCK};
+use super::row::{nanoseconds, times};
+use super::{Chain, Changing, Effort, Picture, Row, Timed, chart, merge_targets, time_anew};
+use crate::Error;
+
+/// The name of the case in JSON rows.
+const CASE: &str = "dense merge, half changing";
+
+/// The peers of the table, each with its heading.
+const COLUMNS: [(&str, &str); 4] =
+    [(MEMCPY, "memcpy"), (HASH_MAP, "HashMap clock"), (CRDTS, "crdts 7.3.2"), (VCLOCK, VCLOCK)];
+
+/// The measurements of each size, ours first.
+#[derive(Clone, Debug)]
+pub struct Curve(pub Vec<(usize, Vec<Timed>)>);
+
+impl Curve {
+    /// Measures the contenders of the table at every size.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Differs`] if a contender computes another result; [`Error::NoSamples`].
+    pub fn measure(effort: Effort) -> Result<Self, Error> {
+        let sizes = merge::SIZES.into_iter().map(|slots| {
+            let chain = Chain::new(slots, Changing::Half, 1);
+            Ok((slots, time_anew(CASE, || merge::main_contenders(&chain), effort)?))
+        });
+        sizes.collect::<Result<_, _>>().map(Self)
+    }
+
+    /// Sizes by rows and contenders by columns, within 80 columns.
+    #[must_use]
+    pub fn table(&self, plot: &Plot) -> String {
+        let mut lines = vec![
+            "Vector clock merge, half of the slots changing: CPU time per merge".to_owned(),
+            format!("Processor: {}", processor()),
+            format!("Kernel: {}", Kernel::selected()),
+            String::new(),
+        ];
+        let mut names = format!("{:5}{:>8}", "", "clocks");
+        let mut units = format!("{:5}{:>8}", "slots", "ns");
+        for (peer, heading) in COLUMNS {
+            let ratio = if peer == MEMCPY { "cost" } else { "speedup" };
+            let _ = write!(names, "{heading:>16}");
+            let _ = write!(units, "{:>8}{ratio:>8}", "ns");
+        }
+        lines.extend([names, units]);
+        lines.extend(self.0.iter().filter_map(|(slots, timed)| line(*slots, timed)));
+        lines.extend([
+            String::new(),
+            "cost: our time / that of memcpy.  speedup: the peer's time / ours.".to_owned(),
+            "Medians of interleaved rounds. crdts merges by value, so it pays for a clone."
+                .to_owned(),
+            format!("Plot: {}", plot.path.display()),
+        ]);
+        lines.join("\n")
+    }
+
+    /// One row for each size and peer; `with_targets` adds the project's targets to them.
+    #[must_use]
+    pub fn rows(&self, with_targets: bool) -> Vec<Row> {
+        let kernel = Kernel::selected();
+        let mut rows = Vec::new();
+        for (slots, timed) in &self.0 {
+            let Some((ours, peers)) = timed.split_first() else {
+                continue;
+            };
+            let targets = merge_targets(*slots, kernel, timed);
+            rows.extend(peers.iter().map(|peer| {
+                let row = Row::new(CASE, *slots, ours, Some(peer));
+                let row = Row { kernel: Some(kernel.to_string()), ..row };
+                match targets.iter().find(|(name, _)| with_targets && *name == peer.name) {
+                    Some((_, bar)) => row.with_bar(*bar),
+                    None => row,
+                }
+            }));
+        }
+        rows
+    }
+
+    /// The project's targets, one a line, each with its figure and verdict.
+    #[must_use]
+    pub fn targets(&self) -> String {
+        let lines = self.rows(true).into_iter().filter_map(|row| {
+            let verdict = if row.met? { "met" } else { "NOT met" };
+            let (slots, peer, target, figure) = (row.n, row.peer?, row.bar?, row.figure?);
+            Some(format!("\n{slots:>5}  {peer:<28}{target:>18}{figure:>10}  {verdict}"))
+        });
+        format!("Targets{}", lines.collect::<String>())
+    }
+}
+
+fn line(slots: usize, timed: &[Timed]) -> Option<String> {
+    let ours = timed.first()?;
+    let mut line = format!("{slots:>5}{:>8}", nanoseconds(ours.median()));
+    for (name, _) in COLUMNS {
+        let peer = timed.iter().find(|timed| timed.name == name)?;
+        let ratio = if name == MEMCPY { ours.ratio(peer) } else { peer.ratio(ours) }?;
+        let _ = write!(line, "{:>8}{:>8}", nanoseconds(peer.median()), times(ratio.median));
+    }
+    Some(line)
+}
+
+/// The SVG file of a curve.
+#[derive(Debug)]
+pub struct Plot {
+    path: PathBuf,
+    file: File,
+}
+
+impl Plot {
+    /// Opens the file, so that a bad path fails before the measurement. Its content stays until [`draw`](Self::draw).
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Output`].
+    pub fn open(path: &Path) -> Result<Self, Error> {
+        let file = File::options().append(true).create(true).open(path);
+        Ok(Self { path: path.to_owned(), file: file.map_err(|why| unwritten(path, &why))? })
+    }
+
+    /// Replaces the content of the file with the plot of `curve`.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Output`].
+    pub fn draw(&self, curve: &Curve) -> Result<(), Error> {
+        let picture = Picture {
+            title: "A merge of two clocks, half of the entries changing",
+            subtitle: &format!(
+                "Lower is better. Logarithmic axes. {}, {} kernel.",
+                processor(),
+                Kernel::selected()
+            ),
+        };
+        let svg = chart(&curve.0, merge::LINES, picture)?;
+        let written = self.file.set_len(0).and_then(|()| (&self.file).write_all(svg.as_bytes()));
+        written.map_err(|why| unwritten(&self.path, &why))
+    }
+}
+
+fn unwritten(path: &Path, why: &std::io::Error) -> Error {
+    Error::Output { why: format!("{}: {why}", path.display()) }
+}
+
+/// The model name of the processor where the system reports it, or else its architecture.
+fn processor() -> String {
+    let report = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
+    let mut fields = report.lines().filter_map(|line| line.split_once(':'));
+    let model = fields.find(|(field, _)| field.trim() == "model name");
+    model.map_or(std::env::consts::ARCH, |(_, name)| name.trim()).to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn curve() -> Curve {
+        let names = [merge::OURS, MEMCPY, HASH_MAP, CRDTS, VCLOCK];
+        let timed = names.into_iter().zip([200.0, 160.0, 20_000.0, 120_000.0, 30_000.0]);
+        let timed =
+            timed.map(|(name, ns)| Timed { name: name.to_owned(), ns: vec![ns], allocations: 0.0 });
+        Curve(vec![(1024, timed.collect())])
+    }
+
+    #[test]
+    fn a_line_has_the_cost_beside_memcpy_and_the_speedup_beside_each_peer() {
+        let line = line(1024, &curve().0[0].1).unwrap();
+        let cells: Vec<&str> = line.split_whitespace().collect();
+        assert_eq!(cells.join(" "), "1024 200 160 1.25x 20000 100x 120000 600x 30000 150x");
+        assert!(line.len() < 80, "{line}");
+    }
+
+    #[test]
+    fn targets_appear_only_on_request() {
+        let count =
+            |with_targets| curve().rows(with_targets).iter().flat_map(|row| row.met).count();
+        assert_eq!((count(false), count(true)), (0, 2));
+    }
+
+    #[test]
+    fn the_contenders_of_the_table_agree_at_every_size() {
+        let curve = Curve::measure(Effort { rounds: 1, round_ns: 1 }).unwrap();
+        let lines = curve.0.iter().filter_map(|(slots, timed)| line(*slots, timed));
+        assert_eq!(lines.count(), merge::SIZES.len());
+    }
+}
