@@ -1,3 +1,5 @@
+#![doc = concat!("[plot]: data:image/svg+xml;base64,", include_str!("../merge.svg.base64"), "\n")]
+// Rustdoc copies no images, so the line above embeds the plot. Of two definitions of a link, the first counts.
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]

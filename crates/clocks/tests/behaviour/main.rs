@@ -21,6 +21,7 @@ mod group_forms;
 mod hlc;
 mod hlc_bugs;
 mod other_rosters;
+mod plot;
 mod refusals;
 mod retirement;
 mod serde;
