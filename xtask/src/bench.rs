@@ -81,11 +81,12 @@ pub(crate) fn run(args: &Args) -> Answer {
 
 fn benchmark(workspace: &Workspace, name: &str, args: &Args) -> Command {
     // The profile `bench` optimises only the code that a merge runs.
-    let profile = if name == "merge" { "bench" } else { "measured" };
+    let profile = if matches!(name, "merge" | "crdt") { "bench" } else { "measured" };
     let mut command = workspace.cargo(&["run", "--profile", profile, "--package", "benches"]);
     match name {
         // Its peers are in every build.
         "merge" => &mut command,
+        "crdt" => command.args(["--features", "crdt"]),
         // One of its peers states a newer compiler than it needs.
         "clocks" => command.args(["--features", "peers,minerva", "--ignore-rust-version"]),
         "raft" => command.args(["--features", "consensus"]),

@@ -257,11 +257,15 @@ pub fn time_anew(
     effort: Effort,
 ) -> Result<Vec<Timed>, Error> {
     let mut all: Vec<Timed> = Vec::new();
-    let mut elsewhere = Vec::new();
+    // Earlier sets stay allocated. Otherwise the allocator reuses their small blocks, and one clock that straddles a page
+    // does so in all five.
+    let (mut elsewhere, mut earlier) = (Vec::new(), Vec::new());
     let rounds = effort.rounds.div_ceil(3);
     for place in 0..5 {
         elsewhere.push(black_box(vec![0_u64; 40 + 131 * place]));
-        let timed = time(case, &mut make(), Effort { rounds, ..effort })?;
+        let mut contenders = make();
+        let timed = time(case, &mut contenders, Effort { rounds, ..effort })?;
+        earlier.push(contenders);
         if all.is_empty() {
             all = timed;
         } else {

@@ -31,7 +31,7 @@ impl std::fmt::Display for Bar {
 /// Us beside one peer in one case. A field that does not apply is `null`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Row {
-    /// Always `clocks`.
+    /// `clocks`, or `crdt`.
     pub bench: &'static str,
     /// The measured operation.
     pub case: String,

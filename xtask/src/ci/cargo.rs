@@ -1,6 +1,6 @@
 //! The steps that are cargo's own: format, lints, tests, examples, documentation.
 //!
-//! `benches` keeps its peers behind features, which are on in no step.
+//! `benches` keeps its peers behind features, which are on in no step. Its feature `suite` is on.
 //!
 //! Tests are of three kinds, and each is built in the way that takes the least time in all:
 //!

@@ -1,0 +1,273 @@
+//! Merges of the CRDTs of `stores` beside those of the crate `crdts`.
+//!
+//! Both libraries run the same updates: a common history, then two replicas that diverge. One replica is merged into a
+//! fresh copy of the other. The time of the copy is measured alone and subtracted.
+
+use std::hint::black_box;
+use std::process::ExitCode;
+
+use benches::clocks::{Contender, Effort, Random, Row, Timed, time_anew};
+use benches::{Error, Options, ended, print_json, print_line};
+use clap::Parser;
+use crdts::{CmRDT, CvRDT, LWWReg, MVReg, Orswot, PNCounter};
+use stores::crdt::{Counter, HlcStamp, LwwRegister, Merge, MvRegister, OrSet};
+
+/// Merges of CRDTs beside the crate crdts
+#[derive(Parser)]
+struct Command {
+    #[command(flatten)]
+    options: Options,
+}
+
+/// Independent merges in one lap.
+const MERGES: usize = 16;
+
+fn main() -> ExitCode {
+    ended(run(Command::parse().options))
+}
+
+fn run(options: Options) -> Result<(), Error> {
+    type Contenders = fn(Load) -> Vec<Contender>;
+    let counter: Contenders = contenders::<Counter<u64>, PNCounter<u64>>;
+    let set: Contenders = contenders::<OrSet<u64, u64>, Orswot<u64, u64>>;
+    let last: Contenders = contenders::<LwwRegister<u64, u64>, LWWReg<u64, (u64, u64)>>;
+    let multi: Contenders = contenders::<MvRegister<u64, u64>, MVReg<u64, u64>>;
+    let load = |actors, common, diverging| Load { actors, common, diverging };
+    let cases = [
+        ("counter, 3 actors", counter, load(3, 30, 2)),
+        ("counter, 16 actors", counter, load(16, 160, 8)),
+        ("counter, 256 actors", counter, load(256, 2_560, 128)),
+        ("set, 20 + 2 updates", set, load(3, 20, 2)),
+        ("set, 2,000 + 100 updates", set, load(3, 2_000, 100)),
+        ("set, 2,000 + 0 updates", set, load(3, 2_000, 0)),
+        ("set, 0 + 1,000 updates", set, load(3, 0, 1_000)),
+        ("last-writer-wins register", last, load(3, 3, 1)),
+        ("multi-value, 3 actors", multi, load(3, 30, 1)),
+        ("multi-value, 16 actors", multi, load(16, 160, 8)),
+    ];
+    if !options.json {
+        print_line(HEADING)?;
+    }
+    for (case, contenders, load) in cases {
+        let timed = time_anew(case, || contenders(load), Effort::of(options))?;
+        print_case(case, load, &timed, options.json)?;
+    }
+    Ok(())
+}
+
+const HEADING: &str = "\
+CRDT merge: CPU time per merge. speedup: the time of crdts 7.3.2 / ours.
+crdts merges by value: `owned` leaves out the clone and the drop of the argument.
+
+                              stores      crdts, cloned       crdts, owned
+                                  ns         ns speedup         ns speedup";
+
+fn print_case(case: &str, load: Load, timed: &[Timed], is_json: bool) -> Result<(), Error> {
+    let (ours, peers) = timed.split_first().ok_or(Error::NoSamples)?;
+    let mut line = format!("{case:<26}{:>10.1}", ours.median());
+    for peer in peers {
+        let row = Row { bench: "crdt", ..Row::new(case, load.actors as usize, ours, Some(peer)) };
+        line += &format!("{:>11.1}{:>7.2}x", peer.median(), row.ratio.unwrap_or(f64::NAN));
+        if is_json {
+            print_json(&row)?;
+        }
+    }
+    if is_json { Ok(()) } else { print_line(&line) }
+}
+
+/// The updates of a case.
+#[derive(Clone, Copy)]
+struct Load {
+    actors: u64,
+    /// Updates that both replicas know.
+    common: u64,
+    /// Further updates at each replica, by actors that the other does not use.
+    diverging: u64,
+}
+
+impl Load {
+    fn replicas<R: Replica>(self, seed: u64) -> (R, R) {
+        let mut random = Random::new(seed);
+        let values = self.common + 2 * self.diverging;
+        let mut update = |replica: &mut R, actor, time| {
+            let (value, is_removal) = (random.below(values), random.below(4) == 0);
+            replica.update(Update { actor, time, value, is_removal });
+        };
+        let mut left = R::default();
+        (0..self.common).for_each(|time| update(&mut left, time % self.actors, time));
+        let mut right = left.clone();
+        for step in 0..self.diverging {
+            let (actor, time) = (2 * (step % (self.actors / 2)), self.common + 2 * step);
+            // Each side has the last write in half of the merges.
+            update(&mut left, actor, time + seed % 2);
+            update(&mut right, actor + 1, time + 1 - seed % 2);
+        }
+        (left, right)
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Update {
+    actor: u64,
+    time: u64,
+    value: u64,
+    /// Decrements a counter, and removes from a set.
+    is_removal: bool,
+}
+
+/// A CRDT of either library.
+trait Replica: Clone + Default + 'static {
+    fn update(&mut self, update: Update);
+
+    /// The value, in any order.
+    fn values(&self) -> Vec<u64>;
+}
+
+fn contenders<Ours: Replica + Merge, Theirs: Replica + CvRDT>(load: Load) -> Vec<Contender> {
+    vec![
+        contender("stores", load, false, |own: &mut Ours, other, _| {
+            black_box(own.merge(other));
+        }),
+        contender("crdts 7.3.2, cloned", load, false, |own: &mut Theirs, other, _| {
+            own.merge(other.clone());
+        }),
+        contender("crdts 7.3.2, owned", load, true, |own: &mut Theirs, _, copy| {
+            if let Some(other) = copy.take() {
+                own.merge(other);
+            }
+        }),
+    ]
+}
+
+/// One merge of a lap.
+struct Pair<R> {
+    start: R,
+    own: R,
+    other: R,
+    /// A copy of `other` for a merge that consumes its argument.
+    copy: Option<R>,
+}
+
+fn contender<R: Replica>(
+    name: &str,
+    load: Load,
+    needs_copy: bool,
+    merge: impl Fn(&mut R, &R, &mut Option<R>) + 'static,
+) -> Contender {
+    let pairs = (0..MERGES as u64).map(|seed| {
+        let (start, other) = load.replicas::<R>(seed);
+        Pair { own: start.clone(), start, other, copy: None }
+    });
+    let reset = move |pairs: &mut Vec<Pair<R>>| {
+        for pair in pairs {
+            pair.own = pair.start.clone();
+            pair.copy = needs_copy.then(|| pair.other.clone());
+        }
+    };
+    let run = move |pairs: &mut Vec<Pair<R>>| {
+        for Pair { own, other, copy, .. } in pairs {
+            merge(black_box(own), black_box(other), copy);
+        }
+    };
+    let answer = |pairs: &Vec<Pair<R>>| {
+        let sorted = |pair: &Pair<R>| {
+            let mut values = pair.own.values();
+            values.sort_unstable();
+            values
+        };
+        pairs.iter().flat_map(sorted).collect()
+    };
+    Contender::with_reset(name, MERGES as u64, pairs.collect(), reset, run, answer)
+}
+
+const NO_OVERFLOW: &str = "a few thousand small updates exhaust no counter";
+
+impl Replica for Counter<u64> {
+    fn update(&mut self, Update { actor, value, is_removal, .. }: Update) {
+        let amount = 1 + value as i64;
+        self.add(&actor, if is_removal { -amount } else { amount }).expect(NO_OVERFLOW);
+    }
+
+    fn values(&self) -> Vec<u64> {
+        vec![self.value() as u64]
+    }
+}
+
+impl Replica for PNCounter<u64> {
+    fn update(&mut self, Update { actor, value, is_removal, .. }: Update) {
+        let operation = if is_removal { Self::dec_many } else { Self::inc_many };
+        self.apply(operation(self, actor, 1 + value));
+    }
+
+    fn values(&self) -> Vec<u64> {
+        vec![i64::try_from(self.read()).expect(NO_OVERFLOW) as u64]
+    }
+}
+
+impl Replica for OrSet<u64, u64> {
+    fn update(&mut self, Update { actor, value, is_removal, .. }: Update) {
+        if is_removal {
+            self.remove(&value);
+        } else {
+            self.insert(&actor, value).expect(NO_OVERFLOW);
+        }
+    }
+
+    fn values(&self) -> Vec<u64> {
+        self.iter().copied().collect()
+    }
+}
+
+impl Replica for Orswot<u64, u64> {
+    fn update(&mut self, Update { actor, value, is_removal, .. }: Update) {
+        self.apply(if is_removal {
+            self.rm(value, self.contains(&value).derive_rm_ctx())
+        } else {
+            self.add(value, self.read_ctx().derive_add_ctx(actor))
+        });
+    }
+
+    fn values(&self) -> Vec<u64> {
+        self.read().val.into_iter().collect()
+    }
+}
+
+impl Replica for LwwRegister<u64, u64> {
+    fn update(&mut self, Update { actor, time, value, .. }: Update) {
+        self.set_at(&actor, value, HlcStamp::from_u64(time));
+    }
+
+    fn values(&self) -> Vec<u64> {
+        self.get().into_iter().copied().collect()
+    }
+}
+
+impl Replica for LWWReg<u64, (u64, u64)> {
+    fn update(&mut self, Update { actor, time, value, .. }: Update) {
+        Self::update(self, value, (time, actor));
+    }
+
+    fn values(&self) -> Vec<u64> {
+        vec![self.val]
+    }
+}
+
+impl Replica for MvRegister<u64, u64> {
+    fn update(&mut self, Update { actor, value, .. }: Update) {
+        self.set(&actor, value).expect(NO_OVERFLOW);
+    }
+
+    fn values(&self) -> Vec<u64> {
+        Self::values(self).copied().collect()
+    }
+}
+
+impl Replica for MVReg<u64, u64> {
+    fn update(&mut self, Update { actor, value, .. }: Update) {
+        self.apply(self.write(value, self.read_ctx().derive_add_ctx(actor)));
+    }
+
+    fn values(&self) -> Vec<u64> {
+        self.read().val
+    }
+}
