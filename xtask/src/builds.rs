@@ -1,4 +1,4 @@
-//! The cost of each library for a program that depends on nothing else: the figures of the top README.
+//! The cost of each library for a program that depends on nothing else: the figures of `crates/README.md`.
 
 use std::path::Path;
 use std::time::Instant;
@@ -16,7 +16,7 @@ pub(crate) struct Args {
     /// Only these crates.
     #[arg(value_name = "CRATE")]
     names: Vec<String>,
-    /// Also write the figures into the table of the top README.
+    /// Also write the figures into the table of `crates/README.md`.
     #[arg(long)]
     write: bool,
 }
@@ -49,7 +49,7 @@ pub(crate) fn run(args: &Args) -> Answer {
         let figures = [count.to_string(), format!("{spent:.0}"), format!("{passed:.0}")];
         table.row([package.name.clone()].into_iter().chain(figures));
         if args.write {
-            let path = workspace.root.join("README.md");
+            let path = workspace.root.join(alone::PAGE);
             let readme = filled(&read(&path)?, &package.name, count, spent)?;
             write(&path, readme.as_bytes())?;
         }
@@ -62,7 +62,8 @@ pub(crate) fn run(args: &Args) -> Answer {
 fn filled(readme: &str, name: &str, count: usize, seconds: f64) -> Result<String, String> {
     let row = alone::row(readme, name)?;
     let cells = row.trim_end_matches([' ', '|']).rsplit_once('|');
-    let (others, _) = cells.ok_or_else(|| format!("README.md: a row without cells: {row}"))?;
+    let (others, _) =
+        cells.ok_or_else(|| format!("{}: a row without cells: {row}", alone::PAGE))?;
     let full = format!("{others}| {}, {seconds:.0} s |", alone::crates(count));
     Ok(readme.replace(row, &full))
 }
@@ -87,9 +88,10 @@ mod tests {
 
     #[test]
     fn figures_replace_the_last_cell_of_their_row() {
-        let readme = "| 0 | [`a`](crates/a) | it | 9 crates |\n| 0 | [`b`](crates/b) | it | 1 crate, 2 s |\n";
+        let readme = "| 0 | [`a`](a) | it | 9 crates |\n| 0 | [`b`](b) | it | 1 crate, 2 s |\n";
         let readme = filled(readme, "a", 8, 30.6).and_then(|text| filled(&text, "b", 1, 3.0));
-        let wanted = "| 0 | [`a`](crates/a) | it | 8 crates, 31 s |\n| 0 | [`b`](crates/b) | it | 1 crate, 3 s |\n";
+        let wanted =
+            "| 0 | [`a`](a) | it | 8 crates, 31 s |\n| 0 | [`b`](b) | it | 1 crate, 3 s |\n";
         assert_eq!(readme.as_deref(), Ok(wanted));
         assert!(filled(wanted, "c", 1, 1.0).is_err());
     }

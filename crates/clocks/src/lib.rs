@@ -22,6 +22,9 @@ pub use dot::Dot;
 mod actor;
 pub use actor::Actor;
 
+#[cfg(doctest)]
+mod front_page;
+
 mod lamport;
 pub use lamport::{Lamport, LamportStamp};
 

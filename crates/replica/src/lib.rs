@@ -10,9 +10,6 @@ extern crate std;
 mod config;
 pub use config::Config;
 
-#[cfg(doctest)]
-mod front_page;
-
 mod machine;
 pub use machine::{Machine, Plan};
 

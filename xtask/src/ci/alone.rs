@@ -2,7 +2,7 @@
 //!
 //! A scratch package depends on the crate by path, with our lock file, so that versions are the
 //! ones we test with. It is checked with the crate's default features, without them, and with each
-//! feature by itself. The top README shows how many crates such a build compiles with the defaults.
+//! feature by itself. `crates/README.md` shows how many crates such a build compiles with the defaults.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -14,9 +14,12 @@ use crate::findings::Findings;
 use crate::shell;
 use crate::workspace::{Package, Workspace, read, write};
 
+/// The page with the table of crates.
+pub(crate) const PAGE: &str = "crates/README.md";
+
 pub(super) fn step(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
-    let readme = read(&workspace.root.join("README.md")).unwrap_or_default();
+    let readme = read(&workspace.root.join(PAGE)).unwrap_or_default();
     let folder = workspace.scratch().join("alone");
     let mut checks = 0;
     for package in workspace.libraries() {
@@ -60,13 +63,13 @@ fn compare(readme: &str, name: &str, count: usize) -> Result<(), String> {
     let wanted = crates(count);
     let cell = row.trim_end_matches([' ', '|']).rsplit("| ").next().unwrap_or_default();
     let is_right = cell.split(',').next() == Some(&wanted);
-    is_right.then_some(()).ok_or_else(|| format!("README.md should show `{wanted}` for {name}"))
+    is_right.then_some(()).ok_or_else(|| format!("{PAGE} should show `{wanted}` for {name}"))
 }
 
-/// The row of a crate in the table of the top README.
+/// The row of a crate in the table of crates.
 pub(crate) fn row<'a>(readme: &'a str, name: &str) -> Result<&'a str, String> {
-    let row = readme.lines().find(|line| line.contains(&format!("(crates/{name}) |")));
-    row.ok_or_else(|| format!("README.md shows no row for {name}"))
+    let row = readme.lines().find(|line| line.contains(&format!("]({name}) |")));
+    row.ok_or_else(|| format!("{PAGE} shows no row for {name}"))
 }
 
 pub(crate) fn crates(count: usize) -> String {
@@ -181,7 +184,7 @@ mod tests {
 
     #[test]
     fn a_wrong_number_of_crates_is_found() {
-        let readme = "| 1 | [`kv`](crates/kv) | a store | `src/lib.rs` | 9 crates |";
+        let readme = "| 1 | [`kv`](kv) | a store | `src/lib.rs` | 9 crates |";
         assert_eq!(compare(readme, "kv", 9), Ok(()));
         assert_eq!(compare(&readme.replace("9 crates", "9 crates, 31 s"), "kv", 9), Ok(()));
         assert_eq!(compare(&readme.replace("9 crates", "1 crate"), "kv", 1), Ok(()));
