@@ -2,7 +2,7 @@
 
 use std::hint::black_box;
 
-use crate::{Error, Spread, cpu_ns, measure};
+use crate::{Error, Options, Spread, cpu_ns, measure};
 
 /// A library that can do the work of a case, a lap of some operations at a time.
 pub struct Contender {
@@ -159,6 +159,13 @@ impl Effort {
         let round_ns = if quick { 1_000_000 } else { 2_000_000 };
         Self { rounds, round_ns }
     }
+
+    /// The effort that the command line requests: 9 rounds by default, 3 with `--quick`.
+    #[must_use]
+    pub fn of(options: Options) -> Self {
+        let rounds_default = if options.quick { 3 } else { 9 };
+        Self::new(options.samples.map_or(rounds_default, |rounds| rounds as usize), options.quick)
+    }
 }
 
 /// The cost of one operation of a contender.
@@ -250,11 +257,15 @@ pub fn time_anew(
     effort: Effort,
 ) -> Result<Vec<Timed>, Error> {
     let mut all: Vec<Timed> = Vec::new();
-    let mut elsewhere = Vec::new();
+    // Earlier sets stay allocated. Otherwise the allocator reuses their small blocks, and one clock that straddles a page
+    // does so in all five.
+    let (mut elsewhere, mut earlier) = (Vec::new(), Vec::new());
     let rounds = effort.rounds.div_ceil(3);
     for place in 0..5 {
         elsewhere.push(black_box(vec![0_u64; 40 + 131 * place]));
-        let timed = time(case, &mut make(), Effort { rounds, ..effort })?;
+        let mut contenders = make();
+        let timed = time(case, &mut contenders, Effort { rounds, ..effort })?;
+        earlier.push(contenders);
         if all.is_empty() {
             all = timed;
         } else {

@@ -9,6 +9,7 @@ use core::fmt;
 use core::num::NonZeroU64;
 
 use crate::ClockError;
+use crate::text::{Form, Name};
 
 /// Events of one actor in a row: those after number `after`, up to and with number `last`.
 ///
@@ -101,7 +102,7 @@ impl<A> Span<A> {
 impl<A: fmt::Display> fmt::Display for Span<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let first = self.after.saturating_add(1);
-        write!(f, "{}:{first}-{}", self.actor, self.last)
+        write!(f, "{}:{first}-{}", Name(&self.actor, Form::Span), self.last)
     }
 }
 
@@ -149,6 +150,24 @@ impl VectorDelta {
     /// Raises the counters of a clock of `epoch`, all or none of them, and returns whether one
     /// changed.
     pub(crate) fn apply_to(&self, epoch: u64, counters: &mut [u64]) -> Result<bool, ClockError> {
+        let mut has_changed = false;
+        for span in self.spans_for(epoch, counters)? {
+            if let Some(own) = counters.get_mut(span.actor)
+                && *own < span.last()
+            {
+                *own = span.last();
+                has_changed = true;
+            }
+        }
+        Ok(has_changed)
+    }
+
+    /// The spans, if all of them can be applied to these counters.
+    pub(crate) fn spans_for(
+        &self,
+        epoch: u64,
+        counters: &[u64],
+    ) -> Result<&[Span<usize>], ClockError> {
         if self.epoch != epoch {
             let (own, other) = (epoch, self.epoch);
             return Err(ClockError::EpochMismatch { own, other });
@@ -159,16 +178,7 @@ impl VectorDelta {
             let known = counters.get(slot).copied();
             span.check_follows(known.ok_or(ClockError::UnknownSlot { slot, slots })?)?;
         }
-        let mut has_changed = false;
-        for span in &self.spans {
-            if let Some(own) = counters.get_mut(span.actor)
-                && *own < span.last()
-            {
-                *own = span.last();
-                has_changed = true;
-            }
-        }
-        Ok(has_changed)
+        Ok(&self.spans)
     }
 
     /// The epoch of the two clocks.

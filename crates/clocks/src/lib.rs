@@ -1,3 +1,5 @@
+#![doc = concat!("[plot]: data:image/svg+xml;base64,", include_str!("../merge.svg.base64"), "\n")]
+// Rustdoc copies no images, so the line above embeds the plot. Of two definitions of a link, the first counts.
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
@@ -19,6 +21,9 @@ pub use dot::Dot;
 
 mod actor;
 pub use actor::Actor;
+
+#[cfg(doctest)]
+mod front_page;
 
 mod lamport;
 pub use lamport::{Lamport, LamportStamp};
@@ -89,6 +94,9 @@ mod serial;
 
 #[cfg(feature = "serde")]
 pub mod as_text;
+
+#[cfg(feature = "serde")]
+pub mod as_sortable_text;
 
 pub mod kernel;
 

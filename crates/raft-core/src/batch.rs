@@ -4,6 +4,7 @@
 //! memory; a part of a batch is a narrower view of it.
 
 use alloc::boxed::Box;
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
@@ -52,6 +53,7 @@ fn prefix<T: Command>(commands: &[T], entries_max: usize, bytes_max: usize, each
 /// struct Deposit(u64);
 /// impl Command for Deposit {}
 /// assert_eq!(Deposit(7).weight_bytes(), 8);
+/// assert_eq!((String::from("x = 1").weight_bytes(), 7_i64.weight_bytes()), (5, 8));
 /// ```
 pub trait Command: Sized {
     /// Whether each command is encoded and decoded once before it enters the log or a snapshot. A command that fails is
@@ -87,6 +89,22 @@ impl Command for u32 {
 
 impl Command for u64 {
     const VERIFY_ENCODING: bool = false;
+}
+
+impl Command for i32 {
+    const VERIFY_ENCODING: bool = false;
+}
+
+impl Command for i64 {
+    const VERIFY_ENCODING: bool = false;
+}
+
+impl Command for String {
+    const VERIFY_ENCODING: bool = false;
+
+    fn weight_bytes(&self) -> usize {
+        self.len()
+    }
 }
 
 impl Command for transport::Bytes {

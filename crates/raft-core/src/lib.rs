@@ -56,3 +56,6 @@ mod status;
 pub use status::{Peer, PeerState, Status};
 
 mod words;
+
+#[doc(no_inline)]
+pub use {quorum::QuorumSystem, transport};

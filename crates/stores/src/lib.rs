@@ -7,9 +7,14 @@ extern crate alloc;
 #[cfg(any(feature = "std", test))]
 extern crate std;
 
+#[doc(no_inline)]
+pub use quorum::QuorumSystem;
+
 mod pages;
 
 mod purge;
+
+pub mod crdt;
 
 pub mod registers;
 

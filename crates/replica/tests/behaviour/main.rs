@@ -2,7 +2,6 @@
 
 mod encoding;
 mod environments;
-mod front_page;
 mod identity;
 mod leases;
 mod page;
