@@ -43,7 +43,7 @@ pub(crate) struct EventLoop<P: Process, H> {
     pub(crate) orders: Receiver<Order<P>>,
     /// Messages dropped because the disk was behind.
     pub(crate) turned_away: Arc<AtomicU64>,
-    /// When the view of the process was renewed.
+    /// When the view of the process was renewed. `None`: renew it in the next round.
     pub(crate) looked: Option<Instant>,
 }
 
@@ -146,8 +146,10 @@ where
     fn look(&mut self) {
         let now = Instant::now();
         if self.looked.is_none_or(|looked| now >= looked + LOOK_PAUSE) {
-            self.looked = Some(now);
             let (standing, founding) = (self.core.process.standing(), self.core.process.founding());
+            // A node that has just founded a cluster must not present itself as new: a peer would make it exit.
+            let is_founding = !standing.is_founded && !standing.members.is_empty();
+            self.looked = (!is_founding).then_some(now);
             self.core.world.outbox.identity().lives().stand(standing, &founding);
         }
     }

@@ -277,6 +277,8 @@ mod tests {
             assert_eq!(ends(&idle, &works, folder), history, "{folder:?}");
             assert_eq!(ends(&works, &working(2), folder), Some((None, None)), "{folder:?}");
         }
+        let later = Claim { reign: Some((2, TWO)), ..works };
+        assert_eq!(ends(&works, &later, Folder::Older), Some((None, None)));
         let other = Claim { cluster: 3, ..idle };
         assert_eq!(ends(&idle, &other, Folder::Fits), Some((None, None)));
         // Both follow the same leader, so one of them has lost records of this very cluster.
