@@ -42,7 +42,7 @@ where
     }
 
     fn wait(&self, mut is_it: impl FnMut(NodeId, &Event<T>) -> bool) {
-        let end = Instant::now() + Duration::from_secs(60);
+        let end = Instant::now() + Duration::from_secs(40);
         loop {
             let left = end.saturating_duration_since(Instant::now());
             let (id, event) = self.events.recv_timeout(left).expect("it happens in time");

@@ -215,3 +215,13 @@ fn a_short_log_is_not_repeated_by_each_heartbeat() {
     assert_eq!(nodes.process(SLOW).unwrap().applied(), Index(2));
     assert!(link.sent_bytes < COMMAND_BYTES * 3 / 2, "{}", link.sent_bytes);
 }
+
+#[test]
+fn a_probe_does_not_carry_a_full_append() {
+    let (mut nodes, _) = behind(false);
+    nodes.wake(LEADER).unwrap();
+    let heartbeat = nodes.take(LEADER, SLOW).pop().unwrap();
+    let conflict = nodes.hear(SLOW, LEADER, heartbeat).unwrap().pop().unwrap();
+    let probes = nodes.hear(LEADER, SLOW, conflict).unwrap();
+    assert_eq!(probes.iter().map(bytes).collect::<Vec<_>>(), [HEADER_BYTES]);
+}

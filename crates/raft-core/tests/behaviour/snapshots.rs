@@ -484,6 +484,7 @@ fn parts_of_two_senders_or_terms_never_form_one_snapshot() {
         let config = |id| Config::new(id, ids).unwrap();
         let mut cluster = Cluster::<raft_core::Raft<u64>>::new(ids, config).start().unwrap();
         cluster.hear(three, one, part_of_two(1, 0, false, [1, 2])).unwrap();
+        let mut records = cluster.nodes()[&three].disk().durable().to_vec();
         if restarts {
             cluster.crash(three, usize::MAX).unwrap();
             cluster.restart(three).unwrap();
@@ -499,10 +500,13 @@ fn parts_of_two_senders_or_terms_never_form_one_snapshot() {
 
         cluster.hear(three, sender, part_of_two(term, round, false, [4, 3])).unwrap();
         cluster.hear(three, sender, part_of_two(term, round, true, [2, 1])).unwrap();
-        // The disk still has the part of the first sender.
-        cluster.crash(three, usize::MAX).unwrap();
-        cluster.restart(three).unwrap();
-        let batches = cluster.process(three).unwrap().snapshot().unwrap().commands().batches();
+        // An environment may keep the part of the first sender, although the checkpoint has made it obsolete.
+        let newest = records.last().unwrap().token;
+        let later = cluster.nodes()[&three].disk().durable().iter().filter(|it| it.token > newest);
+        records.extend(later.cloned());
+        let raft =
+            <raft_core::Raft<u64> as transport::Recover>::recover(&config(three), records).unwrap();
+        let batches = raft.snapshot().unwrap().commands().batches();
         let commands: Vec<u64> = batches.iter().flat_map(Batch::entries).copied().collect();
         assert_eq!(commands, [4, 3, 2, 1], "{case}");
     }
