@@ -71,6 +71,9 @@ fn a_write_that_is_in_the_log_when_the_patience_ends_is_unknown() {
 fn a_late_copy_of_a_write_from_an_earlier_term_is_not_rejected() {
     let [leader, first, second] = IDS;
     let mut cluster = led_by_the_first(config);
+    // So that the write has another number than its repetition in a later term would have.
+    cluster.request(first, request(9, Ask::Len)).unwrap();
+    cluster.settle().unwrap();
     // The leader takes a write, and its answer is lost.
     cluster.request(first, request(1, Ask::Push(7))).unwrap();
     let copy = cluster.take(first, leader).pop().unwrap();
