@@ -150,7 +150,7 @@ where
             // A node that has just founded a cluster must not present itself as new: a peer would make it exit.
             let is_founding = !standing.is_founded && !standing.members.is_empty();
             self.looked = (!is_founding).then_some(now);
-            self.core.world.outbox.identity().lives().stand(standing, &founding);
+            self.core.world.outbox.identity().lives().stand(standing, founding);
         }
     }
 

@@ -36,7 +36,7 @@ pub struct Standing {
 ///
 /// ```
 /// use transport::{Founding, NodeId};
-/// let founding = Founding::new([1, 2, 3].map(NodeId).into(), false);
+/// let founding = Founding::new(vec![NodeId(1)], vec![NodeId(1)], false);
 /// assert!(!founding.waits_for_all && Founding::default().waits_for_all);
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -45,6 +45,8 @@ pub struct Founding {
     /// The members that the first entry of the log names, in ascending order. Empty: the node does not have that entry. An
     /// environment remembers them, and keeps nodes with different initial members apart.
     pub initial_members: Vec<NodeId>,
+    /// The members by this node's configuration, which an operator may have edited since. Default: none.
+    pub configured_members: Vec<NodeId>,
     /// Whether a node with an empty log starts only after it has reached all of [`Standing::members`] once. Default: yes.
     pub waits_for_all: bool,
 }
@@ -52,13 +54,17 @@ pub struct Founding {
 impl Founding {
     /// A value with these fields.
     #[must_use]
-    pub const fn new(initial_members: Vec<NodeId>, waits_for_all: bool) -> Self {
-        Self { initial_members, waits_for_all }
+    pub const fn new(
+        initial_members: Vec<NodeId>,
+        configured_members: Vec<NodeId>,
+        waits_for_all: bool,
+    ) -> Self {
+        Self { initial_members, configured_members, waits_for_all }
     }
 }
 
 impl Default for Founding {
     fn default() -> Self {
-        Self::new(Vec::new(), true)
+        Self::new(Vec::new(), Vec::new(), true)
     }
 }

@@ -1,8 +1,8 @@
 //! Cluster identity: this node's view of its membership, which the crate `runtime` compares with those of its peers.
 //!
 //! A peer may conclude from this view that a node was removed, and make it exit. So the view names the *committed* members, and a
-//! node counts as a member only once its addition is committed. After a restart the commit index is unknown, and the newest
-//! members of the log stand in until it is known again.
+//! running node counts as a member only once its addition is committed. After a restart the commit index is unknown, and the
+//! newest members of the log stand in until it is known again.
 
 use alloc::vec::Vec;
 
@@ -55,7 +55,11 @@ impl Identity {
 
     pub(super) fn founding<T>(&self, raft: &Raft<T>) -> Founding {
         let initial_members = raft.initial_members().map_or(Vec::new(), Members::ids);
-        Founding::new(initial_members, self.waits_for_initial_members)
+        Founding::new(
+            initial_members,
+            raft.config().voters().to_vec(),
+            self.waits_for_initial_members,
+        )
     }
 }
 

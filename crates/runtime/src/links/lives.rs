@@ -93,7 +93,7 @@ pub(crate) struct Lives {
     refusals: Refusals,
     /// The view of the process, as it was a moment ago.
     standing: Standing,
-    waits_for_all: bool,
+    founding: Founding,
     /// When this node last worked with a majority, or started.
     quorum_at: Instant,
     /// The peers that this node has met since its start or before.
@@ -158,7 +158,7 @@ impl Lives {
             keep_at: Instant::now(),
             refusals: Refusals::default(),
             standing: Standing::default(),
-            waits_for_all: true,
+            founding: Founding::default(),
             quorum_at: Instant::now(),
             meeting: Arc::default(),
             clocks: Clocks::default(),
@@ -238,13 +238,13 @@ impl Lives {
     }
 
     /// Renews the view of the process.
-    pub(crate) fn stand(&mut self, standing: Standing, founding: &Founding) {
+    pub(crate) fn stand(&mut self, standing: Standing, founding: Founding) {
         if standing.reign.is_some() {
             self.quorum_at = Instant::now();
         }
         let before = self.cluster.id;
         self.cluster.update(self.node, &standing, &founding.initial_members, random);
-        (self.standing, self.waits_for_all) = (standing, founding.waits_for_all);
+        (self.standing, self.founding) = (standing, founding);
         self.store_cluster(before);
     }
 
@@ -277,7 +277,7 @@ impl Lives {
     /// The members that a new node has not met yet.
     pub(super) fn awaited(&self) -> Vec<NodeId> {
         let Standing { members, is_founded, .. } = &self.standing;
-        let waits = self.waits_for_all && !is_founded;
+        let waits = self.founding.waits_for_all && !is_founded;
         let is_awaited = |id: &&NodeId| waits && **id != self.node && !self.met.contains(id);
         members.iter().filter(is_awaited).copied().collect()
     }
@@ -292,7 +292,9 @@ impl Lives {
         let has_begun = self.meeting.is_over.load(Ordering::Relaxed);
         let replaced = known.map(|known| known.life == REPLACED);
         let mut claim = Claim::new(&self.standing, has_begun, peer, replaced);
-        (claim.identity, claim.dials_peer) = (Some(self.reported()), self.is_dialled(peer));
+        claim.identity = Some(self.reported());
+        claim.lists_unknown_peer =
+            self.founding.configured_members.contains(&peer) && !self.peers.contains_key(&peer);
         claim
     }
 

@@ -51,9 +51,9 @@ pub(super) struct Claim {
     /// Links of version 5 send it beside the claim. `None`: the link is older.
     #[serde(skip)]
     pub(super) identity: Option<Reported>,
-    /// Whether it has an address for the peer. Only the node itself knows.
+    /// Whether its configuration lists the peer, which it has never met. Only the node itself knows.
     #[serde(skip)]
-    pub(super) dials_peer: bool,
+    pub(super) lists_unknown_peer: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
@@ -107,7 +107,7 @@ impl Claim {
             is_alone: members.len() == 1,
             without_peer,
             identity: None,
-            dials_peer: false,
+            lists_unknown_peer: false,
         }
     }
 
@@ -140,6 +140,14 @@ impl Claim {
             || own.id.contradicts(&theirs.id)
             || !self.is_related(other)
                 && (is_single(self, own, other, theirs) || is_single(other, theirs, self, own))
+    }
+
+    /// Whether a member with an unexpected storage ID belongs to another cluster with the same list. A cluster has a random ID only
+    /// after all its members were up, and then none with a lost disk is accepted back. So only one of the two having an ID tells.
+    fn is_other_cluster(&self, other: &Self) -> bool {
+        let has_id = |claim: &Self| claim.identity.map(|it| it.id.random != 0);
+        let are_members = self.stage == Stage::Member && other.stage == Stage::Member;
+        are_members && has_id(self).zip(has_id(other)).is_some_and(|(own, theirs)| own != theirs)
     }
 
     /// Whether the two nodes have a part of their cluster identity in common.
@@ -181,8 +189,8 @@ pub(super) fn compare(
         };
         return ends(own_ends.then(|| fault(own)), peer_ends.then(|| fault(peer)));
     }
-    if own.is_foreign(peer) {
-        let was_edited = own.is_alone && own.dials_peer && !own.has_peer && peer.has_peer;
+    if own.is_foreign(peer) || folder == Folder::Other && own.is_other_cluster(peer) {
+        let was_edited = own.is_alone && own.lists_unknown_peer && !own.has_peer && peer.has_peer;
         let own_ends = peer.has_majority() && (!own.has_majority() || was_edited);
         let peer_ends = own.has_majority() && !peer.has_majority();
         let [own, peer] = [own_ends, peer_ends].map(|ends| ends.then_some(Answer::OtherHistory));
@@ -306,6 +314,8 @@ mod tests {
             assert_eq!(ends(&one, &two, folder), Some((None, None)), "{folder:?}");
         }
         assert_eq!(ends(&one, &identified(0, 7, None), Folder::Fits), None, "no ID yet");
+        // The other cluster has the same list, and no ID because its third address leads here.
+        assert_eq!(ends(&one, &identified(0, 7, Some(ONE)), Folder::Other), Some((None, None)));
     }
 
     #[test]
@@ -316,7 +326,7 @@ mod tests {
             let single = identified(5, initial_members, Some(ONE));
             let single = Claim { is_alone: true, has_peer: false, commit: 1, ..single };
             assert_eq!(ends(&single, &others, Folder::Fits), Some((None, None)));
-            let edited = Claim { dials_peer: true, ..single };
+            let edited = Claim { lists_unknown_peer: true, ..single };
             let ends = compare((ONE, &edited), (TWO, &others), Folder::Fits).expect("a conflict");
             assert_eq!((ends.own, ends.peer), (Some(Answer::OtherHistory), None));
         }

@@ -36,7 +36,7 @@ fn a_new_node_begins_when_a_linked_peer_has_met_the_others() {
     let mut lives = Lives::open(folder, NodeId(2), false, 0).unwrap();
     let members = [1, 2, 3].map(NodeId).to_vec();
     let standing = Standing { members, ..Standing::default() };
-    lives.stand(standing.clone(), &Founding::default());
+    lives.stand(standing.clone(), Founding::default());
     let claim = |has_begun| Claim::new(&standing, has_begun, NodeId(2), None);
     // Node 3 reaches node 1 alone, after the greeting.
     lives.met(NodeId(1), Some(&claim(false)));
