@@ -305,6 +305,9 @@ fn without_std_the_baseline_is_all_there_is() {
 #[test]
 fn bounded_joins_and_joins_of_one_line_are_the_definition() {
     for target in Kernel::available().map(Target::of) {
+        // The greater counter has the smaller lower half, so a maximum of halves would be 2^32 + 1.
+        let mut large = [[1 << 32; LINE]];
+        assert!(!target.join_bounded(&mut large, &[[1; LINE]], 1 << 32));
         for bound in [u64::from(u32::MAX), (1 << 33) - 1, u64::MAX] {
             for (lines, share) in (1..5).flat_map(|lines| (0..4).map(move |share| (lines, share))) {
                 let (own, other) = pair(lines * LINE, lines as u64, share);
