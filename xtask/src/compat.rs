@@ -119,6 +119,13 @@ fn files(workspace: &Workspace, earlier: &Earlier) -> Result<Files, String> {
             let bytes = bytes.map_err(|error| format!("{file}: {error}"))?;
             files.insert(file.clone(), amended(file, bytes, amendments)?);
         }
+        // It also names the test binaries `long` and `processes`, which an earlier commit may not have.
+        for name in ["long", "processes"] {
+            let main = format!("{folder}/tests/{name}/main.rs");
+            if workspace.root.join(&main).is_file() {
+                files.entry(main).or_insert_with(|| b"//! No tests.\n".to_vec());
+            }
+        }
         if let Some(manifest) = files.get_mut(&format!("{folder}/Cargo.toml")) {
             let more = member.missing_dependencies(today, &earlier.root);
             manifest.extend(more.into_bytes());
