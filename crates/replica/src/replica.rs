@@ -87,7 +87,7 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     applied_term: Term,
     pub(crate) agreement: Agreement,
     identity: Unhashed<Identity>,
-    /// What a link can carry, if the environment encodes messages.
+    /// The limits of a link, if the environment encodes messages.
     pub(crate) link_limits: Unhashed<Option<Limits<W>>>,
 }
 

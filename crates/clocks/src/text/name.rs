@@ -19,7 +19,7 @@ use crate::{ClockError, Defect};
 
 const QUOTES: [char; 2] = ['"', '\''];
 
-/// What surrounds a name, and therefore which characters could end it.
+/// The context of a name, which determines the characters that could end it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Form {
     /// The only name of a text: `7@name`, `name#2`.

@@ -22,13 +22,13 @@ pub struct Request<U> {
     pub id: RequestId,
     /// The key.
     pub key: Bytes,
-    /// What to do with it.
+    /// The operation on the key.
     pub action: Action<U>,
     /// The client's token. Without one the request never waits for another node, and may see stale values.
     pub session: Option<Session>,
 }
 
-/// What a [`Request`] does.
+/// The operation of a [`Request`].
 #[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
 #[non_exhaustive]
 pub enum Action<U> {
