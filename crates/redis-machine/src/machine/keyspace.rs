@@ -15,9 +15,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use transport::Bytes;
 
 use super::buckets::{Bucket, Entry, Value};
+use super::meter::Meter;
 use super::news::{Listening, Touched};
 use super::removals::Removals;
 use super::script::{Functions, Scripts};
+use super::settings::Settings;
+use super::statistics::Statistics;
 use super::values::{Elements, Typed};
 use super::waits::Waits;
 use super::{Fault, TYPES, WRONG_TYPE};
@@ -54,6 +57,9 @@ pub(super) struct Keyspace {
     pub(super) touched: Vec<Touched>,
     pub(super) scripts: Scripts,
     pub(super) functions: Functions,
+    pub(super) settings: Settings,
+    pub(super) meter: Meter,
+    pub(super) statistics: Statistics,
     undo: Option<Box<Undo>>,
 }
 
@@ -86,6 +92,9 @@ impl Default for Keyspace {
             touched: Vec::new(),
             scripts: Scripts::default(),
             functions: Functions::default(),
+            settings: Settings::default(),
+            meter: Meter::default(),
+            statistics: Statistics::default(),
             undo: None,
         }
     }

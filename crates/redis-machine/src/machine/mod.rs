@@ -27,6 +27,7 @@ mod keyspace;
 mod lcs;
 mod list;
 mod map;
+mod meter;
 mod news;
 mod packed;
 mod places;
@@ -35,8 +36,10 @@ mod removals;
 mod scan;
 mod script;
 mod set;
+mod settings;
 mod snapshot;
 mod sort;
+pub(crate) mod statistics;
 mod stream;
 mod strings;
 mod table;
@@ -102,8 +105,11 @@ pub(crate) const TYPES: u32 = 3;
 /// From these rules of the log on, there are streams, geographic commands and HyperLogLog, and further results are corrected.
 pub(crate) const STREAMS: u32 = 4;
 
-/// The newest rules that this build knows.
-pub(crate) const NEWEST: u32 = STREAMS;
+/// Cluster version 5: commands report their work, transactions are atomic, and settings and blocked clients are replicated.
+pub(crate) const METERED: u32 = 5;
+
+/// The newest cluster version that this build knows.
+pub(crate) const NEWEST: u32 = METERED;
 
 pub(crate) const NOT_BEGUN: Fault =
     "ERR unknown command: all members must run this release before it begins";
@@ -255,6 +261,16 @@ impl Machine {
     #[must_use]
     pub const fn keys_len(&self) -> usize {
         self.keys.len()
+    }
+
+    /// The counters of this node.
+    pub(crate) const fn statistics(&self) -> &statistics::Statistics {
+        &self.keys.statistics
+    }
+
+    /// The replicated settings.
+    pub(crate) const fn settings(&self) -> &settings::Settings {
+        &self.keys.settings
     }
 
     /// How many keys have a deadline.

@@ -1,9 +1,16 @@
 //! The behaviour of the state machine and of its nodes.
 
+mod backup;
+mod commands;
+mod costs;
 mod dump;
+mod events;
 mod forwarding;
 mod functions;
+mod long_steps;
+mod lua;
 mod members;
+mod memory;
 mod random_scripts;
 mod rules;
 mod scripts;
@@ -11,6 +18,7 @@ mod snapshots;
 mod store;
 mod streams;
 mod time;
+mod transactions;
 mod transcript;
 mod types;
 mod waiting;

@@ -10,7 +10,9 @@ use transport::NodeId;
 
 mod cluster;
 mod connections;
+mod limits;
 mod operation;
+mod replies;
 mod rules;
 mod streams;
 mod subscribers;

@@ -23,6 +23,12 @@ pub(in crate::machine) struct Scripts {
     runs: u32,
     /// Scripts of the present entry may not need more memory.
     pub(in crate::machine) is_memory_full: bool,
+    /// The steps that all scripts of the present entry have taken.
+    pub(in crate::machine) spent: u64,
+    /// A script takes no step that would raise `spent` above this. Each entry starts without a bound.
+    pub(in crate::machine) spent_max: u64,
+    /// Whether one of our limits has rejected a script since this was last cleared.
+    pub(in crate::machine) has_rejected: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -59,6 +65,7 @@ impl Scripts {
     pub(in crate::machine) const fn begin(&mut self) {
         (self.steps, self.runs) = (super::STEPS_MAX, 0);
         self.is_memory_full = false;
+        (self.spent, self.spent_max, self.has_rejected) = (0, u64::MAX, false);
     }
 
     /// The seed for the random numbers of the next run.
