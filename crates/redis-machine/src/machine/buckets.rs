@@ -32,8 +32,9 @@ const REVISION_MAX: u64 = (1 << 56) - 1;
 /// Redis keeps a text of so many bytes beside its key.
 const EMBEDDED_MAX: usize = 44;
 
+/// `None`: it is empty, which a walk through the table sees without following a pointer.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Bucket(Arc<Vec<Leaf>>);
+pub(super) struct Bucket(Option<Arc<Vec<Leaf>>>);
 
 type Leaf = Arc<Vec<Entry>>;
 
@@ -246,20 +247,20 @@ impl PartialEq for Entry {
 impl Bucket {
     pub(super) fn get(&self, key: &[u8]) -> Option<&Entry> {
         let (leaf, at) = self.find(key).ok()?;
-        Some(&self.0[leaf][at])
+        Some(&self.leaves()[leaf][at])
     }
 
     /// An entry, to be changed. A snapshot keeps the old one.
     pub(super) fn get_mut(&mut self, key: &[u8]) -> Option<&mut Entry> {
         let (leaf, at) = self.find(key).ok()?;
-        let leaf = &mut Arc::make_mut(&mut self.0)[leaf];
+        let leaf = &mut Arc::make_mut(self.0.get_or_insert_default())[leaf];
         Some(&mut Arc::make_mut(leaf)[at])
     }
 
     /// Puts an entry in the place of the one with its key, and returns that.
     pub(super) fn insert(&mut self, entry: Entry) -> Option<Entry> {
         let place = self.find(entry.key());
-        let leaves = Arc::make_mut(&mut self.0);
+        let leaves = Arc::make_mut(self.0.get_or_insert_default());
         let (at_leaf, at) = match place {
             Ok((leaf, at)) => {
                 let old = &mut Arc::make_mut(&mut leaves[leaf])[at];
@@ -286,7 +287,7 @@ impl Bucket {
 
     pub(super) fn remove(&mut self, key: &[u8]) -> Option<Entry> {
         let (at_leaf, at) = self.find(key).ok()?;
-        let leaves = Arc::make_mut(&mut self.0);
+        let leaves = Arc::make_mut(self.0.get_or_insert_default());
         let removed = Arc::make_mut(&mut leaves[at_leaf]).remove(at);
         if leaves[at_leaf].is_empty() {
             leaves.remove(at_leaf);
@@ -295,27 +296,42 @@ impl Bucket {
             let second = leaves.remove(at_leaf);
             Arc::make_mut(&mut leaves[at_leaf - 1]).extend(second.iter().cloned());
         }
+        if leaves.is_empty() {
+            self.0 = None;
+        }
         Some(removed)
     }
 
+    pub(super) const fn is_empty(&self) -> bool {
+        self.0.is_none()
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.leaves().iter().map(|leaf| leaf.len()).sum()
+    }
+
     pub(super) fn iter(&self) -> impl Iterator<Item = &Entry> {
-        self.0.iter().flat_map(|leaf| leaf.iter())
+        self.leaves().iter().flat_map(|leaf| leaf.iter())
     }
 
     /// The entries from this key on.
     pub(super) fn range(&self, first: &[u8]) -> impl Iterator<Item = &Entry> {
         let (leaf, at) = self.find(first).unwrap_or_else(|place| place);
-        let rest = self.0.get(leaf..).unwrap_or_default();
+        let rest = self.leaves().get(leaf..).unwrap_or_default();
         rest.iter().flat_map(|leaf| leaf.iter()).skip(at)
+    }
+
+    fn leaves(&self) -> &[Leaf] {
+        self.0.as_deref().map_or(&[], Vec::as_slice)
     }
 
     /// The leaf of a key and its place there, or where it belongs.
     fn find(&self, key: &[u8]) -> Result<(usize, usize), (usize, usize)> {
         let is_before = |leaf: &Leaf| leaf.first().is_some_and(|first| first.key() <= key);
         // The first keys are far from each other in memory, and most buckets have one leaf.
-        let later = self.0.get(1..).unwrap_or_default();
+        let later = self.leaves().get(1..).unwrap_or_default();
         let leaf = later.partition_point(is_before);
-        let Some(entries) = self.0.get(leaf) else {
+        let Some(entries) = self.leaves().get(leaf) else {
             return Err((0, 0));
         };
         let tag = tag(key);
@@ -385,7 +401,7 @@ mod tests {
                 }
             }
             let expected = |first| map.range(first..).map(|(key, text)| entry(*key, &[*text]));
-            let leaves = bucket.0.iter().map(|leaf| leaf.len());
+            let leaves = bucket.leaves().iter().map(|leaf| leaf.len());
             bucket.iter().cloned().eq(expected(0))
                 && bucket.range(&150_u16.to_be_bytes()).cloned().eq(expected(150))
                 && leaves.clone().all(|len| (1..=LEAF_MAX).contains(&len))
@@ -399,7 +415,7 @@ mod tests {
             (0..keys).for_each(|key| drop(bucket.insert(entry(key, b"x"))));
             let snapshot = bucket.clone();
             drop(bucket.insert(entry(50, b"y")));
-            let pairs = bucket.0.iter().zip(&*snapshot.0);
+            let pairs = bucket.leaves().iter().zip(snapshot.leaves());
             let copied =
                 pairs.filter(|(new, old)| !Arc::ptr_eq(new, old)).map(|(leaf, _)| leaf.len());
             let copied: Vec<usize> = copied.collect();

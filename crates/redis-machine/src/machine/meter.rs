@@ -1,11 +1,38 @@
 //! Work meter: the cost of the command that a script is calling, in steps.
+//!
+//! A step takes about as long as one Lua instruction. Every command pays for its arguments before it runs, at the rate in its row of the
+//! table. Work that depends on the state is charged where it is done. Outside scripts the meter has no limit.
+//!
+//! # Invariants
+//!
+//! - *Deterministic*: a cost decides whether a script is rolled back, so it is a replicated result, and changing one needs a new cluster
+//!   version. It depends only on the command and on what a snapshot preserves: never on leaf boundaries, sharing, capacity or listeners.
+//! - *Charged first*: memory that the arguments do not bound, in the store or in the reply, is charged before it is allocated.
+//! - *Sticky*: after one charge has failed, all further charges of the command fail. The command may stop half-way.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use super::{Done, Fault};
+use crate::Replies;
 
 /// The error of a command that would exceed the rest of its script's budget. No client sees it: the script is rolled back.
 pub(super) const EXHAUSTED: Fault = "ERR script budget exhausted";
+
+/// The steps of moving to the next element of a sequence.
+pub(super) const VISIT: u64 = 1;
+/// The steps of writing one element of a reply.
+pub(super) const REPLY: u64 = 3;
+/// The steps of finding a key, or an element by its name or position.
+pub(super) const SEARCH: u64 = 12;
+/// The steps of inserting or removing a key or an element.
+pub(super) const CHANGE: u64 = 30;
+
+/// The bytes that one step compares or combines.
+const SCANNED_BYTES: usize = 64;
+/// The bytes that one step copies or hashes.
+const COPIED_BYTES: usize = 16;
+/// The bytes that one step adds to the store. This rate bounds the memory of a script, not its time.
+const GROWN_BYTES: usize = 4;
 
 /// Counts the steps of one command. Read commands charge through a shared reference.
 #[derive(Debug)]
@@ -37,10 +64,55 @@ impl Meter {
         std::mem::take(self).used.into_inner()
     }
 
+    /// Whether a charge can fail. If not, there is no need to compute one.
+    pub(super) const fn has_limit(&self) -> bool {
+        self.limit < u64::MAX
+    }
+
     /// Charges for work that is about to be done.
     pub(super) fn charge(&self, steps: u64) -> Done {
         let used = self.used.load(Relaxed).saturating_add(steps);
         self.used.store(used, Relaxed);
         if used > self.limit { Err(EXHAUSTED) } else { Ok(()) }
+    }
+
+    /// Charges `steps` for each of `count` elements.
+    pub(super) fn each(&self, count: usize, steps: u64) -> Done {
+        self.charge(steps.saturating_mul(count as u64))
+    }
+
+    /// Charges for bytes that are compared or combined.
+    pub(super) fn scan(&self, bytes: usize) -> Done {
+        self.charge((bytes / SCANNED_BYTES) as u64)
+    }
+
+    /// Charges for bytes that are copied or hashed.
+    pub(super) fn copy(&self, bytes: usize) -> Done {
+        self.charge((bytes / COPIED_BYTES) as u64)
+    }
+
+    /// Charges for bytes that are added to the store.
+    pub(super) fn grow(&self, bytes: usize) -> Done {
+        self.charge((bytes / GROWN_BYTES) as u64)
+    }
+
+    /// Charges `steps` for an element whose bytes are copied or hashed.
+    pub(super) fn element(&self, steps: u64, element: &[u8]) -> Done {
+        self.charge(steps + (element.len() / COPIED_BYTES) as u64)
+    }
+
+    /// Charges `steps` for an element that is added to a new value.
+    pub(super) fn insert(&self, steps: u64, element: &[u8]) -> Done {
+        self.charge(steps + (element.len() / GROWN_BYTES) as u64)
+    }
+
+    /// Charges for a string, and writes it to the reply.
+    pub(super) fn bulk(&self, bytes: &[u8], out: &mut Replies<'_>) -> Done {
+        self.element(REPLY, bytes).map(|()| out.bulk(bytes))
+    }
+
+    /// Charges for a string or a null, and writes it to the reply.
+    pub(super) fn optional(&self, bytes: Option<&[u8]>, out: &mut Replies<'_>) -> Done {
+        self.element(REPLY, bytes.unwrap_or_default()).map(|()| out.optional(bytes))
     }
 }

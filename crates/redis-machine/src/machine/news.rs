@@ -2,6 +2,8 @@
 //!
 //! It is no part of the state. A node collects it while one of its clients listens, and forgets it with the next entry.
 
+pub(super) mod classes;
+
 use transport::Bytes;
 
 use super::keyspace::Keyspace;
@@ -56,6 +58,8 @@ impl News {
 pub(super) struct Listening {
     pub(super) messages: bool,
     pub(super) events: bool,
+    /// The classes that the running command suppresses.
+    muted: u16,
     pub(super) news: Vec<News>,
 }
 
@@ -96,9 +100,6 @@ impl Keyspace {
         if self.touched.is_empty() {
             return;
         }
-        if self.is_postponed(spec, args) {
-            return;
-        }
         let mut touched = std::mem::take(&mut self.touched);
         touched.dedup();
         // A stream changes with each acknowledgement, and only these have something for clients that wait.
@@ -126,6 +127,38 @@ impl Keyspace {
         self.touched.clear();
         self.listening.news.clear();
         self.waits.ready.clear();
+    }
+
+    /// Publishes a keyspace event, if its class is enabled.
+    pub(super) fn notify(&mut self, class: u16, event: &str, key: &[u8]) {
+        let enabled = self.settings.event_classes.unwrap_or(classes::DEFAULT);
+        if !self.listening.events || enabled & class == 0 || self.listening.muted & class != 0 {
+            return;
+        }
+        if enabled & classes::KEYSPACE != 0 {
+            self.tell(false, &[b"__keyspace@0__:", key].concat(), event.as_bytes());
+        }
+        if enabled & classes::KEYEVENT != 0 {
+            self.tell(false, format!("__keyevent@0__:{event}").as_bytes(), key);
+        }
+    }
+
+    /// Publishes the events of a key that was set. `was_live`: whether the entry that it replaces, if any, had not expired.
+    pub(super) fn notify_put(&mut self, key: &[u8], was_live: Option<bool>) {
+        if was_live == Some(false) {
+            self.tell_event("expired", key);
+        }
+        if was_live != Some(true) {
+            self.notify(classes::NEW, "new", key);
+        }
+    }
+
+    /// Runs the commands with which `RESTORE` builds a value. Only the creation of the key is an event.
+    pub(super) fn without_events<R>(&mut self, build: impl FnOnce(&mut Self) -> R) -> R {
+        self.listening.muted = !classes::NEW;
+        let result = build(self);
+        self.listening.muted = 0;
+        result
     }
 
     /// Tells an event of a key on both of its channels.

@@ -1,6 +1,9 @@
 //! The table of commands: what `COMMAND` reports, and what the machine executes.
 
+mod lookups;
+
 use super::keyspace::Keyspace;
+use super::meter::{CHANGE, SEARCH};
 use super::{
     Args, Done, bits, blocking, connection, dump, hash, hyperloglog, keys, lcs, list, news, script,
     set, sort, stream, strings, zset,
@@ -26,6 +29,8 @@ pub struct CommandSpec {
     pub(super) run: Run,
     rules: u32,
     grows: bool,
+    /// The cost of each argument, besides its bytes.
+    argument_steps: u64,
 }
 
 /// The tables of the types.
@@ -187,7 +192,15 @@ const NAME_MAX: usize = 24;
 
 /// A command of the connection.
 pub(super) const fn local(name: &'static str, arity: i8, keys: (i8, i8, i8)) -> CommandSpec {
-    CommandSpec { name, arity, keys, run: Run::Connection, rules: 0, grows: false }
+    CommandSpec {
+        name,
+        arity,
+        keys,
+        run: Run::Connection,
+        rules: 0,
+        grows: false,
+        argument_steps: SEARCH,
+    }
 }
 
 /// A command that only reads.
@@ -207,7 +220,7 @@ pub(super) const fn write(
     keys: (i8, i8, i8),
     run: Writer,
 ) -> CommandSpec {
-    CommandSpec { run: Run::Write(run), ..local(name, arity, keys) }
+    CommandSpec { run: Run::Write(run), argument_steps: CHANGE, ..local(name, arity, keys) }
 }
 
 /// How the places of keys look.
@@ -229,6 +242,24 @@ impl CommandSpec {
     /// The command can need more memory.
     pub(super) const fn growing(self) -> Self {
         Self { grows: true, ..self }
+    }
+
+    /// Each argument costs more than the one search of a read, or the one change of a write.
+    pub(super) const fn costing(self, argument_steps: u64) -> Self {
+        Self { argument_steps, ..self }
+    }
+}
+
+impl Keyspace {
+    /// Counts the lookups of a command whose arity is valid, and charges for its arguments.
+    pub(super) fn begin_command(&self, spec: &CommandSpec, call: Args<'_>) -> Done {
+        self.count_lookups(spec, call);
+        if !self.meter.has_limit() {
+            return Ok(());
+        }
+        self.meter.each((call.len() - 1).max(1), spec.argument_steps)?;
+        let bytes = call[1..].iter().map(|argument| argument.len()).sum();
+        if spec.grows { self.meter.grow(bytes) } else { self.meter.copy(bytes) }
     }
 }
 
