@@ -48,13 +48,14 @@ pub(crate) const COMPILE_STEPS: usize = 2;
 
 /// What the functions of the program's own libraries use.
 pub(crate) trait Host {
-    /// Executes a command, and writes its reply in a version of the Redis protocol. Returns the steps that it takes.
+    /// Executes a command, and writes its reply in a version of the Redis protocol. Returns its steps: more than `steps_left` ends the run.
     fn call(
         &mut self,
-        arguments: &[&[u8]],
+        arguments: &mut [&[u8]],
         reply: &mut Vec<u8>,
         protocol: u8,
-    ) -> Result<usize, &'static str>;
+        steps_left: u64,
+    ) -> Result<u64, &'static str>;
 }
 
 /// Functions with a common name, or global ones.

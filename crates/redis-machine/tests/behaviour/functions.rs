@@ -102,7 +102,8 @@ fn a_library_that_is_none_is_refused_with_the_reason() {
     let refused = ask(&mut machine, &["FUNCTION", "LOAD", &writes]);
     assert!(refused.starts_with("-ERR Error registering functions: "), "{refused}");
     assert_eq!(ask(&mut machine, &["DBSIZE"]), ":0\r\n");
-    let endless = format!("#!lua name=a\n{register}('f', function() end)\nwhile true do end");
+    let endless =
+        format!("#!lua name=a\n{register}('f', function() end)\nlocal s = ('x'):rep(1e12)");
     let refused = ask(&mut machine, &["FUNCTION", "LOAD", &endless]);
     assert!(refused.starts_with("-ERR script refused"), "{refused}");
     assert_eq!(ask(&mut machine, &["FCALL", "f", "0"]), "-ERR Function not found\r\n");

@@ -2,6 +2,14 @@
 
 use crate::store::Store;
 
+/// A store at cluster version 4, where the scripts of an entry share 500,000 steps.
+pub(crate) fn legacy_store() -> Store {
+    let mut store = Store::new();
+    store.machine = redis_machine::Machine::default();
+    store.text(&["RULES", "4", "1"]);
+    store
+}
+
 /// Numbers that depend on a seed alone.
 struct Random(u64);
 
@@ -84,7 +92,7 @@ fn script(random: &mut Random) -> String {
 /// Sends the same calls to both nodes. Returns how often the one restarted.
 pub(crate) fn compare(seed: u64, calls: usize) -> usize {
     let mut random = Random(seed);
-    let (mut steady, mut restarting) = (Store::new(), Store::new());
+    let (mut steady, mut restarting) = (legacy_store(), legacy_store());
     let (mut known, mut restarts) = (Vec::<String>::new(), 0);
     for _ in 0..calls {
         let text = script(&mut random);

@@ -2,6 +2,7 @@
 
 use redis_machine::Machine;
 
+use crate::random_scripts::legacy_store;
 use crate::store::{REFUSED, Store};
 
 const RECORDED: &str = include_str!("../data/redis-7.0.15-scripts.txt");
@@ -51,7 +52,7 @@ fn keys(machine: &Machine) -> Vec<u8> {
 
 #[test]
 fn a_script_with_too_many_steps_has_changed_nothing() {
-    let mut store = Store::new();
+    let mut store = legacy_store();
     for call in [
         &["SET", "text", "old", "PX", "50000"][..],
         &["APPEND", "long", "one"],
@@ -81,7 +82,7 @@ fn a_script_with_too_many_steps_has_changed_nothing() {
 
 #[test]
 fn nothing_catches_the_end_of_the_steps() {
-    let mut store = Store::new();
+    let mut store = legacy_store();
     for script in [
         "while true do pcall(function() while true do end end) end",
         "while true do xpcall(function() while true do end end, function() end) end",
@@ -98,7 +99,7 @@ fn nothing_catches_the_end_of_the_steps() {
 /// Bad input must not overflow the stack of the thread.
 #[test]
 fn deep_nesting_is_an_error() {
-    let mut store = Store::new();
+    let mut store = legacy_store();
     let deep = |open: &str, middle: &str, close: &str| {
         format!("return {}{middle}{}", open.repeat(50_000), close.repeat(50_000))
     };
@@ -229,7 +230,7 @@ fn scripts_that_are_not_used_make_room() {
 
 #[test]
 fn scripts_run_in_transactions_and_share_the_steps_of_their_entry() {
-    let mut store = Store::new();
+    let mut store = legacy_store();
     let mut calls = redis_machine::CallsBuilder::default();
     let long = "for i = 1, 300000 do end return redis.call('INCR', 'n')";
     calls.push([&b"EXEC"[..], b"3"]);

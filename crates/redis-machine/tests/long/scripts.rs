@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use crate::random_scripts::legacy_store;
 use crate::store::{REFUSED, Store};
 use crate::times::times;
 
@@ -32,7 +33,7 @@ fn time_to_rejection(store: &mut Store, script: &str, enough: Duration) -> Durat
 /// `BITCOUNT`, `BITOP`, `LCS` and `RANDOMKEY` are missing: they are charged far less than they cost.
 #[test]
 fn no_single_call_is_longer_than_a_script_may_be() {
-    let mut store = Store::new();
+    let mut store = legacy_store();
     store.text(&["SET", "text", &"x".repeat(1 << 20)]);
     for number in (0..5_000).map(|number| number.to_string()) {
         store.text(&["RPUSH", "list", &number]);
@@ -80,7 +81,7 @@ fn no_single_call_is_longer_than_a_script_may_be() {
 /// The steps of a script are a result: all nodes must refuse the same ones, whatever build they run.
 #[test]
 fn the_number_of_steps_never_changes() {
-    let mut store = Store::new();
+    let mut store = legacy_store();
     for (script, most) in [
         ("for i = 1, N do end", 499_929),
         ("return #('x'):rep(N)", 7_998_751),

@@ -72,11 +72,12 @@ fn execute(vm: &mut Vm<'_>, arguments: Arguments) -> Run<Result<Value, &'static 
             _ => return Ok(Err("ERR Lua redis lib command arguments must be strings or integers")),
         });
     }
-    let words: Vec<&[u8]> = words.iter().map(|word| &**word).collect();
+    let mut words: Vec<&[u8]> = words.iter().map(|word| &**word).collect();
     let mut out = Vec::new();
     let protocol = vm.protocol;
-    match vm.host.call(&words, &mut out, protocol) {
-        Ok(steps) => vm.spend(steps)?,
+    let steps_left = vm.steps_left();
+    match vm.host.call(&mut words, &mut out, protocol, steps_left) {
+        Ok(steps) => vm.spend(usize::try_from(steps).unwrap_or(usize::MAX))?,
         Err(text) => return Ok(Err(text)),
     }
     vm.spend_bytes(out.len())?;

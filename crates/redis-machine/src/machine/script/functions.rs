@@ -9,10 +9,12 @@ use std::sync::{Arc, OnceLock};
 use super::super::dump;
 use super::super::keyspace::Keyspace;
 use super::super::{Args, Done, SYNTAX, glob, is, number};
+use super::budget::{self, Budget, Failure, Limit};
+use super::flags::{self, Flags, NAMES as FLAGS};
 use super::store::TEXT_MAX;
-use super::{api, too_long};
+use super::{MAY_WRITE, api};
 use crate::Replies;
-use crate::lua::{COMPILE_STEPS, Chunk, Host, Run, Stop, Value, Vm};
+use crate::lua::{Chunk, Host, Run, Stop, Value, Vm};
 
 /// The name of a library in errors.
 pub(super) const PLACE: &str = "user_function";
@@ -25,11 +27,8 @@ const NAME: &str = "ERR Library names can only contain letters, numbers, or unde
 pub(super) const NO_COMMANDS: &str =
     "ERR redis.call and redis.pcall work in functions, and not while their library is loaded";
 
-const FLAGS: [&str; 5] =
-    ["allow-cross-slot-keys", "allow-oom", "allow-stale", "no-cluster", "no-writes"];
-
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(in crate::machine) struct Functions(BTreeMap<Box<str>, Library>);
+pub(in crate::machine) struct Functions(Arc<BTreeMap<Box<str>, Library>>);
 
 #[derive(Clone, Debug)]
 struct Library {
@@ -53,12 +52,6 @@ struct Function {
     name: Box<str>,
     description: Option<Box<str>>,
     flags: Vec<&'static str>,
-}
-
-impl Function {
-    fn only_reads(&self) -> bool {
-        self.flags.contains(&"no-writes")
-    }
 }
 
 /// A function that a library registers while it is loaded.
@@ -170,11 +163,11 @@ fn is_name(name: &str) -> bool {
 }
 
 /// The name of a library, which its first line gives: `#!lua name=shop`.
-fn name(text: &[u8]) -> Result<Box<str>, String> {
+fn name(text: &[u8], version: u32) -> Result<Box<str>, String> {
     let line = text.strip_prefix(b"#!").ok_or("ERR Missing library metadata")?;
     let end = line.iter().position(|&byte| byte == b'\n').ok_or("ERR Invalid library metadata")?;
-    let line = String::from_utf8_lossy(&line[..end]);
-    let mut words = line.split_whitespace();
+    let words = flags::words(&line[..end], version).ok_or("ERR Invalid library metadata")?;
+    let mut words = words.iter().map(String::as_str);
     let engine = words.next().unwrap_or_default();
     if !engine.eq_ignore_ascii_case("lua") {
         return Err(format!("ERR Engine '{engine}' not found"));
@@ -199,35 +192,43 @@ fn name(text: &[u8]) -> Result<Box<str>, String> {
 struct Loading;
 
 impl Host for Loading {
-    fn call(&mut self, _: &[&[u8]], _: &mut Vec<u8>, _: u8) -> Result<usize, &'static str> {
+    fn call(
+        &mut self,
+        _: &mut [&[u8]],
+        _: &mut Vec<u8>,
+        _: u8,
+        _: u64,
+    ) -> Result<u64, &'static str> {
         Err(NO_COMMANDS)
     }
 }
 
 /// Compiles a library, and asks it for its functions.
-fn compile(keys: &mut Keyspace, text: &[u8]) -> Result<(Box<str>, Library), String> {
-    let name = name(text)?;
+fn compile(version: u32, budget: &mut Budget, text: &[u8]) -> Result<(Box<str>, Library), Failure> {
+    let name = name(text, version)?;
     if text.len() > TEXT_MAX {
-        return Err(format!("ERR the library has {} bytes, and may have {TEXT_MAX}", text.len()));
+        let error = format!("ERR the library has {} bytes, and may have {TEXT_MAX}", text.len());
+        return Err(Failure::Limit(Limit::Size(error)));
     }
-    let steps = keys.scripts.steps.checked_sub((COMPILE_STEPS * text.len()) as u64);
-    let steps = steps.ok_or_else(|| too_long("compiling it"))?;
-    let chunk = Chunk::compile_as(PLACE, text)
-        .map_err(|fault| format!("ERR Error compiling function: {fault}"))?;
+    let before = budget.left;
+    budget.compile(text)?;
+    let chunk = Chunk::compile_as(PLACE, text).map_err(|fault| {
+        if version < super::METERED {
+            budget.left = before;
+        }
+        format!("ERR Error compiling function: {fault}")
+    })?;
     let mut host = Loading;
-    let mut vm = Vm::begin(&api::LIBRARY, &mut host, steps, 0);
+    let mut vm = Vm::begin(&api::LIBRARY, &mut host, budget.left, 0);
     let outcome = load(&mut vm, &chunk);
-    let error = match outcome {
+    budget.left = vm.steps_left();
+    match outcome {
         Err(Stop::Error(error)) => {
             let text = super::reply::error_text(&mut vm, error);
-            Some(format!("ERR Error registering functions: {text}"))
+            return Err(format!("ERR Error registering functions: {text}").into());
         }
-        Err(_) => Some(too_long("it")),
-        Ok(()) => None,
-    };
-    keys.scripts.steps = vm.steps_left();
-    if let Some(error) = error {
-        return Err(error);
+        Err(_) => return Err(Failure::Limit(Limit::Steps)),
+        Ok(()) => {}
     }
     let functions = vm.registered.take().unwrap_or_default();
     let functions: Vec<Function> = functions.into_iter().map(|it| it.function).collect();
@@ -255,23 +256,30 @@ impl Functions {
         })
     }
 
+    /// The flags of a function.
+    #[cfg(feature = "server")]
+    pub(super) fn flags(&self, name: &[u8], _version: u32) -> Option<Flags> {
+        self.find(name).map(|(_, function)| Flags::declared(&function.flags))
+    }
+
     /// Adds a library, unless a function of another one has the same name.
-    fn add(&mut self, name: Box<str>, library: Library, replaces: bool) -> Result<(), String> {
+    fn add(&mut self, name: Box<str>, library: Library, replaces: bool) -> Result<(), Failure> {
         if !replaces && self.0.contains_key(&name) {
-            return Err(format!("ERR Library '{name}' already exists"));
+            return Err(format!("ERR Library '{name}' already exists").into());
         }
         let others = || self.0.iter().filter(|(other, _)| **other != name).map(|(_, it)| it);
         let is_taken = |function: &&Function| {
             others().any(|other| other.functions.iter().any(|it| it.name == function.name))
         };
         if let Some(taken) = library.functions.iter().find(is_taken) {
-            return Err(format!("ERR Function {} already exists", taken.name));
+            return Err(format!("ERR Function {} already exists", taken.name).into());
         }
         let bytes: usize = others().map(|other| other.text.len()).sum();
         if bytes + library.text.len() > BYTES_MAX {
-            return Err(format!("ERR all libraries together may have {BYTES_MAX} bytes"));
+            let error = format!("ERR all libraries together may have {BYTES_MAX} bytes");
+            return Err(Failure::Limit(Limit::Size(error)));
         }
-        self.0.insert(name, library);
+        Arc::make_mut(&mut self.0).insert(name, library);
         Ok(())
     }
 
@@ -310,7 +318,7 @@ impl Functions {
         });
         let functions = functions.collect();
         let library = Library { text: (*text).into(), functions, chunk: OnceLock::new() };
-        self.0.insert(string(name), library);
+        Arc::make_mut(&mut self.0).insert(string(name), library);
     }
 }
 
@@ -318,24 +326,26 @@ impl Functions {
 pub(super) fn call(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (library, function) = keys.functions.find(args[1]).ok_or("ERR Function not found")?;
     let count = number(args[2]).map_err(|_| "ERR Bad number of keys provided")?;
-    let count = usize::try_from(count).map_err(|_| "ERR Number of keys can't be negative")?;
-    let (names, values) = args[3..]
-        .split_at_checked(count)
-        .ok_or("ERR Number of keys can't be greater than number of args")?;
-    let only_reads = function.only_reads();
-    if args[0].ends_with(b"_RO") && !only_reads {
-        return Err("ERR Can not execute a script with write flag using *_ro command.");
-    }
+    let (names, values) = super::split_keys(count, &args[3..])?;
+    let flags = Flags::declared(&function.flags);
     let compile = || Chunk::compile_as(PLACE, &library.text).ok();
     let chunk = library.chunk.get_or_init(compile).clone().ok_or("ERR Function not found")?;
     let name = String::from_utf8_lossy(args[1]);
-    super::run(keys, (&name, PLACE), only_reads, out, |vm| {
+    let is_read_only = args[0].ends_with(b"_RO");
+    super::admit(keys, flags, is_read_only)?;
+    if is_read_only && !flags.is_read_only {
+        return Err(MAY_WRITE);
+    }
+    let act = |vm: &mut Vm<'_>| {
         load(vm, &chunk)?;
         let mut registered = vm.registered.take().unwrap_or_default().into_iter();
         let found = registered.find(|it| *it.function.name == *name);
         let callback = found.map_or(Value::Nil, |it| it.callback);
         let arguments = [super::texts(vm, names)?, super::texts(vm, values)?];
         Ok(vm.call_value(callback, &arguments)?.first().copied().unwrap_or_default())
+    };
+    budget::within(keys, out, |keys, budget, out| {
+        super::run(keys, budget, (args[1], PLACE), flags, out, act)
     });
     Ok(())
 }
@@ -348,24 +358,23 @@ pub(super) fn function(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_
                 out.error(&format!("ERR Unknown option given: {option}"));
                 return Ok(());
             }
-            let loaded = compile(keys, text).and_then(|(name, library)| {
-                keys.functions.add(name.clone(), library, !options.is_empty()).map(|()| name)
+            budget::within(keys, out, |keys, budget, out| {
+                let (name, library) = compile(keys.rules(), budget, text)?;
+                keys.functions.add(name.clone(), library, !options.is_empty())?;
+                out.bulk(name.as_bytes());
+                Ok(())
             });
-            match loaded {
-                Ok(name) => out.bulk(name.as_bytes()),
-                Err(text) => out.error(&text),
-            }
         }
         [word, name] if is(word, "DELETE") => {
             let name = String::from_utf8_lossy(name);
-            keys.functions.0.remove(&*name).ok_or("ERR Library not found")?;
+            Arc::make_mut(&mut keys.functions.0).remove(&*name).ok_or("ERR Library not found")?;
             out.ok();
         }
         [word, mode @ ..] if is(word, "FLUSH") && mode.len() < 2 => {
             if !mode.iter().all(|mode| is(mode, "SYNC") || is(mode, "ASYNC")) {
                 return Err("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
             }
-            keys.functions.0.clear();
+            keys.functions = Functions::default();
             out.ok();
         }
         [word, options @ ..] if is(word, "LIST") => return list(&keys.functions, options, out),
@@ -392,26 +401,21 @@ fn restore(keys: &mut Keyspace, payload: &[u8], policy: &[u8], out: &mut Replies
         );
     }
     let texts = dump::read_libraries(payload)?;
-    let mut functions = keys.functions.clone();
-    if is(policy, "FLUSH") {
-        functions.0.clear();
-    }
-    for text in texts {
-        let added = compile(keys, &text).and_then(|(name, library)| {
-            let is_old = functions.0.contains_key(&name) && !is(policy, "REPLACE");
-            match is_old {
+    budget::within(keys, out, |keys, budget, out| {
+        let mut functions =
+            if is(policy, "FLUSH") { Functions::default() } else { keys.functions.clone() };
+        for text in texts {
+            let (name, library) = compile(keys.rules(), budget, &text)?;
+            if functions.0.contains_key(&name) && !is(policy, "REPLACE") {
                 // The error has no quotes here.
-                true => Err(format!("ERR Library {name} already exists")),
-                false => functions.add(name, library, true),
+                return Err(format!("ERR Library {name} already exists").into());
             }
-        });
-        if let Err(text) = added {
-            out.error(&text);
-            return Ok(());
+            functions.add(name, library, true)?;
         }
-    }
-    keys.functions = functions;
-    out.ok();
+        keys.functions = functions;
+        out.ok();
+        Ok(())
+    });
     Ok(())
 }
 

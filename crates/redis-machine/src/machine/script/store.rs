@@ -1,178 +1,266 @@
-//! The scripts that `EVALSHA` finds. They are part of the state: snapshots have them.
+//! The script cache that `EVALSHA` searches. It is replicated state, and part of snapshots.
+//!
+//! Each change within a log entry is journaled, so that a rejected script or transaction can roll it back.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
+use super::super::METERED;
+use super::super::keyspace::Keyspace;
+use super::Functions;
+use super::budget::{Failure, Limit};
+use super::flags::Flags;
 use crate::lua::Chunk;
 
-/// So many scripts are kept, with so many bytes. Those that were not used for longest go.
+/// The capacity of the cache. The least recently used scripts are dropped, those of `SCRIPT LOAD` last.
 const SCRIPTS_MAX: usize = 1_000;
 const BYTES_MAX: usize = 8 << 20;
+
+/// So many scripts of `EVAL` outlast those of `SCRIPT LOAD`: clients send `EVALSHA` right behind an `EVAL`.
+const EVALUATED_MIN: usize = 32;
 
 /// The longest script.
 pub(super) const TEXT_MAX: usize = 128 << 10;
 
+/// The bit of a rank that marks a script of `SCRIPT LOAD`. The other bits are the index of the entry that used the script last.
+const LOADED: u64 = 1 << 62;
+
+/// A SHA-1 in lowercase hexadecimal digits.
+pub(super) type Sha1 = [u8; 40];
+
+/// The cache, and what the scripts of the current log entry share.
 #[derive(Clone, Debug, Default)]
 pub(in crate::machine) struct Scripts {
-    /// By SHA-1, with the entry of the log that used them last.
-    known: BTreeMap<Box<str>, (u64, Kept)>,
-    bytes: usize,
-    /// What the scripts of the present entry may still take.
-    pub(super) steps: u64,
-    /// How many scripts the present entry has run.
+    cache: Cache,
+    journal: Vec<Change>,
+    /// How many scripts the entry has run.
     runs: u32,
-    /// Scripts of the present entry may not need more memory.
+    /// Whether the store was over its memory limit when the entry was proposed.
     pub(in crate::machine) is_memory_full: bool,
-    /// The steps that all scripts of the present entry have taken.
+    /// Whether a script is running.
+    pub(in crate::machine) is_running: bool,
+    /// The steps that all scripts of the entry have taken.
     pub(in crate::machine) spent: u64,
     /// A script takes no step that would raise `spent` above this. Each entry starts without a bound.
     pub(in crate::machine) spent_max: u64,
     /// Whether one of our limits has rejected a script since this was last cleared.
     pub(in crate::machine) has_rejected: bool,
+    /// Whether full memory has kept a script from starting since this was last cleared.
+    pub(in crate::machine) lacked_memory: bool,
 }
 
-#[derive(Clone, Debug)]
-struct Kept {
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+struct Cache {
+    /// Each script with its rank. The lowest rank is dropped first.
+    known: BTreeMap<Sha1, (u64, Arc<Source>)>,
+    bytes: usize,
+}
+
+#[derive(Debug)]
+struct Source {
     text: Arc<[u8]>,
-    /// Compiled when it is used first: after a snapshot, most are not used.
-    script: OnceLock<Option<Script>>,
+    /// The script as compiled before cluster version 5, and from it on. It is compiled at its first use.
+    compiled: [OnceLock<Option<Script>>; 2],
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Script {
-    pub(super) sha1: Arc<str>,
     pub(super) chunk: Chunk,
-    pub(super) only_reads: bool,
+    pub(super) flags: Flags,
 }
 
-/// The same scripts, whether they are compiled or not.
+/// What a change has replaced.
+#[derive(Clone, Debug)]
+enum Change {
+    Script(Sha1, Option<(u64, Arc<Source>)>),
+    All(Cache),
+}
+
+/// A state of the scripts and functions. It is valid until the end of its log entry.
+#[derive(Clone, Debug)]
+pub(in crate::machine) struct Checkpoint {
+    journal_len: usize,
+    functions: Functions,
+}
+
+impl Keyspace {
+    /// Marks the state of the scripts and functions, in constant time. Checkpoints nest, and need no commit.
+    pub(in crate::machine) fn script_checkpoint(&self) -> Checkpoint {
+        Checkpoint { journal_len: self.scripts.journal.len(), functions: self.functions.clone() }
+    }
+
+    /// Returns the scripts and functions to a checkpoint.
+    pub(in crate::machine) fn roll_back_scripts(&mut self, checkpoint: Checkpoint) {
+        self.functions = checkpoint.functions;
+        let Scripts { cache, journal, .. } = &mut self.scripts;
+        for change in journal.drain(checkpoint.journal_len..).rev() {
+            match change {
+                Change::Script(sha1, old) => drop(cache.replace(sha1, old)),
+                Change::All(old) => *cache = old,
+            }
+        }
+    }
+}
+
 impl PartialEq for Scripts {
     fn eq(&self, other: &Self) -> bool {
-        let all = |scripts: &Self| {
-            let known = scripts.known.iter();
-            known
-                .map(|(sha1, (used, kept))| (sha1.clone(), *used, Arc::clone(&kept.text)))
-                .collect::<Vec<_>>()
-        };
-        all(self) == all(other)
+        self.cache == other.cache
     }
 }
 
 impl Eq for Scripts {}
 
+impl PartialEq for Source {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text
+    }
+}
+
+impl Eq for Source {}
+
 impl Scripts {
-    /// Begins an entry of the log.
-    pub(in crate::machine) const fn begin(&mut self) {
-        (self.steps, self.runs) = (super::STEPS_MAX, 0);
-        self.is_memory_full = false;
-        (self.spent, self.spent_max, self.has_rejected) = (0, u64::MAX, false);
+    /// Begins a log entry.
+    pub(in crate::machine) fn begin(&mut self) {
+        self.journal.clear();
+        (self.runs, self.spent, self.spent_max) = (0, 0, u64::MAX);
+        (self.is_memory_full, self.has_rejected, self.lacked_memory) = (false, false, false);
     }
 
     /// The seed for the random numbers of the next run.
-    pub(super) const fn seed(&mut self, revision: u64) -> u32 {
+    pub(super) const fn seed(&mut self, entry: u64) -> u32 {
         self.runs += 1;
-        // Neighbours shall not look alike.
-        let mixed = (revision << 12 ^ self.runs as u64).wrapping_mul(0x9E37_79B9_7F4A_7C15);
+        // Consecutive seeds must not look alike.
+        let mixed = (entry << 12 ^ self.runs as u64).wrapping_mul(0x9E37_79B9_7F4A_7C15);
         (mixed >> 32) as u32
     }
 
-    /// The script with this SHA-1, in any case.
-    pub(super) fn find(&mut self, sha1: &[u8], revision: u64) -> Option<Script> {
-        let sha1 = std::str::from_utf8(sha1).ok()?.to_ascii_lowercase();
-        let (used, kept) = self.known.get_mut(&*sha1)?;
-        *used = revision;
-        let compile = || compile(&sha1, &kept.text).ok();
-        kept.script.get_or_init(compile).clone()
+    /// Finds a script, and records its use.
+    pub(super) fn find(&mut self, sha1: &Sha1, usage: Usage) -> Option<Script> {
+        let (rank, source) = self.cache.known.get_mut(sha1)?;
+        let new = usage.rank() | *rank & LOADED;
+        if new != *rank {
+            self.journal.push(Change::Script(*sha1, Some((*rank, Arc::clone(source)))));
+            *rank = new;
+        }
+        let compile = || compile(&source.text, usage.version).ok();
+        source.compiled(usage.version).get_or_init(compile).clone()
     }
 
-    pub(super) fn contains(&self, sha1: &[u8]) -> bool {
-        let sha1 = String::from_utf8_lossy(sha1).to_ascii_lowercase();
-        self.known.contains_key(&*sha1)
-    }
-
-    /// Adds a script that compiles.
-    pub(super) fn add(&mut self, text: &[u8], revision: u64) -> Result<Script, String> {
+    /// Adds a script, if it compiles.
+    pub(super) fn add(
+        &mut self,
+        sha1: &Sha1,
+        text: &[u8],
+        usage: Usage,
+    ) -> Result<Script, Failure> {
         if text.len() > TEXT_MAX {
-            return Err(format!(
-                "ERR the script has {} bytes, and may have {TEXT_MAX}",
-                text.len()
-            ));
+            let error = format!("ERR the script has {} bytes, and may have {TEXT_MAX}", text.len());
+            return Err(Failure::Limit(Limit::Size(error)));
         }
-        let sha1 = sha1(text);
-        let script = compile(&sha1, text)?;
-        self.keep(&sha1, text, revision);
-        if let Some((_, kept)) = self.known.get(&*sha1) {
-            let _ = kept.script.set(Some(script.clone()));
-        }
-        while self.known.len() > SCRIPTS_MAX || self.bytes > BYTES_MAX {
-            // Scripts of one entry are told apart by their names.
-            let oldest = self.known.iter().min_by_key(|(sha1, (used, _))| (*used, *sha1));
-            let Some(oldest) = oldest.map(|(sha1, _)| sha1.clone()) else { break };
-            if let Some((_, kept)) = self.known.remove(&oldest) {
-                self.bytes -= kept.text.len();
-            }
+        let script = compile(text, usage.version)?;
+        let source = Source::new(text);
+        source.compiled(usage.version).get_or_init(|| Some(script.clone()));
+        self.replace(*sha1, Some((usage.rank(), source)));
+        while self.cache.known.len() > SCRIPTS_MAX || self.cache.bytes > BYTES_MAX {
+            let Some(victim) = self.cache.victim(usage.version) else { break };
+            self.replace(victim, None);
         }
         Ok(script)
     }
 
-    fn keep(&mut self, sha1: &str, text: &[u8], revision: u64) {
-        let kept = Kept { text: text.into(), script: OnceLock::new() };
-        if self.known.insert(sha1.into(), (revision, kept)).is_none() {
-            self.bytes += text.len();
-        }
+    fn replace(&mut self, sha1: Sha1, new: Option<(u64, Arc<Source>)>) {
+        let old = self.cache.replace(sha1, new);
+        self.journal.push(Change::Script(sha1, old));
     }
 
     pub(super) fn clear(&mut self) {
-        (self.known, self.bytes) = (BTreeMap::new(), 0);
+        self.journal.push(Change::All(std::mem::take(&mut self.cache)));
     }
 
-    /// All scripts with the entries that used them last, for a snapshot.
+    /// Adds a script of a snapshot.
+    pub(in crate::machine) fn restore(&mut self, text: &[u8], rank: u64) {
+        self.cache.replace(sha1(text), Some((rank, Source::new(text))));
+    }
+
+    /// The text of a script. This is no use of it.
+    pub(super) fn text(&self, sha1: &[u8]) -> Option<&[u8]> {
+        self.cache.known.get(&parse_sha1(sha1)?).map(|(_, source)| &*source.text)
+    }
+
+    /// All scripts with their ranks, for a snapshot.
     pub(in crate::machine) fn all(&self) -> Vec<(u64, Arc<[u8]>)> {
-        self.known.values().map(|(used, kept)| (*used, Arc::clone(&kept.text))).collect()
-    }
-
-    /// Puts a script of a snapshot back.
-    pub(in crate::machine) fn restore(&mut self, text: &[u8], used: u64) {
-        self.keep(&sha1(text), text, used);
+        self.cache.known.values().map(|(rank, source)| (*rank, Arc::clone(&source.text))).collect()
     }
 }
 
-fn compile(sha1: &str, text: &[u8]) -> Result<Script, String> {
-    let only_reads = flags(text)?;
+/// One use of a script.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Usage {
+    entry: u64,
+    version: u32,
+    is_load: bool,
+}
+
+impl Usage {
+    pub(super) fn new(keys: &Keyspace, is_load: bool) -> Self {
+        Self { entry: keys.entry(), version: keys.rules(), is_load }
+    }
+
+    const fn rank(self) -> u64 {
+        if self.is_load && self.version >= METERED { self.entry | LOADED } else { self.entry }
+    }
+}
+
+impl Cache {
+    fn replace(
+        &mut self,
+        sha1: Sha1,
+        new: Option<(u64, Arc<Source>)>,
+    ) -> Option<(u64, Arc<Source>)> {
+        self.bytes += new.as_ref().map_or(0, |(_, source)| source.text.len());
+        let old = match new {
+            Some(new) => self.known.insert(sha1, new),
+            None => self.known.remove(&sha1),
+        };
+        self.bytes -= old.as_ref().map_or(0, |(_, source)| source.text.len());
+        old
+    }
+
+    /// The script to drop. The SHA-1 decides between scripts of one entry.
+    fn victim(&self, version: u32) -> Option<Sha1> {
+        let ranks = || self.known.iter().map(|(sha1, (rank, _))| (*rank, sha1));
+        let evaluated = ranks().filter(|(rank, _)| *rank < LOADED).count();
+        let lowest = if version >= METERED && evaluated <= EVALUATED_MIN { LOADED } else { 0 };
+        ranks().filter(|(rank, _)| *rank >= lowest).min().map(|(_, sha1)| *sha1)
+    }
+}
+
+impl Source {
+    fn new(text: &[u8]) -> Arc<Self> {
+        Arc::new(Self { text: text.into(), compiled: Default::default() })
+    }
+
+    fn compiled(&self, version: u32) -> &OnceLock<Option<Script>> {
+        &self.compiled[usize::from(version >= METERED)]
+    }
+}
+
+fn compile(text: &[u8], version: u32) -> Result<Script, String> {
+    let flags = Flags::of_script(text, version)?;
     let chunk = Chunk::compile(text)
         .map_err(|fault| format!("ERR Error compiling script (new function): {fault}"))?;
-    Ok(Script { sha1: sha1.into(), chunk, only_reads })
+    Ok(Script { chunk, flags })
 }
 
-/// Whether the first line, such as `#!lua flags=no-writes`, says that the script only reads.
-fn flags(text: &[u8]) -> Result<bool, String> {
-    let Some(line) = text.strip_prefix(b"#!") else {
-        return Ok(false);
-    };
-    let line = line.split(|&byte| byte == b'\n').next().unwrap_or_default();
-    let line = String::from_utf8_lossy(line);
-    let mut words = line.split_whitespace();
-    let engine = words.next().unwrap_or_default();
-    if engine != "lua" {
-        return Err(format!("ERR Unexpected engine in script shebang: {engine}"));
-    }
-    let mut only_reads = false;
-    for word in words {
-        let Some(flags) = word.strip_prefix("flags=") else {
-            return Err(format!("ERR Unknown lua shebang option: {word}"));
-        };
-        for flag in flags.split(',') {
-            match flag {
-                "no-writes" => only_reads = true,
-                "allow-oom" | "allow-stale" | "no-cluster" | "allow-cross-slot-keys" => {}
-                _ => return Err(format!("ERR Unexpected flag in script shebang: {flag}")),
-            }
-        }
-    }
-    Ok(only_reads)
+pub(super) fn sha1(text: &[u8]) -> Sha1 {
+    let digest = sha1_smol::Sha1::from(text).digest().bytes();
+    let digit = |at: usize| digest[at / 2] >> (4 - at % 2 * 4) & 15;
+    std::array::from_fn(|at| b"0123456789abcdef"[usize::from(digit(at))])
 }
 
-/// In 40 hexadecimal digits.
-pub(super) fn sha1(text: &[u8]) -> String {
-    sha1_smol::Sha1::from(text).digest().to_string()
+/// A SHA-1 that a client has written in any case.
+pub(super) fn parse_sha1(digits: &[u8]) -> Option<Sha1> {
+    let mut sha1 = Sha1::try_from(digits).ok()?;
+    sha1.make_ascii_lowercase();
+    Some(sha1)
 }
