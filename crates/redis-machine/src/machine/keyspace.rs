@@ -112,6 +112,7 @@ impl PartialEq for Keyspace {
             && self.buckets == other.buckets
             && self.scripts == other.scripts
             && self.functions == other.functions
+            && self.settings == other.settings
     }
 }
 
@@ -140,6 +141,11 @@ impl Keyspace {
     /// All buckets as they are now.
     pub(super) fn buckets(&self) -> Vec<Bucket> {
         self.buckets.clone()
+    }
+
+    /// The hash table. It includes keys that have expired.
+    pub(super) fn table(&self) -> &[Bucket] {
+        &self.buckets
     }
 
     /// Puts a text of a snapshot back.
@@ -324,6 +330,7 @@ impl Keyspace {
         let deadline = entry.deadline();
         self.weight_bytes += entry.weight_bytes();
         let old = self.buckets[bucket(key)].insert(entry);
+        self.notify_put(key, old.as_ref().map(|old| self.is_live(old)));
         self.weight_bytes -= old.as_ref().map_or(0, Entry::weight_bytes);
         self.len += usize::from(old.is_none());
         self.index_deadline(key, old.and_then(|old| old.deadline()), deadline);
@@ -575,7 +582,7 @@ impl Keyspace {
         Some(result)
     }
 
-    fn is_live(&self, entry: &Entry) -> bool {
+    pub(super) fn is_live(&self, entry: &Entry) -> bool {
         entry.deadline().is_none_or(|deadline| deadline > self.now_ms)
     }
 

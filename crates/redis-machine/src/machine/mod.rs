@@ -59,6 +59,7 @@ use keyspace::Keyspace;
 pub(crate) use news::EVENT_CHANNELS;
 pub use news::News;
 pub(crate) use script::Registered;
+pub(crate) use settings::{SETTINGS, Settings};
 pub use snapshot::Snapshot;
 use table::Run;
 pub use table::{Access, CommandSpec, commands, find_command};
@@ -177,6 +178,10 @@ impl Machine {
                 }
                 continue;
             }
+            if call[0] == b"LIMIT" && self.rules().0 >= METERED {
+                self.keys.settings.load(&call);
+                continue;
+            }
             if call[0] == b"LEAVE" {
                 self.keys.leave(&call);
                 out.ok();
@@ -215,10 +220,15 @@ impl Machine {
                 out.integer(self.applied.0 as i64);
                 continue;
             }
+            if call == [SETTINGS] && self.rules().0 >= METERED {
+                self.keys.settings.report(&mut out);
+                continue;
+            }
             match find_command(call[0]).map(|spec| (spec, spec.run)) {
                 Some((spec, Run::Read(run))) => {
                     let outcome = check(spec, &call, &self.keys).and_then(|()| {
                         call[0] = spec.name.as_bytes();
+                        self.keys.begin_command(spec, &call)?;
                         run(&self.keys, &call, &mut out)
                     });
                     settle(outcome, &call, &mut out);
@@ -269,7 +279,7 @@ impl Machine {
     }
 
     /// The replicated settings.
-    pub(crate) const fn settings(&self) -> &settings::Settings {
+    pub(crate) const fn settings(&self) -> &Settings {
         &self.keys.settings
     }
 
@@ -358,6 +368,9 @@ impl Machine {
 /// pass bytes of its own.
 fn call(keys: &mut Keyspace, call: &mut [&[u8]], out: &mut Replies<'_>) {
     let Some(spec) = find_command(call[0]) else {
+        if call[0] == SETTINGS && keys.rules() >= METERED {
+            return keys.settings.execute(&call[1..], out);
+        }
         return out.error("ERR not a command of the log");
     };
     let outcome = check(spec, call, keys).and_then(|()| {
@@ -365,6 +378,7 @@ fn call(keys: &mut Keyspace, call: &mut [&[u8]], out: &mut Replies<'_>) {
         if keys.rules() >= TYPES {
             call[0] = spec.name.as_bytes();
         }
+        keys.begin_command(spec, call)?;
         match spec.run {
             Run::Read(run) => run(keys, call, out),
             Run::Write(run) => {

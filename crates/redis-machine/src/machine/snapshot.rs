@@ -8,7 +8,8 @@
 //! | 4 | its revision |
 //! | 5 and on | the text, or elements; a large value takes several commands |
 //!
-//! The last command is `GONE`, with the revisions of keys that left: see `src/machine/removals.rs`.
+//! The last command is `GONE`, with the revisions of keys that left: see `src/machine/removals.rs`. From cluster version 5 on, it also has
+//! the replicated settings.
 //!
 //! `SCRIPT` has a script and the entry of the log that used it last. `LIBRARY` has the name of a library, its text, and the name, the flags
 //! and the description of each function. The first command names the nodes that joined, if there are any: see `src/member.rs`. Clients cannot send `LOAD`. The time of the commands is that of the machine.
@@ -23,7 +24,7 @@ use super::keyspace::BUCKETS;
 use super::removals::Removals;
 use super::stream::{Requests, Stream};
 use super::values::{Elements, Kind};
-use super::{Command, Machine, TYPES, number};
+use super::{Command, METERED, Machine, TYPES, number};
 use crate::{Calls, CallsBuilder};
 
 /// The state of a machine at one entry of the log. The machine goes on while it is taken down.
@@ -84,6 +85,9 @@ impl Machine {
             removals: (self.keys.rules() >= TYPES).then(|| {
                 let mut builder = CallsBuilder::default();
                 builder.push([&b"GONE"[..], &self.keys.removals().bytes()]);
+                if self.keys.rules() >= METERED {
+                    self.keys.settings.write(&mut builder);
+                }
                 builder.finish(2)
             }),
             scripts: self.keys.scripts.all(),
@@ -100,6 +104,7 @@ impl Machine {
         self.keys.read_from(command.calls.bytes());
         for call in command.calls.iter() {
             self.set_clock(&call);
+            self.keys.settings.load(&call);
             if let [b"GONE", revisions] = &call[..] {
                 self.keys.load_removals(Removals::load(revisions));
             }

@@ -11,7 +11,7 @@ use transport::{Bytes, NodeId, Time};
 use super::eviction::Uses;
 use super::long::LongReplies;
 use super::{Eviction, Memory, orders};
-use crate::machine::{NEWEST, Ready, STREAMS};
+use crate::machine::{METERED, NEWEST, Ready, SETTINGS, STREAMS};
 use crate::{Calls, CallsBuilder, Command, CommandSpec, Machine, News, Snapshot, find_command};
 
 /// Calls that are executed together, as they travel to the leader.
@@ -60,7 +60,7 @@ pub(super) struct Service {
     snapshot: Option<Snapshot>,
     /// Its memory is used again.
     replies: Vec<u8>,
-    /// How much memory the keys may need before this node, as the leader, refuses more or lets some leave.
+    /// The memory options of this node. They apply while it leads, unless the cluster has settings of its own.
     pub(super) memory: Cell<Memory>,
     /// The times at which keys were used, for that choice.
     uses: RefCell<Uses>,
@@ -93,12 +93,17 @@ impl Service {
         Self { memory: Cell::new(memory), node, ..Self::default() }
     }
 
+    /// The memory limit while this node leads.
+    fn limit(&self) -> Memory {
+        self.machine.settings().memory(self.memory.get())
+    }
+
     fn execute(&mut self, index: Index, command: &Command, replies: Option<&mut Vec<u8>>) {
         let (messages, events) = self.listening.get();
         self.machine.listen(messages, events);
         self.machine.apply(index, command, replies);
         let (news, ready) = self.machine.take_news();
-        if self.memory.get().eviction != Eviction::None {
+        if self.limit().eviction != Eviction::None {
             self.uses.get_mut().note(command.calls.iter());
             if command.calls.first_name() == Some(b"EVICT") {
                 self.evicting.set(None);
@@ -111,7 +116,7 @@ impl Service {
 
     /// The calls that must stand before others because memory is full, often none. `None`: the others are refused.
     fn make_room(&self, calls: &Calls, now: Time) -> Option<CallsBuilder> {
-        let Memory { bytes_max, eviction } = self.memory.get();
+        let Memory { bytes_max, eviction } = self.limit();
         let excess = self.machine.weight_bytes().saturating_sub(bytes_max);
         let mut first = CallsBuilder::default();
         if bytes_max == 0 || excess == 0 {
@@ -173,6 +178,9 @@ impl replica::Machine for Service {
         if ask.calls.first_name() == Some(b"PART") {
             return Plan::Answer(self.long.borrow_mut().part(&ask.calls));
         }
+        if ask.calls.first_name() == Some(SETTINGS) && self.rules() < METERED {
+            return Plan::Answer("-ERR not a command of the log\r\n".into());
+        }
         let Some(first) = self.make_room(&ask.calls, now) else {
             return Plan::Answer(MEMORY_FULL.repeat(ask.calls.replies_len()).as_str().into());
         };
@@ -204,7 +212,7 @@ impl replica::Machine for Service {
 
     fn read(&self, ask: &Ask) -> Bytes {
         let mut replies = Vec::new();
-        if self.memory.get().eviction != Eviction::None {
+        if self.limit().eviction != Eviction::None {
             self.uses.borrow_mut().note(ask.calls.iter());
         }
         self.machine.read(&ask.calls, &mut replies);

@@ -77,7 +77,9 @@ impl Front {
         };
         match outcome {
             // The leader is of an earlier build.
-            Ok(replies) if EARLY_REPLIES.contains(&&replies[..]) => self.end_with(at, NOT_BEGUN),
+            Ok(replies) if EARLY_REPLIES.contains(&&replies[..]) && !self.is_config(at) => {
+                self.end_with(at, NOT_BEGUN);
+            }
             Ok(replies) => self.answer(at, &replies),
             Err(Failure::NoLeader) => {
                 let text = format!("{}{}", Failure::NoLeader.text(), self.shared.missing());
@@ -86,6 +88,13 @@ impl Front {
             Err(failure) => self.refuse(at, failure, None),
         }
         Some(at)
+    }
+
+    /// Whether a connection waits for `CONFIG`, which has a reply under any cluster version.
+    fn is_config(&self, at: usize) -> bool {
+        let stage = self.connections[at].as_ref().map(|connection| &connection.stage);
+        matches!(stage, Some(Stage::Waiting(Question::Calls(_, additions)))
+            if matches!(additions[..], [Addition { part: Part::Config(_), .. }]))
     }
 
     /// The node has executed what was asked.
@@ -171,6 +180,10 @@ impl Front {
             match addition {
                 Some(Addition { part: Part::Receivers(count), .. }) if reply.starts_with(b":") => {
                     connection.replies().integer(count);
+                }
+                Some(Addition { part: Part::Config(call), .. }) => {
+                    let call: Vec<&[u8]> = call.iter().map(Vec::as_slice).collect();
+                    self.shared.finish_config(&call, reply, &mut connection.replies());
                 }
                 _ => connection.output.extend_from_slice(reply),
             }

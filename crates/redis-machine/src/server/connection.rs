@@ -134,6 +134,8 @@ pub(super) struct Addition {
 pub(super) enum Part {
     /// The reply to a command of the connection.
     Call(Call),
+    /// A `CONFIG`, which this node completes with the reply of the log.
+    Config(Call),
     /// How many clients of this node get a message: the reply of the log cannot say so.
     Receivers(i64),
 }

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use runtime::Runtime;
 use transport::{NodeId, Process};
 
+use crate::machine::{METERED, SETTINGS};
 use crate::{CommandSpec, Node, Request, find_command};
 
 /// How long a command waits, as for a leader.
@@ -58,8 +59,11 @@ impl Early {
         }
         let rules = runtime.inspect(|node| node.machine().rules().0).unwrap_or_default();
         self.is_newest = rules >= <Node as Process>::RULES;
-        let needed = request.calls.iter().filter_map(|call| find_command(call[0]));
-        needed.map(CommandSpec::rules).max().is_none_or(|needed| needed <= rules)
+        let needed = request.calls.names().filter_map(|name| match name {
+            SETTINGS => Some(METERED),
+            _ => find_command(name).map(CommandSpec::rules),
+        });
+        needed.max().is_none_or(|needed| needed <= rules)
     }
 
     /// The requests whose time has come.

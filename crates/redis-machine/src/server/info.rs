@@ -7,6 +7,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use super::channels::Kind;
 use super::counts::{Usage, resident_bytes};
 use super::shared::Shared;
+use crate::machine::Settings;
+use crate::node::Memory;
 
 /// The version whose commands and replies this server follows.
 pub(super) const REDIS_VERSION: &str = "7.0.15";
@@ -40,6 +42,7 @@ struct Seen {
     keys: usize,
     expiring: usize,
     weight_bytes: usize,
+    settings: Settings,
     open: usize,
     is_voter: bool,
     learners: Vec<String>,
@@ -57,6 +60,7 @@ fn look(node: &crate::Node) -> Seen {
         keys: machine.keys_len(),
         expiring: machine.expiring_len(),
         weight_bytes: machine.weight_bytes(),
+        settings: *machine.settings(),
         open: node.open_len(),
         is_voter: raft.members().is_some_and(|members| members.is_voter(raft.config().id())),
         learners: raft.members().map_or(Vec::new(), |members| {
@@ -76,7 +80,9 @@ fn write(shared: &Shared, blocked: usize, text: &mut String) -> fmt::Result {
         shared.clients(),
         shared.settings.clients_max,
     )?;
-    memory(shared, seen.as_ref().map_or(0, |seen| seen.weight_bytes), text)?;
+    let settings = seen.as_ref().map(|seen| seen.settings).unwrap_or_default();
+    let limit = settings.memory(shared.settings.memory);
+    memory(limit, seen.as_ref().map_or(0, |seen| seen.weight_bytes), text)?;
     write!(
         text,
         "# Persistence\r\nloading:0\r\naof_enabled:1\r\n\r\n\
@@ -152,8 +158,8 @@ fn server(shared: &Shared, text: &mut String) -> fmt::Result {
 }
 
 /// `used_memory` is what `maxmemory` limits: the memory that the keys may need.
-fn memory(shared: &Shared, used: usize, text: &mut String) -> fmt::Result {
-    let (used, max) = (used as u64, shared.settings.memory.bytes_max as u64);
+fn memory(limit: Memory, used: usize, text: &mut String) -> fmt::Result {
+    let (used, max) = (used as u64, limit.bytes_max as u64);
     write!(text, "# Memory\r\nused_memory:{used}\r\nused_memory_human:{}\r\n", human(used))?;
     if let Some(resident) = resident_bytes() {
         write!(
@@ -166,7 +172,7 @@ fn memory(shared: &Shared, used: usize, text: &mut String) -> fmt::Result {
         text,
         "maxmemory:{max}\r\nmaxmemory_human:{}\r\nmaxmemory_policy:{}\r\n\r\n",
         human(max),
-        shared.settings.memory.eviction.name()
+        limit.eviction.name()
     )
 }
 

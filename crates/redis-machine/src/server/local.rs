@@ -79,7 +79,7 @@ impl Shared {
             b"RESET" => self.reset(connection),
             b"MONITOR" => self.monitor.begin(connection),
             b"SELECT" => databases::select(call[1], connection),
-            b"CONFIG" => self.config(call, &mut connection.replies()),
+            b"CONFIG" => return self.config(call, connection),
             b"SLOWLOG" => self.slow.slowlog(call, &mut connection.replies()),
             b"LATENCY" if call[1].eq_ignore_ascii_case(b"HISTOGRAM") => {
                 self.tallies.histograms(&call[2..], &mut connection.replies());

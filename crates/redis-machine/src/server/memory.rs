@@ -40,7 +40,9 @@ impl Shared {
     }
 
     fn doctor(&self) -> String {
-        let ((weight, keys), max) = (self.weight(), self.settings.memory.bytes_max as i64);
+        let settings = self.runtime.inspect(|node| *node.machine().settings()).unwrap_or_default();
+        let max = i64::try_from(settings.memory(self.settings.memory).bytes_max);
+        let ((weight, keys), max) = (self.weight(), max.unwrap_or(i64::MAX));
         let share = 100 * weight / max.max(1);
         match max {
             0 => format!(

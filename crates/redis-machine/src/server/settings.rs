@@ -1,46 +1,98 @@
 //! `CONFIG`: the settings of this server under the names that Redis gives them, for programs that look before they work.
 //!
-//! A change counts for the node that gets it, and until that ends. Settings that cannot change take the value that they have.
-//! `notify-keyspace-events` takes any: clients get the events of keys whenever they listen to them.
+//! | setting | `CONFIG SET` |
+//! |---|---|
+//! | those of [`Settings::NAMES`] | is an entry of the log, and `CONFIG GET` is a linearizable read |
+//! | client limit, slow log, latency monitor | applies to this node until it exits, once the cluster has accepted the other pairs |
+//! | all others | accepts only the present value |
+//!
+//! Before cluster version 5 nothing is replicated: the memory settings apply to this node, `notify-keyspace-events` has no effect, and
+//! `script-max-steps` is rejected.
 
 use super::clients::parse;
+use super::connection::{Addition, Connection, Next, Part, Question, Stage};
 use super::front::CLIENTS_MAX;
 use super::shared::Shared;
 use super::{slow, subcommands};
+use crate::machine::{NOT_BEGUN, SETTINGS, Settings};
 use crate::node::Memory;
-use crate::{Eviction, Replies, VALUE_BYTES_MAX, glob_matches};
+use crate::{CallsBuilder, Replies, VALUE_BYTES_MAX, glob_matches};
 
-/// A new value that is right.
+/// A valid new value.
 enum Change {
     Nothing,
     ClientsMax(usize),
     LatencyThreshold(u64),
-    MemoryMax(usize),
-    MemoryPolicy(Eviction),
+    Replicated(String, Vec<u8>),
     SlowerThan(i64),
     SlowlogLen(usize),
 }
 
 impl Shared {
-    pub(super) fn config(&mut self, call: &[&[u8]], replies: &mut Replies<'_>) {
+    /// Answers `CONFIG`, or asks the cluster first.
+    pub(super) fn config(&mut self, call: &[&[u8]], connection: &mut Connection) -> Option<Next> {
+        let mut calls = CallsBuilder::default();
+        let Some(part) = self.replicate_config(call, &mut calls) else {
+            self.finish_config(call, b"", &mut connection.replies());
+            return None;
+        };
+        connection.stage = Stage::Waiting(Question::Calls(1, vec![Addition { place: 0, part }]));
+        let is_read = call[1].eq_ignore_ascii_case(b"GET");
+        Some(Next::Ask { calls: calls.finish(connection.protocol), is_read })
+    }
+
+    /// Appends the call that a valid `CONFIG` needs from the cluster, if any. Its reply belongs to [`Self::finish_config`].
+    pub(super) fn replicate_config(
+        &self,
+        call: &[&[u8]],
+        calls: &mut CallsBuilder,
+    ) -> Option<Part> {
+        match (&call[1].to_ascii_uppercase()[..], &call[2..]) {
+            (b"GET", patterns) if Settings::NAMES.iter().any(|name| is_asked(patterns, name)) => {
+                calls.push([SETTINGS]);
+            }
+            (b"SET", pairs) if pairs.len().is_multiple_of(2) => {
+                let changes = self.changes(pairs).ok()?;
+                let mut words = vec![SETTINGS];
+                for change in &changes {
+                    if let Change::Replicated(name, value) = change {
+                        words.extend([name.as_bytes(), value]);
+                    }
+                }
+                (words.len() > 1).then(|| calls.push(words))?;
+            }
+            _ => return None,
+        }
+        Some(Part::Config(call.iter().map(|word| word.to_vec()).collect()))
+    }
+
+    /// Answers `CONFIG`. `cluster` is the reply to `SETTINGS`, which is an error before cluster version 5, or empty if none was needed.
+    pub(super) fn finish_config(
+        &mut self,
+        call: &[&[u8]],
+        cluster: &[u8],
+        replies: &mut Replies<'_>,
+    ) {
+        let cluster = cluster.strip_prefix(b"+").and_then(|line| std::str::from_utf8(line).ok());
         match (&call[1].to_ascii_uppercase()[..], &call[2..]) {
             (b"GET", patterns) => {
-                let is_asked = |name: &str| {
-                    let mut patterns = patterns.iter().map(|pattern| pattern.to_ascii_lowercase());
-                    patterns.any(|pattern| glob_matches(&pattern, name.as_bytes()))
-                };
                 let mut found = self.settings_known();
-                found.retain(|(name, _)| is_asked(name));
+                found.retain(|(name, _)| is_asked(patterns, name));
                 replies.map(found.len());
-                for (name, value) in found {
+                for (name, own) in &found {
+                    let mut pairs = cluster.unwrap_or_default().split_whitespace();
+                    let value = pairs.find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='));
                     replies.bulk(name.as_bytes());
-                    replies.bulk(value.as_bytes());
+                    replies.bulk(value.unwrap_or(own).as_bytes());
                 }
             }
             (b"SET", pairs) if pairs.len().is_multiple_of(2) => match self.changes(pairs) {
                 Err(text) => replies.error(&text),
+                Ok(changes) if cluster.is_none() && changes.iter().any(Change::needs_cluster) => {
+                    replies.error(NOT_BEGUN);
+                }
                 Ok(changes) => {
-                    changes.into_iter().for_each(|change| self.change(change));
+                    changes.into_iter().for_each(|change| self.change(change, cluster.is_some()));
                     replies.ok();
                 }
             },
@@ -79,18 +131,18 @@ impl Shared {
         Ok(changes)
     }
 
-    fn change(&mut self, change: Change) {
+    fn change(&mut self, change: Change, is_replicated: bool) {
         match change {
             Change::Nothing => {}
             Change::ClientsMax(clients) => self.settings.clients_max = clients,
             Change::LatencyThreshold(threshold_ms) => self.slow.threshold_ms = threshold_ms,
             Change::SlowerThan(micros) => self.slow.slower_than_us = micros,
             Change::SlowlogLen(len) => self.slow.set_len_max(len),
-            Change::MemoryMax(bytes) => {
-                self.limit_memory(Memory { bytes_max: bytes, ..self.settings.memory });
-            }
-            Change::MemoryPolicy(eviction) => {
-                self.limit_memory(Memory { eviction, ..self.settings.memory });
+            Change::Replicated(name, value) => {
+                let mut settings = Settings::default();
+                if !is_replicated && settings.set(name.as_bytes(), &value).is_ok() {
+                    self.limit_memory(settings.memory(self.settings.memory));
+                }
             }
         }
     }
@@ -116,11 +168,23 @@ impl Shared {
             ("port", self.address.port().to_string()),
             ("proto-max-bulk-len", VALUE_BYTES_MAX.to_string()),
             ("save", text("")),
+            ("script-max-steps", Settings::default().script_steps.to_string()),
             ("slowlog-log-slower-than", self.slow.slower_than_us.to_string()),
             ("slowlog-max-len", self.slow.len_max.to_string()),
             ("timeout", text("0")),
         ]
     }
+}
+
+impl Change {
+    /// Whether it has no meaning before cluster version 5.
+    fn needs_cluster(&self) -> bool {
+        matches!(self, Self::Replicated(name, _) if name == "script-max-steps")
+    }
+}
+
+fn is_asked(patterns: &[&[u8]], name: &str) -> bool {
+    patterns.iter().any(|pattern| glob_matches(&pattern.to_ascii_lowercase(), name.as_bytes()))
 }
 
 fn change(name: &str, old: &str, value: &[u8]) -> Result<Change, String> {
@@ -134,49 +198,13 @@ fn change(name: &str, old: &str, value: &[u8]) -> Result<Change, String> {
     Ok(match name {
         "latency-monitor-threshold" => Change::LatencyThreshold(number(0, i64::MAX)? as u64),
         "maxclients" => Change::ClientsMax(number(1, CLIENTS_MAX as i64)? as usize),
-        "maxmemory" => Change::MemoryMax(memory(value).ok_or("argument must be a memory value")?),
-        "maxmemory-policy" => {
-            let name = String::from_utf8_lossy(value).to_lowercase();
-            let policy = Eviction::from_name(&name).ok_or_else(|| {
-                let names: Vec<&str> = Eviction::names().collect();
-                format!("argument(s) must be one of the following: {}", names.join(", "))
-            });
-            Change::MemoryPolicy(policy?)
-        }
-        "notify-keyspace-events" => Change::Nothing,
         "slowlog-log-slower-than" => Change::SlowerThan(number(-1, i64::MAX)?),
         "slowlog-max-len" => Change::SlowlogLen(number(0, slow::LEN_MAX as i64)? as usize),
+        _ if Settings::NAMES.contains(&name) => {
+            Settings::default().set(name.as_bytes(), value)?;
+            Change::Replicated(name.into(), value.into())
+        }
         _ if old.as_bytes() == value => Change::Nothing,
         _ => return Err("can't set immutable config".into()),
     })
-}
-
-/// Bytes as Redis reads them: `100`, `5k`, `5kb`, `2gb`.
-fn memory(value: &[u8]) -> Option<usize> {
-    let text = std::str::from_utf8(value).ok()?.to_lowercase();
-    let digits = text.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
-    let unit = match &text[digits.len()..] {
-        "" | "b" => 1,
-        "k" => 1_000,
-        "kb" => 1 << 10,
-        "m" => 1_000_000,
-        "mb" => 1 << 20,
-        "g" => 1_000_000_000,
-        "gb" => 1 << 30,
-        _ => return None,
-    };
-    digits.parse::<usize>().ok()?.checked_mul(unit)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::memory;
-
-    #[test]
-    fn sizes_are_read_as_in_redis() {
-        let sizes = ["100", "5k", "5KB", "1gb", "-1", "mb", "5x", "99999999999gb"];
-        let read = sizes.map(|size| memory(size.as_bytes()));
-        assert_eq!(read[..4], [Some(100), Some(5_000), Some(5_120), Some(1 << 30)]);
-        assert_eq!(read[4..], [None; 4]);
-    }
 }

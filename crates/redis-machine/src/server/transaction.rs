@@ -41,10 +41,13 @@ impl Shared {
         }
         let place = transaction.len;
         transaction.len += 1;
+        let config =
+            (spec.name == "CONFIG").then(|| self.replicate_config(call, &mut transaction.calls));
         if is_local {
             let call: Vec<Vec<u8>> = call.iter().map(|word| word.to_vec()).collect();
             transaction.additions_bytes += call.iter().map(|word| word.len() + 32).sum::<usize>();
-            transaction.additions.push(Addition { place, part: Part::Call(call) });
+            let part = config.flatten().unwrap_or(Part::Call(call));
+            transaction.additions.push(Addition { place, part });
         } else {
             if matches!(spec.name, "PUBLISH" | "SPUBLISH") {
                 let receivers = self.channels.receivers(call[1], spec.name == "SPUBLISH");

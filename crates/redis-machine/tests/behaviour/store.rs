@@ -17,6 +17,18 @@ impl Store {
         Self { machine: Machine::newest(), index: 0, protocol: 2 }
     }
 
+    /// A store whose scripts may take so many steps each.
+    pub(crate) fn with_budget(steps: u64) -> Self {
+        let mut store = Self::new();
+        store.configure("script-max-steps", &steps.to_string());
+        store
+    }
+
+    /// `CONFIG SET` of a replicated setting.
+    pub(crate) fn configure(&mut self, name: &str, value: &str) {
+        assert_eq!(self.text(&["SETTINGS", name, value]), "+OK\r\n");
+    }
+
     pub(crate) fn call(&mut self, call: &[&[u8]]) -> Vec<u8> {
         let mut calls = CallsBuilder::default();
         calls.push(call.iter().copied());

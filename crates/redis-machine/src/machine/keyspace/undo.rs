@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{BUCKETS, Bucket, Entry, Keyspace, Touched, Value, bucket};
-use crate::CommandSpec;
+use super::{BUCKETS, Bucket, Entry, Keyspace, Value, bucket};
 
 /// The entries as they were before the script.
 #[derive(Clone, Debug, Default)]
@@ -13,17 +12,8 @@ pub(super) struct Undo {
     /// All keys, if they were removed together.
     all: Option<Box<All>>,
     copied_bytes: usize,
-    /// Commands that others have to hear of, if the script ends well, with the keys that they changed.
-    commands: Vec<Postponed>,
     /// How much news there was.
     news_len: usize,
-}
-
-#[derive(Clone, Debug)]
-struct Postponed {
-    spec: CommandSpec,
-    arguments: Vec<Box<[u8]>>,
-    touched: Vec<Touched>,
 }
 
 #[derive(Clone, Debug)]
@@ -47,11 +37,6 @@ impl Keyspace {
             return;
         };
         if !takes_back {
-            for Postponed { spec, arguments, touched } in undo.commands {
-                let arguments: Vec<&[u8]> = arguments.iter().map(|argument| &**argument).collect();
-                self.touched = touched;
-                self.follow_up(&spec, &arguments);
-            }
             return;
         }
         if let Some(all) = undo.all {
@@ -61,21 +46,6 @@ impl Keyspace {
         }
         self.put_back(undo.entries);
         self.listening.news.truncate(undo.news_len);
-    }
-
-    /// Whether a script runs: then clients hear of its commands at its end.
-    pub(in crate::machine) fn is_postponed(
-        &mut self,
-        spec: &CommandSpec,
-        arguments: &[&[u8]],
-    ) -> bool {
-        let Some(undo) = &mut self.undo else {
-            return false;
-        };
-        let arguments = arguments.iter().map(|&argument| argument.into()).collect();
-        let touched = std::mem::take(&mut self.touched);
-        undo.commands.push(Postponed { spec: *spec, arguments, touched });
-        true
     }
 
     /// How many bytes of texts were copied since then.
