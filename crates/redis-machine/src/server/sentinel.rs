@@ -1,12 +1,17 @@
 //! `SENTINEL`: frameworks that find their server through Redis Sentinel find the cluster.
 //!
-//! Each node answers for itself. The master is the leader, or this node while none is known; the other nodes are its replicas and the
-//! other sentinels. Every node takes writes, so a client that stays with a former leader is served, too.
+//! Each node answers from its own view. The master is the leader, or this node while none is known. The other members are the
+//! other sentinels, and one to which this node has no link is flagged `s_down`. Every node accepts writes, so a client that
+//! stays with a former leader is served too.
+//!
+//! No replica is listed: every node reports the role `master`, and clients reject a replica that does.
 //!
 //! Any name means this cluster. `SENTINEL MASTERS` calls it `mymaster`, as Redis' documents do. A change of the leader is a message on the
 //! channel `+switch-master`.
 
 use std::net::SocketAddr;
+
+use transport::NodeId;
 
 use super::shared::Shared;
 use crate::{Member, News, Replies};
@@ -15,41 +20,28 @@ const MASTER: &str = "mymaster";
 
 pub(super) fn sentinel(shared: &Shared, call: &[&[u8]], replies: &mut Replies<'_>) {
     let word = call[1].to_ascii_uppercase();
-    let (master, others) = roles(shared);
     match (&word[..], &call[2..]) {
         (b"MASTERS", []) => {
             replies.array(1);
-            describe(Role::Master, MASTER.as_bytes(), &master, others.len(), replies);
+            describe_master(shared, MASTER.as_bytes(), replies);
         }
-        (b"MASTER", [name]) => describe(Role::Master, name, &master, others.len(), replies),
+        (b"MASTER", [name]) => describe_master(shared, name, replies),
         (b"GET-MASTER-ADDR-BY-NAME", [_]) => {
+            let address = master(shared).client_address;
             replies.array(2);
-            replies.bulk(master.client_address.ip().to_string().as_bytes());
-            replies.bulk(master.client_address.port().to_string().as_bytes());
+            replies.bulk(address.ip().to_string().as_bytes());
+            replies.bulk(address.port().to_string().as_bytes());
         }
-        (b"REPLICAS" | b"SLAVES", [_]) => {
-            replies.array(others.len());
-            for other in &others {
-                let name = other.client_address.to_string();
-                describe(Role::Replica(master.client_address), name.as_bytes(), other, 0, replies);
-            }
-        }
+        (b"REPLICAS" | b"SLAVES", [_]) => replies.array(0),
         (b"SENTINELS", [_]) => {
-            let mut others = shared.members();
-            others.retain(|member| member.id != shared.settings.id);
+            let (others, reachable) = (others(shared), reachable(shared));
             replies.array(others.len());
             for other in &others {
                 let name = super::cluster::name(other.id.0);
-                describe(Role::Sentinel, name.as_bytes(), other, 0, replies);
+                describe(name.as_bytes(), &fields(other, "sentinel", &reachable), replies);
             }
         }
-        (b"CKQUORUM", [_]) if shared.leader.is_some() => {
-            let count = others.len() + 1;
-            replies.status(&format!(
-                "OK {count} usable Sentinels. Quorum and failover authorization can be reached"
-            ));
-        }
-        (b"CKQUORUM", [_]) => replies.error("NOQUORUM no leader is known"),
+        (b"CKQUORUM", [_]) => check_quorum(shared, replies),
         (b"MYID", []) => replies.bulk(super::cluster::name(shared.settings.id.0).as_bytes()),
         _ => super::subcommands::help("SENTINEL", replies),
     }
@@ -61,63 +53,78 @@ pub(super) fn switched(old: SocketAddr, new: SocketAddr) -> News {
     News::local("+switch-master", &text)
 }
 
-/// The leader, or this node while none is known, and the other members.
-fn roles(shared: &Shared) -> (Member, Vec<Member>) {
-    let mut members = super::cluster::ordered(shared);
-    // A node that was removed has no place among them.
-    let first = if members.is_empty() { shared.own() } else { members.remove(0) };
-    (first, members)
+/// The leader, or this node while none is known.
+fn master(shared: &Shared) -> Member {
+    // A node that was removed is not among the members.
+    super::cluster::ordered(shared).first().copied().unwrap_or_else(|| shared.own())
 }
 
-#[derive(Clone, Copy)]
-enum Role {
-    Master,
-    Replica(SocketAddr),
-    Sentinel,
+fn others(shared: &Shared) -> Vec<Member> {
+    let mut members = shared.members();
+    members.retain(|member| member.id != shared.settings.id);
+    members
 }
 
-fn describe(role: Role, name: &[u8], member: &Member, others: usize, replies: &mut Replies<'_>) {
-    let flags = match role {
-        Role::Master => "master",
-        Role::Replica(_) => "slave",
-        Role::Sentinel => "sentinel",
-    };
-    let address = member.client_address;
-    let quorum = others.div_ceil(2) + 1;
-    let others = others.to_string();
-    let mut fields = vec![
-        ("ip", address.ip().to_string()),
-        ("port", address.port().to_string()),
+/// This node, and the members to which its link is up.
+fn reachable(shared: &Shared) -> Vec<NodeId> {
+    let links = shared.runtime.status().map_or(Vec::new(), |status| status.links);
+    let is_up = |id: &NodeId| links.iter().any(|link| link.peer == *id && link.down.is_none());
+    let others = others(shared).into_iter().map(|member| member.id);
+    others.filter(is_up).chain([shared.settings.id]).collect()
+}
+
+fn check_quorum(shared: &Shared, replies: &mut Replies<'_>) {
+    let reachable = reachable(shared);
+    let usable = format!("{} usable Sentinels", reachable.len());
+    let has_majority = shared.runtime.inspect(move |node| {
+        node.raft().members().is_some_and(|members| {
+            let voters = reachable.iter().filter(|&&id| members.is_voter(id));
+            2 * voters.count() > members.voters().size()
+        })
+    });
+    if has_majority != Some(true) {
+        replies.error(&format!("NOQUORUM {usable}. They are no majority of the voters"));
+    } else if shared.leader.is_none() {
+        replies.error(&format!("NOQUORUM {usable}. No leader is known"));
+    } else {
+        replies.status(&format!("OK {usable}. Quorum and failover authorization can be reached"));
+    }
+}
+
+fn describe_master(shared: &Shared, name: &[u8], replies: &mut Replies<'_>) {
+    let others = others(shared).len();
+    let mut fields = fields(&master(shared), "master", &reachable(shared));
+    fields.extend([
+        ("role-reported", "master".to_owned()),
+        ("config-epoch", "0".to_owned()),
+        ("num-slaves", "0".to_owned()),
+        ("num-other-sentinels", others.to_string()),
+        ("quorum", (others.div_ceil(2) + 1).to_string()),
+        ("failover-timeout", "60000".to_owned()),
+        ("parallel-syncs", "1".to_owned()),
+    ]);
+    describe(name, &fields, replies);
+}
+
+/// The fields that a master and a sentinel have in common.
+fn fields(member: &Member, role: &str, reachable: &[NodeId]) -> Vec<(&'static str, String)> {
+    let is_up = reachable.contains(&member.id);
+    let flags = if is_up { role.to_owned() } else { format!("s_down,{role},disconnected") };
+    vec![
+        ("ip", member.client_address.ip().to_string()),
+        ("port", member.client_address.port().to_string()),
         ("runid", super::cluster::name(member.id.0)),
-        ("flags", flags.to_owned()),
+        ("flags", flags),
         ("link-pending-commands", "0".to_owned()),
         ("link-refcount", "1".to_owned()),
         ("last-ping-sent", "0".to_owned()),
         ("last-ok-ping-reply", "0".to_owned()),
         ("last-ping-reply", "0".to_owned()),
         ("down-after-milliseconds", "5000".to_owned()),
-    ];
-    match role {
-        Role::Master => fields.extend([
-            ("role-reported", flags.to_owned()),
-            ("config-epoch", "0".to_owned()),
-            ("num-slaves", others.clone()),
-            ("num-other-sentinels", others),
-            ("quorum", quorum.to_string()),
-            ("failover-timeout", "60000".to_owned()),
-            ("parallel-syncs", "1".to_owned()),
-        ]),
-        Role::Replica(master) => fields.extend([
-            ("role-reported", flags.to_owned()),
-            ("master-link-down-time", "0".to_owned()),
-            ("master-link-status", "ok".to_owned()),
-            ("master-host", master.ip().to_string()),
-            ("master-port", master.port().to_string()),
-            ("slave-priority", "100".to_owned()),
-            ("slave-repl-offset", "0".to_owned()),
-        ]),
-        Role::Sentinel => {}
-    }
+    ]
+}
+
+fn describe(name: &[u8], fields: &[(&str, String)], replies: &mut Replies<'_>) {
     replies.map(fields.len() + 1);
     replies.bulk(b"name");
     replies.bulk(name);
