@@ -21,6 +21,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     local("INFO", -1, NONE),
     local("LASTSAVE", 1, NONE),
     local("LATENCY", -2, NONE),
+    local("MODULE", -2, NONE),
     local("MONITOR", 1, NONE),
     local("MOVE", 3, ONE),
     local("MULTI", 1, NONE),

@@ -6,6 +6,7 @@ mod eviction;
 mod long;
 mod orders;
 mod service;
+mod statistics;
 
 use std::time::Duration;
 
@@ -22,6 +23,9 @@ pub use eviction::Eviction;
 #[cfg(feature = "server")]
 pub(crate) use long::LongReply;
 use service::{Ask, Heard, Service};
+use statistics::Collector;
+#[cfg(feature = "server")]
+pub(crate) use statistics::Totals;
 
 /// A request of a connection: calls that are executed together, in order.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -105,6 +109,8 @@ pub enum Event {
     Missed,
     /// A member says where it is: see [`Request::announcement`].
     Address(Member),
+    /// Commands that scripts have called, while a client of this node runs `MONITOR`. Long arguments are truncated.
+    ScriptCalls(Calls),
 }
 
 impl Ends for Event {
@@ -126,6 +132,9 @@ pub enum Refusal {
     /// Too many requests wait.
     #[error("too many requests wait")]
     Overloaded,
+    /// It does not fit into a log entry or a message between nodes. A retry fails too.
+    #[error("the request is too large")]
+    TooLarge,
 }
 
 impl From<Request> for replica::Request<Ask> {
@@ -231,6 +240,7 @@ pub struct Node {
     heard: Vec<Member>,
     /// How many addresses of the log it has reported.
     told: usize,
+    statistics: Collector,
 }
 
 impl From<replica::Event<Ask, Bytes>> for Event {
@@ -238,9 +248,14 @@ impl From<replica::Event<Ask, Bytes>> for Event {
         match event {
             replica::Event::Done { id, reply } => Self::Done { id, replies: reply },
             replica::Event::Refused { request, refusal, .. } => {
-                let stopped = replica::Refusal::Raft(raft_core::Refusal::Stopped);
-                let is_late = refusal == replica::Refusal::TimedOut || refusal == stopped;
-                let refusal = if is_late { Refusal::NoLeader } else { Refusal::Overloaded };
+                use raft_core::Refusal::{Stopped, TooLarge};
+                let refusal = match refusal {
+                    replica::Refusal::TimedOut | replica::Refusal::Raft(Stopped) => {
+                        Refusal::NoLeader
+                    }
+                    replica::Refusal::Raft(TooLarge { .. }) => Refusal::TooLarge,
+                    _ => Refusal::Overloaded,
+                };
                 Self::Refused { id: request.id, refusal }
             }
             replica::Event::Lost { id } | replica::Event::Unknown { id } => Self::Unknown { id },
@@ -287,6 +302,19 @@ impl Node {
     #[cfg(feature = "server")]
     pub(crate) fn limit_memory(&self, memory: Memory) {
         self.routed.machine().memory.set(memory);
+    }
+
+    /// Sets whether the node reports [`Event::ScriptCalls`].
+    #[cfg(feature = "server")]
+    pub(crate) fn monitor(&self, is_monitored: bool) {
+        self.statistics.is_monitored.set(is_monitored);
+        self.machine().statistics().trace_scripts(is_monitored);
+    }
+
+    /// The counts since the node started.
+    #[cfg(feature = "server")]
+    pub(crate) const fn totals(&self) -> &Totals {
+        &self.statistics.totals
     }
 
     /// Hands over what the entries of a step told.
@@ -373,6 +401,7 @@ impl Process for Node {
         self.routed.machine().long.borrow_mut().pass(is_start.then(|| cx.wall()), cx.now());
         self.routed.step_within(input, cx);
         self.tell_news(cx);
+        self.statistics.collect(&self.routed.machine().machine, self.routed.raft().applied(), cx);
         if is_start || self.machine().members().count() > self.told {
             self.tell_members(cx);
         }
@@ -380,6 +409,11 @@ impl Process for Node {
 
     fn fit(&mut self, limits: Limits<Self::Record>) -> Result<(), LimitError> {
         self.routed.fit(limits)
+    }
+
+    /// Requests and replies are byte strings, which always decode: only their size is checked.
+    fn fit_messages(&mut self, limits: Limits<Message>) {
+        self.routed.fit_messages(limits.verified_by(|_| Ok(())));
     }
 
     fn rules(&self) -> Rules {
@@ -427,6 +461,7 @@ impl Recover for Node {
             batch.entries().iter().for_each(|entry| heard.hear(entry));
         }
         let heard = heard.members().copied().collect();
-        Ok(Self { heard, routed, told: 0 })
+        let statistics = Collector::new(raft.log().last().index);
+        Ok(Self { heard, routed, told: 0, statistics })
     }
 }

@@ -26,6 +26,7 @@ impl Front {
             Event::Done { id, replies } => (id, Ok(replies)),
             Event::Refused { id, refusal: Refusal::NoLeader } => (id, Err(Failure::NoLeader)),
             Event::Refused { id, refusal: Refusal::Overloaded } => (id, Err(Failure::Overloaded)),
+            Event::Refused { id, refusal: Refusal::TooLarge } => (id, Err(Failure::TooLarge)),
             Event::Unknown { id } => (id, Err(Failure::Unknown)),
             Event::Leader { leader } => {
                 self.follow(leader);
@@ -41,6 +42,10 @@ impl Front {
             }
             Event::Address(member) => {
                 self.shared.hear_address(member);
+                return None;
+            }
+            Event::ScriptCalls(calls) => {
+                self.shared.monitor.show_script_calls(&calls);
                 return None;
             }
             Event::Missed => {

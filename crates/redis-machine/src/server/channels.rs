@@ -212,7 +212,7 @@ pub(super) fn write(kind: Kind, name: &[u8], news: &News, replies: &mut Replies<
 
 fn confirm(kind: Kind, action: &str, name: Option<&[u8]>, connection: &mut Connection) {
     let count = connection.subscriptions.told(kind);
-    let mut replies = connection.replies();
+    let mut replies = connection.pushes();
     replies.push(3);
     replies.bulk(format!("{}{action}", kind.letter()).as_bytes());
     replies.optional(name);

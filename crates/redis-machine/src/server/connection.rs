@@ -47,6 +47,8 @@ pub(super) struct Connection {
     /// `CLIENT PAUSE` holds its next command.
     pub(super) is_held: bool,
     pub(super) voice: Voice,
+    /// Pushes of the present command, which its client gets although it wants no reply.
+    pushes: Vec<u8>,
     pub(super) name: Vec<u8>,
     /// The name and the version of its library.
     pub(super) library: [Vec<u8>; 2],
@@ -150,7 +152,8 @@ pub(super) struct Transaction {
     pub(super) additions: Vec<Addition>,
     /// The length of the commands in `additions`.
     pub(super) additions_bytes: usize,
-    pub(super) has_writes: bool,
+    /// For each `PUBLISH` and `SPUBLISH`: its index in `additions`, its channel, and whether that is of a shard.
+    pub(super) publications: Vec<(usize, Box<[u8]>, bool)>,
     pub(super) has_failed: bool,
 }
 
@@ -184,6 +187,7 @@ impl Connection {
             is_astray: false,
             is_held: false,
             voice: Voice::default(),
+            pushes: Vec::new(),
             name: Vec::new(),
             library: [Vec::new(), Vec::new()],
             activity: Activity { begin: now, last: now, command: "NULL", request_bytes: 0 },
@@ -198,6 +202,14 @@ impl Connection {
 
     pub(super) const fn replies(&mut self) -> Replies<'_> {
         Replies::new(&mut self.output, self.protocol)
+    }
+
+    /// Writes what `CLIENT REPLY` does not suppress.
+    pub(super) const fn pushes(&mut self) -> Replies<'_> {
+        match self.voice {
+            Voice::None | Voice::Skip => Replies::new(&mut self.pushes, self.protocol),
+            Voice::All | Voice::SkipNext => self.replies(),
+        }
     }
 
     /// Whether it may take further commands.
@@ -230,6 +242,9 @@ impl Connection {
     pub(super) fn hush(&mut self, begin: usize) {
         if matches!(self.voice, Voice::None | Voice::Skip) {
             self.output.truncate(begin);
+        }
+        if !self.pushes.is_empty() {
+            self.output.extend(std::mem::take(&mut self.pushes));
         }
     }
 

@@ -25,11 +25,18 @@ pub(super) enum Failure {
     DiskFull,
     Stopping,
     Unknown,
+    TooLarge,
 }
 
 impl Failure {
-    pub(super) const ALL: [Self; 5] =
-        [Self::NoLeader, Self::Overloaded, Self::DiskFull, Self::Stopping, Self::Unknown];
+    pub(super) const ALL: [Self; 6] = [
+        Self::NoLeader,
+        Self::Overloaded,
+        Self::DiskFull,
+        Self::Stopping,
+        Self::Unknown,
+        Self::TooLarge,
+    ];
 
     /// The error reply.
     pub(super) const fn text(self) -> &'static str {
@@ -46,6 +53,9 @@ impl Failure {
             Self::Unknown => {
                 "UNKNOWN The leader was lost: the command may have been executed, or may be yet"
             }
+            Self::TooLarge => {
+                "ERR the command or transaction is too large for one log entry, and it was not executed"
+            }
         }
     }
 
@@ -57,6 +67,7 @@ impl Failure {
             Self::DiskFull => "disk_full",
             Self::Stopping => "stopping",
             Self::Unknown => "unknown",
+            Self::TooLarge => "too_large",
         }
     }
 }

@@ -50,7 +50,7 @@ impl Shared {
                 }
             }
             let call = connection.parser.arguments(input);
-            if self.pause.is_some() && self.holds(&call, connection) {
+            if self.is_paused(&call, connection) {
                 connection.is_held = batch.is_empty();
                 break;
             }
@@ -115,18 +115,6 @@ impl Shared {
         connection.stage = Stage::Waiting(Question::Calls(batch.len(), additions));
         let calls = batch.finish(connection.protocol);
         Next::Ask { calls, is_read }
-    }
-
-    /// Whether `CLIENT PAUSE` holds a command.
-    fn holds(&self, call: &[&[u8]], connection: &Connection) -> bool {
-        let Some(spec) = call.first().and_then(|name| find_command(name)) else {
-            return false;
-        };
-        let writes = match &connection.transaction {
-            Some(transaction) => spec.name == "EXEC" && transaction.has_writes,
-            None => spec.access() == Access::Write,
-        };
-        self.pause.as_ref().is_some_and(|pause| !pause.is_for_writes || writes)
     }
 }
 

@@ -13,6 +13,7 @@ use transport::NodeId;
 use super::Mailbox;
 use super::counts::{Counts, resident_bytes};
 use crate::Node;
+use crate::node::Totals;
 
 const PAUSE: Duration = Duration::from_millis(50);
 /// A slow reader delays the next one by so much at most.
@@ -123,10 +124,11 @@ impl Page {
 }
 
 fn metrics(runtime: &Runtime<Node>, counts: &Counts, tls: Option<&Tls>) -> Option<String> {
-    let (raft, own, open, keys, weight) = runtime.inspect(|node| {
+    let (raft, own, open, keys, weight, totals) = runtime.inspect(|node| {
         let (raft, machine) = (node.raft(), node.machine());
         let own = raft.config().id();
-        (raft.status(), own, node.open_len(), machine.keys_len(), machine.weight_bytes())
+        let totals = node.totals().clone();
+        (raft.status(), own, node.open_len(), machine.keys_len(), machine.weight_bytes(), totals)
     })?;
     let status = runtime.status()?;
     let mut page = Page::default();
@@ -156,6 +158,7 @@ fn metrics(runtime: &Runtime<Node>, counts: &Counts, tls: Option<&Tls>) -> Optio
         let help = "Time until the certificate of this node ends. A day has 86400 seconds.";
         page.add("concord_certificate_remaining_seconds", "gauge", help, left.floor());
     }
+    commands(&mut page, &totals);
     links(&mut page, &status);
     log(&mut page, &status);
     Some(page.0)
@@ -178,6 +181,23 @@ fn node(page: &mut Page, raft: &raft_core::Status, own: NodeId) {
     });
     let help = "Entries that a member lacks on its disk, as the leader knows; absent elsewhere.";
     page.add_all(("concord_member_behind_entries", "node"), "gauge", help, behind);
+}
+
+fn commands(page: &mut Page, totals: &Totals) {
+    for (name, help, count) in [
+        ("keyspace_hits", "Key lookups of reads at this node that found a key.", totals.hits),
+        ("keyspace_misses", "Key lookups of reads at this node that found none.", totals.misses),
+        ("evicted_keys", "Keys evicted because memory was full.", totals.evicted_keys),
+        ("expired_keys", "Keys removed because they had expired.", totals.expired_keys),
+        ("rejected_scripts", "Scripts that exceeded their budget.", totals.rejected_scripts),
+        (
+            "rejected_transactions",
+            "Transactions rolled back because they exceeded a budget.",
+            totals.rejected_transactions,
+        ),
+    ] {
+        page.add(&format!("concord_{name}_total"), "counter", help, count as f64);
+    }
 }
 
 fn links(page: &mut Page, status: &Status) {

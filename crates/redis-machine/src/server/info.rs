@@ -8,7 +8,7 @@ use super::channels::Kind;
 use super::counts::{Usage, resident_bytes};
 use super::shared::Shared;
 use crate::machine::Settings;
-use crate::node::Memory;
+use crate::node::{Memory, Totals};
 
 /// The version whose commands and replies this server follows.
 pub(super) const REDIS_VERSION: &str = "7.0.15";
@@ -48,6 +48,7 @@ struct Seen {
     learners: Vec<String>,
     snapshots: (u64, u64),
     rules: u32,
+    totals: Totals,
 }
 
 fn look(node: &crate::Node) -> Seen {
@@ -68,6 +69,7 @@ fn look(node: &crate::Node) -> Seen {
         }),
         snapshots: node.snapshots(),
         rules: machine.rules().0,
+        totals: node.totals().clone(),
     }
 }
 
@@ -83,19 +85,19 @@ fn write(shared: &Shared, blocked: usize, text: &mut String) -> fmt::Result {
     let settings = seen.as_ref().map(|seen| seen.settings).unwrap_or_default();
     let limit = settings.memory(shared.settings.memory);
     memory(limit, seen.as_ref().map_or(0, |seen| seen.weight_bytes), text)?;
+    // Every acknowledged write is durable, so nothing is ever left to save.
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     write!(
         text,
-        "# Persistence\r\nloading:0\r\naof_enabled:1\r\n\r\n\
-         # Stats\r\ntotal_connections_received:{}\r\ntotal_commands_processed:{}\r\ninstantaneous_ops_per_sec:{}\r\n\
-         rejected_connections:{}\r\npubsub_channels:{}\r\npubsub_patterns:{}\r\npubsubshard_channels:{}\r\n\r\n\
-         # Replication\r\nrole:master\r\nconnected_slaves:0\r\nmaster_repl_offset:{}\r\n\r\n",
-        shared.accepted,
-        shared.commands,
-        shared.rate.per_second,
-        shared.mailbox.counts.clients_refused.load(Ordering::Relaxed) - shared.refused_before,
-        shared.channels.names(Kind::Channel).count(),
-        shared.channels.names(Kind::Pattern).count(),
-        shared.channels.names(Kind::Shard).count(),
+        "# Persistence\r\nloading:0\r\nrdb_changes_since_last_save:0\r\nrdb_bgsave_in_progress:0\r\n\
+         rdb_last_save_time:{now}\r\nrdb_last_bgsave_status:ok\r\naof_enabled:1\r\naof_rewrite_in_progress:0\r\n\r\n"
+    )?;
+    let totals = seen.as_ref().map(|seen| seen.totals.clone().since(&shared.totals_before));
+    let totals = totals.unwrap_or_default();
+    stats(shared, &totals, text)?;
+    write!(
+        text,
+        "# Replication\r\nrole:master\r\nconnected_slaves:0\r\nmaster_repl_offset:{}\r\n\r\n",
         seen.as_ref().map_or(0, |seen| seen.applied),
     )?;
     if let Some(usage) = Usage::now() {
@@ -105,7 +107,7 @@ fn write(shared: &Shared, blocked: usize, text: &mut String) -> fmt::Result {
             "# CPU\r\nused_cpu_sys:{system_seconds:.6}\r\nused_cpu_user:{user_seconds:.6}\r\n\r\n"
         )?;
     }
-    shared.tallies.write(text)?;
+    shared.tallies.write(&totals.script_calls, text)?;
     text.push_str("\r\n");
     let leader = shared.leader.map_or("none".into(), |leader| leader.to_string());
     write!(
@@ -136,6 +138,30 @@ fn write(shared: &Shared, blocked: usize, text: &mut String) -> fmt::Result {
         write!(text, "db0:keys={},expires={},avg_ttl=0\r\n", seen.keys, seen.expiring)?;
     }
     log(shared, text)
+}
+
+fn stats(shared: &Shared, totals: &Totals, text: &mut String) -> fmt::Result {
+    let refused = shared.mailbox.counts.clients_refused.load(Ordering::Relaxed);
+    let names = |kind| shared.channels.names(kind).count() as u64;
+    text.push_str("# Stats\r\n");
+    for (field, value) in [
+        ("total_connections_received", shared.accepted),
+        ("total_commands_processed", shared.commands),
+        ("instantaneous_ops_per_sec", shared.rate.per_second),
+        ("rejected_connections", refused - shared.refused_before),
+        ("expired_keys", totals.expired_keys),
+        ("evicted_keys", totals.evicted_keys),
+        ("keyspace_hits", totals.hits),
+        ("keyspace_misses", totals.misses),
+        ("pubsub_channels", names(Kind::Channel)),
+        ("pubsub_patterns", names(Kind::Pattern)),
+        ("pubsubshard_channels", names(Kind::Shard)),
+        ("rejected_scripts", totals.rejected_scripts),
+        ("rejected_transactions", totals.rejected_transactions),
+    ] {
+        write!(text, "{field}:{value}\r\n")?;
+    }
+    text.write_str("\r\n")
 }
 
 fn server(shared: &Shared, text: &mut String) -> fmt::Result {

@@ -69,7 +69,7 @@ impl Shared {
                 return Some(Next::Survey(call.iter().map(|word| word.to_vec()).collect()));
             }
             b"WATCH" => return Some(transaction::watch(call, connection)),
-            b"EXEC" => return transaction::execute(connection),
+            b"EXEC" => return transaction::execute(&self.channels, connection),
             b"QUIT" => {
                 connection.replies().ok();
                 connection.stage = Stage::Closing;
@@ -77,7 +77,10 @@ impl Shared {
             b"HELLO" => self.hello(call, connection),
             b"AUTH" => self.auth(call, connection),
             b"RESET" => self.reset(connection),
-            b"MONITOR" => self.monitor.begin(connection),
+            b"MONITOR" => {
+                self.monitor.begin(connection);
+                self.trace_scripts();
+            }
             b"SELECT" => databases::select(call[1], connection),
             b"CONFIG" => return self.config(call, connection),
             b"SLOWLOG" => self.slow.slowlog(call, &mut connection.replies()),
@@ -133,6 +136,11 @@ impl Shared {
             b"SWAPDB" => databases::swap(call, replies),
             b"ACL" => self.acl(call, replies),
             b"MEMORY" => self.memory(call, replies),
+            b"MODULE" => match &call[1].to_ascii_uppercase()[..] {
+                b"LIST" => replies.array(0),
+                b"HELP" => subcommands::help("MODULE", replies),
+                _ => replies.error("ERR this server does not support modules"),
+            },
             b"FUNCTION" => subcommands::help("FUNCTION", replies),
             b"OBJECT" => subcommands::help("OBJECT", replies),
             b"SCRIPT" => subcommands::help("SCRIPT", replies),

@@ -26,6 +26,7 @@ mod memory;
 mod monitor;
 mod parser;
 mod parts;
+mod pause;
 mod sentinel;
 mod settings;
 mod shared;

@@ -1,21 +1,26 @@
-//! `MONITOR`: a client that sees every command of this node, to find out who does what.
+//! `MONITOR`: shows the commands of this node's clients, and those that scripts call.
+//!
+//! Every node executes every script, so it shows the calls of all scripts of the cluster.
 
 use std::fmt::Write;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::connection::{Connection, Stage};
 use super::front::Front;
+use super::shared::Shared;
+use crate::Calls;
+use crate::machine::statistics::TRACED_ARGUMENT_BYTES_MAX;
 
 /// Between two rounds of the loop, no more is kept. What comes then is not shown.
 const BYTES_MAX: usize = 1 << 20;
-/// So much of an argument is shown.
-const ARGUMENT_BYTES_MAX: usize = 1 << 10;
 
 /// The clients that watch, and what they have not got.
 #[derive(Debug, Default)]
 pub(super) struct Monitor {
     clients: Vec<u64>,
     text: String,
+    /// Whether the node reports the calls of scripts.
+    is_tracing: bool,
 }
 
 impl Monitor {
@@ -32,19 +37,27 @@ impl Monitor {
 
     /// Shows a command. Passwords stay hidden.
     pub(super) fn show(&mut self, call: &[&[u8]], connection: &Connection) {
-        let is_wanted = !self.clients.is_empty() && connection.is_known && !call.is_empty();
-        if !is_wanted || self.text.len() > BYTES_MAX {
+        if !self.clients.is_empty() && connection.is_known && !call.is_empty() {
+            let client = connection.stream.socket().peer_addr();
+            self.write(call, &client.map_or("?:0".to_owned(), |address| address.to_string()));
+        }
+    }
+
+    pub(super) fn show_script_calls(&mut self, calls: &Calls) {
+        calls.iter().for_each(|call| self.write(&call, "lua"));
+    }
+
+    fn write(&mut self, call: &[&[u8]], client: &str) {
+        if self.text.len() > BYTES_MAX {
             return;
         }
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let client = connection.stream.socket().peer_addr();
-        let client = client.map_or("?:0".to_owned(), |address| address.to_string());
         let is_secret =
             call[0].eq_ignore_ascii_case(b"AUTH") || call[0].eq_ignore_ascii_case(b"HELLO");
         // Writing to a string does not fail.
         let _ = write!(self.text, "+{}.{:06} [0 {client}]", now.as_secs(), now.subsec_micros());
         for (place, argument) in call.iter().enumerate() {
-            let shown = &argument[..argument.len().min(ARGUMENT_BYTES_MAX)];
+            let shown = &argument[..argument.len().min(TRACED_ARGUMENT_BYTES_MAX)];
             let _ = match is_secret && place > 0 {
                 true => write!(self.text, " \"(redacted)\""),
                 false => write!(self.text, " \"{}\"", shown.escape_ascii()),
@@ -54,9 +67,20 @@ impl Monitor {
     }
 }
 
+impl Shared {
+    /// Lets the node report the calls of scripts while a client watches.
+    pub(super) fn trace_scripts(&mut self) {
+        let is_wanted = !self.monitor.clients.is_empty();
+        if std::mem::replace(&mut self.monitor.is_tracing, is_wanted) != is_wanted {
+            self.runtime.inspect(move |node| node.monitor(is_wanted));
+        }
+    }
+}
+
 impl Front {
     /// Gives the commands of a round to those who watch.
     pub(super) fn report_commands(&mut self) {
+        self.shared.trace_scripts();
         if self.shared.monitor.text.is_empty() {
             return;
         }

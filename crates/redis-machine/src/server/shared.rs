@@ -15,7 +15,7 @@ use super::monitor::Monitor;
 use super::slow::Slow;
 use super::tally::Tallies;
 use super::{Mailbox, Warning};
-use crate::node::Memory;
+use crate::node::{Memory, Totals};
 use crate::{Member, Node};
 
 const CLIENTS_WARNING_PAUSE: Duration = Duration::from_secs(60);
@@ -52,6 +52,8 @@ pub(super) struct Shared {
     pub(super) slow: Slow,
     /// The clients that were turned away before `CONFIG RESETSTAT`.
     pub(super) refused_before: u64,
+    /// The node's totals at that moment.
+    pub(super) totals_before: Totals,
     pub(super) channels: Channels,
     pub(super) addresses: Addresses,
     /// What the node collects for subscribers: messages, and events of keys.
@@ -95,6 +97,7 @@ impl Shared {
             tallies: Tallies::default(),
             slow: Slow::default(),
             refused_before: 0,
+            totals_before: Totals::default(),
             channels: Channels::default(),
             addresses: Addresses::default(),
             interest: (false, false),
@@ -131,6 +134,7 @@ impl Shared {
         (self.accepted, self.commands) = (0, 0);
         self.rate = Rate::new();
         self.tallies = Tallies::default();
+        self.totals_before = self.runtime.inspect(|node| node.totals().clone()).unwrap_or_default();
         self.refused_before = self.mailbox.counts.clients_refused.load(Ordering::Relaxed);
     }
 

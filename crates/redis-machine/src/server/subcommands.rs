@@ -95,6 +95,15 @@ const ALL: &[(&str, &[Subcommand])] = &[
         ],
     ),
     (
+        "MODULE",
+        &[
+            ("LIST", 2),
+            ("LOAD <path> [<arg> ...]", -3),
+            ("LOADEX <path> [<option> ...]", -3),
+            ("UNLOAD <name>", 3),
+        ],
+    ),
+    (
         "OBJECT",
         &[
             ("ENCODING <key>", 3),

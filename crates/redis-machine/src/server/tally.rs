@@ -5,6 +5,7 @@ use std::fmt::{self, Write};
 use std::time::Duration;
 
 use super::slow::Histogram;
+use crate::machine::statistics::CallCount;
 use crate::reply::first_len;
 use crate::{Access, CommandSpec, Replies};
 
@@ -70,9 +71,20 @@ impl Tallies {
         }
     }
 
-    pub(super) fn write(&self, text: &mut String) -> fmt::Result {
+    /// Writes the section. The time of a command that a script calls counts as that of the script.
+    pub(super) fn write(
+        &self,
+        script_calls: &BTreeMap<&'static str, CallCount>,
+        text: &mut String,
+    ) -> fmt::Result {
+        let mut all = self.0.clone();
+        for (command, count) in script_calls {
+            let tally = all.entry(command).or_default();
+            tally.calls += count.calls;
+            tally.failed += count.failed;
+        }
         text.push_str("# Commandstats\r\n");
-        for (command, &Tally { calls, micros, rejected, failed, .. }) in &self.0 {
+        for (command, Tally { calls, micros, rejected, failed, .. }) in all {
             let each = micros as f64 / calls.max(1) as f64;
             let name = command.to_lowercase();
             write!(

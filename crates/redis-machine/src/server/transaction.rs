@@ -3,6 +3,7 @@
 //! The commands on keys are one entry of the log. Those of the connection are answered when it is applied, and their replies stand in
 //! their places.
 
+use super::channels::Channels;
 use super::connection::{Addition, Connection, Next, Part, Question, Stage, Transaction};
 use super::local::fail;
 use super::shared::Shared;
@@ -50,10 +51,10 @@ impl Shared {
             transaction.additions.push(Addition { place, part });
         } else {
             if matches!(spec.name, "PUBLISH" | "SPUBLISH") {
-                let receivers = self.channels.receivers(call[1], spec.name == "SPUBLISH");
-                transaction.additions.push(Addition { place, part: Part::Receivers(receivers) });
+                let at = transaction.additions.len();
+                transaction.publications.push((at, call[1].into(), spec.name == "SPUBLISH"));
+                transaction.additions.push(Addition { place, part: Part::Receivers(0) });
             }
-            transaction.has_writes |= spec.access() == Access::Write;
             transaction.calls.push(call.iter().copied());
         }
         connection.replies().status("QUEUED");
@@ -81,8 +82,8 @@ pub(super) fn watch(call: &[&[u8]], connection: &mut Connection) -> Next {
     Next::Ask { calls: calls.finish(2), is_read: true }
 }
 
-pub(super) fn execute(connection: &mut Connection) -> Option<Next> {
-    let Some(transaction) = connection.transaction.take() else {
+pub(super) fn execute(channels: &Channels, connection: &mut Connection) -> Option<Next> {
+    let Some(mut transaction) = connection.transaction.take() else {
         connection.replies().error("ERR EXEC without MULTI");
         return None;
     };
@@ -91,6 +92,9 @@ pub(super) fn execute(connection: &mut Connection) -> Option<Next> {
         let text = "EXECABORT Transaction discarded because of previous errors.";
         connection.replies().error(text);
         return None;
+    }
+    for (at, channel, is_shard) in &transaction.publications {
+        transaction.additions[*at].part = Part::Receivers(channels.receivers(channel, *is_shard));
     }
     let count = transaction.calls.len().to_string();
     let revisions: Vec<String> = watched.iter().map(|(_, r)| r.to_string()).collect();

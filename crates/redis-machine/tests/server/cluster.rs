@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use redis_machine::{Member, NodeConfig, Server, ServerConfig};
 use transport::NodeId;
 
-use super::{Served, listen};
+use super::{Served, eventually, listen};
 
 /// Three servers that know the newest rules.
 pub(super) fn serve_three() -> Vec<Served> {
@@ -47,7 +47,7 @@ fn serve_three_as(known: impl Fn(NodeId, Vec<Member>) -> Vec<Member>) -> Vec<Ser
     nodes
 }
 
-fn read(client: &mut TcpStream, expected: &str) {
+pub(super) fn read(client: &mut TcpStream, expected: &str) {
     let mut reply = vec![0; expected.len()];
     client.read_exact(&mut reply).unwrap();
     assert_eq!(String::from_utf8_lossy(&reply), expected);
@@ -176,4 +176,35 @@ fn a_node_that_stops_takes_no_element_with_it() {
     nodes.pop().unwrap().server.stop().unwrap();
     nodes[1].talk(b"RPUSH l a\r\n", ":1\r\n");
     read(&mut client, "*2\r\n$1\r\nl\r\n$1\r\na\r\n");
+}
+
+#[test]
+fn sentinel_flags_a_dead_node_and_lists_no_replica() {
+    let mut nodes = serve_three();
+    let sentinel =
+        |node: &Served, word: &str| node.gather(format!("SENTINEL {word} m\r\n").as_bytes());
+    let quorum = |node: &Served, expected: &str| {
+        eventually(expected, || sentinel(node, "CKQUORUM").starts_with(expected));
+    };
+    quorum(&nodes[0], "+OK 3 usable");
+    // Each node has the role master, and ioredis rejects such a replica.
+    assert_eq!(sentinel(&nodes[0], "REPLICAS"), "*0\r\n");
+    nodes.pop();
+    quorum(&nodes[0], "+OK 2 usable");
+    let listed = sentinel(&nodes[0], "SENTINELS");
+    let flags: Vec<&str> = listed.lines().filter(|line| line.contains("sentinel")).collect();
+    assert_eq!(flags, ["sentinel", "s_down,sentinel,disconnected"]);
+    nodes.pop();
+    quorum(&nodes[0], "-NOQUORUM 1 usable");
+}
+
+#[test]
+fn an_oversized_transaction_gets_err_at_every_node() {
+    let nodes = serve_three();
+    let set = format!("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$8388608\r\n{}\r\n", "x".repeat(8 << 20));
+    let request = format!("MULTI\r\n{set}{set}EXEC\r\n");
+    for node in &nodes {
+        let replies = node.gather(request.as_bytes());
+        assert!(replies.contains("\r\n-ERR the command or transaction is too large"), "{replies}");
+    }
 }

@@ -1,0 +1,60 @@
+//! `CLIENT PAUSE`: which commands wait until a pause ends.
+//!
+//! As in Redis, `PAUSE WRITE` holds the commands that may change data or publish a message, and an `EXEC` that contains one.
+//! A malformed command gets its error at once in any pause.
+
+use super::connection::Connection;
+use super::shared::Shared;
+use super::subcommands;
+use crate::{Access, CallsBuilder, find_command};
+
+impl Shared {
+    /// Whether a pause holds this command of a connection.
+    pub(super) fn is_paused(&self, call: &[&[u8]], connection: &Connection) -> bool {
+        let Some(pause) = &self.pause else {
+            return false;
+        };
+        let Some(spec) = call.first().and_then(|name| find_command(name)) else {
+            return false;
+        };
+        if !spec.takes(call.len()) || subcommands::fault(spec.name, call).is_some() {
+            return false;
+        }
+        match &connection.transaction {
+            _ if !pause.is_for_writes => true,
+            Some(transaction) if spec.name == "EXEC" => {
+                let calls = transaction.calls.clone().finish(2);
+                calls.iter().any(|call| self.may_write(&call))
+            }
+            _ => self.may_write(call),
+        }
+    }
+
+    fn may_write(&self, call: &[&[u8]]) -> bool {
+        let Some(spec) = find_command(call[0]) else {
+            return false;
+        };
+        match spec.name {
+            "EVAL_RO" | "EVALSHA_RO" | "FCALL_RO" | "SCRIPT" => false,
+            "EVAL" | "EVALSHA" | "FCALL" => !self.is_read_only_script(call),
+            "FUNCTION" => {
+                let writes = ["DELETE", "FLUSH", "LOAD", "RESTORE"];
+                writes.iter().any(|word| call[1].eq_ignore_ascii_case(word.as_bytes()))
+            }
+            // Redis stores the count in the value.
+            "PFCOUNT" => true,
+            _ => spec.access() == Access::Write,
+        }
+    }
+
+    /// Whether the script or function of a call has the flag `no-writes`.
+    fn is_read_only_script(&self, call: &[&[u8]]) -> bool {
+        let mut calls = CallsBuilder::default();
+        calls.push(call.iter().copied().take(3));
+        let calls = calls.finish(2);
+        let has_flag = move |node: &crate::Node| {
+            calls.iter().all(|call| node.machine().is_read_only_script(&call))
+        };
+        self.runtime.inspect(has_flag).unwrap_or(false)
+    }
+}
