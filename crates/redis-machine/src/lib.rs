@@ -16,7 +16,10 @@ mod member;
 pub use member::Member;
 
 mod node;
-pub use node::{Answer, Event, Eviction, Forward, Message, Node, NodeConfig, Refusal, Request};
+pub use node::{
+    Answer, Event, Eviction, Forward, Message, Node, NodeConfig, Refusal, Request, SubscriberCount,
+    SubscriptionKind,
+};
 
 mod reply;
 pub use reply::Replies;

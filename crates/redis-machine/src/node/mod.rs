@@ -7,6 +7,7 @@ mod long;
 mod orders;
 mod service;
 mod statistics;
+mod subscribers;
 
 use std::time::Duration;
 
@@ -26,6 +27,8 @@ use service::{Ask, Heard, Service};
 use statistics::Collector;
 #[cfg(feature = "server")]
 pub(crate) use statistics::Totals;
+use subscribers::Subscribers;
+pub use subscribers::{SubscriberCount, SubscriptionKind};
 
 /// A request of a connection: calls that are executed together, in order.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -111,6 +114,15 @@ pub enum Event {
     Address(Member),
     /// Commands that scripts have called, while a client of this node runs `MONITOR`. Long arguments are truncated.
     ScriptCalls(Calls),
+    /// The subscriber counts of another node have changed: see [`Request::subscribers`].
+    Subscribers {
+        /// The other node.
+        node: NodeId,
+        /// Whether all earlier counts of that node are void.
+        replaces_all: bool,
+        /// The new counts, in the order in which they changed.
+        counts: Vec<SubscriberCount>,
+    },
 }
 
 impl Ends for Event {
@@ -241,6 +253,7 @@ pub struct Node {
     /// How many addresses of the log it has reported.
     told: usize,
     statistics: Collector,
+    subscribers: Subscribers,
 }
 
 impl From<replica::Event<Ask, Bytes>> for Event {
@@ -355,9 +368,7 @@ impl Node {
     fn announces(&self, input: &Input<Self>, cx: &mut Context<'_, Self>) -> bool {
         match input {
             Input::Request(Request { id: ANNOUNCEMENT, calls, .. }) => {
-                let own = self.raft().config().id();
-                let ids = self.raft().members().map_or(Vec::new(), Members::ids);
-                for peer in ids.into_iter().filter(|&id| id != own) {
+                for peer in self.peers() {
                     let note = Forward::note(Ask { calls: calls.clone(), is_read: false });
                     cx.send(peer, Message::Forward(note));
                 }
@@ -378,6 +389,39 @@ impl Node {
         }
     }
 
+    /// Passes an input to the exchange of subscriber counts, and returns whether it is for that alone.
+    fn counts_subscribers(&mut self, input: &Input<Self>, cx: &mut Context<'_, Self>) -> bool {
+        match input {
+            Input::Request(request) if Subscribers::owns(&request.calls) => {
+                self.subscribers.on_request(request, &self.peers(), cx);
+                return true;
+            }
+            Input::Message { from, message } => {
+                if let Message::Forward(forward) = message
+                    && let Some(ask) = forward.noted().filter(|ask| Subscribers::owns(&ask.calls))
+                {
+                    if self.peers().contains(from) {
+                        self.subscribers.on_note(*from, &ask.calls, cx);
+                    }
+                    return true;
+                }
+                self.subscribers.on_other_message(*from);
+            }
+            Input::Wake if self.subscribers.deadline().is_some_and(|due| due <= cx.now()) => {
+                self.subscribers.on_tick(&self.peers(), cx);
+            }
+            _ => {}
+        }
+        false
+    }
+
+    /// The other members, with or without a vote.
+    fn peers(&self) -> Vec<NodeId> {
+        let mut ids = self.raft().members().map_or(Vec::new(), Members::ids);
+        ids.retain(|&id| id != self.raft().config().id());
+        ids
+    }
+
     fn tell_members(&mut self, cx: &mut Context<'_, Self>) {
         let joined = self.addresses();
         self.told = self.machine().members().count();
@@ -394,7 +438,7 @@ impl Process for Node {
     const RULES: u32 = Routed::<Service>::RULES;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        if self.announces(&input, cx) {
+        if self.counts_subscribers(&input, cx) || self.announces(&input, cx) {
             return;
         }
         let is_start = matches!(input, Input::Start);
@@ -421,6 +465,7 @@ impl Process for Node {
     }
 
     fn shut_down(&mut self, queued: Vec<Request>, cx: &mut Context<'_, Self>) {
+        self.subscribers.shut_down(cx);
         self.routed.shut_down_within(queued, cx);
     }
 
@@ -434,7 +479,7 @@ impl Process for Node {
     }
 
     fn deadline(&self) -> Option<Time> {
-        self.routed.deadline()
+        self.routed.deadline().into_iter().chain(self.subscribers.deadline()).min()
     }
 }
 
@@ -462,6 +507,6 @@ impl Recover for Node {
         }
         let heard = heard.members().copied().collect();
         let statistics = Collector::new(raft.log().last().index);
-        Ok(Self { heard, routed, told: 0, statistics })
+        Ok(Self { heard, routed, told: 0, statistics, subscribers: Subscribers::default() })
     }
 }

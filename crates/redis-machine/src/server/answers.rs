@@ -1,13 +1,13 @@
 //! What the node says: the answers to requests, messages for subscribers, and news about the cluster.
 
-use transport::NodeId;
+use transport::{Ends, NodeId};
 
 use super::channels::{self, Kind};
 use super::connection::{Activity, Addition, Connection, Next, Part, Question, Stage};
 use super::counts::Failure;
 use super::front::Front;
 use super::parts::Answer;
-use super::{Warning, sentinel};
+use super::{Warning, sentinel, subscribers};
 use crate::machine::NOT_BEGUN;
 use crate::reply::first_len;
 use crate::{Event, News, Refusal};
@@ -22,6 +22,10 @@ const SUBSCRIBER_BYTES_MAX: usize = 8 << 20;
 impl Front {
     /// Gives an answer to its connection, and returns the place of that.
     pub(super) fn settle(&mut self, event: Event) -> Option<usize> {
+        if event.ends() == Some(subscribers::REPORT) {
+            self.end_report();
+            return None;
+        }
         let (id, outcome) = match event {
             Event::Done { id, replies } => (id, Ok(replies)),
             Event::Refused { id, refusal: Refusal::NoLeader } => (id, Err(Failure::NoLeader)),
@@ -48,6 +52,8 @@ impl Front {
                 self.shared.monitor.show_script_calls(&calls);
                 return None;
             }
+            // The node's thread has applied it.
+            Event::Subscribers { .. } => return None,
             Event::Missed => {
                 self.part_from_subscribers();
                 self.look_at_all_keys();
@@ -231,7 +237,8 @@ impl Front {
             let Some(connection) = &mut self.connections[at] else { continue };
             channels::write(kind, &name, news, &mut connection.replies());
             if connection.unread_len() > SUBSCRIBER_BYTES_MAX {
-                // What the socket takes now does not count.
+                // What the socket takes now does not count, and a silent peer is no reason to lose a subscriber.
+                connection.awaits_report = false;
                 let _ = connection.write();
             }
             if connection.unread_len() > SUBSCRIBER_BYTES_MAX {

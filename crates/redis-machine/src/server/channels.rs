@@ -10,21 +10,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
+use transport::Bytes;
+
 use super::connection::{Call, Connection};
+use super::subscribers::{RemoteCounts, Reports};
+pub(super) use crate::SubscriptionKind as Kind;
 use crate::{EVENT_CHANNELS, News, Replies, glob_matches};
 
 /// The names that one connection listens to may have so many bytes, with some for each.
 const NAMES_BYTES_MAX: usize = 8 << 20;
 const NAME_BYTES: usize = 64;
-
-/// How a client names what it listens to.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Kind {
-    Channel,
-    Pattern,
-    /// A channel of Redis Cluster's shards. There is one shard.
-    Shard,
-}
 
 impl Kind {
     /// The kind that a command is about, and whether it subscribes.
@@ -83,9 +78,20 @@ type Listeners = BTreeMap<u64, u64>;
 #[derive(Debug, Default)]
 pub(super) struct Channels {
     names: [BTreeMap<Box<[u8]>, Listeners>; 3],
+    pub(super) reports: Reports,
+    remote: RemoteCounts,
 }
 
 impl Channels {
+    pub(super) fn new(remote: RemoteCounts) -> Self {
+        Self { remote, ..Self::default() }
+    }
+
+    /// How many clients of this node subscribe to exactly this name.
+    pub(super) fn local_count(&self, kind: Kind, name: &[u8]) -> usize {
+        self.names[kind as usize].get(name).map_or(0, Listeners::len)
+    }
+
     /// The names that are listened to, and by how many.
     pub(super) fn names(&self, kind: Kind) -> impl Iterator<Item = (&[u8], usize)> {
         self.names[kind as usize].iter().map(|(name, listeners)| (&**name, listeners.len()))
@@ -120,6 +126,7 @@ impl Channels {
                 connection.subscriptions.bytes = bytes;
                 let listeners = self.names[kind as usize].entry(name.as_slice().into());
                 listeners.or_default().insert(connection.id, entry);
+                self.reports.add(kind, name, connection);
             }
             confirm(kind, "subscribe", Some(name), connection);
         }
@@ -154,6 +161,7 @@ impl Channels {
             return;
         }
         connection.subscriptions.bytes -= name.len() + NAME_BYTES;
+        self.reports.add(kind, name, connection);
         if let Some(listeners) = self.names[kind as usize].get_mut(name) {
             listeners.remove(&connection.id);
             if listeners.is_empty() {
@@ -162,10 +170,16 @@ impl Channels {
         }
     }
 
-    /// How many subscriptions get a message.
+    /// How many subscriptions of the cluster get a message.
     pub(super) fn receivers(&self, channel: &[u8], is_shard: bool) -> i64 {
         let listeners = self.hear(channel, is_shard).map(|(.., listeners)| listeners.len());
-        listeners.sum::<usize>() as i64
+        let remote = match is_shard {
+            true => self.remote.count(Kind::Shard, channel),
+            false => {
+                self.remote.count(Kind::Channel, channel) + self.remote.count_matching(channel)
+            }
+        };
+        listeners.sum::<usize>() as i64 + remote
     }
 
     /// The connections that get a message, with the kind and the name of their subscription.
@@ -219,28 +233,30 @@ fn confirm(kind: Kind, action: &str, name: Option<&[u8]>, connection: &mut Conne
     replies.integer(count);
 }
 
-/// `PUBSUB`: the subscriptions at this node.
+/// `PUBSUB`: the subscriptions of the cluster.
 pub(super) fn pubsub(call: &[&[u8]], channels: &Channels, replies: &mut Replies<'_>) {
     let word = call[1].to_ascii_uppercase();
     let kind = if word.starts_with(b"SHARD") { Kind::Shard } else { Kind::Channel };
+    let all_names = |kind| -> BTreeSet<Bytes> {
+        let local = channels.names(kind).map(|(name, _)| name.into());
+        local.chain(channels.remote.names(kind)).collect()
+    };
     match (&word[..], &call[2..]) {
         (b"CHANNELS" | b"SHARDCHANNELS", rest @ ([] | [_])) => {
-            let names = channels.names(kind).map(|(name, _)| name);
-            let is_asked =
-                |name: &&[u8]| rest.first().is_none_or(|pattern| glob_matches(pattern, name));
-            let names: Vec<&[u8]> = names.filter(is_asked).collect();
+            let mut names = all_names(kind);
+            names.retain(|name| rest.first().is_none_or(|pattern| glob_matches(pattern, name)));
             replies.array(names.len());
             names.iter().for_each(|name| replies.bulk(name));
         }
         (b"NUMSUB" | b"SHARDNUMSUB", names) => {
             replies.array(2 * names.len());
             for &name in names {
-                let listeners = channels.names[kind as usize].get(name);
+                let local = channels.local_count(kind, name) as i64;
                 replies.bulk(name);
-                replies.integer(listeners.map_or(0, |all| all.len() as i64));
+                replies.integer(local + channels.remote.count(kind, name));
             }
         }
-        (b"NUMPAT", []) => replies.integer(channels.names(Kind::Pattern).count() as i64),
+        (b"NUMPAT", []) => replies.integer(all_names(Kind::Pattern).len() as i64),
         (b"HELP", _) => super::subcommands::help("PUBSUB", replies),
         _ => replies.error(&super::subcommands::too_many("PUBSUB", call[1])),
     }

@@ -46,6 +46,8 @@ pub(super) struct Connection {
     pub(super) is_astray: bool,
     /// `CLIENT PAUSE` holds its next command.
     pub(super) is_held: bool,
+    /// It has changed a subscription, and neither sends nor takes commands until the other nodes count that.
+    pub(super) awaits_report: bool,
     pub(super) voice: Voice,
     /// Pushes of the present command, which its client gets although it wants no reply.
     pushes: Vec<u8>,
@@ -138,7 +140,7 @@ pub(super) enum Part {
     Call(Call),
     /// A `CONFIG`, which this node completes with the reply of the log.
     Config(Call),
-    /// How many clients of this node get a message: the reply of the log cannot say so.
+    /// How many clients of the cluster get a message: the reply of the log cannot say so.
     Receivers(i64),
 }
 
@@ -186,6 +188,7 @@ impl Connection {
             is_known,
             is_astray: false,
             is_held: false,
+            awaits_report: false,
             voice: Voice::default(),
             pushes: Vec::new(),
             name: Vec::new(),
@@ -214,7 +217,9 @@ impl Connection {
 
     /// Whether it may take further commands.
     pub(super) const fn is_ready(&self) -> bool {
-        matches!(self.stage, Stage::Ready) && self.unread_len() < UNREAD_BYTES_MAX
+        matches!(self.stage, Stage::Ready)
+            && !self.awaits_report
+            && self.unread_len() < UNREAD_BYTES_MAX
     }
 
     /// How many bytes wait for its client.
@@ -271,7 +276,7 @@ impl Connection {
 
     /// Writes as much as the socket takes. `true`: a closing connection is done.
     pub(super) fn write(&mut self) -> io::Result<bool> {
-        while self.has_unsent() && self.is_writable {
+        while self.has_unsent() && self.is_writable && !self.awaits_report {
             let written = match &self.output[self.written..] {
                 [] => self.stream.flush().map(|()| 0),
                 rest => self.stream.write(rest),

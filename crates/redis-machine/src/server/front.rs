@@ -30,7 +30,7 @@ pub(super) const CLIENTS_MAX: usize = 1 << PLACE_BITS;
 const LEAVE_MAX: Duration = Duration::from_secs(2);
 /// How long a silent network, or a client that has vanished, may keep a connection.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
-/// How often to ask whether the node has begun.
+/// How often to retry what the node could not take yet.
 const EARLY_PAUSE: Duration = Duration::from_millis(10);
 
 const TLS_ONLY: &[u8] = b"-ERR This port takes connections with TLS only\r\n";
@@ -122,13 +122,15 @@ impl Front {
             while let Some(at) = self.stirred.pop() {
                 self.advance(at);
             }
+            self.report_subscribers();
         }
         self.take_leave();
     }
 
     /// How long nothing happens by itself. `None`: for ever.
     fn timeout(&self) -> Option<Duration> {
-        let early = (!self.early.is_empty()).then_some(EARLY_PAUSE);
+        let is_retrying = !self.early.is_empty() || self.shared.channels.reports.is_due();
+        let early = is_retrying.then_some(EARLY_PAUSE);
         let due = self.shared.pause.map(|pause| pause.until).into_iter().chain(self.waiting.due());
         let due = due.chain(self.shared.next_announcement());
         let due = due.min().map(|due| due.saturating_duration_since(Instant::now()));
@@ -161,7 +163,7 @@ impl Front {
                 let Some(connection) = place else {
                     continue;
                 };
-                connection.is_writable = true;
+                (connection.is_writable, connection.awaits_report) = (true, false);
                 if connection.write().is_err() {
                     *place = None;
                 } else {

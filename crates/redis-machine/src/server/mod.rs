@@ -32,6 +32,7 @@ mod settings;
 mod shared;
 mod slow;
 mod subcommands;
+mod subscribers;
 mod tally;
 mod transaction;
 mod words;
@@ -49,6 +50,7 @@ use transport::{NodeId, RequestId};
 use crate::{Calls, Event, Member, Node, NodeConfig, Request};
 use counts::Counts;
 use front::Front;
+use subscribers::RemoteCounts;
 
 /// The configuration of a server.
 #[derive(Debug)]
@@ -175,6 +177,7 @@ struct Mailbox {
     events: Mutex<Vec<Event>>,
     warnings: Mutex<Vec<Warning>>,
     counts: Counts,
+    subscribers: RemoteCounts,
     alarm: Alarm,
     is_closed: AtomicBool,
 }
@@ -193,6 +196,10 @@ impl Handler<Event> for Postman {
                 self.mailbox.warn(Warning::Leader { leader });
             }
             Event::Members { .. } => self.mailbox.warn(Warning::Members),
+            // At once, because the acknowledgement is the node's next effect.
+            Event::Subscribers { node, replaces_all, counts } => {
+                return self.mailbox.subscribers.update(node, replaces_all, counts);
+            }
             _ => {}
         }
         self.events.push(event);
@@ -284,6 +291,7 @@ impl Server {
             events: Mutex::default(),
             warnings: Mutex::default(),
             counts: Counts::default(),
+            subscribers: RemoteCounts::default(),
             alarm: Alarm::new(&poll, front::WAKER).map_err(io)?,
             is_closed: AtomicBool::new(false),
         });

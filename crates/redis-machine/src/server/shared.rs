@@ -83,6 +83,7 @@ impl Shared {
         address: SocketAddr,
     ) -> Self {
         Self {
+            channels: Channels::new(mailbox.subscribers.clone()),
             mailbox,
             runtime,
             settings,
@@ -98,7 +99,6 @@ impl Shared {
             slow: Slow::default(),
             refused_before: 0,
             totals_before: Totals::default(),
-            channels: Channels::default(),
             addresses: Addresses::default(),
             interest: (false, false),
             pause: None,

@@ -17,6 +17,7 @@ mod scripts;
 mod snapshots;
 mod store;
 mod streams;
+mod subscribers;
 mod time;
 mod transactions;
 mod transcript;

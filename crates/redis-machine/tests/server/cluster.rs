@@ -66,7 +66,7 @@ fn subscribers_of_all_nodes_get_the_same_messages_in_the_same_order() {
     let begin = Instant::now();
     for _ in 0..10 {
         for node in &nodes {
-            node.talk(format!("PUBLISH a {}\r\n", node.server.address()).as_bytes(), ":1\r\n");
+            node.talk(format!("PUBLISH a {}\r\n", node.server.address()).as_bytes(), ":");
         }
     }
     let mut heard = clients.iter_mut().map(|client| {
@@ -207,4 +207,36 @@ fn an_oversized_transaction_gets_err_at_every_node() {
         let replies = node.gather(request.as_bytes());
         assert!(replies.contains("\r\n-ERR the command or transaction is too large"), "{replies}");
     }
+}
+
+// On a busy machine a node may be silent for a second, so the test waits. `behaviour::subscribers` checks the exact moments.
+#[test]
+fn every_node_counts_the_subscribers_of_the_cluster() {
+    let mut nodes = serve_three();
+    let subscribe = |node: &Served, command: &str| {
+        let mut client = node.connect();
+        assert_eq!(node.ask(&mut client, command), "*3\r\n");
+        client
+    };
+    let mut first = subscribe(&nodes[0], "SUBSCRIBE a");
+    let _others =
+        [(1, "PSUBSCRIBE a*"), (2, "PSUBSCRIBE a*"), (2, "SUBSCRIBE a b"), (2, "SSUBSCRIBE s")]
+            .map(|(node, command)| subscribe(&nodes[node], command));
+    let counts = |nodes: &[Served], expected: &str| {
+        let request =
+            b"PUBSUB NUMSUB a\r\nPUBSUB CHANNELS\r\nPUBSUB NUMPAT\r\nPUBSUB SHARDNUMSUB s\r\n\
+                        PUBSUB SHARDCHANNELS\r\nPUBLISH a x\r\nMULTI\r\nSPUBLISH s x\r\nEXEC\r\n";
+        for node in nodes {
+            eventually(expected, || {
+                let replies = node.gather(request);
+                let words = replies.lines().filter(|line| !line.starts_with(['*', '$', '+']));
+                words.eq(expected.split(' '))
+            });
+        }
+    };
+    counts(&nodes, "a :2 a b :1 s :1 s :4 :1");
+    first.write_all(b"UNSUBSCRIBE\r\n").unwrap();
+    counts(&nodes, "a :1 a b :1 s :1 s :3 :1");
+    nodes.pop();
+    counts(&nodes, "a :0 :1 s :0 :1 :0");
 }

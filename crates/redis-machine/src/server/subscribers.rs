@@ -1,0 +1,133 @@
+//! Subscriber counts of the cluster, on the server's side of `node/subscribers.rs`.
+//!
+//! Outwards, the changes of one round of the loop go to the node as one request, one request at a time. A connection that has
+//! changed a subscription is paused, with its confirmation unsent, until that request ends. So the other nodes count a
+//! subscription before its client learns of it, and only after it has begun to receive messages.
+//!
+//! Inwards, the node's thread writes the counts of other nodes into [`RemoteCounts`] before it acknowledges them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use transport::{Bytes, NodeId, RequestId};
+
+use super::channels::Kind;
+use super::connection::Connection;
+use super::front::Front;
+use crate::{Request, SubscriberCount, glob_matches};
+
+/// The ID of the request that reports counts. No connection has it.
+pub(super) const REPORT: RequestId = RequestId(u64::MAX - 64);
+
+/// For each name, the other nodes that have subscribers, and how many.
+type Names = BTreeMap<Bytes, Vec<(NodeId, u32)>>;
+
+/// The subscriptions at the other nodes, by kind. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub(super) struct RemoteCounts(Arc<Mutex<[Names; 3]>>);
+
+impl RemoteCounts {
+    /// Applies an [`Event::Subscribers`](crate::Event::Subscribers).
+    pub(super) fn update(&self, node: NodeId, replaces_all: bool, counts: Vec<SubscriberCount>) {
+        let forget = |nodes: &mut Vec<(NodeId, u32)>| {
+            nodes.retain(|&(other, _)| other != node);
+            nodes.is_empty()
+        };
+        let mut kinds = self.lock();
+        if replaces_all {
+            kinds.iter_mut().for_each(|names| names.retain(|_, nodes| !forget(nodes)));
+        }
+        for SubscriberCount { kind, name, count } in counts {
+            let names = &mut kinds[kind as usize];
+            if names.get_mut(&name).is_some_and(forget) {
+                names.remove(&name);
+            }
+            if count > 0 {
+                names.entry(name).or_default().push((node, count));
+            }
+        }
+    }
+
+    /// The number of subscribers of exactly this name.
+    pub(super) fn count(&self, kind: Kind, name: &[u8]) -> i64 {
+        self.lock()[kind as usize].get(name).map_or(0, |nodes| sum(nodes))
+    }
+
+    /// The number of subscriptions whose pattern matches a channel.
+    pub(super) fn count_matching(&self, channel: &[u8]) -> i64 {
+        let kinds = self.lock();
+        let patterns = kinds[Kind::Pattern as usize].iter();
+        patterns.filter(|(name, _)| glob_matches(name, channel)).map(|(_, nodes)| sum(nodes)).sum()
+    }
+
+    pub(super) fn names(&self, kind: Kind) -> Vec<Bytes> {
+        self.lock()[kind as usize].keys().cloned().collect()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, [Names; 3]> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn sum(nodes: &[(NodeId, u32)]) -> i64 {
+    nodes.iter().map(|&(_, count)| i64::from(count)).sum()
+}
+
+/// Changes of this node's subscriptions that the other nodes may not know yet.
+#[derive(Debug, Default)]
+pub(super) struct Reports {
+    next: Report,
+    /// The connections that wait for the report that the node has, if it has one.
+    open: Option<BTreeSet<u64>>,
+}
+
+#[derive(Debug, Default)]
+struct Report {
+    names: BTreeSet<(Kind, Bytes)>,
+    /// The connections that wait for it.
+    connections: BTreeSet<u64>,
+}
+
+impl Reports {
+    /// Notes that a connection has changed the count of a name.
+    pub(super) fn add(&mut self, kind: Kind, name: &[u8], connection: &mut Connection) {
+        self.next.names.insert((kind, name.into()));
+        self.next.connections.insert(connection.id);
+        connection.awaits_report = true;
+    }
+
+    /// Whether the node can be given a report.
+    pub(super) fn is_due(&self) -> bool {
+        self.open.is_none() && !self.next.names.is_empty()
+    }
+}
+
+impl Front {
+    /// Gives the changed counts to the node. If its queue is full, the next round tries again.
+    pub(super) fn report_subscribers(&mut self) {
+        let channels = &mut self.shared.channels;
+        if !channels.reports.is_due() {
+            return;
+        }
+        let counts = channels.reports.next.names.iter().map(|(kind, name)| {
+            let count = channels.local_count(*kind, name) as u32;
+            SubscriberCount { kind: *kind, name: name.clone(), count }
+        });
+        let request = Request::subscribers(REPORT, &counts.collect::<Vec<_>>());
+        if self.shared.runtime.request(request).is_ok() {
+            channels.reports.open = Some(std::mem::take(&mut channels.reports.next).connections);
+        }
+    }
+
+    /// Resumes the connections that waited for the open report. With one report at a time, only a node that exits rejects it.
+    pub(super) fn end_report(&mut self) {
+        for id in self.shared.channels.reports.open.take().unwrap_or_default() {
+            if let Some(at) = self.place(id)
+                && let Some(connection) = &mut self.connections[at]
+            {
+                connection.awaits_report = false;
+                self.stirred.push(at);
+            }
+        }
+    }
+}
