@@ -7,7 +7,8 @@
 //! seven bits a byte, the lowest first, the highest bit set in all but the last byte.
 //!
 //! The call `EXEC` stands before the calls of a transaction: its arguments are the number of these calls, and each
-//! watched key with its revision. The call `AWAIT` stands before one that may wait, and names its client.
+//! watched key with its revision. The call `AWAIT` stands before one that may wait, and names its client. A request with `BLOCK` before its call
+//! stays at its node, which sends `AWAIT` for it.
 
 use serde::{Deserialize, Serialize};
 use transport::Bytes;

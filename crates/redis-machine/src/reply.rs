@@ -25,6 +25,11 @@ impl<'a> Replies<'a> {
         matches!(&self.out[begin..], b"*-1\r\n" | b"$-1\r\n" | b"_\r\n")
     }
 
+    /// Whether the reply that begins here is an array.
+    pub(crate) fn is_array_from(&self, begin: usize) -> bool {
+        self.out.get(begin) == Some(&b'*') && !self.is_null_from(begin)
+    }
+
     /// Takes back all that follows the first `len` bytes.
     pub(crate) fn truncate(&mut self, len: usize) {
         self.out.truncate(len);
@@ -191,7 +196,6 @@ impl<'a> Replies<'a> {
 }
 
 /// The length of the first reply, with its elements. `None`: it is not whole.
-#[cfg(feature = "server")]
 pub(crate) fn first_len(replies: &[u8]) -> Option<usize> {
     let (mut at, mut missing) = (0, 1_usize);
     while missing > 0 {
@@ -215,7 +219,7 @@ pub(crate) fn first_len(replies: &[u8]) -> Option<usize> {
     (at <= replies.len()).then_some(at)
 }
 
-#[cfg(all(test, feature = "server"))]
+#[cfg(test)]
 mod tests {
     use super::first_len;
 

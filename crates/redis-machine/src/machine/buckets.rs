@@ -125,14 +125,6 @@ impl Entry {
         }
     }
 
-    /// How many clients that wait for its elements may try; none if it is a text.
-    pub(super) fn seats(&self) -> usize {
-        match &self.value {
-            Value::Elements(elements) => elements.seats(),
-            _ => 0,
-        }
-    }
-
     /// The text, to be changed in its place.
     pub(super) fn text_mut(&mut self) -> Option<&mut Vec<u8>> {
         if let Value::Text(text) = &self.value {

@@ -17,6 +17,7 @@ use transport::Bytes;
 use super::buckets::{Bucket, Entry, Value};
 use super::meter::Meter;
 use super::news::{Listening, Touched};
+use super::receipts::Receipts;
 use super::removals::Removals;
 use super::script::{Functions, Scripts};
 use super::settings::Settings;
@@ -53,6 +54,7 @@ pub(super) struct Keyspace {
     draws: Draws,
     pub(super) listening: Listening,
     pub(super) waits: Waits,
+    pub(super) receipts: Receipts,
     /// The keys that the present command has changed, if that matters to anybody.
     pub(super) touched: Vec<Touched>,
     pub(super) scripts: Scripts,
@@ -89,6 +91,7 @@ impl Default for Keyspace {
             draws: Draws::default(),
             listening: Listening::default(),
             waits: Waits::default(),
+            receipts: Receipts::default(),
             touched: Vec::new(),
             scripts: Scripts::default(),
             functions: Functions::default(),
@@ -110,6 +113,7 @@ impl PartialEq for Keyspace {
         rest(self) == rest(other)
             && self.deadlines == other.deadlines
             && self.buckets == other.buckets
+            && self.receipts == other.receipts
             && self.scripts == other.scripts
             && self.functions == other.functions
             && self.settings == other.settings

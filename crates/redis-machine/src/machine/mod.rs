@@ -32,6 +32,7 @@ mod news;
 mod packed;
 mod places;
 mod random;
+mod receipts;
 mod removals;
 mod scan;
 mod script;
@@ -58,13 +59,13 @@ use keyspace::Keyspace;
 #[cfg(feature = "server")]
 pub(crate) use news::EVENT_CHANNELS;
 pub use news::News;
+pub(crate) use receipts::{RECEIPTS_MAX, VALID_MS};
 pub(crate) use script::Registered;
 pub(crate) use settings::{SETTINGS, Settings};
 pub use snapshot::Snapshot;
 use table::Run;
 pub use table::{Access, CommandSpec, commands, find_command};
-#[cfg(feature = "server")]
-pub(crate) use waits::READ_FROM;
+pub(crate) use waits::{Client, LocalNode, READ_FROM, TURN_MS};
 
 /// Redis' keys and values, as of an index of the log.
 ///
@@ -156,7 +157,9 @@ impl Machine {
         let out = replies.unwrap_or(&mut unwanted);
         let mut out = Replies::new(out, command.calls.protocol());
         let mut calls = command.calls.iter();
-        while let Some(mut call) = calls.next() {
+        loop {
+            self.keys.serve_waiters();
+            let Some(mut call) = calls.next() else { break };
             if self.set_clock(&call) {
                 out.ok();
                 continue;
@@ -180,6 +183,10 @@ impl Machine {
             }
             if call[0] == b"LIMIT" && self.rules().0 >= METERED {
                 self.keys.settings.load(&call);
+                continue;
+            }
+            if call[0] == b"RETURN" && self.rules().0 >= METERED {
+                self.keys.return_elements(&call, &mut out);
                 continue;
             }
             if call[0] == b"LEAVE" {
@@ -299,16 +306,6 @@ impl Machine {
         self.keys.some_keys(policy, draw, count)
     }
 
-    /// Whether a command that waits for a key may find something there.
-    #[cfg(feature = "server")]
-    pub(crate) fn has_for(&self, call: &[&[u8]], key: &[u8]) -> bool {
-        if block_ms(call).is_some() {
-            stream::can_serve(&self.keys, call)
-        } else {
-            self.keys.get(key).is_some()
-        }
-    }
-
     /// Collects messages and events of keys from the next entry on.
     pub(crate) const fn listen(&mut self, messages: bool, events: bool) {
         self.keys.listening.messages = messages;
@@ -383,6 +380,7 @@ fn call(keys: &mut Keyspace, call: &mut [&[u8]], out: &mut Replies<'_>) {
             Run::Read(run) => run(keys, call, out),
             Run::Write(run) => {
                 let outcome = run(keys, call, out);
+                keys.void_receipts(spec, call);
                 keys.follow_up(spec, call);
                 outcome
             }

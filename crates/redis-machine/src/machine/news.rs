@@ -102,9 +102,7 @@ impl Keyspace {
         }
         let mut touched = std::mem::take(&mut self.touched);
         touched.dedup();
-        // A stream changes with each acknowledgement, and only these have something for clients that wait.
         let is_of_stream = spec.name.starts_with('X');
-        let calls_up = !is_of_stream || matches!(spec.name, "XADD" | "XGROUP");
         for (key, event) in touched {
             match event {
                 _ if !self.listening.events => {}
@@ -112,9 +110,7 @@ impl Keyspace {
                 None if is_of_stream => {}
                 None => self.tell_change(spec, args, &key),
             }
-            if calls_up {
-                self.call_up(&key);
-            }
+            self.signal_ready(spec, &key);
         }
     }
 

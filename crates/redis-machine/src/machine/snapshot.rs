@@ -58,6 +58,8 @@ pub struct Snapshot {
     wall_ahead_ms: i64,
     /// The command about keys that left.
     removals: Option<Calls>,
+    /// The command with the receipts of blocking pops.
+    receipts: Option<Calls>,
     scripts: Vec<(u64, Arc<[u8]>)>,
     /// The earlier parts of a stream, as far as its later requests need them.
     streams: Requests,
@@ -90,6 +92,7 @@ impl Machine {
                 }
                 builder.finish(2)
             }),
+            receipts: self.keys.receipts.calls(),
             scripts: self.keys.scripts.all(),
             streams: Requests::default(),
             libraries: self.keys.functions.all(),
@@ -110,6 +113,9 @@ impl Machine {
             }
             if let [b"SCRIPT", used, text] = &call[..] {
                 self.keys.scripts.restore(text, number(used).unwrap_or_default() as u64);
+            }
+            if let [b"RECEIPT", words @ ..] = &call[..] {
+                self.keys.receipts.load(words);
             }
             if let [b"LIBRARY", words @ ..] = &call[..] {
                 self.keys.functions.restore(words);
@@ -227,7 +233,8 @@ impl Iterator for Snapshot {
     type Item = Command;
 
     fn next(&mut self) -> Option<Command> {
-        let calls = self.members.take().or_else(|| self.fill()).or_else(|| self.removals.take())?;
+        let calls = self.members.take().or_else(|| self.fill()).or_else(|| self.receipts.take());
+        let calls = calls.or_else(|| self.removals.take())?;
         let time_ms = self.now_ms;
         Some(Command { time_ms, calls })
     }

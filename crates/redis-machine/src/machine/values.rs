@@ -38,11 +38,6 @@ pub(super) trait Kind: Clone + Default {
     /// How many elements it has. A key with none does not exist, unless it [can be empty](Self::CAN_BE_EMPTY).
     fn len(&self) -> usize;
 
-    /// How many of the clients that wait for elements may try.
-    fn seats(&self) -> usize {
-        self.len()
-    }
-
     /// How many places its parts of snapshots have.
     fn places(&self) -> usize {
         self.len()
@@ -144,10 +139,6 @@ macro_rules! kinds {
 
             pub(super) fn len(&self) -> usize {
                 match self { $(Self::$kind(value) => Kind::len(&**value)),* }
-            }
-
-            pub(super) fn seats(&self) -> usize {
-                match self { $(Self::$kind(value) => value.seats()),* }
             }
 
             pub(super) fn places(&self) -> usize {

@@ -1,59 +1,101 @@
-//! The clients of all nodes that wait for an element of a key, and whose turn it is.
+//! Wait queues: the blocked clients of all nodes, and whose turn it is to take an element.
 //!
-//! `AWAIT life client milliseconds mode` stands in the log before a command that may wait. The life is that of the node which has the client.
+//! `AWAIT node client milliseconds mode` stands in the log before each attempt of a blocking command. `node` is a random number that the client's
+//! node draws at each start. `LEAVE node client` ends a wait early.
 //!
-//! | mode | the command |
+//! | mode | the attempt |
 //! |---|---|
-//! | `0` | is new, and takes an element if there is one |
-//! | `1` | has waited: keys of other types have nothing for it |
-//! | `2` | is new, and waits: all elements are promised to clients that came earlier. The leader decides that |
+//! | `0` | is the first, and takes an element if there is one |
+//! | `1` | is a later one: keys of other types have nothing for it |
+//! | `2` | is the first, and takes nothing: all elements are reserved for earlier clients. The leader decides that |
 //!
-//! `LEAVE life client` ends a wait early.
+//! | event | effect |
+//! |---|---|
+//! | an attempt finds nothing | its client joins the queue of each key, in the position of its first attempt |
+//! | a key has unreserved elements | the first clients without a turn get one, which reserves as many elements as they take |
+//! | a client with a turn makes its attempt, or leaves | the turns of all its keys are assigned again |
+//! | a turn is not used in time | the client is dropped, and the other clients of its node reserve nothing until that node is heard |
+//! | a stream gets an entry | each `XREAD` that waits for it is executed at once, by its own node |
 //!
-//! An entry of a stream is for all clients that wait for it. An `XREAD` with `$` learns by its first attempt from where it reads.
-//!
-//! All this follows from the log, but it is no part of the state: no reply depends on it, and a snapshot does not have it. A node that knows too
-//! little calls nobody up, and its clients look by themselves.
+//! The queues follow from the log but are no part of the state: no reply in the log depends on them, and snapshots omit them. They only
+//! decide who tries first. `node/blocked.rs` makes sure that no client depends on them for progress.
 
-use std::collections::BTreeMap;
+mod demand;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use transport::Bytes;
 
 use super::keyspace::Keyspace;
 use super::values::Typed;
-use super::{Args, Fault, stream};
-use crate::{Calls, Replies, find_command};
+use super::{Args, Fault, Machine, Ready, stream};
+use crate::{Calls, CallsBuilder, CommandSpec, Replies};
+use demand::{Demand, demands};
 
-/// How long an element waits for the client whose turn it is.
-const TURN_MS: u64 = 1_000;
+/// How long an element is reserved for a client, unless its node sets another time.
+pub(crate) const TURN_MS: u64 = 1_000;
 
-/// How the reply begins to an `XREAD` that waits for entries behind `$`. The ids follow that it has to read from.
+/// The start of the reply to an `XREAD` that waits for entries after `$`. The IDs that stand for `$` follow.
 pub(crate) const READ_FROM: &str = "READFROM ";
 
-/// So many clients may wait. One more, and all are forgotten.
-const CLIENTS_MAX: usize = 1 << 16;
+/// The most clients in all queues. One more, and the queues start empty.
+const CLIENTS_MAX: usize = 1 << 18;
 
-/// The life of a node, and the number of one of its clients there.
-pub(super) type Client = (u64, u64);
+/// The random number of a node, and the number of one of its clients.
+pub(crate) type Client = (u64, u64);
+
+/// What a node tells its machine about itself.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct LocalNode {
+    /// Its random number, once it has had a blocked client.
+    pub(crate) number: Option<u64>,
+    /// By how much turns are longer, because of a recent long step.
+    pub(crate) extension_ms: u64,
+}
+
+/// A key that has something for a blocking command.
+pub(crate) struct Offer {
+    pub(crate) key: Box<[u8]>,
+    pub(crate) elements: usize,
+    /// The key's revision, if the client is queued: each change of the key then assigns turns.
+    pub(crate) revision: Option<i64>,
+}
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Waits {
     clients: BTreeMap<Client, Wait>,
-    /// Those that wait for a key, in the order of their first entries.
-    keys: BTreeMap<Box<[u8]>, BTreeMap<u64, Client>>,
-    /// Whether the present command has waited.
+    queues: BTreeMap<Box<[u8]>, Queue>,
+    timeouts: BTreeSet<(u64, Client)>,
+    /// Nodes that have missed a turn.
+    silent: BTreeSet<u64>,
+    local: LocalNode,
+    /// Whether the present command is a later attempt.
     is_repeated: bool,
-    /// Keys with elements, and the clients whose turn it is.
-    pub(super) ready: Vec<(Box<[u8]>, Vec<Client>)>,
+    /// Keys with a queue that the present top-level command has changed.
+    changed: Vec<Box<[u8]>>,
+    /// The turns that the present entry has assigned.
+    pub(super) ready: Vec<Ready>,
+    /// The replies that it has for readers of this node.
+    served: Vec<(u64, Bytes)>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Queue {
+    /// By the entry of their first attempt, with the index of this key in their demands.
+    clients: BTreeMap<u64, (Client, usize)>,
+    /// How many of them wait for a stream.
+    of_streams: usize,
 }
 
 #[derive(Clone, Debug)]
 struct Wait {
     order: u64,
-    keys: Vec<Box<[u8]>>,
+    demands: Vec<(Box<[u8]>, Demand)>,
     until_ms: u64,
-    /// When it became its turn.
-    called_ms: Option<u64>,
-    /// Whether it reads for a group, and hears that its stream has gone.
-    is_of_group: bool,
+    /// When it got its turn, and for which of its demands.
+    turn: Option<(u64, usize)>,
+    /// The command of a reader of this node.
+    read: Option<Calls>,
 }
 
 impl Waits {
@@ -63,117 +105,132 @@ impl Waits {
 
     fn add(&mut self, client: Client, wait: Wait) {
         if self.clients.len() >= CLIENTS_MAX {
-            *self = Self::default();
+            (self.clients, self.queues, self.timeouts) = Default::default();
         }
-        for key in &wait.keys {
-            self.keys.entry(key.clone()).or_default().insert(wait.order, client);
+        for (index, (key, demand)) in wait.demands.iter().enumerate() {
+            let queue = self.queues.entry(key.clone()).or_default();
+            queue.clients.insert(wait.order, (client, index));
+            queue.of_streams += usize::from(demand.is_of_stream());
         }
+        self.timeouts.insert((wait.until_ms, client));
         self.clients.insert(client, wait);
     }
 
-    /// Returns its order.
-    fn remove(&mut self, client: Client) -> Option<u64> {
+    fn remove(&mut self, client: Client) -> Option<Wait> {
         let wait = self.clients.remove(&client)?;
-        for key in &wait.keys {
-            if let Some(waiting) = self.keys.get_mut(key) {
-                waiting.remove(&wait.order);
-                if waiting.is_empty() {
-                    self.keys.remove(key);
-                }
+        self.timeouts.remove(&(wait.until_ms, client));
+        for (key, demand) in &wait.demands {
+            let Some(queue) = self.queues.get_mut(key) else { continue };
+            queue.clients.remove(&wait.order);
+            queue.of_streams -= usize::from(demand.is_of_stream());
+            if queue.clients.is_empty() {
+                self.queues.remove(key);
             }
         }
-        Some(wait.order)
+        if self.clients.is_empty() {
+            self.silent.clear();
+        }
+        Some(wait)
     }
 
-    /// A key has so many elements: calls up as many clients, unless their turn has come already.
-    fn call_up(&mut self, key: &[u8], elements: usize, now_ms: u64) {
-        let Some(waiting) = self.keys.get(key) else { return };
-        let (mut called, mut gone, mut seats) = (Vec::new(), Vec::new(), elements);
-        for client in waiting.values() {
-            let Some(wait) = self.clients.get_mut(client).filter(|_| seats > 0) else { break };
-            if wait.is_gone(now_ms) {
-                gone.push(*client);
-                continue;
-            }
-            seats -= 1;
-            if wait.called_ms.is_none() {
-                wait.called_ms = Some(now_ms);
-                called.push(*client);
-            }
+    /// The clients that wait for a key, in order, with the index of that key in their demands.
+    fn queue(&self, key: &[u8]) -> impl Iterator<Item = (Client, &Wait, usize)> {
+        let clients = self.queues.get(key).into_iter().flat_map(|queue| queue.clients.values());
+        clients.filter_map(|&(client, index)| Some((client, self.clients.get(&client)?, index)))
+    }
+
+    fn has_missed_turn(&self, wait: &Wait, now_ms: u64) -> bool {
+        let turn_ms = TURN_MS + self.local.extension_ms;
+        wait.turn.is_some_and(|(since_ms, _)| since_ms + turn_ms <= now_ms)
+    }
+
+    /// How many elements of one of its keys a client reserves.
+    fn reserves(&self, client: Client, wait: &Wait, index: usize) -> usize {
+        let is_for_other_key = wait.turn.is_some_and(|(_, own)| own != index);
+        if is_for_other_key || self.silent.contains(&client.0) {
+            return 0;
         }
-        for client in gone {
-            self.remove(client);
-        }
-        if !called.is_empty() {
-            self.ready.push((key.into(), called));
-        }
+        wait.demands[index].1.takes()
     }
 }
 
-impl Wait {
-    /// Whether its time has ended, or it has missed its turn.
-    fn is_gone(&self, now_ms: u64) -> bool {
-        self.until_ms <= now_ms || self.called_ms.is_some_and(|called| called + TURN_MS <= now_ms)
-    }
+/// The client that `AWAIT`, `LEAVE` or `RETURN` names.
+pub(super) fn client(order: Args<'_>) -> Option<Client> {
+    Some((unsigned(order.get(1)?)?, unsigned(order.get(2)?)?))
+}
+
+pub(super) fn unsigned(word: &[u8]) -> Option<u64> {
+    std::str::from_utf8(word).ok()?.parse().ok()
 }
 
 impl Keyspace {
-    /// Executes a command that may wait.
+    /// Executes an attempt of a blocking command.
     pub(super) fn take_or_wait(
         &mut self,
         order: Args<'_>,
         call: &mut [&[u8]],
         out: &mut Replies<'_>,
     ) {
-        let parse =
-            |at: usize| order.get(at).and_then(|word| std::str::from_utf8(word).ok()?.parse().ok());
-        let (Some(life), Some(id), Some(left_ms)) = (parse(1), parse(2), parse(3)) else {
+        let (Some(client), Some(left_ms)) =
+            (client(order), order.get(3).and_then(|it| unsigned(it)))
+        else {
             return out.error("ERR not a command of the log");
         };
-        let (client, mode) = ((life, id), order.get(4).copied());
-        let begin = out.len();
-        // Its own seat is free while it tries.
-        let first = self.waits.remove(client);
-        self.waits.is_repeated = mode == Some(b"1");
+        let (mode, begin) = (order.get(4).copied(), out.len());
+        self.waits.silent.remove(&client.0);
+        let before = self.waits.remove(client);
+        let mut wanted = demands(call);
         if mode == Some(b"2") {
             out.null_array();
         } else {
+            let source = wanted.iter().find(|(key, demand)| demand.supply(self, key) > 0);
+            let receipt = source.and_then(|(key, _)| self.draft_receipt(client, call[0], key));
+            self.waits.is_repeated = mode == Some(b"1");
             super::call(self, call, out);
+            self.waits.is_repeated = false;
+            if let Some(receipt) = receipt.filter(|_| out.is_array_from(begin)) {
+                self.keep_receipt(receipt);
+            }
         }
-        self.waits.is_repeated = false;
+        let keys: Vec<Box<[u8]>> = wanted.iter().map(|(key, _)| key.clone()).collect();
         if out.is_null_from(begin) {
-            if let Some(ids) = stream::last_ids(self, call) {
+            let mut call = call.to_vec();
+            let ids = stream::last_ids(self, &call);
+            if let Some(ids) = &ids {
                 out.truncate(begin);
                 out.error(&format!("{READ_FROM}{}", ids.join(" ")));
+                call.splice(call.len() - ids.len().., ids.iter().map(String::as_bytes));
+                wanted = demands(&call);
             }
-            let places = find_command(call[0]).map_or(Vec::new(), |spec| spec.keys_of(call));
+            let is_read = wanted.first().is_some_and(|(_, demand)| demand.is_read());
+            let read = (is_read && self.waits.local.number == Some(client.0)).then(|| {
+                let mut builder = CallsBuilder::default();
+                builder.push(call);
+                builder.finish(out.protocol())
+            });
             let until_ms =
                 if left_ms == 0 { u64::MAX } else { self.now_ms().saturating_add(left_ms) };
-            self.waits.add(
-                client,
-                Wait {
-                    order: first.unwrap_or(self.entry()),
-                    keys: places.iter().map(|&place| call[place].into()).collect(),
-                    until_ms,
-                    called_ms: None,
-                    is_of_group: call[0] == b"XREADGROUP",
-                },
-            );
+            let order = before.map_or(self.entry(), |wait| wait.order);
+            self.waits.add(client, Wait { order, demands: wanted, until_ms, turn: None, read });
         }
+        self.assign_turns(keys);
     }
 
-    /// A client waits no longer. If it was called up, the next one is.
+    /// Ends a wait early.
     pub(super) fn leave(&mut self, order: Args<'_>) {
-        let parse =
-            |at: usize| order.get(at).and_then(|word| std::str::from_utf8(word).ok()?.parse().ok());
-        if let (Some(life), Some(id)) = (parse(1), parse(2)) {
-            let keys = self.waits.clients.get(&(life, id)).map(|wait| wait.keys.clone());
-            self.waits.remove((life, id));
-            keys.iter().flatten().for_each(|key| self.call_up(key));
-        }
+        let Some(client) = client(order) else { return };
+        self.waits.silent.remove(&client.0);
+        self.drop_waits([client]);
     }
 
-    /// The first of these keys that has a value of this type. To a command that has waited, others are absent.
+    /// Removes clients from the queues, and passes on what they have reserved.
+    fn drop_waits(&mut self, clients: impl IntoIterator<Item = Client>) {
+        let waits = clients.into_iter().filter_map(|client| self.waits.remove(client));
+        let keys = waits.flat_map(|wait| wait.demands).map(|(key, _)| key).collect();
+        self.assign_turns(keys);
+    }
+
+    /// The first of these keys that has a value of this type. To a later attempt, others are absent.
     pub(super) fn first_of<'a, T: Typed>(
         &self,
         names: &[&'a [u8]],
@@ -189,38 +246,141 @@ impl Keyspace {
         Ok(None)
     }
 
-    /// Whether the present command has waited.
+    /// Whether the present command is a later attempt of a blocked client.
     pub(super) const fn has_waited(&self) -> bool {
         self.waits.is_repeated
     }
 
-    /// Calls up the clients that wait for this key.
-    pub(super) fn call_up(&mut self, key: &[u8]) {
-        if let Some(waiting) = self.waits.keys.get(key) {
-            let is_of_group =
-                |client| self.waits.clients.get(client).is_some_and(|it| it.is_of_group);
-            let seats = match self.get(key) {
-                Some(entry) => entry.seats(),
-                None if waiting.values().any(is_of_group) => usize::MAX,
-                None => return,
-            };
-            self.waits.call_up(key, seats, self.now_ms());
+    /// Records that a command has changed a key. Its queue is served when the top-level command has ended.
+    pub(super) fn signal_ready(&mut self, spec: &CommandSpec, key: &[u8]) {
+        // A stream changes with each acknowledgement, but only these commands give it unread entries.
+        let can_supply = !spec.name.starts_with('X') || matches!(spec.name, "XADD" | "XGROUP");
+        let is_new = self.waits.changed.last().is_none_or(|last| **last != *key);
+        if can_supply && is_new && self.waits.queues.contains_key(key) {
+            self.waits.changed.push(key.into());
         }
     }
 
-    /// Whether the elements for a new command are promised to clients that came earlier.
-    fn is_promised(&self, call: Args<'_>) -> bool {
-        let places = find_command(call[0]).map_or(Vec::new(), |spec| spec.keys_of(call));
-        let present =
-            places.iter().find_map(|&place| Some((call[place], self.get(call[place])?.seats())));
-        present.filter(|&(_, elements)| elements > 0).is_some_and(|(key, elements)| {
-            let waiting = self.waits.keys.get(key).into_iter().flat_map(BTreeMap::values);
-            let waiting = waiting.filter_map(|client| self.waits.clients.get(client));
-            waiting.filter(|wait| !wait.is_gone(self.now_ms())).take(elements).count() >= elements
+    /// Serves the queues after a top-level command: a client's command, a whole script or a whole transaction.
+    pub(super) fn serve_waiters(&mut self) {
+        self.settle_receipts();
+        if self.waits.is_empty() {
+            return self.waits.changed.clear();
+        }
+        let now_ms = self.now_ms();
+        let late = self.waits.timeouts.iter().take_while(|(until_ms, _)| *until_ms <= now_ms);
+        self.drop_waits(late.map(|&(_, client)| client).collect::<Vec<_>>());
+        let mut changed = std::mem::take(&mut self.waits.changed);
+        changed.sort_unstable();
+        changed.dedup();
+        for key in &changed {
+            self.serve_readers(key);
+        }
+        self.assign_turns(changed);
+    }
+
+    /// Executes the `XREAD`s for which a stream has entries. They change nothing, so they need no entry of the log.
+    fn serve_readers(&mut self, key: &[u8]) {
+        if self.waits.queues.get(key).is_none_or(|queue| queue.of_streams == 0) {
+            return;
+        }
+        let readers = self.waits.queue(key).filter_map(|(client, wait, index)| {
+            let demand = &wait.demands[index].1;
+            demand.is_read().then(|| (client, demand.supply(self, key) > 0))
+        });
+        let readers: Vec<(Client, bool)> = readers.collect();
+        let mut others = Vec::new();
+        for (client, has_entries) in readers {
+            let wait = if has_entries { self.waits.remove(client) } else { None };
+            if let Some(read) = wait.and_then(|wait| wait.read) {
+                self.waits.served.push((client.1, stream::read_now(self, &read)));
+            } else if has_entries || self.waits.local.number != Some(client.0) {
+                // A program that sends `AWAIT` itself makes its own attempts.
+                others.push(client);
+            }
+        }
+        if !others.is_empty() {
+            self.waits.ready.push((key.into(), others));
+        }
+    }
+
+    /// Gives turns until the elements of these keys are reserved.
+    fn assign_turns(&mut self, mut keys: Vec<Box<[u8]>>) {
+        let now_ms = self.now_ms();
+        while let Some(key) = keys.pop() {
+            let (turns, missed) = self.next_turns(&key);
+            if !missed.is_empty() {
+                for client in missed {
+                    self.waits.silent.insert(client.0);
+                    let demands = self.waits.remove(client).into_iter().flat_map(|it| it.demands);
+                    keys.extend(demands.map(|(key, _)| key));
+                }
+            } else if !turns.is_empty() {
+                for &(client, index) in &turns {
+                    if let Some(wait) = self.waits.clients.get_mut(&client) {
+                        wait.turn = Some((now_ms, index));
+                    }
+                }
+                self.waits.ready.push((key, turns.into_iter().map(|(client, _)| client).collect()));
+            }
+        }
+    }
+
+    /// The clients that are due a turn for a key, and those among the first that have missed one.
+    fn next_turns(&self, key: &[u8]) -> (Vec<(Client, usize)>, Vec<Client>) {
+        let (mut turns, mut missed) = (Vec::new(), Vec::new());
+        let of_streams = self.waits.queues.get(key).map_or(0, |queue| queue.of_streams);
+        let mut elements = demand::elements(self, key);
+        // Each group of a stream has all its entries.
+        let mut groups = BTreeMap::new();
+        for (client, wait, index) in self.waits.queue(key) {
+            if elements == 0 && of_streams == 0 {
+                break;
+            }
+            let demand = &wait.demands[index].1;
+            let left = match demand.group() {
+                Some(name) => groups.entry(name).or_insert_with(|| demand.supply(self, key)),
+                None if !demand.is_read() && demand.supply(self, key) > 0 => &mut elements,
+                None => continue,
+            };
+            if *left == 0 {
+                continue;
+            }
+            if self.waits.has_missed_turn(wait, self.now_ms()) {
+                missed.push(client);
+                continue;
+            }
+            // An error is for all.
+            if *left != usize::MAX {
+                *left = left.saturating_sub(self.waits.reserves(client, wait, index));
+            }
+            if wait.turn.is_none() {
+                turns.push((client, index));
+            }
+        }
+        (turns, missed)
+    }
+
+    /// Whether the elements that a new command would pop are reserved for earlier clients.
+    fn is_reserved(&self, call: Args<'_>) -> bool {
+        let mut wanted = demands(call).into_iter();
+        let Some((key, demand)) = wanted.find(|(key, _)| self.get(key).is_some()) else {
+            return false;
+        };
+        let mut left = demand.supply(self, &key);
+        if left == 0 || demand.is_of_stream() {
+            return false;
+        }
+        self.waits.queue(&key).any(|(client, wait, index)| {
+            let has_turn = wait.turn.is_some() && !self.waits.has_missed_turn(wait, self.now_ms());
+            if has_turn {
+                left = left.saturating_sub(self.waits.reserves(client, wait, index));
+            }
+            left == 0
         })
     }
 
-    /// The calls of a new command that has to wait for its turn, as they should stand in the log.
+    /// The calls of a first attempt that has to wait for its turn, as they should stand in the log.
     pub(super) fn in_turn(&self, calls: &Calls) -> Option<Calls> {
         if self.waits.is_empty() || calls.first_name() != Some(b"AWAIT") {
             return None;
@@ -228,13 +388,34 @@ impl Keyspace {
         let mut each = calls.iter();
         let (mut order, call) = (each.next()?, each.next()?);
         let mode = order.get_mut(4).filter(|mode| **mode == b"0")?;
-        if !self.is_promised(&call) {
+        if !self.is_reserved(&call) {
             return None;
         }
         *mode = b"2";
-        let mut builder = crate::CallsBuilder::default();
+        let mut builder = CallsBuilder::default();
         builder.push(order);
         builder.push(call);
         Some(builder.finish(calls.protocol()))
+    }
+}
+
+impl Machine {
+    pub(crate) const fn set_local_node(&mut self, local: LocalNode) {
+        self.keys.waits.local = local;
+    }
+
+    /// The replies that the last entries had for blocked readers of this node, by their numbers.
+    pub(crate) fn take_served(&mut self) -> Vec<(u64, Bytes)> {
+        std::mem::take(&mut self.keys.waits.served)
+    }
+
+    /// What an attempt of a blocked client would find, whoever has reserved it.
+    pub(crate) fn offer(&self, client: Client, call: Args<'_>) -> Option<Offer> {
+        demands(call).into_iter().find_map(|(key, demand)| {
+            let elements = demand.supply(&self.keys, &key);
+            let is_queued = self.keys.waits.clients.contains_key(&client);
+            let revision = is_queued.then(|| self.keys.revision(&key));
+            (elements > 0).then_some(Offer { key, elements, revision })
+        })
     }
 }

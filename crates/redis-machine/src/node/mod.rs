@@ -2,6 +2,7 @@
 //!
 //! Any node takes any request, and forwards it to the leader.
 
+mod blocked;
 mod eviction;
 mod long;
 mod orders;
@@ -101,7 +102,7 @@ pub enum Event {
     },
     /// Messages for clients that listen at this node.
     News(Vec<News>),
-    /// A key has elements for clients that wait.
+    /// A key has elements for clients that wait. A [blocking request](Request::blocking) needs no reaction to it.
     Ready {
         /// The key.
         key: Box<[u8]>,
@@ -247,6 +248,7 @@ impl NodeConfig {
 #[derive(Debug)]
 pub struct Node {
     routed: Routed<Service>,
+    blocked: blocked::Blocked,
     /// Addresses in the log that it recovered. The leader may have one of them, and nothing is known to be committed
     /// before it is heard.
     heard: Vec<Member>,
@@ -331,16 +333,21 @@ impl Node {
     }
 
     /// Hands over what the entries of a step told.
-    fn tell_news(&self, cx: &mut Context<'_, Self>) {
+    fn tell_news(&mut self, cx: &mut Context<'_, Self>) {
         let heard = &self.routed.machine().heard;
-        let Heard { news, ready, has_missed } = heard.take();
+        let Heard { news, ready, served, has_missed } = heard.take();
         if has_missed {
             cx.emit_early(Event::Missed);
+            self.blocked.on_snapshot(cx.now());
+        }
+        for (number, replies) in served {
+            self.blocked.on_read(number, replies);
         }
         if !news.is_empty() {
             cx.emit_early(Event::News(news));
         }
         for (key, clients) in ready {
+            self.blocked.on_turns(&clients, cx.now());
             cx.emit_early(Event::Ready { key, clients });
         }
     }
@@ -443,8 +450,7 @@ impl Process for Node {
         }
         let is_start = matches!(input, Input::Start);
         self.routed.machine().long.borrow_mut().pass(is_start.then(|| cx.wall()), cx.now());
-        self.routed.step_within(input, cx);
-        self.tell_news(cx);
+        self.step_with_blocked(input, cx);
         self.statistics.collect(&self.routed.machine().machine, self.routed.raft().applied(), cx);
         if is_start || self.machine().members().count() > self.told {
             self.tell_members(cx);
@@ -466,7 +472,7 @@ impl Process for Node {
 
     fn shut_down(&mut self, queued: Vec<Request>, cx: &mut Context<'_, Self>) {
         self.subscribers.shut_down(cx);
-        self.routed.shut_down_within(queued, cx);
+        self.shut_down_with_blocked(queued, cx);
     }
 
     /// The cluster ID of the log is compared as well: it is the only one that nodes of earlier releases know.
@@ -479,7 +485,9 @@ impl Process for Node {
     }
 
     fn deadline(&self) -> Option<Time> {
-        self.routed.deadline().into_iter().chain(self.subscribers.deadline()).min()
+        let deadlines =
+            [self.routed.deadline(), self.subscribers.deadline(), self.blocked.deadline()];
+        deadlines.into_iter().flatten().min()
     }
 }
 
@@ -507,6 +515,13 @@ impl Recover for Node {
         }
         let heard = heard.members().copied().collect();
         let statistics = Collector::new(raft.log().last().index);
-        Ok(Self { heard, routed, told: 0, statistics, subscribers: Subscribers::default() })
+        Ok(Self {
+            heard,
+            routed,
+            told: 0,
+            statistics,
+            subscribers: Subscribers::default(),
+            blocked: blocked::Blocked::default(),
+        })
     }
 }

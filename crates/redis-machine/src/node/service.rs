@@ -11,7 +11,7 @@ use transport::{Bytes, NodeId, Time};
 use super::eviction::Uses;
 use super::long::LongReplies;
 use super::{Eviction, Memory, orders};
-use crate::machine::{METERED, NEWEST, Ready, SETTINGS, STREAMS};
+use crate::machine::{LocalNode, METERED, NEWEST, Ready, SETTINGS, STREAMS};
 use crate::{Calls, CallsBuilder, Command, CommandSpec, Machine, News, Snapshot, find_command};
 
 /// Calls that are executed together, as they travel to the leader.
@@ -68,6 +68,8 @@ pub(super) struct Service {
     evicting: Cell<Option<Time>>,
     /// Whether clients of this node want messages, and events of keys.
     pub(super) listening: Cell<(bool, bool)>,
+    /// What the wait queues need to know about this node.
+    pub(super) local: Cell<LocalNode>,
     pub(super) heard: RefCell<Heard>,
     /// This node, in the names of long replies.
     node: u32,
@@ -79,6 +81,8 @@ pub(super) struct Service {
 pub(super) struct Heard {
     pub(super) news: Vec<News>,
     pub(super) ready: Vec<Ready>,
+    /// Replies for blocked readers of this node, by their numbers.
+    pub(super) served: Vec<(u64, Bytes)>,
     /// A snapshot has come in place of entries.
     pub(super) has_missed: bool,
 }
@@ -101,6 +105,7 @@ impl Service {
     fn execute(&mut self, index: Index, command: &Command, replies: Option<&mut Vec<u8>>) {
         let (messages, events) = self.listening.get();
         self.machine.listen(messages, events);
+        self.machine.set_local_node(self.local.get());
         self.machine.apply(index, command, replies);
         let (news, ready) = self.machine.take_news();
         if self.limit().eviction != Eviction::None {
@@ -112,6 +117,7 @@ impl Service {
         let heard = self.heard.get_mut();
         heard.news.extend(news);
         heard.ready.extend(ready);
+        heard.served.extend(self.machine.take_served());
     }
 
     /// The calls that must stand before others because memory is full, often none. `None`: the others are refused.

@@ -56,22 +56,13 @@ impl Front {
             Event::Subscribers { .. } => return None,
             Event::Missed => {
                 self.part_from_subscribers();
-                self.look_at_all_keys();
                 return None;
             }
-            Event::Ready { key, clients } => {
-                self.call_up(&key, &clients);
-                return None;
-            }
+            Event::Ready { .. } => return None,
         };
         let place = self.place(id.0);
         let answer = self.parts.hear(id.0, outcome, place.is_some(), &self.shared.runtime);
-        let Some(at) = place else {
-            if let Answer::Given(outcome) = answer {
-                self.tried_in_vain(id.0, outcome.as_deref().ok());
-            }
-            return None;
-        };
+        let at = place?;
         let outcome = match answer {
             Answer::Given(outcome) => outcome,
             Answer::Later => return None,
@@ -109,7 +100,7 @@ impl Front {
     }
 
     /// The node has executed what was asked.
-    fn answer(&mut self, at: usize, replies: &[u8]) {
+    pub(super) fn answer(&mut self, at: usize, replies: &[u8]) {
         let Some(Some(connection)) = self.connections.get_mut(at) else {
             return;
         };
@@ -166,7 +157,7 @@ impl Front {
                     None => connection.output.extend_from_slice(replies),
                 }
             }
-            Question::Pop(pop) => return self.tried(at, pop, replies),
+            Question::Pop(pop) => Self::popped(connection, pop, replies),
         }
         if let Some(Some(connection)) = self.connections.get_mut(at) {
             connection.hush(begin);

@@ -121,7 +121,7 @@ pub(super) enum Question {
     /// The last entry of the log before these subscriptions.
     Subscribe(Kind, Call),
     /// An element, for which the client waits.
-    Pop(Box<Pop>),
+    Pop(Pop),
 }
 
 /// A command of a client: its name and its arguments.
@@ -312,11 +312,8 @@ impl Connection {
     }
 
     /// Whether the node has a request of it.
-    pub(super) fn is_asking(&self) -> bool {
-        match &self.stage {
-            Stage::Waiting(Question::Pop(pop)) => pop.is_tried,
-            stage => matches!(stage, Stage::Waiting(_)),
-        }
+    pub(super) const fn is_asking(&self) -> bool {
+        matches!(self.stage, Stage::Waiting(_))
     }
 
     /// Whether its client waits for an element.

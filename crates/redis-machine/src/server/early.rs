@@ -9,7 +9,7 @@
 use std::time::{Duration, Instant};
 
 use runtime::Runtime;
-use transport::{NodeId, Process};
+use transport::{NodeId, Process, RequestId};
 
 use crate::machine::{METERED, SETTINGS};
 use crate::{CommandSpec, Node, Request, find_command};
@@ -64,6 +64,11 @@ impl Early {
             _ => find_command(name).map(CommandSpec::rules),
         });
         needed.max().is_none_or(|needed| needed <= rules)
+    }
+
+    /// Drops a request. Returns whether it was held.
+    pub(super) fn forget(&mut self, id: RequestId) -> bool {
+        self.requests.extract_if(.., |request| request.id == id).count() > 0
     }
 
     /// The requests whose time has come.

@@ -1,5 +1,6 @@
 //! The loop of the connections.
 
+use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 use std::net::TcpListener;
 use std::sync::atomic::Ordering;
@@ -10,7 +11,7 @@ use mio::{Events, Interest, Poll, Token};
 use runtime::{Refused, Runtime, Stream};
 use transport::RequestId;
 
-use super::blocked::Waiting;
+use super::blocked::Pop;
 use super::connection::{Connection, Next, Stage};
 use super::counts::Failure;
 use super::early::Early;
@@ -44,11 +45,12 @@ pub(super) struct Front {
     /// Clients wait for a place, because no file descriptor was left.
     is_queue_open: bool,
     scratch: Vec<u8>,
-    early: Early,
+    pub(super) early: Early,
     pub(super) parts: Parts,
     /// Connections that another one has changed.
     pub(super) stirred: Vec<usize>,
-    pub(super) waiting: Waiting,
+    /// Requests that end waits, while the node is too busy to take them. One for each connection, and one for its end.
+    pub(super) unsent: VecDeque<Request>,
     pub(super) shared: Shared,
 }
 
@@ -77,7 +79,7 @@ impl Front {
             early: Early::new(),
             parts: Parts::default(),
             stirred: Vec::new(),
-            waiting: Waiting::new(),
+            unsent: VecDeque::new(),
             shared: Shared::new(mailbox, runtime, settings, address),
         })
     }
@@ -129,9 +131,11 @@ impl Front {
 
     /// How long nothing happens by itself. `None`: for ever.
     fn timeout(&self) -> Option<Duration> {
-        let is_retrying = !self.early.is_empty() || self.shared.channels.reports.is_due();
+        let is_retrying = !self.early.is_empty()
+            || !self.unsent.is_empty()
+            || self.shared.channels.reports.is_due();
         let early = is_retrying.then_some(EARLY_PAUSE);
-        let due = self.shared.pause.map(|pause| pause.until).into_iter().chain(self.waiting.due());
+        let due = self.shared.pause.map(|pause| pause.until).into_iter();
         let due = due.chain(self.shared.next_announcement());
         let due = due.min().map(|due| due.saturating_duration_since(Instant::now()));
         early.into_iter().chain(due).min()
@@ -144,14 +148,18 @@ impl Front {
         if self.shared.pause.is_some_and(|pause| pause.until <= now) {
             self.resume();
         }
-        self.end_waits(now);
+        self.send_unsent();
     }
 
     /// Requests that the node has get their answers before their connections end, and no others are taken. Clients send a
     /// request again whose connection ends without an answer, so it must not have been executed.
     fn take_leave(&mut self) {
         let begin = Instant::now();
+        for at in 0..self.connections.len() {
+            self.end_wait(at, Pop::Stopping);
+        }
         loop {
+            self.send_unsent();
             let is_last = begin.elapsed() > LEAVE_MAX || !self.shared.runtime.is_running();
             std::thread::sleep(Duration::from_millis(1));
             let answers = std::mem::take(&mut *self.answers());
@@ -286,14 +294,14 @@ impl Front {
                     }
                 }
                 Next::Ask { calls, is_read } => self.ask(at, calls, is_read),
-                Next::Wait(call) => self.wait(at, call),
+                Next::Wait(call) => self.wait(at, &call),
             }
         }
     }
 
     fn close(&mut self, at: usize) {
         if let Some(mut connection) = self.connections[at].take() {
-            self.part_from(&mut connection);
+            self.part_from(&connection);
             self.shared.monitor.forget(&connection);
             if !connection.subscriptions.is_empty() {
                 self.shared.channels.forget(&mut connection);
@@ -338,7 +346,6 @@ impl Front {
     /// Ends the request of a connection with an error.
     pub(super) fn end_with(&mut self, at: usize, text: &str) {
         if let Some(Some(connection)) = self.connections.get_mut(at) {
-            self.waiting.forget(connection);
             connection.refuse(text);
             self.stirred.push(at);
         }

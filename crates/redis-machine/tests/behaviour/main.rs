@@ -1,6 +1,7 @@
 //! The behaviour of the state machine and of its nodes.
 
 mod backup;
+mod blocked;
 mod commands;
 mod costs;
 mod dump;

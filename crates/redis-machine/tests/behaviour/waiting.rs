@@ -1,4 +1,4 @@
-//! Clients of all nodes that wait for elements of one list, as `src/server/blocked.rs` asks for them.
+//! Clients of all nodes that wait for elements of one list, with the calls that stand in the log.
 
 use redis_machine::{Calls, Event, Node, NodeConfig, Request};
 use transport::cluster::Cluster;

@@ -1,10 +1,10 @@
-//! Clients that wait for elements with `BLPOP`, as a server asks for them, under every fault.
+//! Blocking pops on two keys under every fault, with clients that time out or leave, and snapshots that are sent to followers.
 //!
-//! Each element is pushed once, and at the end
+//! Each element is pushed once. The producers stop after the last fault, and at the end
 //!
 //! 1. *once*: no element was given to two clients, and none that was certainly not pushed;
-//! 2. *not lost*: an element is in the list or with a client. Only a pop whose fate is unknown may have another one;
-//! 3. *served*: after the last fault every client gets an element.
+//! 2. *not lost*: an element is in a list or with a client. Only a pop whose outcome is unknown may have another one;
+//! 3. *progress*: the lists are empty, because clients still wait for them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,28 +19,30 @@ use transport::{Ends, NodeId, RequestId};
 use super::times;
 
 /// The first ones push, the others pop.
-const PRODUCERS: u64 = 3;
-const CLIENTS: u64 = 7;
-const CHAOS_NS: u64 = 2_000_000_000;
-/// The life of the node in the names of all clients.
-const LIFE: u64 = 1;
-/// How long a client waits for its turn before it looks.
-const TURN: Duration = Duration::from_millis(100);
+const PRODUCERS: u64 = 2;
+const CLIENTS: u64 = 8;
+/// Timers from this one on let the client of a request leave.
+const LEAVES: u64 = 100;
+const LAST_TIMER: u64 = LEAVES - 1;
+const CHAOS_NS: u64 = 3_000_000_000;
+/// From the last fault to the end: an election, the timeout of a request, and some turns.
+const QUIET: Duration = Duration::from_secs(9);
+const KEYS: [&str; 2] = ["high", "low"];
 
 #[derive(Default)]
 struct Queue {
     /// For each request its client and its node.
     asked: Vec<(u64, NodeId)>,
     open: BTreeSet<u64>,
-    /// Clients that have found nothing, and their nodes.
-    waiting: BTreeMap<u64, NodeId>,
     pushed: BTreeSet<String>,
     not_pushed: BTreeSet<String>,
     popped: Vec<String>,
     unknown_pops: usize,
-    calls: usize,
-    /// Clients that got an element after the last fault.
-    finished: BTreeSet<u64>,
+    /// For each node, the clients that have left it since it started.
+    abandoned: BTreeMap<NodeId, usize>,
+    timeouts: usize,
+    is_quiet: bool,
+    is_done: bool,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -55,43 +57,57 @@ impl Queue {
         if !self.open.remove(&id) {
             return;
         }
-        let (client, node) = self.asked[id as usize];
-        let mut pause = Duration::from_micros(cx.choose(30_000));
-        if client < PRODUCERS {
-            // Before its rules begin, the list is there, too.
-            match fate {
-                Fate::Done => drop(self.pushed.insert(id.to_string())),
-                Fate::Refused => drop(self.not_pushed.insert(id.to_string())),
-                Fate::Unknown => {}
+        let client = self.asked[id as usize].0;
+        match fate {
+            Fate::Done if client < PRODUCERS => drop(self.pushed.insert(id.to_string())),
+            Fate::Refused if client < PRODUCERS => drop(self.not_pushed.insert(id.to_string())),
+            Fate::Unknown if client >= PRODUCERS => self.unknown_pops += 1,
+            Fate::Done if replies.starts_with("*2") => {
+                self.popped.push(replies.lines().last().unwrap_or_default().to_owned());
             }
-        } else if fate == Fate::Unknown {
-            self.unknown_pops += 1;
-        } else if replies.starts_with("*2") {
-            self.popped.push(replies.lines().last().unwrap_or_default().to_owned());
-            if cx.is_healed() {
-                self.finished.insert(client);
-            }
-        } else {
-            self.waiting.insert(client, node);
-            pause = TURN;
+            Fate::Done if replies.starts_with("*-1") => self.timeouts += 1,
+            _ => {}
         }
+        let pause = Duration::from_micros(cx.choose(30_000));
         cx.set_timer(pause, client);
     }
 
+    fn leave(&mut self, id: u64, cx: &mut WorkloadContext<'_, Node>) {
+        let (client, node) = self.asked[id as usize];
+        if self.open.contains(&id) && cx.request(node, Request::abandon(RequestId(id))) {
+            self.open.remove(&id);
+            *self.abandoned.entry(node).or_default() += 1;
+            cx.set_timer(Duration::ZERO, client);
+        }
+    }
+
+    fn pop(id: u64, client: u64, cx: &mut WorkloadContext<'_, Node>) -> Request {
+        let keys = [&KEYS[..], &KEYS[..1], &KEYS[1..]][client as usize % 3];
+        let command = Calls::new([&[&["BLPOP"], keys, &["0"]].concat()[..]]);
+        let time = Duration::from_micros(1 + cx.choose(60_000));
+        // After the last fault nothing but an element ends a wait.
+        let kind = if cx.is_healed() { 0 } else { cx.choose(4) };
+        if kind == 1 {
+            cx.set_timer(time, LEAVES + id);
+        }
+        Request::blocking(RequestId(id), &command, (kind == 2).then_some(time))
+    }
+
     fn judge(&self, left: &[String]) -> Result<(), String> {
-        let given: BTreeSet<&String> = self.popped.iter().chain(left).collect();
-        if given.len() < self.popped.len() + left.len() {
-            return Err(format!("an element was given twice: {:?} and {left:?}", self.popped));
+        let given: BTreeSet<&String> = self.popped.iter().collect();
+        if given.len() < self.popped.len() {
+            return Err(format!("an element was given twice: {:?}", self.popped));
         }
         if let Some(wrong) = given.iter().find(|element| self.not_pushed.contains(**element)) {
-            return Err(format!("{wrong} was refused and yet pushed"));
+            return Err(format!("{wrong} was rejected and yet pushed"));
+        }
+        if !left.is_empty() {
+            return Err(format!("clients are blocked beside {left:?}"));
         }
         let lost = self.pushed.iter().filter(|element| !given.contains(element)).count();
         if lost > self.unknown_pops {
-            return Err(format!(
-                "{lost} elements are lost, with {} unknown pops",
-                self.unknown_pops
-            ));
+            let unknown = self.unknown_pops;
+            return Err(format!("{lost} elements are lost, with {unknown} unknown pops"));
         }
         Ok(())
     }
@@ -105,46 +121,49 @@ impl Workload<Node> for Queue {
     }
 
     fn on_timer(&mut self, client: u64, cx: &mut WorkloadContext<'_, Node>) {
-        if self.open.iter().any(|&id| self.asked[id as usize].0 == client) {
-            return;
+        match client {
+            LAST_TIMER => return self.is_done = true,
+            LEAVES.. => return self.leave(client - LEAVES, cx),
+            ..PRODUCERS if cx.is_healed() => {
+                if !std::mem::replace(&mut self.is_quiet, true) {
+                    cx.set_timer(QUIET, LAST_TIMER);
+                }
+                return;
+            }
+            _ => {}
         }
-        let has_waited = self.waiting.remove(&client);
-        let any = NodeId(cx.choose(cx.nodes().count() as u64) as u32);
-        let node = has_waited.unwrap_or(any);
+        let node = NodeId(cx.choose(cx.nodes().count() as u64) as u32);
         let id = self.asked.len() as u64;
-        let (element, life, name) = (id.to_string(), LIFE.to_string(), client.to_string());
-        let mode = if has_waited.is_some() { "1" } else { "0" };
-        let calls = match client < PRODUCERS {
-            true => Calls::new([&["RPUSH", "l", &element][..]]),
-            false => Calls::new([&["AWAIT", &life, &name, "0", mode][..], &["BLPOP", "l", "0"]]),
-        };
-        if !cx.request(node, Request { id: RequestId(id), calls, is_read: false }) {
-            return cx.set_timer(Duration::from_millis(20), client);
-        }
-        self.open.insert(id);
         self.asked.push((client, node));
+        let request = if client < PRODUCERS {
+            let calls = Calls::new([&["RPUSH", KEYS[cx.choose(2) as usize], &id.to_string()][..]]);
+            Request { id: RequestId(id), calls, is_read: false }
+        } else {
+            Self::pop(id, client, cx)
+        };
+        if cx.request(node, request) {
+            self.open.insert(id);
+        } else {
+            cx.set_timer(Duration::from_millis(20), client);
+        }
     }
 
-    fn on_event(&mut self, node: NodeId, event: Event, cx: &mut WorkloadContext<'_, Node>) {
-        if let Event::Ready { clients, .. } = &event {
-            for &(_, client) in clients {
-                if self.waiting.get(&client) == Some(&node) {
-                    self.calls += 1;
-                    cx.set_timer(Duration::ZERO, client);
-                }
-            }
-        }
+    fn on_event(&mut self, _: NodeId, event: Event, cx: &mut WorkloadContext<'_, Node>) {
         let Some(id) = event.ends() else { return };
         match event {
             Event::Done { replies, .. } => {
                 self.end(id.0, Fate::Done, &String::from_utf8_lossy(&replies), cx);
             }
             Event::Refused { .. } => self.end(id.0, Fate::Refused, "", cx),
+            // The client left while an attempt was in flight.
+            _ if !self.open.contains(&id.0) => self.unknown_pops += 1,
             _ => self.end(id.0, Fate::Unknown, "", cx),
         }
     }
 
     fn on_crash(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, Node>) {
+        // Their elements may not have returned yet.
+        self.unknown_pops += self.abandoned.remove(&node).unwrap_or(0);
         for id in self.open.clone() {
             if self.asked[id as usize].1 == node {
                 self.end(id, Fate::Unknown, "", cx);
@@ -153,7 +172,7 @@ impl Workload<Node> for Queue {
     }
 
     fn is_done(&self) -> bool {
-        self.finished.len() as u64 == CLIENTS - PRODUCERS
+        self.is_done
     }
 }
 
@@ -169,9 +188,11 @@ impl Observer<Node> for Left {
     fn at_end(&mut self, cluster: &Cluster<'_, Node>) -> Result<(), Violation> {
         let nodes = cluster.nodes().filter_map(|id| cluster.process(id));
         if let Some(node) = nodes.max_by_key(|node| node.machine().applied()) {
-            let mut replies = Vec::new();
-            node.machine().read(&Calls::new([&["LRANGE", "l", "0", "-1"][..]]), &mut replies);
-            self.0 = super::elements(&replies);
+            for key in KEYS {
+                let mut replies = Vec::new();
+                node.machine().read(&Calls::new([&["LRANGE", key, "0", "-1"][..]]), &mut replies);
+                self.0.extend(super::elements(&replies));
+            }
         }
         Ok(())
     }
@@ -179,14 +200,14 @@ impl Observer<Node> for Left {
 
 #[test]
 fn every_element_is_taken_once_whatever_fails() {
-    let seeds = times::times(40);
-    let (mut popped, mut calls) = (0, 0);
+    let seeds = times::times(100);
+    let (mut popped, mut timeouts, mut abandoned) = (0, 0, 0);
     for seed in 0..seeds {
         let plan = FaultPlan::swarm(&mut Tape::seeded_stream(seed, 1), FaultSet::all(), CHAOS_NS);
         let settings = Settings { plan, chaos_ns: CHAOS_NS, ..Settings::new(3) };
         let ids = [0, 1, 2].map(NodeId);
         let config = |id| {
-            let raft = raft_core::Config::new(id, ids).unwrap();
+            let raft = raft_core::Config::new(id, ids).unwrap().kept_bytes_max(0);
             NodeConfig::new(raft.fate_patience(Duration::from_secs(1))).snapshots(50, 5_000)
         };
         let (mut queue, mut left) = (Queue::default(), Left::default());
@@ -197,7 +218,11 @@ fn every_element_is_taken_once_whatever_fails() {
             panic!("seed {seed}: {breach}");
         }
         popped += queue.popped.len() as u64;
-        calls += queue.calls as u64;
+        timeouts += queue.timeouts as u64;
+        abandoned += queue.abandoned.values().sum::<usize>() as u64;
     }
-    assert!(popped > 20 * seeds && calls > seeds, "{popped} elements, {calls} calls");
+    assert!(
+        popped > 20 * seeds && timeouts.min(abandoned) > seeds,
+        "{popped} {timeouts} {abandoned}"
+    );
 }

@@ -14,6 +14,8 @@ pub(super) struct Undo {
     copied_bytes: usize,
     /// How much news there was.
     news_len: usize,
+    /// How many keys had their receipts voided.
+    voided_len: usize,
 }
 
 #[derive(Clone, Debug)]
@@ -28,7 +30,8 @@ impl Keyspace {
     /// From here on, changes can be taken back.
     pub(in crate::machine) fn begin_undoable(&mut self) {
         let news_len = self.listening.news.len();
-        self.undo = Some(Box::new(Undo { news_len, ..Undo::default() }));
+        let voided_len = self.receipts.voided.len();
+        self.undo = Some(Box::new(Undo { news_len, voided_len, ..Undo::default() }));
     }
 
     /// Keeps the changes since then, or takes them back.
@@ -46,6 +49,7 @@ impl Keyspace {
         }
         self.put_back(undo.entries);
         self.listening.news.truncate(undo.news_len);
+        self.receipts.voided.truncate(undo.voided_len);
     }
 
     /// How many bytes of texts were copied since then.

@@ -5,7 +5,7 @@ use super::super::Fault;
 pub(super) const INVALID: Fault = "ERR Invalid stream ID specified as stream command argument";
 
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-pub(super) struct Id {
+pub(in crate::machine) struct Id {
     pub(super) ms: u64,
     pub(super) number: u64,
 }

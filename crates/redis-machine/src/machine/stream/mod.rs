@@ -37,8 +37,9 @@ mod value;
 use entries::Entry;
 use id::Id;
 #[cfg(feature = "server")]
-pub(super) use read::{block_ms, can_serve};
-pub(super) use read::{first_key, last_ids};
+pub(super) use read::block_ms;
+pub(super) use read::first_key;
+pub(super) use read::waiting::{Interest, interests, last_ids, read_now};
 use trim::Trim;
 pub(super) use value::{Requests, Stream};
 

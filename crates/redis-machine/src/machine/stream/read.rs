@@ -1,6 +1,8 @@
 //! `XREAD` and `XREADGROUP`.
 //!
-//! Here they never wait: with `BLOCK`, the server asks again when there is a new entry. See `src/machine/waits.rs`.
+//! Here they never wait: with `BLOCK`, `src/machine/waits.rs` executes them again when there is a new entry.
+
+pub(super) mod waiting;
 
 use super::super::keyspace::Keyspace;
 use super::super::{Args, Done, Fault, SYNTAX, is, number};
@@ -170,7 +172,10 @@ pub(super) fn xreadgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<
     let (group, consumer) = query.group.unwrap_or_default();
     let mut found = Vec::new();
     for (key, id) in query.pairs() {
-        let stream = keys.value::<Stream>(key)?;
+        let stream = match keys.value::<Stream>(key) {
+            Err(_) if keys.has_waited() && keys.rules() >= super::super::METERED => None,
+            stream => stream?,
+        };
         let Some((stream, known)) = stream.and_then(|stream| Some((stream, stream.group(group)?)))
         else {
             if keys.has_waited() {
@@ -285,38 +290,4 @@ fn repeat(
         }
     }
     stream.change_group(name, |group| delivered.into_iter().for_each(|it| group.deliver(it)));
-}
-
-/// Whether a command that waits would find something. It may be an error.
-#[cfg(feature = "server")]
-pub(in super::super) fn can_serve(keys: &Keyspace, args: Args<'_>) -> bool {
-    let Ok(query) = Query::read(args) else { return true };
-    query.pairs().any(|(key, id)| {
-        let Ok(stream) = keys.value::<Stream>(key) else { return true };
-        let last = stream.and_then(|stream| stream.entries.last()).map(|last| last.id);
-        match query.group {
-            Some((name, _)) => match stream.and_then(|stream| stream.group(name)) {
-                Some(group) => last > Some(group.last),
-                None => true,
-            },
-            None => Id::parse(id, 0).is_ok_and(|id| last > Some(id)),
-        }
-    })
-}
-
-/// The ids of an `XREAD` that has found nothing, if some of them are `$`: the last ones that there are now.
-pub(in super::super) fn last_ids(keys: &Keyspace, args: Args<'_>) -> Option<Vec<String>> {
-    if args[0] != b"XREAD" {
-        return None;
-    }
-    let query = Query::read(args).ok().filter(|query| query.ids.contains(&&b"$"[..]))?;
-    let id = |(key, id): (&[u8], &[u8])| match id {
-        b"$" => {
-            let stream = keys.value::<Stream>(key).ok().flatten();
-            let last = stream.map_or(Id::MIN, |stream| stream.last);
-            String::from_utf8_lossy(&last.text()).into_owned()
-        }
-        id => String::from_utf8_lossy(id).into_owned(),
-    };
-    Some(query.pairs().map(id).collect())
 }

@@ -46,11 +46,6 @@ impl Kind for Stream {
         self.entries.len()
     }
 
-    fn seats(&self) -> usize {
-        // An entry is for all that wait.
-        usize::MAX
-    }
-
     fn weight_bytes(&self) -> usize {
         self.entries.weight_bytes() + self.groups_bytes
     }

@@ -1,0 +1,162 @@
+//! Returns: elements that a blocking pop took for a client that has left go back to their key. `machine/receipts.rs` has the conditions.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use transport::{Bytes, RequestId, Time};
+
+use crate::machine::{METERED, RECEIPTS_MAX, VALID_MS};
+use crate::reply::first_len;
+use crate::{Calls, CallsBuilder, Event, Machine, find_command};
+
+const VALID: Duration = Duration::from_millis(VALID_MS);
+
+/// The most bytes of recent replies, besides the last one.
+const RECENT_BYTES_MAX: usize = 16 << 20;
+
+/// The time before a return is repeated.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// The result of a wait.
+#[derive(Debug)]
+pub(super) struct Popped {
+    pub(super) number: u64,
+    pub(super) command: Calls,
+    pub(super) reply: Bytes,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Returns {
+    /// Results that were handed out, and when. The client may have left before it got one.
+    recent: VecDeque<(RequestId, Time, Popped)>,
+    recent_bytes: usize,
+    /// Returns to submit: when, and until when they are repeated.
+    due: VecDeque<(Time, Time, Popped)>,
+    in_flight: BTreeMap<u64, (Time, Popped)>,
+}
+
+impl Returns {
+    /// Takes a result: that of an open request, or one that nobody waits for.
+    pub(super) fn keep(&mut self, id: Option<RequestId>, popped: Popped, now: Time) {
+        if popped.push().is_none() {
+            return;
+        }
+        let Some(id) = id else { return self.due.push_front((now, now + VALID, popped)) };
+        while self.recent.len() >= RECEIPTS_MAX || self.recent_bytes > RECENT_BYTES_MAX {
+            self.take_recent(0);
+        }
+        self.recent_bytes += popped.reply.len();
+        self.recent.push_back((id, now, popped));
+    }
+
+    fn take_recent(&mut self, index: usize) -> Option<Popped> {
+        let (_, _, popped) = self.recent.remove(index)?;
+        self.recent_bytes -= popped.reply.len();
+        Some(popped)
+    }
+
+    /// Drops the last result for an ID that is used again: its client has it.
+    pub(super) fn forget(&mut self, id: RequestId) -> Option<Popped> {
+        let index = self.recent.iter().rposition(|recent| recent.0 == id)?;
+        self.take_recent(index)
+    }
+
+    /// The last result for this ID never reached its client.
+    pub(super) fn undelivered(&mut self, id: RequestId, now: Time) {
+        if let Some(popped) = self.forget(id) {
+            self.keep(None, popped, now);
+        }
+    }
+
+    /// The next return to submit, with the number of its wait.
+    pub(super) fn next(
+        &mut self,
+        node: Option<u64>,
+        machine: &Machine,
+        now: Time,
+    ) -> Option<(u64, Calls)> {
+        while self.recent.front().is_some_and(|recent| recent.1 + VALID <= now) {
+            self.take_recent(0);
+        }
+        self.due.front().filter(|due| due.0 <= now)?;
+        let (_, until, popped) = self.due.pop_front()?;
+        let (name, number) = (popped.push()?, popped.number);
+        let (node, client) = (node?.to_string(), number.to_string());
+        let texts = texts(&popped.reply);
+        let (key, elements) = texts.split_first()?;
+        let has_receipts = machine.rules().0 >= METERED;
+        let mut call = match has_receipts {
+            true => vec![&b"RETURN"[..], node.as_bytes(), client.as_bytes(), name, key],
+            false if name == b"ZADD" => vec![name, key, b"NX"],
+            false => vec![name, key],
+        };
+        // In reverse order the first element is pushed last, and scores stand before their members.
+        call.extend(elements.iter().rev());
+        let mut builder = CallsBuilder::default();
+        builder.push(call);
+        // Only a return with a receipt can be repeated without harm.
+        if has_receipts {
+            self.in_flight.insert(number, (until, popped));
+        }
+        Some((number, builder.finish(2)))
+    }
+
+    pub(super) fn on_response(&mut self, number: u64, response: &Event, now: Time) {
+        if let Some((until, popped)) = self.in_flight.remove(&number)
+            && !matches!(response, Event::Done { .. })
+            && now < until
+        {
+            self.due.push_back((now + PAUSE, until, popped));
+        }
+    }
+
+    pub(super) fn deadline(&self) -> Option<Time> {
+        self.due.front().map(|due| due.0)
+    }
+}
+
+impl Popped {
+    /// The command that puts its elements back. `None`: they are in another list, or pending in a group.
+    fn push(&self) -> Option<&'static [u8]> {
+        let call = self.command.iter().next()?;
+        let is_left = || {
+            let keys: usize = std::str::from_utf8(call.get(2)?).ok()?.parse().ok()?;
+            Some(call.get(keys.checked_add(3)?)?.eq_ignore_ascii_case(b"LEFT"))
+        };
+        match find_command(call[0])?.name {
+            "BLPOP" => Some(b"LPUSH"),
+            "BLMPOP" if is_left()? => Some(b"LPUSH"),
+            "BRPOP" | "BLMPOP" => Some(b"RPUSH"),
+            "BZMPOP" | "BZPOPMAX" | "BZPOPMIN" => Some(b"ZADD"),
+            _ => None,
+        }
+    }
+}
+
+/// The strings and numbers of a reply, whatever arrays they are in.
+fn texts(mut reply: &[u8]) -> Vec<&[u8]> {
+    let mut texts = Vec::new();
+    while let Some(head) = reply.iter().position(|&byte| byte == b'\n') {
+        let len = if reply[0] == b'$' { first_len(reply) } else { Some(head + 1) };
+        let Some(len) = len else { break };
+        if reply[0] == b'$' {
+            texts.push(&reply[head + 1..(len - 2).max(head + 1)]);
+        } else if reply[0] == b',' {
+            texts.push(reply[1..head].trim_ascii_end());
+        }
+        reply = &reply[len..];
+    }
+    texts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::texts;
+
+    #[test]
+    fn the_texts_of_a_reply_are_found_in_any_array() {
+        let reply = b"*2\r\n$1\r\nk\r\n*2\r\n$0\r\n\r\n$3\r\na\nb\r\n";
+        assert_eq!(texts(reply), [&b"k"[..], b"", b"a\nb"]);
+        assert_eq!(texts(b"-ERR x\r\n"), [b""; 0]);
+    }
+}
