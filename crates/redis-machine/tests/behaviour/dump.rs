@@ -25,6 +25,53 @@ const RECORDED: [(&str, &str, &str); 7] = [
     ("04010166c3094046017a7ae03900017a7a0a00f52cbfbb6ba7997a", "HSTRLEN k f", ":70"),
 ];
 
+/// Payloads in the `ziplist` encodings that redis-server 7.0.15 accepts, with a question and its answer there.
+const ZIPLISTS: [(&str, &str, &str); 4] = [
+    (
+        "0e031b1b00000015000000050000f102fd02fe8003c0d4fe04f0701101ff0b0b0000000a0000000000ff20200000001d000000040000d0c0ab76ff06e000000000000100000a01610300ff09006948d131ecb60888",
+        "LRANGE k 0 -1",
+        "*9 0 12 -128 -300 70000 -9000000 1099511627776 a ",
+    ),
+    ("0a10100000000d000000ffff00016103f8ff0900093ac57d8b7db67b", "LRANGE k 0 -1", "*2 a 7"),
+    (
+        "0d171700000013000000040000016103f202c0f401040162ff0900f33affb41a6f2971",
+        "HGETALL k",
+        "*4 a 1 500 b",
+    ),
+    (
+        "0c20200000001a000000060000016d03042d696e6606f602f202016e0303322e35ff0900e3db2abd76327c9f",
+        "ZRANGE k 0 -1 WITHSCORES",
+        "*6 m -inf 5 1 n 2.5",
+    ),
+];
+
+/// Payloads with a correct checksum that redis-server 7.0.15 rejects, and whether cluster version 4 accepts them.
+const MALFORMED: [(&str, &str, bool); 7] = [
+    (
+        "duplicate field",
+        "0d151500000012000000040000016103f202016103f3ff090027391db607ef95c7",
+        false,
+    ),
+    ("duplicate member", "0c141400000011000000040000f202f202013103f3ff0900ebd015edec096bbb", false),
+    (
+        "field without a value",
+        "0d13130000000f000000030000016103f2020162ff09008e57bac5c004c512",
+        false,
+    ),
+    ("empty list", "0e010b0b0000000a0000000000ff0900c26937833c7ffe6f", false),
+    ("wrong count", "0a0e0e0000000a0000000200000161ff0900d847fb23d6953a07", false),
+    ("duplicate in a set", "0202016101610900874c27e39650318b", true),
+    ("score NaN", "05010161000000000000f87f0900200b786552d23a96", true),
+];
+
+const BAD_DATA: &[u8] = b"-ERR Bad data format\r\n";
+
+fn version_4() -> Machine {
+    let mut machine = Machine::default();
+    line(&mut machine, "RULES 4 1");
+    machine
+}
+
 fn call(machine: &mut Machine, words: &[&[u8]]) -> Vec<u8> {
     let (mut builder, mut replies) = (CallsBuilder::default(), Vec::new());
     builder.push(words.iter().copied());
@@ -47,7 +94,7 @@ fn bytes(digits: &str) -> Vec<u8> {
 #[test]
 fn a_value_of_redis_is_restored_and_written_again() {
     let mut machine = Machine::newest();
-    for (payload, question, answer) in RECORDED {
+    for (payload, question, answer) in RECORDED.into_iter().chain(ZIPLISTS) {
         let payload = bytes(payload);
         assert_eq!(call(&mut machine, &[b"RESTORE", b"k", b"0", &payload, b"REPLACE"]), b"+OK\r\n");
         assert_eq!(line(&mut machine, question), answer);
@@ -77,6 +124,25 @@ fn a_damaged_value_is_refused_and_the_old_one_stays() {
                 assert!(reply.starts_with(b"-ERR DUMP payload version or checksum are wrong"));
             }
         }
+    }
+    assert_eq!(line(&mut machine, "GET k"), "old");
+}
+
+#[test]
+fn ziplists_are_rejected_before_cluster_version_5() {
+    for (payload, ..) in ZIPLISTS {
+        assert_eq!(call(&mut version_4(), &[b"RESTORE", b"k", b"0", &bytes(payload)]), BAD_DATA);
+    }
+}
+
+#[test]
+fn a_malformed_value_is_rejected_from_cluster_version_5_on() {
+    let mut machine = Machine::newest();
+    line(&mut machine, "SET k old");
+    for (name, payload, was_accepted) in MALFORMED {
+        let restore: [&[u8]; 5] = [b"RESTORE", b"k", b"0", &bytes(payload), b"REPLACE"];
+        assert_eq!(call(&mut machine, &restore), BAD_DATA, "{name}");
+        assert_eq!(call(&mut version_4(), &restore) == b"+OK\r\n", was_accepted, "{name}");
     }
     assert_eq!(line(&mut machine, "GET k"), "old");
 }

@@ -2,32 +2,41 @@
 
 use std::borrow::Cow;
 
+use super::super::meter::Meter;
 use super::read::Text;
 
-fn text(number: i64) -> Text<'static> {
+/// The steps of decoding one element into a string of its own.
+pub(super) const ELEMENT: u64 = 8;
+
+pub(super) fn text(number: i64) -> Text<'static> {
     Cow::Owned(number.to_string().into_bytes())
 }
 
 /// An `intset`: the width of its integers in 4 bytes, their number in 4, and the integers, lowest bytes first.
-pub(super) fn integers(bytes: &[u8]) -> Option<Vec<Text<'static>>> {
+pub(super) fn integers(bytes: &[u8], meter: &Meter) -> Option<Vec<Text<'static>>> {
     let (width, rest) = bytes.split_first_chunk()?;
     let (count, rest) = rest.split_first_chunk()?;
     let (width, count) = (u32::from_le_bytes(*width) as usize, u32::from_le_bytes(*count) as usize);
     if !matches!(width, 2 | 4 | 8) || rest.len() != width.checked_mul(count)? {
         return None;
     }
+    meter.each(count, ELEMENT).ok()?;
     Some(rest.chunks_exact(width).map(|bytes| text(signed(bytes))).collect())
 }
 
 /// An integer of up to 8 bytes, the lowest first.
-fn signed(bytes: &[u8]) -> i64 {
+pub(super) fn signed(bytes: &[u8]) -> i64 {
     let bits = bytes.iter().rev().fold(0_u64, |bits, &byte| bits << 8 | u64::from(byte));
     let unused = 64 - 8 * bytes.len();
     (bits << unused) as i64 >> unused
 }
 
 /// A `listpack`: its bytes in 4 bytes, the number of its elements in 2, elements, and the byte 255.
-pub(in super::super) fn listpack(bytes: &[u8], is_exact: bool) -> Option<Vec<Text<'static>>> {
+pub(in super::super) fn listpack(
+    bytes: &[u8],
+    is_exact: bool,
+    meter: &Meter,
+) -> Option<Vec<Text<'static>>> {
     let (len, rest) = bytes.split_first_chunk()?;
     if u32::from_le_bytes(*len) as usize != bytes.len() {
         return None;
@@ -35,7 +44,8 @@ pub(in super::super) fn listpack(bytes: &[u8], is_exact: bool) -> Option<Vec<Tex
     let (mut rest, mut elements) = (rest.get(2..)?, Vec::new());
     while rest != [255] {
         let (element, size) = element(rest)?;
-        elements.push(element);
+        meter.insert(ELEMENT, &element).ok()?;
+        elements.push(Cow::Owned(element.into_owned()));
         rest = rest.get(size + back_len(size, is_exact)..)?;
     }
     Some(elements)
@@ -125,11 +135,11 @@ impl Listpack {
 }
 
 /// The first element, and its size.
-fn element(bytes: &[u8]) -> Option<(Text<'static>, usize)> {
+fn element(bytes: &[u8]) -> Option<(Text<'_>, usize)> {
     let first = *bytes.first()?;
     let string = |head: usize, len: usize| {
         let text = bytes.get(head..head.checked_add(len)?)?;
-        Some((Cow::Owned(text.to_vec()), head + len))
+        Some((Cow::Borrowed(text), head + len))
     };
     let integer = |len: usize| Some((text(signed(bytes.get(1..=len)?)), len + 1));
     match first {
@@ -186,6 +196,7 @@ pub(super) fn unpack(mut packed: &[u8], len: usize) -> Option<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
+    use super::super::super::{STREAMS, TYPES};
     use super::super::{read, write_text};
     use super::*;
 
@@ -198,9 +209,11 @@ mod tests {
             // A list of one packed node.
             let mut content = vec![18, 1, 2];
             write_text(&list.finish(), &mut content);
+            let meter = Meter::default();
+            let len_at = |rules| read::value(&content, rules, &meter).map(|value| value.1.len());
             let is_odd = matches!(len, 16_378 | 2_097_146);
-            assert_eq!(read::value(&content, true).map(|value| value.1.len()), Some(2), "{len}");
-            assert_eq!(read::value(&content, false).is_none(), is_odd, "{len}");
+            assert_eq!(len_at(STREAMS), Some(2), "{len}");
+            assert_eq!(len_at(TYPES).is_none(), is_odd, "{len}");
         }
     }
 }

@@ -1,10 +1,11 @@
 //! `DUMP` and `RESTORE`: a value as the bytes that Redis servers exchange.
 //!
 //! `DUMP` writes the oldest form of each type, which every Redis server since 5.0 takes. `RESTORE` reads these, and the compact forms that
-//! redis-server 7 writes: see `read`. Streams have a file of their own, `src/machine/stream/dump.rs`.
+//! redis-server 6 and 7 write: see `read`. Streams have a file of their own, `src/machine/stream/dump.rs`.
 
 mod lists;
 mod read;
+mod ziplist;
 
 pub(super) use lists::{Listpack, listpack};
 pub(super) use read::{Reader, Text};
@@ -13,6 +14,7 @@ use std::borrow::Cow;
 
 use super::buckets::Entry;
 use super::keyspace::Keyspace;
+use super::news::classes::GENERIC;
 use super::stream::Stream;
 use super::table::{CommandSpec, ONE, read as reader, write};
 use super::{Args, Done, Fault, STREAMS, SYNTAX, TYPES, is, number, stream, strings};
@@ -181,20 +183,29 @@ fn restore(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     if ttl < 0 {
         return Err("ERR Invalid TTL value, must be >= 0");
     }
-    let value = Restored::read(opened(payload)?, keys).ok_or(BAD_DATA)?;
+    // The checksum takes about as long as storing the bytes.
+    keys.meter.grow(payload.len())?;
+    let value = Restored::read(opened(payload)?, keys);
+    // An exhausted meter takes precedence over the payload's apparent damage.
+    keys.meter.charge(0)?;
+    let value = value.ok_or(BAD_DATA)?;
     let deadline = match ttl {
         0 => None,
         _ => Some(strings::deadline(ttl, 1, is_relative, keys)?),
     };
-    keys.remove(key);
+    let existed = keys.remove(key).is_some();
     if deadline.is_none_or(|deadline| deadline > keys.now_ms()) {
-        match value {
+        keys.without_events(|keys| match value {
             Restored::Stream(stream) => keys.put_value(key, *stream, None),
             Restored::Call(call) => add(keys, key, &call),
-        }
+        });
+        keys.meter.charge(0)?;
         if deadline.is_some() {
             keys.set_deadline(key, deadline);
         }
+        keys.notify(GENERIC, "restore", key);
+    } else if existed {
+        keys.notify(GENERIC, "del", key);
     }
     out.ok();
     Ok(())
@@ -210,10 +221,11 @@ enum Restored<'a> {
 impl<'a> Restored<'a> {
     fn read(content: &'a [u8], keys: &Keyspace) -> Option<Self> {
         if keys.rules() >= STREAMS && stream::dump::FORMS.contains(content.first()?) {
-            let stream = stream::dump::read(content, keys.wall_ahead_ms())?;
+            let stream =
+                stream::dump::read(content, keys.wall_ahead_ms(), keys.rules(), &keys.meter)?;
             return Some(Self::Stream(Box::new(stream)));
         }
-        read::value(content, keys.rules() >= STREAMS).map(Self::Call)
+        read::value(content, keys.rules(), &keys.meter).map(Self::Call)
     }
 }
 
@@ -230,14 +242,35 @@ fn add(keys: &mut Keyspace, key: &[u8], (name, arguments): &(&str, Vec<Cow<'_, [
 
 #[cfg(test)]
 mod tests {
+    use super::super::NEWEST;
+    use super::super::meter::Meter;
     use super::*;
 
     quickcheck::quickcheck! {
         /// The checksum stops accidents only.
         fn any_bytes_are_a_value_or_none(form: u8, bytes: Vec<u8>) -> bool {
             let content = [&[form % 21], &bytes[..]].concat();
-            read::value(&content, true).is_none_or(|(_, arguments)| !arguments.is_empty())
+            read::value(&content, NEWEST, &Meter::default()).is_none_or(|(_, arguments)| !arguments.is_empty())
         }
+    }
+
+    /// A string of the byte `x`, compressed by a factor of 88.
+    fn compressed(runs: usize) -> Vec<u8> {
+        let packed = [&[0, b'x'][..], &[0xe0, 255, 0].repeat(runs)].concat();
+        let mut content = vec![STRING, 0xc3];
+        write_len(packed.len() as u64, &mut content);
+        write_len(1 + 264 * runs as u64, &mut content);
+        [content, packed].concat()
+    }
+
+    #[test]
+    fn decompression_is_charged_and_bounded() {
+        let (mut meter, content) = (Meter::default(), compressed(4_000));
+        assert!(read::value(&content, NEWEST, &meter).is_some());
+        meter.start(content.len() as u64);
+        assert!(read::value(&content, NEWEST, &meter).is_none());
+        let too_long = compressed(super::super::VALUE_BYTES_MAX / 264 + 1);
+        assert!(read::value(&too_long, NEWEST, &Meter::default()).is_none());
     }
 
     #[test]

@@ -5,48 +5,97 @@
 //! | 0 | a string |
 //! | 1, 2, 4 | a list, a set, a hash: their number, and strings |
 //! | 3, 5 | a sorted set: members with scores as text, or as 8 bytes |
+//! | 10, 12, 13 | a list, a sorted set and a hash as a `ziplist`; from cluster version 5 on |
 //! | 11 | a set of integers |
+//! | 14 | a list in nodes, each a `ziplist`; from cluster version 5 on |
 //! | 16, 17 | a hash and a sorted set as a `listpack` |
 //! | 18 | a list in nodes, each a string or a `listpack` |
 //! | 20 | a set as a `listpack` |
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
-use super::super::VALUE_BYTES_MAX;
-use super::lists;
+use super::super::meter::{Meter, SEARCH};
+use super::super::{METERED, STREAMS, VALUE_BYTES_MAX};
+use super::lists::{self, ELEMENT};
+use super::ziplist::ziplist;
 
 /// Compressed strings of one value have so many bytes together at most.
 const BYTES_MAX: usize = 8 * VALUE_BYTES_MAX;
 
+/// The steps of converting a score to text.
+const SCORE: u64 = 8;
+
 pub(in super::super) type Text<'a> = Cow<'a, [u8]>;
 
-/// The command that makes the value, and its arguments behind the key. `None`: the bytes are no value.
-///
-/// `is_exact` is the one of [`lists::listpack`].
-pub(super) fn value(content: &[u8], is_exact: bool) -> Option<(&'static str, Vec<Text<'_>>)> {
+/// The command that makes the value, and its arguments behind the key. `None`: the bytes are no value at this cluster version, or the
+/// meter is exhausted.
+pub(super) fn value<'a>(
+    content: &'a [u8],
+    rules: u32,
+    meter: &Meter,
+) -> Option<(&'static str, Vec<Text<'a>>)> {
     let (&form, rest) = content.split_first()?;
-    let mut reader = Reader::new(rest);
-    let value = match form {
+    let mut reader = Reader::new(rest, meter);
+    let is_exact = rules >= STREAMS;
+    let (name, mut arguments) = match form {
         0 => ("SET", vec![reader.text()?]),
         1 => ("RPUSH", reader.texts(1)?),
         2 => ("SADD", reader.texts(1)?),
         4 => ("HSET", reader.texts(2)?),
         3 | 5 => ("ZADD", reader.scored(form == 5)?),
-        11 => ("SADD", lists::integers(&reader.text()?)?),
-        16 => ("HSET", lists::listpack(&reader.text()?, is_exact)?),
-        17 => ("ZADD", swapped(lists::listpack(&reader.text()?, is_exact)?)),
+        11 => ("SADD", lists::integers(&reader.text()?, meter)?),
+        16 => ("HSET", lists::listpack(&reader.text()?, is_exact, meter)?),
+        17 => ("ZADD", swapped(lists::listpack(&reader.text()?, is_exact, meter)?)),
         18 => ("RPUSH", reader.nodes(is_exact)?),
-        20 => ("SADD", lists::listpack(&reader.text()?, is_exact)?),
+        20 => ("SADD", lists::listpack(&reader.text()?, is_exact, meter)?),
+        _ if rules < METERED => return None,
+        10 => ("RPUSH", ziplist(&reader.text()?, meter)?),
+        12 => ("ZADD", swapped(ziplist(&reader.text()?, meter)?)),
+        13 => ("HSET", ziplist(&reader.text()?, meter)?),
+        14 => ("RPUSH", reader.ziplist_nodes()?),
         _ => return None,
     };
-    let width = if matches!(value.0, "HSET" | "ZADD") { 2 } else { 1 };
-    let is_whole = reader.rest.is_empty() && !value.1.is_empty() && value.1.len() % width == 0;
-    is_whole.then_some(value)
+    let width = if matches!(name, "HSET" | "ZADD") { 2 } else { 1 };
+    if !reader.rest.is_empty() || arguments.is_empty() || arguments.len() % width != 0 {
+        return None;
+    }
+    if rules >= METERED {
+        validate(name, &mut arguments, meter)?;
+    }
+    Some((name, arguments))
+}
+
+/// Ensures that the command succeeds, and that each of its elements is added.
+fn validate(name: &str, arguments: &mut [Text<'_>], meter: &Meter) -> Option<()> {
+    if arguments.iter().any(|argument| argument.len() > VALUE_BYTES_MAX) {
+        return None;
+    }
+    let (first, width) = match name {
+        "SADD" => (0, 1),
+        "HSET" => (0, 2),
+        "ZADD" => (1, 2),
+        _ => return Some(()),
+    };
+    meter.each(arguments.len(), SEARCH).ok()?;
+    if name == "ZADD" {
+        for text in arguments.iter_mut().step_by(2) {
+            let score = std::str::from_utf8(text).ok()?.parse::<f64>().ok();
+            *text = score_text(score.filter(|score| !score.is_nan())?);
+        }
+    }
+    let mut names = BTreeSet::new();
+    arguments[first..].iter().step_by(width).all(|name| names.insert(name)).then_some(())
+}
+
+fn score_text(score: f64) -> Text<'static> {
+    Cow::Owned(format!("{score:e}").into_bytes())
 }
 
 /// The texts of libraries of functions.
 pub(super) fn libraries(content: &[u8]) -> Option<Vec<Vec<u8>>> {
-    let mut reader = Reader { rest: content, unpacked: 0 };
+    let meter = Meter::default();
+    let mut reader = Reader::new(content, &meter);
     let mut texts = Vec::new();
     while !reader.rest.is_empty() {
         if reader.array()? != [super::LIBRARY] {
@@ -64,15 +113,17 @@ fn swapped(mut pairs: Vec<Text<'_>>) -> Vec<Text<'_>> {
 }
 
 /// The parts of a value, one after the other.
-pub(in super::super) struct Reader<'a> {
+pub(in super::super) struct Reader<'a, 'm> {
     rest: &'a [u8],
     /// The bytes of all compressed strings so far.
     unpacked: usize,
+    /// Charged before each allocation. When it is exhausted, every read fails.
+    pub(in super::super) meter: &'m Meter,
 }
 
-impl<'a> Reader<'a> {
-    pub(in super::super) const fn new(rest: &'a [u8]) -> Self {
-        Self { rest, unpacked: 0 }
+impl<'a, 'm> Reader<'a, 'm> {
+    pub(in super::super) const fn new(rest: &'a [u8], meter: &'m Meter) -> Self {
+        Self { rest, unpacked: 0, meter }
     }
 
     pub(in super::super) const fn is_empty(&self) -> bool {
@@ -108,6 +159,7 @@ impl<'a> Reader<'a> {
     }
 
     pub(in super::super) fn text(&mut self) -> Option<Text<'a>> {
+        self.meter.charge(ELEMENT).ok()?;
         let number = match self.len()? {
             Ok(len) => return self.take(len).map(Cow::Borrowed),
             Err(0) => i32::from(i8::from_le_bytes(self.array()?)),
@@ -116,6 +168,7 @@ impl<'a> Reader<'a> {
             Err(3) => {
                 let (packed, len) = (self.len()?.ok()?, self.len()?.ok()?);
                 self.unpacked = self.unpacked.checked_add(len).filter(|&all| all <= BYTES_MAX)?;
+                self.meter.grow(len).ok()?;
                 return lists::unpack(self.take(packed)?, len).map(Cow::Owned);
             }
             Err(_) => return None,
@@ -135,7 +188,8 @@ impl<'a> Reader<'a> {
         for _ in 0..self.len()?.ok()? {
             let member = self.text()?;
             let score = if is_binary {
-                Cow::Owned(f64::from_le_bytes(self.array()?).to_string().into_bytes())
+                self.meter.charge(SCORE).ok()?;
+                score_text(f64::from_le_bytes(self.array()?))
             } else {
                 match self.array()? {
                     [253] => return None,
@@ -149,6 +203,15 @@ impl<'a> Reader<'a> {
         Some(pairs)
     }
 
+    /// The elements of a list whose nodes are of the type `ziplist`.
+    fn ziplist_nodes(&mut self) -> Option<Vec<Text<'a>>> {
+        let mut elements = Vec::new();
+        for _ in 0..self.len()?.ok()? {
+            elements.extend(ziplist(&self.text()?, self.meter)?);
+        }
+        Some(elements)
+    }
+
     /// The elements of a list in nodes.
     fn nodes(&mut self, is_exact: bool) -> Option<Vec<Text<'a>>> {
         let mut elements = Vec::new();
@@ -157,7 +220,7 @@ impl<'a> Reader<'a> {
             let node = self.text()?;
             match kind {
                 1 => elements.push(node),
-                2 => elements.extend(lists::listpack(&node, is_exact)?),
+                2 => elements.extend(lists::listpack(&node, is_exact, self.meter)?),
                 _ => return None,
             }
         }

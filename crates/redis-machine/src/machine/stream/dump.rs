@@ -11,7 +11,9 @@
 use std::collections::BTreeMap;
 
 use super::super::dump::{Listpack, Reader, Text, listpack, write_len, write_text};
+use super::super::meter::{CHANGE, Meter};
 use super::super::values::Kind;
+use super::super::{METERED, VALUE_BYTES_MAX};
 use super::group::{Group, Pending};
 use super::{Entry, Id, Stream};
 
@@ -22,6 +24,12 @@ pub(in super::super) const FORMS: [u8; 2] = [OLD, FORM];
 
 /// The version of the format that has this form.
 pub(in super::super) const VERSION: u16 = 10;
+
+/// Entries repeat the field names of their block, so a small payload can expand. From cluster version 5 on, one entry has at most
+/// [`ENTRY_BYTES_MAX`], and all entries have at most this size.
+const EXPANDED_BYTES_MAX: usize = 64 * VALUE_BYTES_MAX;
+/// The size of the largest request.
+const ENTRY_BYTES_MAX: usize = VALUE_BYTES_MAX + (1 << 16);
 
 /// The signs of an entry in a block.
 const IS_DELETED: i64 = 1;
@@ -113,14 +121,26 @@ fn write_group(group: &Group, wall_ahead_ms: i64, out: &mut Vec<u8>) {
     }
 }
 
-/// The stream that these bytes are. `None`: they are none.
-pub(in super::super) fn read(content: &[u8], wall_ahead_ms: i64) -> Option<Stream> {
+/// The stream that these bytes are. `None`: they are none, or the meter is exhausted.
+pub(in super::super) fn read(
+    content: &[u8],
+    wall_ahead_ms: i64,
+    rules: u32,
+    meter: &Meter,
+) -> Option<Stream> {
     let (&form, rest) = content.split_first()?;
-    let (mut reader, mut stream) = (Reader::new(rest), Stream::default());
+    let (mut reader, mut stream) = (Reader::new(rest, meter), Stream::default());
+    let mut expanded_bytes = 0;
+    let mut admit = |fields: &[&[u8]]| {
+        let bytes: usize = fields.iter().map(|field| field.len()).sum();
+        expanded_bytes += bytes;
+        meter.charge(CHANGE).and_then(|()| meter.grow(bytes)).is_ok()
+            && (rules < METERED || bytes <= ENTRY_BYTES_MAX && expanded_bytes <= EXPANDED_BYTES_MAX)
+    };
     for _ in 0..reader.number()? {
         let id = reader.text()?;
-        let first = read_whole_id(&mut Reader::new(&id))?;
-        read_block(first, &listpack(&reader.text()?, true)?, &mut stream)?;
+        let first = read_whole_id(&mut Reader::new(&id, meter))?;
+        read_block(first, &listpack(&reader.text()?, true, meter)?, &mut stream, &mut admit)?;
     }
     let len = reader.number()?;
     let last = read_id(&mut reader)?;
@@ -137,6 +157,7 @@ pub(in super::super) fn read(content: &[u8], wall_ahead_ms: i64) -> Option<Strea
         let last = read_id(&mut reader)?;
         let read = if form == FORM { Some(reader.number()?) } else { stream.entries_until(last) };
         let entries_read = read.filter(|&read| read != u64::MAX);
+        meter.insert(4 * CHANGE, &name).ok()?;
         let mut group = Group::new(last, entries_read);
         read_consumers(&mut reader, wall_ahead_ms, &mut group)?;
         if !stream.add_group(&name, group) {
@@ -146,16 +167,22 @@ pub(in super::super) fn read(content: &[u8], wall_ahead_ms: i64) -> Option<Strea
     reader.is_empty().then_some(stream)
 }
 
-fn read_id(reader: &mut Reader<'_>) -> Option<Id> {
+fn read_id(reader: &mut Reader<'_, '_>) -> Option<Id> {
     Some(Id { ms: reader.number()?, number: reader.number()? })
 }
 
-fn read_whole_id(reader: &mut Reader<'_>) -> Option<Id> {
+fn read_whole_id(reader: &mut Reader<'_, '_>) -> Option<Id> {
     let mut next = || reader.array().map(u64::from_be_bytes);
     Some(Id { ms: next()?, number: next()? })
 }
 
-fn read_block(first: Id, elements: &[Text<'_>], stream: &mut Stream) -> Option<()> {
+/// Appends the entries of a block. Fails unless `admit` accepts the fields of each one.
+fn read_block(
+    first: Id,
+    elements: &[Text<'_>],
+    stream: &mut Stream,
+    mut admit: impl FnMut(&[&[u8]]) -> bool,
+) -> Option<()> {
     let mut elements = elements.iter().map(|element| &**element);
     let number = |text: Option<&[u8]>| std::str::from_utf8(text?).ok()?.parse::<i64>().ok();
     let (len, deleted) = (number(elements.next())?, number(elements.next())?);
@@ -180,7 +207,7 @@ fn read_block(first: Id, elements: &[Text<'_>], stream: &mut Stream) -> Option<(
         }
         number(elements.next())?;
         if signs & IS_DELETED == 0 {
-            if id <= stream.last || fields.is_empty() {
+            if id <= stream.last || fields.is_empty() || !admit(&fields) {
                 return None;
             }
             stream.push(id, &fields);
@@ -189,16 +216,23 @@ fn read_block(first: Id, elements: &[Text<'_>], stream: &mut Stream) -> Option<(
     elements.next().is_none().then_some(())
 }
 
-fn read_consumers(reader: &mut Reader<'_>, wall_ahead_ms: i64, group: &mut Group) -> Option<()> {
+fn read_consumers(
+    reader: &mut Reader<'_, '_>,
+    wall_ahead_ms: i64,
+    group: &mut Group,
+) -> Option<()> {
     let time =
         |bytes| u64::from_le_bytes(bytes).saturating_add_signed(wall_ahead_ms.saturating_neg());
     let mut pending = BTreeMap::new();
     for _ in 0..reader.number()? {
         let id = read_whole_id(reader)?;
+        // This pays for its delivery below, too.
+        reader.meter.charge(3 * CHANGE).ok()?;
         pending.insert(id, (time(reader.array()?), reader.number()?));
     }
     for _ in 0..reader.number()? {
         let name = reader.text()?;
+        reader.meter.insert(CHANGE, &name).ok()?;
         let (consumer, is_new) = group.meet(&name, time(reader.array()?));
         if !is_new {
             return None;
@@ -240,13 +274,17 @@ mod tests {
         bytes
     }
 
+    fn restore(bytes: &[u8]) -> Option<Stream> {
+        read(bytes, 70, METERED, &Meter::default())
+    }
+
     #[test]
     fn a_stream_is_read_as_it_was_written() {
         let written = bytes(&stream());
-        let copy = read(&written, 70).unwrap();
+        let copy = restore(&written).unwrap();
         assert_eq!(bytes(&copy), written);
         let mut ends = (0..written.len()).step_by(17);
-        assert!(ends.all(|end| read(&written[..end], 70).is_none()));
+        assert!(ends.all(|end| restore(&written[..end]).is_none()));
     }
 
     quickcheck::quickcheck! {
@@ -256,7 +294,7 @@ mod tests {
             let len = damaged.len();
             changes.iter().for_each(|&(at, byte)| damaged[usize::from(at) % len] = byte);
             damaged[0] = if is_old { OLD } else { FORM };
-            read(&damaged, 70).is_none_or(|stream| read(&bytes(&stream), 70).is_some())
+            restore(&damaged).is_none_or(|stream| restore(&bytes(&stream)).is_some())
         }
     }
 }
