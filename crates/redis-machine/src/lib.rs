@@ -24,6 +24,9 @@ pub use node::{
 mod reply;
 pub use reply::Replies;
 
+mod restore;
+pub use restore::{Restore, RestoreScan};
+
 #[cfg(feature = "server")]
 mod server;
 #[cfg(feature = "server")]

@@ -5,7 +5,7 @@
 //! | `BACKUP BEGIN` | `OK`: the state is kept as it is now |
 //! | `BACKUP NEXT` | the next commands, in the format of the Redis protocol; nil after the last |
 //!
-//! The commands are `SET`, `RPUSH` and `PEXPIREAT`, so any Redis server takes them. The state costs memory only for keys
+//! The commands are `SET`, `RPUSH`, `PEXPIREAT` and the like, so any Redis server accepts them. The state costs memory only for keys
 //! that change meanwhile, until the connection ends.
 
 use runtime::Runtime;

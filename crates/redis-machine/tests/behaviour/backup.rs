@@ -1,1 +1,150 @@
-//! Tests.
+//! Restores of backups: the cases that the random states of the long tests seldom reach.
+
+use std::convert::Infallible;
+
+use redis_machine::{RestoreScan, VALUE_BYTES_MAX};
+
+use super::store::Store;
+
+type Request = Vec<Vec<u8>>;
+
+fn store(lines: &[&str]) -> Store {
+    let mut store = Store::new();
+    for line in lines {
+        let reply = ask(&mut store, line);
+        assert!(!reply.starts_with('-'), "{line}: {reply}");
+    }
+    store
+}
+
+fn ask(store: &mut Store, line: &str) -> String {
+    store.text(&line.split(' ').collect::<Vec<_>>())
+}
+
+fn backup(store: &Store) -> Vec<Request> {
+    let mut snapshot = store.machine.snapshot();
+    let bytes = std::iter::from_fn(|| snapshot.next_requests()).collect::<Vec<_>>().concat();
+    let number = |rest: &mut &[u8]| {
+        let end = rest.iter().position(|&byte| byte == b'\r')?;
+        let line = rest.split_off(..end + 2)?;
+        std::str::from_utf8(&line[1..end]).ok()?.parse::<usize>().ok()
+    };
+    let (mut rest, mut requests) = (&bytes[..], Vec::new());
+    while let Some(count) = number(&mut rest) {
+        let word = |_| {
+            let len = number(&mut rest).unwrap();
+            rest.split_off(..len + 2).unwrap()[..len].to_vec()
+        };
+        requests.push((0..count).map(word).collect());
+    }
+    requests
+}
+
+/// Executes at most `requests_max` requests of a restore, and returns how many it has.
+fn restore(backup: &[Request], store: &mut Store, is_repeated: bool, requests_max: usize) -> usize {
+    let backup: Vec<Vec<&[u8]>> =
+        backup.iter().map(|call| call.iter().map(Vec::as_slice).collect()).collect();
+    let (mut scan, mut count) = (RestoreScan::default(), 0);
+    backup.iter().for_each(|request| scan.read(request));
+    let mut restore = scan.finish(is_repeated);
+    let mut send = |request: &[&[u8]]| {
+        let bytes: usize = request.iter().map(|word| word.len()).sum();
+        assert!(bytes <= VALUE_BYTES_MAX + (1 << 16), "a request of {bytes} bytes");
+        count += 1;
+        if count <= requests_max {
+            let reply = store.call(request);
+            assert_ne!(reply[0], b'-', "{}: {}", request[0].escape_ascii(), reply.escape_ascii());
+        }
+        Ok::<(), Infallible>(())
+    };
+    backup.iter().try_for_each(|request| restore.read(request, &mut send)).unwrap();
+    restore.finish(&mut send).unwrap();
+    count
+}
+
+fn restored(backup: &[Request]) -> Store {
+    let mut store = Store::new();
+    restore(backup, &mut store, false, usize::MAX);
+    store
+}
+
+/// Four entries that were delivered and not acknowledged.
+const PENDING: [&str; 7] = [
+    "XADD s 0-1 f a",
+    "XADD s 2-0 f b",
+    "XADD s 3-0 f c",
+    "XADD s 4-0 f d",
+    "XGROUP CREATE s g 0",
+    "XGROUP CREATECONSUMER s g idle",
+    "XREADGROUP GROUP g busy STREAMS s >",
+];
+
+#[test]
+fn pending_entries_that_left_their_stream_are_restored_after_any_interruption() {
+    for changes in [
+        &["XTRIM s MAXLEN 1"][..],
+        &["XTRIM s MAXLEN 0"],
+        &["XDEL s 0-1 3-0", "PEXPIREAT s 4102444800000"],
+        &["XDEL s 4-0", "XSETID s 3-0"],
+        &["XTRIM s MAXLEN 0", "XSETID s 0-0"],
+    ] {
+        let mut original = store(&[&PENDING, changes, &["RPUSH list a b"]].concat());
+        let backup = backup(&original);
+        for end in 0..=restore(&backup, &mut Store::new(), false, 0) {
+            let mut copy = Store::new();
+            restore(&backup, &mut copy, false, end);
+            restore(&backup, &mut copy, true, usize::MAX);
+            for read in ["XINFO STREAM s FULL", "PEXPIRETIME s", "LRANGE list 0 -1", "DBSIZE"] {
+                assert_eq!(ask(&mut copy, read), ask(&mut original, read), "{changes:?}, {end}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_stream_that_expired_since_the_backup_is_skipped() {
+    let original = store(&[&PENDING[..], &["PEXPIRE s 5000", "SET other 1"]].concat());
+    let mut backup = backup(&original);
+    let deadlines = backup.iter_mut().filter(|request| request[0] == b"PEXPIREAT");
+    deadlines.for_each(|request| request[2] = b"1".to_vec());
+    assert_eq!(ask(&mut restored(&backup), "KEYS *"), "*1\r\n$5\r\nother\r\n");
+}
+
+#[test]
+fn counters_beyond_the_range_of_commands_are_restored() {
+    let greatest = i64::MAX;
+    let changes = [
+        &format!("XSETID s 4-0 ENTRIESADDED {greatest}"),
+        &format!("XGROUP SETID s g 4-0 ENTRIESREAD {greatest}"),
+        &format!("XCLAIM s g busy 0 2-0 RETRYCOUNT {greatest}"),
+        "XCLAIM s g busy 0 2-0",
+        "XADD s 5-0 f e",
+        "XREADGROUP GROUP g busy STREAMS s >",
+    ];
+    let mut original = store(&[&PENDING[..], &changes].concat());
+    let mut copy = restored(&backup(&original));
+    assert_eq!(ask(&mut copy, "XPENDING s g"), ask(&mut original, "XPENDING s g"));
+}
+
+#[test]
+fn the_marker_of_an_unfinished_restore_is_not_restored() {
+    let original = store(&["SET concord:restore older", "RPUSH concord:restore:arguments a"]);
+    assert_eq!(ask(&mut restored(&backup(&original)), "DBSIZE"), ":0\r\n");
+}
+
+#[test]
+fn values_larger_than_a_request_are_restored() {
+    let (large, medium) = (vec![b'x'; VALUE_BYTES_MAX], vec![b'y'; 60_000]);
+    let key = vec![b'k'; 70_000];
+    let calls: [&[&[u8]]; 3] = [
+        &[b"SET", &key, &large],
+        &[b"RPUSH", &key[..10_000], &medium, &large],
+        &[b"XADD", b"s", b"1-1", &key, &large, b"", b""],
+    ];
+    for call in calls {
+        let mut original = Store::new();
+        original.call(call);
+        let expected = backup(&original);
+        assert!(backup(&restored(&expected)) == expected, "{}", call[0].escape_ascii());
+    }
+}

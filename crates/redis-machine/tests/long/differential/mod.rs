@@ -5,6 +5,7 @@
 //!
 //! | part | purpose |
 //! |---|---|
+//! | `backup.rs` | backups of random states, restored here and there |
 //! | `commands.rs` | the pattern of each command, and how its replies are compared |
 //! | `grammar.rs` | calls drawn from patterns |
 //! | `real.rs` | a `redis-server` of this test |
@@ -24,6 +25,7 @@ use ours::Ours;
 use real::Real;
 use reply::Value;
 
+mod backup;
 mod commands;
 mod grammar;
 mod ours;

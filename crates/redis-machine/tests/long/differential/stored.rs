@@ -6,7 +6,7 @@ use super::real::Real;
 use super::reply::{Compare, Value};
 use super::{Grammar, PATTERNS};
 
-fn call(text: &str) -> Call {
+pub(super) fn call(text: &str) -> Call {
     text.split(' ').map(|word| word.as_bytes().to_vec()).collect()
 }
 
@@ -14,7 +14,7 @@ fn call(text: &str) -> Call {
 const WHOLE: &str = "XINFO STREAM stream1 FULL COUNT 0";
 
 /// Random calls on streams, so that one has groups, gaps and entries with other fields.
-fn streams(seed: u64) -> Vec<Call> {
+pub(super) fn streams(seed: u64) -> Vec<Call> {
     let grammar = Grammar::new(PATTERNS);
     let mut random = Random(seed);
     let mut calls: Vec<Call> = Vec::new();
