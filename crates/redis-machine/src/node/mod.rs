@@ -43,7 +43,7 @@ pub struct Request {
 }
 
 /// The name of all announcements.
-const ANNOUNCEMENT: RequestId = RequestId(u64::MAX - 2);
+pub(crate) const ANNOUNCEMENT: RequestId = RequestId(u64::MAX - 2);
 
 impl Request {
     /// Tells all other members where this node is: the answer has no replies, and the others report [`Event::Address`]. A member that

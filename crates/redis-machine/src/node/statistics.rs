@@ -12,6 +12,7 @@ use transport::{Context, Time, Warning};
 
 use super::{Event, Node};
 use crate::Machine;
+use crate::machine::METERED;
 use crate::machine::statistics::CallCount;
 
 /// The least time between two warnings.
@@ -109,12 +110,14 @@ impl Collector {
         if scripts + transactions > 0 && self.next_warning <= cx.now() {
             self.next_warning = cx.now() + WARNING_INTERVAL;
             let subject = if transactions > 0 { "transaction" } else { "script" };
+            let budget = match machine.rules().0 >= METERED {
+                true => machine.settings().script_steps.to_string(),
+                false => format!("not in force before cluster version {METERED}"),
+            };
             let text = format!(
-                "a {subject} exceeded its budget and was rolled back: script-max-steps is {}. Since this node started, \
+                "a {subject} exceeded a limit and was rolled back: script-max-steps is {budget}. Since this node started, \
                  {} scripts and {} transactions were rejected",
-                machine.settings().script_steps,
-                totals.rejected_scripts,
-                totals.rejected_transactions,
+                totals.rejected_scripts, totals.rejected_transactions,
             );
             cx.warn(Warning::new("script-rejected", text));
         }

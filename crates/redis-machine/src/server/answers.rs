@@ -1,5 +1,7 @@
 //! What the node says: the answers to requests, messages for subscribers, and news about the cluster.
 
+use std::time::Instant;
+
 use transport::{Ends, NodeId};
 
 use super::channels::{self, Kind};
@@ -9,6 +11,7 @@ use super::front::Front;
 use super::parts::Answer;
 use super::{Warning, sentinel, subscribers};
 use crate::machine::NOT_BEGUN;
+use crate::node::ANNOUNCEMENT;
 use crate::reply::first_len;
 use crate::{Event, News, Refusal};
 
@@ -27,6 +30,10 @@ impl Front {
             return None;
         }
         let (id, outcome) = match event {
+            Event::Done { id: ANNOUNCEMENT, .. } => {
+                self.shared.silence.count_round(Instant::now());
+                return None;
+            }
             Event::Done { id, replies } => (id, Ok(replies)),
             Event::Refused { id, refusal: Refusal::NoLeader } => (id, Err(Failure::NoLeader)),
             Event::Refused { id, refusal: Refusal::Overloaded } => (id, Err(Failure::Overloaded)),
@@ -45,6 +52,7 @@ impl Front {
                 return None;
             }
             Event::Address(member) => {
+                self.shared.silence.hear(member.id);
                 self.shared.hear_address(member);
                 return None;
             }

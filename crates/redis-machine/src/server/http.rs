@@ -189,10 +189,10 @@ fn commands(page: &mut Page, totals: &Totals) {
         ("keyspace_misses", "Key lookups of reads at this node that found none.", totals.misses),
         ("evicted_keys", "Keys evicted because memory was full.", totals.evicted_keys),
         ("expired_keys", "Keys removed because they had expired.", totals.expired_keys),
-        ("rejected_scripts", "Scripts that exceeded their budget.", totals.rejected_scripts),
+        ("rejected_scripts", "Scripts that exceeded a limit.", totals.rejected_scripts),
         (
             "rejected_transactions",
-            "Transactions rolled back because they exceeded a budget.",
+            "Transactions rolled back because they exceeded a limit.",
             totals.rejected_transactions,
         ),
     ] {

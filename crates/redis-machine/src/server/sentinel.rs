@@ -1,7 +1,8 @@
 //! `SENTINEL`: frameworks that find their server through Redis Sentinel find the cluster.
 //!
 //! Each node answers from its own view. The master is the leader, or this node while none is known. The other members are the
-//! other sentinels, and one to which this node has no link is flagged `s_down`. Every node accepts writes, so a client that
+//! other sentinels. One is flagged `s_down` if its link is down, or if it has missed five of the announcements that each node
+//! sends every second: the link to a paused process stays up. Every node accepts writes, so a client that
 //! stays with a former leader is served too.
 //!
 //! No replica is listed: every node reports the role `master`, and clients reject a replica that does.
@@ -9,7 +10,9 @@
 //! Any name means this cluster. `SENTINEL MASTERS` calls it `mymaster`, as Redis' documents do. A change of the leader is a message on the
 //! channel `+switch-master`.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::time::{Duration, Instant};
 
 use transport::NodeId;
 
@@ -17,6 +20,35 @@ use super::shared::Shared;
 use crate::{Member, News, Replies};
 
 const MASTER: &str = "mymaster";
+
+const MISSED_MAX: u32 = 5;
+/// Own announcements that end closer together have waited behind a long step, and count as one.
+const ROUND_MIN: Duration = Duration::from_millis(500);
+
+/// How many announcements each member has missed. They are counted by this node's own, so that its long steps blame nobody.
+#[derive(Debug, Default)]
+pub(super) struct Silence {
+    missed: BTreeMap<NodeId, u32>,
+    last_round: Option<Instant>,
+}
+
+impl Silence {
+    pub(super) fn hear(&mut self, member: NodeId) {
+        self.missed.insert(member, 0);
+    }
+
+    /// This node has sent an announcement.
+    pub(super) fn count_round(&mut self, now: Instant) {
+        if self.last_round.replace(now).is_none_or(|last| last + ROUND_MIN <= now) {
+            self.missed.values_mut().for_each(|missed| *missed = missed.saturating_add(1));
+        }
+    }
+
+    /// A member that has never announced itself is judged by its link alone.
+    fn is_silent(&self, member: NodeId) -> bool {
+        self.missed.get(&member).is_some_and(|&missed| missed > MISSED_MAX)
+    }
+}
 
 pub(super) fn sentinel(shared: &Shared, call: &[&[u8]], replies: &mut Replies<'_>) {
     let word = call[1].to_ascii_uppercase();
@@ -65,12 +97,13 @@ fn others(shared: &Shared) -> Vec<Member> {
     members
 }
 
-/// This node, and the members to which its link is up.
+/// This node, and the members that are not down. A leader may be silent during a long step: Raft replaces one that hangs.
 fn reachable(shared: &Shared) -> Vec<NodeId> {
     let links = shared.runtime.status().map_or(Vec::new(), |status| status.links);
     let is_up = |id: &NodeId| links.iter().any(|link| link.peer == *id && link.down.is_none());
     let others = others(shared).into_iter().map(|member| member.id);
-    others.filter(is_up).chain([shared.settings.id]).collect()
+    let is_heard = |id: &NodeId| shared.leader == Some(*id) || !shared.silence.is_silent(*id);
+    others.filter(is_up).filter(is_heard).chain([shared.settings.id]).collect()
 }
 
 fn check_quorum(shared: &Shared, replies: &mut Replies<'_>) {
@@ -131,5 +164,24 @@ fn describe(name: &[u8], fields: &[(&str, String)], replies: &mut Replies<'_>) {
     for (field, value) in fields {
         replies.bulk(field.as_bytes());
         replies.bulk(value.as_bytes());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_is_silent_after_five_missed_rounds_but_not_after_a_long_step_of_this_node() {
+        let (mut silence, member, begin) = (Silence::default(), NodeId(2), Instant::now());
+        silence.hear(member);
+        (0..10).for_each(|_| silence.count_round(begin));
+        for second in 1..=5 {
+            assert!(!silence.is_silent(member));
+            silence.count_round(begin + Duration::from_secs(second));
+        }
+        assert!(silence.is_silent(member) && !silence.is_silent(NodeId(3)));
+        silence.hear(member);
+        assert!(!silence.is_silent(member));
     }
 }

@@ -12,6 +12,7 @@ use super::addresses::Addresses;
 use super::channels::Channels;
 use super::counts::Rate;
 use super::monitor::Monitor;
+use super::sentinel::Silence;
 use super::slow::Slow;
 use super::tally::Tallies;
 use super::{Mailbox, Warning};
@@ -56,6 +57,7 @@ pub(super) struct Shared {
     pub(super) totals_before: Totals,
     pub(super) channels: Channels,
     pub(super) addresses: Addresses,
+    pub(super) silence: Silence,
     /// What the node collects for subscribers: messages, and events of keys.
     interest: (bool, bool),
     pub(super) pause: Option<Pause>,
@@ -100,6 +102,7 @@ impl Shared {
             refused_before: 0,
             totals_before: Totals::default(),
             addresses: Addresses::default(),
+            silence: Silence::default(),
             interest: (false, false),
             pause: None,
             monitor: Monitor::default(),

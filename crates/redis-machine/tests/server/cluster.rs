@@ -240,3 +240,13 @@ fn every_node_counts_the_subscribers_of_the_cluster() {
     nodes.pop();
     counts(&nodes, "a :0 :1 s :0 :1 :0");
 }
+
+#[test]
+fn a_confirmation_waits_for_a_silent_node() {
+    let mut nodes = serve_three();
+    nodes.pop().unwrap().server.stop().unwrap();
+    eventually("a leader", || nodes[0].gather(b"GET k\r\n") == "$-1\r\n");
+    let begin = Instant::now();
+    nodes[0].talk(b"SUBSCRIBE a\r\n", "*3\r\n$9\r\nsubscribe\r\n");
+    assert!(begin.elapsed() >= Duration::from_millis(900), "{:?}", begin.elapsed());
+}
