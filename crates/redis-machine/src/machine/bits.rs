@@ -1,8 +1,9 @@
 //! Bits of strings. The first bit of a byte is its highest.
 
 use super::keyspace::Keyspace;
+use super::news::classes::STRING;
 use super::table::{CommandSpec, ONE, REST, read, write};
-use super::{Args, Done, Fault, SYNTAX, TYPES, VALUE_BYTES_MAX, is, number};
+use super::{Args, Done, Fault, METERED, SYNTAX, TYPES, VALUE_BYTES_MAX, is, number};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
@@ -57,11 +58,13 @@ fn setbit(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let text = keys.text(args[1])?.unwrap_or_default();
     let (old, is_long) = (bit(text, at), at / 8 < text.len());
     if old != is_set || !is_long {
+        keys.charge_growth(args[1], at / 8 + 1)?;
         keys.change_text(args[1], |text| {
             text.resize(text.len().max(at / 8 + 1), 0);
             set_bit(text, at, is_set);
             Ok(())
         })?;
+        keys.notify(STRING, "setbit", args[1]);
     }
     out.integer(old.into());
     Ok(())
@@ -104,14 +107,20 @@ fn bitcount(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     // Whole bytes, and the bits before and after them.
     let (first, last) = (range.start.div_ceil(8), range.end / 8);
     let count = if first < last {
-        let whole: u32 = text[first..last].iter().map(|byte| byte.count_ones()).sum();
+        keys.meter.copy(last - first)?;
         let edges = (range.start..first * 8).chain(last * 8..range.end);
-        whole as usize + edges.filter(|&at| bit(text, at)).count()
+        count_ones(&text[first..last]) + edges.filter(|&at| bit(text, at)).count()
     } else {
         range.filter(|&at| bit(text, at)).count()
     };
     out.integer(count as i64);
     Ok(())
+}
+
+fn count_ones(bytes: &[u8]) -> usize {
+    let (words, rest) = bytes.as_chunks::<8>();
+    let words = words.iter().map(|word| u64::from_ne_bytes(*word).count_ones() as usize);
+    words.chain(rest.iter().map(|byte| byte.count_ones() as usize)).sum()
 }
 
 /// `BITPOS key bit [start [end [BYTE|BIT]]]`.
@@ -137,11 +146,13 @@ fn bitpos(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     };
     let range = bits(start, end.unwrap_or(-1), unit, text.len());
     let mut at = range.start;
+    let unwanted = if wanted { 0 } else { u8::MAX };
     while at < range.end && bit(text, at) != wanted {
-        // A byte without such a bit is skipped at once.
-        let is_skipped = at.is_multiple_of(8) && text[at / 8] == if wanted { 0 } else { 255 };
-        at += if is_skipped { 8 } else { 1 };
+        // Whole bytes without such a bit are skipped at once.
+        let bytes = if at.is_multiple_of(8) { &text[at / 8..range.end / 8] } else { &[] };
+        at += (8 * run_len(bytes, unwanted)).max(1);
     }
+    keys.meter.scan((at - range.start) / 8)?;
     let is_found = at < range.end;
     // Without an end, the text goes on with zeros.
     let is_behind = !wanted && end.is_none() && !range.is_empty();
@@ -153,36 +164,84 @@ fn bitpos(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     Ok(())
 }
 
+/// How many bytes at the beginning are equal to `byte`.
+fn run_len(bytes: &[u8], byte: u8) -> usize {
+    let blocks = bytes.as_chunks::<32>().0.iter();
+    let whole = 32 * blocks.take_while(|block| **block == [byte; 32]).count();
+    whole + bytes[whole..].iter().take_while(|&&other| other == byte).count()
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Operator {
+    And,
+    Or,
+    Xor,
+    Not,
+}
+
+impl Operator {
+    /// The result, which has `len` bytes. A shorter source continues with zeros.
+    fn apply(self, first: &[u8], others: &[&[u8]], len: usize) -> Vec<u8> {
+        if self == Self::Not {
+            return first.iter().map(|byte| !byte).collect();
+        }
+        let mut result = Vec::with_capacity(len);
+        result.extend_from_slice(first);
+        for source in others {
+            let common = result.len().min(source.len());
+            // One loop for each operator, which the compiler can vectorise.
+            let pairs = result.iter_mut().zip(*source);
+            match self {
+                Self::And => pairs.for_each(|(own, other)| *own &= other),
+                Self::Or => pairs.for_each(|(own, other)| *own |= other),
+                _ => pairs.for_each(|(own, other)| *own ^= other),
+            }
+            match self {
+                Self::And => result.truncate(common),
+                _ => result.extend_from_slice(&source[common..]),
+            }
+        }
+        result.resize(len, 0);
+        result
+    }
+}
+
 /// `BITOP AND|OR|XOR|NOT target key ...`.
 fn bitop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let combine: fn(u8, u8) -> u8 = match () {
-        () if is(args[1], "AND") => |a, b| a & b,
-        () if is(args[1], "OR") => |a, b| a | b,
-        () if is(args[1], "XOR") => |a, b| a ^ b,
-        () if is(args[1], "NOT") => |_, b| !b,
+    let operator = match () {
+        () if is(args[1], "AND") => Operator::And,
+        () if is(args[1], "OR") => Operator::Or,
+        () if is(args[1], "XOR") => Operator::Xor,
+        () if is(args[1], "NOT") => Operator::Not,
         () => return Err(SYNTAX),
     };
-    let is_not = is(args[1], "NOT");
-    if is_not && args.len() > 4 {
+    if operator == Operator::Not && args.len() > 4 {
         return Err("ERR BITOP NOT must be called with a single source key.");
     }
     let sources = args[3..].iter().map(|key| Ok(keys.text(key)?.unwrap_or_default()));
     let sources: Vec<&[u8]> = sources.collect::<Result<_, Fault>>()?;
     let len = sources.iter().map(|source| source.len()).max().unwrap_or_default();
-    let mut result = vec![0; len];
-    for (turn, source) in sources.iter().enumerate() {
-        // A shorter text goes on with zeros.
-        let bytes = source.iter().copied().chain(std::iter::repeat(0));
-        for (own, byte) in result.iter_mut().zip(bytes) {
-            *own = if turn == 0 && !is_not { byte } else { combine(*own, byte) };
-        }
-    }
+    out.integer(len as i64);
     if len == 0 {
-        keys.remove(args[2]);
+        keys.delete(args[2]);
+        return Ok(());
+    }
+    let replaced = keys.text(args[2]).ok().flatten().map_or(0, <[u8]>::len).min(len);
+    sources.iter().try_for_each(|source| keys.meter.scan(source.len()))?;
+    keys.meter.copy(replaced)?;
+    keys.meter.grow(len - replaced)?;
+    let result = operator.apply(sources[0], &sources[1..], len);
+    if keys.rules() >= METERED {
+        // The value takes the buffer over. Under older versions, that would change the cost of a later script.
+        keys.put_text(args[2], b"", None);
+        keys.change_text(args[2], |text| {
+            *text = result;
+            Ok(())
+        })?;
     } else {
         keys.put_text(args[2], &result, None);
     }
-    out.integer(len as i64);
+    keys.notify(STRING, "set", args[2]);
     Ok(())
 }
 
@@ -312,7 +371,10 @@ fn bitfield(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done 
     let Some(end) = writes.map(|(field, ..)| field.end()).max() else {
         return bitfield_ro(keys, args, out);
     };
+    keys.charge_growth(args[1], end.div_ceil(8))?;
+    let mut is_changed = false;
     let results = keys.change_text(args[1], |text| {
+        let has_grown = text.len() < end.div_ceil(8);
         text.resize(text.len().max(end.div_ceil(8)), 0);
         let execute = |&(field, step, overflow): &(Field, Step, Overflow)| {
             let old = field.get(text);
@@ -324,10 +386,14 @@ fn bitfield(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done 
             };
             let new = field.fit(new, overflow)?;
             field.set(text, new);
+            is_changed |= has_grown || new != old;
             Some(if is_old_wanted { old } else { new })
         };
         Ok(steps.iter().map(execute).collect::<Vec<_>>())
     })?;
+    if is_changed {
+        keys.notify(STRING, "setbit", args[1]);
+    }
     out.array(results.len());
     for result in results {
         match result {

@@ -140,7 +140,7 @@ impl Entry {
     pub(super) fn weight_bytes(&self) -> usize {
         let (value, own) = match &self.value {
             Value::Text(text) => (text.len as usize, 0),
-            Value::Changed(text) => (text.len(), text.len()),
+            Value::Changed(text) => (text.len(), 0),
             Value::Elements(value) => (value.weight_bytes(), value.weight_bytes()),
         };
         size_of::<Self>() + own + 2 * (COMMAND_BYTES + self.key.len as usize + value)
@@ -163,6 +163,14 @@ impl Entry {
             _ => 0,
         };
         (arguments, len)
+    }
+
+    /// The elements of the value, none for a string, and its bytes: see [`Elements::bytes`].
+    pub(super) fn size(&self) -> (usize, usize) {
+        match &self.value {
+            Value::Elements(elements) => (elements.len(), elements.bytes()),
+            _ => (0, self.as_text().map_or(0, <[u8]>::len)),
+        }
     }
 
     /// The answer of `MEMORY USAGE`.

@@ -22,6 +22,9 @@ const TEXT_MAX: usize = 5 * 1_024;
 impl Float {
     /// Reads a decimal number, or a hexadecimal one such as `0x1.8p3`. `None`: it is none, or none that is finite.
     pub(super) fn parse(text: &[u8]) -> Option<Self> {
+        if text.len() >= TEXT_MAX {
+            return None;
+        }
         let (is_negative, rest) = match text {
             [b'-', rest @ ..] => (true, rest),
             [b'+', rest @ ..] => (false, rest),
@@ -39,7 +42,7 @@ impl Float {
         };
         let point = rest[..end].iter().position(|&byte| byte == b'.').unwrap_or(end);
         let fraction = rest.get(point + 1..end).unwrap_or_default();
-        if text.len() >= TEXT_MAX || point + fraction.len() == 0 {
+        if point + fraction.len() == 0 {
             return None;
         }
         let mut whole = Whole::default();
@@ -59,6 +62,17 @@ impl Float {
             return Self::highest(is_negative, &whole, power, false);
         }
         Self::scaled(is_negative, whole, power)
+    }
+
+    /// The cost of reading a number and printing it. It is quadratic in the digits, with those that the exponent stands for.
+    pub(super) fn steps(text: &[u8]) -> u64 {
+        if text.len() >= TEXT_MAX {
+            return 0;
+        }
+        let mark = text.iter().rposition(|byte| matches!(byte, b'e' | b'E' | b'p' | b'P'));
+        let power = mark.and_then(|mark| std::str::from_utf8(&text[mark + 1..]).ok()?.parse().ok());
+        let digits = text.len() + (power.map_or(0, i32::unsigned_abs) as usize).min(8 * TEXT_MAX);
+        10 + (digits as u64 / 16).pow(2)
     }
 
     /// `whole * 10^power`.

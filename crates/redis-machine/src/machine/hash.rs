@@ -5,8 +5,9 @@ use std::borrow::Cow;
 use super::float::Float;
 use super::keyspace::Keyspace;
 use super::map::Map;
+use super::news::classes::HASH;
 use super::scan::{self, Scan};
-use super::strings::{NOT_FINITE, OVERFLOW, float};
+use super::strings::{NOT_FINITE, OVERFLOW, charge_floats, float};
 use super::table::{CommandSpec, ONE, read, write};
 use super::values::Kind;
 use super::{Args, Done, Fault, SYNTAX, TYPES, WRONG_COUNT, is, number, random};
@@ -82,6 +83,10 @@ impl Kind for Hash {
 }
 
 impl Hash {
+    pub(super) const fn bytes(&self) -> usize {
+        self.0.bytes()
+    }
+
     pub(super) fn get(&self, field: &[u8]) -> Option<&[u8]> {
         self.0.get(field)
     }
@@ -104,8 +109,7 @@ fn field<'a>(keys: &'a Keyspace, args: Args<'_>) -> Result<Option<&'a [u8]>, Fau
 }
 
 fn hget(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    out.optional(field(keys, args)?);
-    Ok(())
+    keys.meter.optional(field(keys, args)?, out)
 }
 
 fn hexists(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
@@ -126,16 +130,16 @@ fn hlen(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 fn hmget(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let hash = keys.value::<Hash>(args[1])?;
     out.array(args.len() - 2);
-    args[2..].iter().for_each(|field| out.optional(hash.and_then(|hash| hash.0.get(field))));
-    Ok(())
+    let mut values = args[2..].iter().map(|field| hash.and_then(|hash| hash.0.get(field)));
+    values.try_for_each(|value| keys.meter.optional(value, out))
 }
 
 fn hgetall(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let hash = keys.value::<Hash>(args[1])?;
     out.map(hash.map_or(0, Kind::len));
     for (field, value) in hash.iter().flat_map(|hash| hash.0.iter()) {
-        out.bulk(field);
-        out.bulk(value);
+        keys.meter.bulk(field, out)?;
+        keys.meter.bulk(value, out)?;
     }
     Ok(())
 }
@@ -143,15 +147,15 @@ fn hgetall(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 fn hkeys(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let hash = keys.value::<Hash>(args[1])?;
     out.array(hash.map_or(0, Kind::len));
-    hash.iter().flat_map(|hash| hash.0.iter()).for_each(|(field, _)| out.bulk(field));
-    Ok(())
+    let mut pairs = hash.into_iter().flat_map(|hash| hash.0.iter());
+    pairs.try_for_each(|(field, _)| keys.meter.bulk(field, out))
 }
 
 fn hvals(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let hash = keys.value::<Hash>(args[1])?;
     out.array(hash.map_or(0, Kind::len));
-    hash.iter().flat_map(|hash| hash.0.iter()).for_each(|(_, value)| out.bulk(value));
-    Ok(())
+    let mut pairs = hash.into_iter().flat_map(|hash| hash.0.iter());
+    pairs.try_for_each(|(_, value)| keys.meter.bulk(value, out))
 }
 
 /// `HRANDFIELD key [count [WITHVALUES]]`.
@@ -159,8 +163,7 @@ fn hrandfield(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let Some(&count) = args.get(2) else {
         let hash = keys.value::<Hash>(args[1])?;
         let found = hash.and_then(|hash| hash.0.at(keys.draw(hash.len())));
-        out.optional(found.map(|(field, _)| field));
-        return Ok(());
+        return keys.meter.optional(found.map(|(field, _)| field), out);
     };
     let count = random::count(count)?;
     let has_values = match args[3..] {
@@ -188,9 +191,9 @@ fn hrandfield(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         if has_values {
             out.pair();
         }
-        out.bulk(field);
+        keys.meter.bulk(field, out)?;
         if has_values {
-            out.bulk(value);
+            keys.meter.bulk(value, out)?;
         }
     }
     Ok(())
@@ -203,12 +206,12 @@ fn hscan(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         return Ok(());
     };
     let scan = Scan::new(&args[3..], false)?;
-    let (mut found, next) = hash.0.scan(cursor, scan.count);
-    found.retain(|(field, _)| scan.matches(field));
+    let (found, next) = hash.0.scan(cursor, scan.count);
+    let found = scan.filter(found, |(field, _)| field, &keys.meter)?;
     scan::reply(next, 2 * found.len(), out);
     for (field, value) in found {
-        out.bulk(field);
-        out.bulk(value);
+        keys.meter.bulk(field, out)?;
+        keys.meter.bulk(value, out)?;
     }
     Ok(())
 }
@@ -222,6 +225,7 @@ fn hset(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let new = keys.change_value(args[1], |hash: &mut Hash| {
         pairs.filter(|pair| hash.set(pair[0], pair[1])).count()
     })?;
+    keys.notify(HASH, "hset", args[1]);
     if args[0] == b"HSET" {
         out.integer(new as i64);
     } else {
@@ -234,6 +238,7 @@ fn hsetnx(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let is_new = field(keys, args)?.is_none();
     if is_new {
         keys.change_value(args[1], |hash: &mut Hash| hash.set(args[2], args[3]))?;
+        keys.notify(HASH, "hset", args[1]);
     }
     out.integer(is_new.into());
     Ok(())
@@ -244,6 +249,9 @@ fn hdel(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         let removed = args[2..].iter().filter(|field| hash.0.remove(field)).count();
         (removed, removed > 0)
     })?;
+    if removed > 0 {
+        keys.notify_removal(HASH, "hdel", args[1]);
+    }
     out.integer(removed as i64);
     Ok(())
 }
@@ -255,16 +263,19 @@ fn hincrby(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let sum = old.checked_add(amount).ok_or(OVERFLOW)?;
     let text = sum.to_string();
     keys.change_value(args[1], |hash: &mut Hash| hash.set(args[2], text.as_bytes()))?;
+    keys.notify(HASH, "hincrby", args[1]);
     out.integer(sum);
     Ok(())
 }
 
 fn hincrbyfloat(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    charge_floats(field(keys, args).ok().flatten(), args[3], &keys.meter)?;
     let amount = float(args[3])?.ok_or("ERR value is NaN or Infinity")?;
     let old = field(keys, args)?.map_or(Ok(Some(Float::default())), float);
     let old = old.map_err(|_| "ERR hash value is not a float")?;
     let sum = old.and_then(|old| old.plus(amount)).ok_or(NOT_FINITE)?.to_string();
     keys.change_value(args[1], |hash: &mut Hash| hash.set(args[2], sum.as_bytes()))?;
+    keys.notify(HASH, "hincrbyfloat", args[1]);
     out.bulk(sum.as_bytes());
     Ok(())
 }

@@ -1,11 +1,13 @@
 //! Commands about keys of any type.
 
 use super::buckets::Entry;
-use super::keyspace::Keyspace;
+use super::keyspace::{BUCKETS, Keyspace};
+use super::meter::{SEARCH, VISIT};
+use super::news::classes::GENERIC;
 use super::scan::Scan;
 use super::table::{ALL, CommandSpec, NONE, ONE, SECOND, TWO, read, write};
 use super::{
-    Args, Done, Fault, STREAMS, SYNTAX, TYPES, WRONG_COUNT, glob, is, number, scan, strings,
+    Args, Done, Fault, METERED, STREAMS, SYNTAX, TYPES, WRONG_COUNT, is, number, scan, strings,
 };
 use crate::Replies;
 
@@ -41,6 +43,64 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
 const NO_FREQUENCY: Fault = "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when \
                              switching between policies at runtime LRU and LFU data will take some time to adjust.";
 
+/// One step passes so many empty buckets.
+const STEP_BUCKETS: usize = 32;
+/// The steps of reading a key in a walk through the table, which misses the processor's cache.
+const KEY_STEPS: u64 = 4;
+/// With more keys than this, drawing buckets finds one sooner than a walk through the table.
+const SPARSE_KEYS_MAX: usize = 64;
+const DRAWS_MAX: usize = 4_096;
+
+impl Keyspace {
+    /// Removes a key, publishes `del`, and returns whether the key was there.
+    pub(super) fn delete(&mut self, key: &[u8]) -> bool {
+        let was_present = self.remove(key).is_some();
+        if was_present {
+            self.notify(GENERIC, "del", key);
+        }
+        was_present
+    }
+
+    /// Charges for serialising a value.
+    pub(super) fn charge_dump(&self, entry: &Entry) -> Done {
+        let (len, bytes) = entry.size();
+        self.meter.each(len, SEARCH)?;
+        self.meter.grow(bytes)
+    }
+
+    /// The keys of some buckets from `cursor` on, at least `count` if there are so many, and the next cursor.
+    ///
+    /// Expired keys are charged too. Entries of the log remove them and snapshots keep them, so all nodes have the same ones.
+    fn walk(&self, cursor: usize, count: usize) -> Result<(Vec<&Entry>, usize), Fault> {
+        let (mut found, mut next) = (Vec::new(), BUCKETS);
+        let buckets = self.table().iter().enumerate().skip(cursor);
+        for (at, bucket) in buckets.filter(|(_, bucket)| !bucket.is_empty()) {
+            self.meter.each(bucket.len(), KEY_STEPS)?;
+            found.extend(bucket.iter().filter(|entry| self.is_live(entry)));
+            if found.len() >= count {
+                next = at + 1;
+                break;
+            }
+        }
+        self.meter.each(next.saturating_sub(cursor) / STEP_BUCKETS, VISIT)?;
+        Ok((found, next % BUCKETS))
+    }
+
+    /// A random key of a random bucket.
+    fn draw_key(&self) -> Result<Option<&Entry>, Fault> {
+        for _ in 0..if self.len() > SPARSE_KEYS_MAX { DRAWS_MAX } else { 0 } {
+            let bucket = &self.table()[self.draw(BUCKETS)];
+            self.meter.each(1 + bucket.len(), VISIT)?;
+            let found = bucket.iter().nth(self.draw(bucket.len()));
+            if found.is_some_and(|entry| self.is_live(entry)) {
+                return Ok(found);
+            }
+        }
+        let (all, _) = self.walk(0, usize::MAX)?;
+        Ok(all.get(self.draw(all.len())).copied())
+    }
+}
+
 /// `EXISTS` and `TOUCH`.
 fn exists(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let present = args[1..].iter().filter(|key| keys.get(key).is_some());
@@ -54,8 +114,8 @@ fn type_of(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 }
 
 fn random_key(keys: &Keyspace, _: Args<'_>, out: &mut Replies<'_>) -> Done {
-    out.optional(keys.any().map(Entry::key));
-    Ok(())
+    let found = if keys.rules() >= METERED { keys.draw_key()? } else { keys.any() };
+    keys.meter.optional(found.map(Entry::key), out)
 }
 
 /// `MEMORY USAGE key [SAMPLES count]`: our own memory, which does not depend on samples.
@@ -123,23 +183,20 @@ fn dbsize(keys: &Keyspace, _: Args<'_>, out: &mut Replies<'_>) -> Done {
 }
 
 fn all(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let (mut found, _) = keys.scan(0, usize::MAX);
-    found.retain(|entry| glob::matches(args[1], entry.key()));
+    let (found, _) = keys.walk(0, usize::MAX)?;
+    let found = Scan::all(args[1]).filter(found, |entry| entry.key(), &keys.meter)?;
     out.array(found.len());
-    found.iter().for_each(|entry| out.bulk(entry.key()));
-    Ok(())
+    found.iter().try_for_each(|entry| keys.meter.bulk(entry.key(), out))
 }
 
 fn scan(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let cursor = scan::cursor(args[1])?;
     let scan = Scan::new(&args[2..], true)?;
-    let (mut found, next) = keys.scan(usize::try_from(cursor).unwrap_or(usize::MAX), scan.count);
-    found.retain(|entry| {
-        scan.matches(entry.key()) && scan.kind.is_none_or(|kind| is(kind, entry.type_name()))
-    });
+    let (mut found, next) = keys.walk(usize::try_from(cursor).unwrap_or(usize::MAX), scan.count)?;
+    found.retain(|entry| scan.kind.is_none_or(|kind| is(kind, entry.type_name())));
+    let found = scan.filter(found, |entry| entry.key(), &keys.meter)?;
     scan::reply(next as u64, found.len(), out);
-    found.iter().for_each(|entry| out.bulk(entry.key()));
-    Ok(())
+    found.iter().try_for_each(|entry| keys.meter.bulk(entry.key(), out))
 }
 
 /// The revisions of keys, for a connection that watches them.
@@ -152,7 +209,7 @@ fn watch(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 }
 
 fn del(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let removed = args[1..].iter().filter(|key| keys.remove(key).is_some());
+    let removed = args[1..].iter().filter(|key| keys.delete(key));
     out.integer(removed.count() as i64);
     Ok(())
 }
@@ -188,9 +245,10 @@ fn expire(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         && (!is_later || deadline > current)
         && (!is_earlier || deadline < current);
     if is_wanted && deadline <= keys.now_ms() {
-        keys.remove(args[1]);
+        keys.delete(args[1]);
     } else if is_wanted {
         keys.set_deadline(args[1], Some(deadline));
+        keys.notify(GENERIC, "expire", args[1]);
     }
     out.integer(is_wanted.into());
     Ok(())
@@ -200,6 +258,7 @@ fn persist(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let has_deadline = keys.deadline(args[1]).flatten().is_some();
     if has_deadline {
         keys.set_deadline(args[1], None);
+        keys.notify(GENERIC, "persist", args[1]);
     }
     out.integer(has_deadline.into());
     Ok(())
@@ -225,7 +284,11 @@ fn copy(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     }
     let is_wanted = keys.get(source).is_some() && (replaces || keys.get(target).is_none());
     if is_wanted {
+        // A copy shares the elements, but each key counts in the memory limit and in snapshots.
+        keys.meter.grow(keys.get(source).map_or(0, |entry| entry.size().1))?;
+        keys.notify_replaced(target);
         keys.copy(source, target);
+        keys.notify(GENERIC, "copy_to", target);
     }
     out.integer(is_wanted.into());
     Ok(())
@@ -239,7 +302,12 @@ fn rename(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let is_wanted = !only_new || keys.get(target).is_none();
     // A key that gets its own name has not changed, although earlier rules count that.
     if is_wanted && (source != target || keys.rules() < TYPES) {
+        // A string is stored with its key.
+        keys.meter.copy(keys.text(source).ok().flatten().map_or(0, <[u8]>::len))?;
+        keys.notify_replaced(target);
         keys.rename(source, target);
+        keys.notify(GENERIC, "rename_from", source);
+        keys.notify(GENERIC, "rename_to", target);
     }
     if only_new {
         out.integer(is_wanted.into());
@@ -260,6 +328,7 @@ fn flush(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     {
         return Err(SYNTAX);
     }
+    keys.meter.each(keys.len() + BUCKETS / 8, KEY_STEPS)?;
     keys.clear();
     out.ok();
     Ok(())

@@ -1,6 +1,7 @@
 //! `LCS`: the longest common subsequence of two strings.
 
 use super::keyspace::Keyspace;
+use super::meter::REPLY;
 use super::table::{CommandSpec, TWO, read};
 use super::{Args, Done, SYNTAX, TYPES, VALUE_BYTES_MAX, is, number};
 use crate::Replies;
@@ -31,16 +32,20 @@ fn lcs(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     if wants_len && wants_matches {
         return Err("ERR If you want both the length and indexes, please just use IDX.");
     }
-    // Each pair of bytes takes four bytes of memory.
+    // Redis needs four bytes of memory for each pair of bytes.
     let cells = (first.len() + 1).saturating_mul(second.len() + 1);
     if cells > VALUE_BYTES_MAX / 4 {
         return Err("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len");
     }
+    keys.meter.charge(
+        (first.len() * second.len().div_ceil(64) / 4 + first.len() + second.len()) as u64,
+    )?;
     let (common, mut matches) = common(first, second);
     if wants_len {
         out.integer(common.len() as i64);
     } else if wants_matches {
         matches.retain(|&(_, _, len)| len >= len_min);
+        keys.meter.each(matches.len(), 7 * REPLY)?;
         out.map(2);
         out.bulk(b"matches");
         out.array(matches.len());
@@ -63,21 +68,40 @@ fn lcs(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     Ok(())
 }
 
-/// The subsequence, and the parts of it, the last one first. Redis chooses the same one of several.
-fn common(first: &[u8], second: &[u8]) -> (Vec<u8>, Vec<Match>) {
-    let width = second.len() + 1;
-    // The length for each pair of beginnings.
-    let mut lens = vec![0_u32; (first.len() + 1) * width];
-    for (row, byte) in first.iter().enumerate() {
-        for (column, other) in second.iter().enumerate() {
-            let at = (row + 1) * width + column + 1;
-            lens[at] = if byte == other {
-                lens[at - width - 1] + 1
-            } else {
-                lens[at - width].max(lens[at - 1])
-            };
+/// For each prefix of `first`, the empty one included, a row with one bit for each byte of `second`. The bit is clear if that byte
+/// makes the common subsequence longer.
+///
+/// H. Hyyrö, "Bit-parallel LCS-length computation revisited", 2004.
+fn rows(first: &[u8], second: &[u8]) -> Vec<u64> {
+    let words = second.len().div_ceil(64);
+    // Where `second` has a byte. Only the bytes of `first` get a mask.
+    let (mut starts, mut masks) = ([None; 256], Vec::new());
+    for &byte in first {
+        starts[usize::from(byte)].get_or_insert_with(|| {
+            masks.resize(masks.len() + words, 0_u64);
+            masks.len() - words
+        });
+    }
+    for (column, &byte) in second.iter().enumerate() {
+        if let Some(start) = starts[usize::from(byte)] {
+            masks[start + column / 64] |= 1 << (column % 64);
         }
     }
+    let mut rows = vec![u64::MAX; (first.len() + 1) * words];
+    for (row, &byte) in first.iter().enumerate() {
+        let (start, mut carry) = (starts[usize::from(byte)].unwrap_or_default(), 0);
+        for (at, mask) in (row * words..).zip(&masks[start..start + words]) {
+            let sum = u128::from(rows[at]) + u128::from(rows[at] & mask) + carry;
+            rows[at + words] = sum as u64 | rows[at] & !mask;
+            carry = sum >> 64;
+        }
+    }
+    rows
+}
+
+/// The subsequence, and the parts of it, the last one first. Redis chooses the same one of several.
+fn common(first: &[u8], second: &[u8]) -> (Vec<u8>, Vec<Match>) {
+    let (rows, words) = (rows(first, second), second.len().div_ceil(64));
     let (mut common, mut matches, mut is_open) = (Vec::new(), Vec::<Match>::new(), false);
     let (mut row, mut column) = (first.len(), second.len());
     while row > 0 && column > 0 {
@@ -91,8 +115,7 @@ fn common(first: &[u8], second: &[u8]) -> (Vec<u8>, Vec<Match>) {
             is_open = true;
         } else {
             is_open = false;
-            let at = row * width + column;
-            if lens[at - width] > lens[at - 1] {
+            if rows[row * words + (column - 1) / 64] >> ((column - 1) % 64) & 1 == 0 {
                 row -= 1;
             } else {
                 column -= 1;
@@ -101,4 +124,26 @@ fn common(first: &[u8], second: &[u8]) -> (Vec<u8>, Vec<Match>) {
     }
     common.reverse();
     (common, matches)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    quickcheck::quickcheck! {
+        fn rows_agree_with_the_table_of_lengths(first: Vec<u8>, second: Vec<u8>) -> bool {
+            // Few letters, and several words in a row.
+            let first: Vec<u8> = first.iter().map(|byte| byte % 5).collect();
+            let second: Vec<u8> = second.iter().flat_map(|byte| [byte % 4, byte >> 6]).collect();
+            let (rows, words) = (rows(&first, &second), second.len().div_ceil(64));
+            let mut lens = vec![0; second.len() + 1];
+            (1..).zip(&first).all(|(row, byte)| {
+                let above = lens.clone();
+                second.iter().enumerate().all(|(at, other)| {
+                    lens[at + 1] = if byte == other { above[at] + 1 } else { above[at + 1].max(lens[at]) };
+                    (rows[row * words + at / 64] >> (at % 64) & 1 == 0) == (lens[at + 1] > lens[at])
+                })
+            })
+        }
+    }
 }

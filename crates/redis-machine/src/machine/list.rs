@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 
 use super::keyspace::Keyspace;
+use super::meter::{CHANGE, Meter, REPLY, VISIT};
+use super::news::classes::LIST;
 use super::packed::Packed;
 use super::strings::range;
 use super::table::{CommandSpec, NONE, ONE, TWO, read, write};
@@ -72,6 +74,10 @@ impl Kind for List {
 }
 
 impl List {
+    pub(super) const fn bytes(&self) -> usize {
+        self.0.bytes()
+    }
+
     fn push(&mut self, is_left: bool, element: &[u8]) {
         self.0.insert(if is_left { 0 } else { self.0.len() }, element);
     }
@@ -94,16 +100,38 @@ impl List {
         }
     }
 
-    /// The places of an element, the first or the last ones first.
-    fn places<'a>(
-        &'a self,
-        element: &'a [u8],
+    /// Up to `count` places of an element among the first or the last `len_max` elements, from that end on.
+    fn places(
+        &self,
+        element: &[u8],
         is_left: bool,
-    ) -> impl Iterator<Item = (usize, usize)> + 'a {
-        let all = self.ends(is_left, usize::MAX).enumerate();
-        let place = move |at: usize| if is_left { at } else { self.0.len() - 1 - at };
-        all.filter(move |(_, found)| *found == element).map(move |(at, _)| (at, place(at)))
+        (count, len_max): (usize, usize),
+        meter: &Meter,
+    ) -> Result<Vec<usize>, Fault> {
+        let mut places = Vec::new();
+        for (at, found) in self.ends(is_left, len_max).enumerate() {
+            meter.charge(VISIT)?;
+            if found.len() != element.len() {
+                continue;
+            }
+            meter.scan(element.len())?;
+            if found == element {
+                places.push(if is_left { at } else { self.0.len() - 1 - at });
+                if places.len() == count {
+                    break;
+                }
+            }
+        }
+        Ok(places)
     }
+}
+
+const fn push_event(is_left: bool) -> &'static str {
+    if is_left { "lpush" } else { "rpush" }
+}
+
+const fn pop_event(is_left: bool) -> &'static str {
+    if is_left { "lpop" } else { "rpop" }
 }
 
 fn llen(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
@@ -119,9 +147,8 @@ fn lrange(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     };
     let range = range(start, end, list.len());
     out.array(range.len());
-    let elements = list.0.iter_from(range.start).take(range.len());
-    elements.for_each(|element| out.bulk(element));
-    Ok(())
+    let mut elements = list.0.iter_from(range.start).take(range.len());
+    elements.try_for_each(|element| keys.meter.bulk(element, out))
 }
 
 fn lindex(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
@@ -129,8 +156,7 @@ fn lindex(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         Some(list) => place(number(args[2])?, list.len()).and_then(|at| list.0.get(at)),
         None => None,
     };
-    out.optional(element);
-    Ok(())
+    keys.meter.optional(element, out)
 }
 
 /// `LPOS key element [RANK rank] [COUNT count] [MAXLEN len]`.
@@ -157,13 +183,14 @@ fn lpos(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let most = if len_max == 0 { usize::MAX } else { len_max };
     let wanted = count.map_or(1, |count| if count == 0 { usize::MAX } else { count });
     let skipped = rank.unsigned_abs() as usize - 1;
-    let found: Vec<usize> = match keys.value::<List>(args[1])? {
+    let places = match keys.value::<List>(args[1])? {
         Some(list) => {
-            let places = list.places(args[2], rank > 0).take_while(|(at, _)| *at < most);
-            places.skip(skipped).take(wanted).map(|(_, place)| place).collect()
+            list.places(args[2], rank > 0, (skipped.saturating_add(wanted), most), &keys.meter)?
         }
         None => Vec::new(),
     };
+    let found = places.get(skipped..).unwrap_or_default();
+    keys.meter.each(found.len(), REPLY)?;
     match (count, found.first()) {
         (Some(_), _) => {
             out.array(found.len());
@@ -189,6 +216,7 @@ fn push(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         args[2..].iter().for_each(|element| list.push(is_left, element));
         list.len()
     })?;
+    keys.notify(LIST, push_event(is_left), args[1]);
     out.integer(len as i64);
     Ok(())
 }
@@ -203,8 +231,8 @@ fn linsert(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         out.integer(0);
         return Ok(());
     };
-    let pivot = list.places(args[3], true).next();
-    let Some((_, place)) = pivot else {
+    let pivot = list.places(args[3], true, (1, usize::MAX), &keys.meter)?;
+    let Some(&place) = pivot.first() else {
         out.integer(-1);
         return Ok(());
     };
@@ -212,6 +240,7 @@ fn linsert(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         list.0.insert(place + usize::from(is_after), args[4]);
         list.len()
     })?;
+    keys.notify(LIST, "linsert", args[1]);
     out.integer(len as i64);
     Ok(())
 }
@@ -245,11 +274,17 @@ pub(super) fn take(
     out: &mut Replies<'_>,
 ) -> Done {
     let list = keys.value::<List>(key)?.into_iter();
-    list.flat_map(|list| list.ends(is_left, count)).for_each(|element| out.bulk(element));
+    let mut elements = list.flat_map(|list| list.ends(is_left, count));
+    elements.try_for_each(|element| keys.meter.bulk(element, out))?;
+    drop(elements);
     keys.change_if(key, |list: &mut List| {
         list.remove_ends(is_left, count);
         ((), count > 0)
-    })
+    })?;
+    if count > 0 {
+        keys.notify_removal(LIST, pop_event(is_left), key);
+    }
+    Ok(())
 }
 
 /// `LMPOP numkeys key ... LEFT|RIGHT [COUNT count]`.
@@ -272,18 +307,21 @@ fn lset(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let len = keys.value::<List>(args[1])?.ok_or("ERR no such key")?.len();
     let at = place(number(args[2])?, len).ok_or(OUT_OF_RANGE)?;
     keys.change_value(args[1], |list: &mut List| list.0.replace(at, args[3]))?;
+    keys.notify(LIST, "lset", args[1]);
     out.ok();
     Ok(())
 }
 
 fn ltrim(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (start, end) = (number(args[2])?, number(args[3])?);
-    if keys.value::<List>(args[1])?.is_some() {
+    if let Some(list) = keys.value::<List>(args[1])? {
+        let kept = range(start, end, list.len());
+        keys.meter.discard(list.len() - kept.len())?;
         keys.change_value(args[1], |list: &mut List| {
-            let kept = range(start, end, list.len());
             list.0.remove_range(kept.end, list.len());
             list.0.remove_range(0, kept.start);
         })?;
+        keys.notify_removal(LIST, "ltrim", args[1]);
     }
     out.ok();
     Ok(())
@@ -293,18 +331,21 @@ fn lrem(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let count = number(args[2])?;
     let most = if count == 0 { usize::MAX } else { count.unsigned_abs() as usize };
     let removed = match keys.value::<List>(args[1])? {
-        Some(_) => keys.change_if(args[1], |list: &mut List| {
-            let places = list.places(args[3], count >= 0).take(most);
-            let mut places: Vec<usize> = places.map(|(_, place)| place).collect();
+        Some(_) => keys.change_metered(args[1], |list: &mut List, meter| {
+            let mut places = list.places(args[3], count >= 0, (most, usize::MAX), meter)?;
             // The last one first, so that the others stay in their places.
             places.sort_unstable_by(|a, b| b.cmp(a));
             for run in places.chunk_by(|later, earlier| later - 1 == *earlier) {
+                meter.charge(CHANGE)?;
                 list.0.remove_range(run[run.len() - 1], run[0] + 1);
             }
-            (places.len(), !places.is_empty())
+            Ok((places.len(), !places.is_empty()))
         })?,
         None => 0,
     };
+    if removed > 0 {
+        keys.notify_removal(LIST, "lrem", args[1]);
+    }
     out.integer(removed as i64);
     Ok(())
 }
@@ -320,7 +361,10 @@ pub(super) fn lmove(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) 
         return Ok(());
     };
     keys.value::<List>(args[2])?;
-    let element = list.ends(from_left, 1).next().unwrap_or_default().to_vec();
+    let element = list.ends(from_left, 1).next().unwrap_or_default();
+    keys.meter.element(CHANGE, element)?;
+    keys.meter.bulk(element, out)?;
+    let element = element.to_vec();
     // A list of one element that is rotated stays, with its deadline. Earlier builds made a new one.
     let is_rotated = args[1] == args[2] && keys.rules() >= TYPES;
     keys.change_value(args[1], |list: &mut List| {
@@ -332,7 +376,8 @@ pub(super) fn lmove(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) 
     if !is_rotated {
         keys.change_value(args[2], |list: &mut List| list.push(to_left, &element))?;
     }
-    out.bulk(&element);
+    keys.notify(LIST, push_event(to_left), args[2]);
+    keys.notify_removal(LIST, pop_event(from_left), args[1]);
     Ok(())
 }
 

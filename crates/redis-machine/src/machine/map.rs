@@ -32,6 +32,10 @@ impl Map {
         self.elements.len()
     }
 
+    pub(super) const fn bytes(&self) -> usize {
+        self.elements.bytes()
+    }
+
     pub(super) const fn weight_bytes(&self) -> usize {
         self.elements.weight_bytes()
     }

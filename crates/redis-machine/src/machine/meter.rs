@@ -7,11 +7,18 @@
 //!
 //! - *Deterministic*: a cost decides whether a script is rolled back, so it is a replicated result, and changing one needs a new cluster
 //!   version. It depends only on the command and on what a snapshot preserves: never on leaf boundaries, sharing, capacity or listeners.
-//! - *Charged first*: memory that the arguments do not bound, in the store or in the reply, is charged before it is allocated.
+//! - *Charged first*: growth of the store and of the reply is charged before it is allocated.
 //! - *Sticky*: after one charge has failed, all further charges of the command fail. The command may stop half-way.
+
+#[cfg(test)]
+mod cases;
+#[cfg(test)]
+mod tests;
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
+use super::keyspace::Keyspace;
+use super::values::Typed;
 use super::{Done, Fault};
 use crate::Replies;
 
@@ -27,6 +34,8 @@ pub(super) const SEARCH: u64 = 12;
 /// The steps of inserting or removing a key or an element.
 pub(super) const CHANGE: u64 = 30;
 
+/// The elements of a range that one step removes.
+const DISCARDED_ELEMENTS: usize = 8;
 /// The bytes that one step compares or combines.
 const SCANNED_BYTES: usize = 64;
 /// The bytes that one step copies or hashes.
@@ -64,9 +73,9 @@ impl Meter {
         std::mem::take(self).used.into_inner()
     }
 
-    /// Whether a charge can fail. If not, there is no need to compute one.
-    pub(super) const fn has_limit(&self) -> bool {
-        self.limit < u64::MAX
+    /// The steps since the start.
+    pub(super) fn used(&self) -> u64 {
+        self.used.load(Relaxed)
     }
 
     /// Charges for work that is about to be done.
@@ -79,6 +88,11 @@ impl Meter {
     /// Charges `steps` for each of `count` elements.
     pub(super) fn each(&self, count: usize, steps: u64) -> Done {
         self.charge(steps.saturating_mul(count as u64))
+    }
+
+    /// Charges for removing neighbouring elements at once, without reading them.
+    pub(super) fn discard(&self, count: usize) -> Done {
+        self.charge((count / DISCARDED_ELEMENTS) as u64)
     }
 
     /// Charges for bytes that are compared or combined.
@@ -114,5 +128,29 @@ impl Meter {
     /// Charges for a string or a null, and writes it to the reply.
     pub(super) fn optional(&self, bytes: Option<&[u8]>, out: &mut Replies<'_>) -> Done {
         self.element(REPLY, bytes.unwrap_or_default()).map(|()| out.optional(bytes))
+    }
+}
+
+impl Keyspace {
+    /// Charges for extending the string of a key to `len` bytes.
+    pub(super) fn charge_growth(&self, key: &[u8], len: usize) -> Done {
+        self.text(key)
+            .map_or(Ok(()), |text| self.meter.grow(len.saturating_sub(text.map_or(0, <[u8]>::len))))
+    }
+
+    /// [`change_if`](Self::change_if) for a change that charges as it goes, and fails only when the budget is exhausted.
+    pub(super) fn change_metered<T: Typed, R>(
+        &mut self,
+        key: &[u8],
+        change: impl FnOnce(&mut T, &Meter) -> Result<(R, bool), Fault>,
+    ) -> Result<R, Fault> {
+        let meter = self.meter.clone();
+        let before = meter.used();
+        let result = self.change_if(key, |value| match change(value, &meter) {
+            Ok((result, is_changed)) => (Ok(result), is_changed),
+            Err(fault) => (Err(fault), false),
+        });
+        self.meter.charge(meter.used() - before)?;
+        result?
     }
 }

@@ -1,15 +1,21 @@
 //! What an entry of the log tells the clients that listen: messages, and events of keys.
 //!
+//! Each command publishes its own events, with the names and in the order of Redis 7.0. A rollback drops those that came after its start.
+//!
 //! It is no part of the state. A node collects it while one of its clients listens, and forgets it with the next entry.
 
 pub(super) mod classes;
+#[cfg(test)]
+mod tests;
 
 use transport::Bytes;
 
 use super::keyspace::Keyspace;
-use super::table::{CommandSpec, NONE, ONE, TWO, write};
-use super::{Args, Done, Ready, TYPES, is};
+use super::table::{CommandSpec, NONE, ONE, write};
+use super::values::Typed;
+use super::{Args, Done, Ready, TYPES};
 use crate::Replies;
+use classes::GENERIC;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
     write("PUBLISH", 3, NONE, publish).since(TYPES),
@@ -65,6 +71,8 @@ pub(super) struct Listening {
 
 /// The reply says nothing about the clients that get the message: it is the same on all nodes.
 fn publish(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    // The message stays in memory until the entry ends. Its cost is the same whether or not this node has subscribers.
+    keys.meter.grow(args[1].len() + args[2].len())?;
     if keys.listening.messages {
         keys.tell(args[0] == b"SPUBLISH", args[1], args[2]);
     }
@@ -72,8 +80,8 @@ fn publish(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     Ok(())
 }
 
-/// A key that a command has changed, and the event if it does not follow from the command.
-pub(super) type Touched = (Box<[u8]>, Option<&'static str>);
+/// A key that a command has changed.
+pub(super) type Touched = Box<[u8]>;
 
 impl Keyspace {
     fn tell(&mut self, is_shard: bool, channel: &[u8], text: &[u8]) {
@@ -81,35 +89,21 @@ impl Keyspace {
         self.listening.news.push(News { entry, is_shard, channel, text });
     }
 
-    /// Takes note of a change, if that matters to anybody.
+    /// Takes note of a change, if clients are blocked.
     pub(super) fn touch(&mut self, key: &[u8]) {
-        if self.listening.events || !self.waits.is_empty() {
-            self.touched.push((key.into(), None));
+        if !self.waits.is_empty() {
+            self.touched.push(key.into());
         }
     }
 
-    /// Takes note of an event of a key that the name of the command does not tell.
-    pub(super) fn touch_as(&mut self, event: &'static str, key: &[u8]) {
-        if self.listening.events || !self.waits.is_empty() {
-            self.touched.push((key.into(), Some(event)));
-        }
-    }
-
-    /// Tells what a command did, and calls up the clients that wait for its keys.
-    pub(super) fn follow_up(&mut self, spec: &CommandSpec, args: Args<'_>) {
+    /// Signals the keys that a command has changed to the clients that are blocked on them.
+    pub(super) fn follow_up(&mut self, spec: &CommandSpec, _: Args<'_>) {
         if self.touched.is_empty() {
             return;
         }
         let mut touched = std::mem::take(&mut self.touched);
         touched.dedup();
-        let is_of_stream = spec.name.starts_with('X');
-        for (key, event) in touched {
-            match event {
-                _ if !self.listening.events => {}
-                Some(event) => self.tell_event(event, &key),
-                None if is_of_stream => {}
-                None => self.tell_change(spec, args, &key),
-            }
+        for key in touched {
             self.signal_ready(spec, &key);
         }
     }
@@ -157,144 +151,36 @@ impl Keyspace {
         result
     }
 
-    /// Tells an event of a key on both of its channels.
+    /// Publishes `expired` or `evicted`, which no command causes.
     pub(super) fn tell_event(&mut self, event: &str, key: &[u8]) {
+        let class = if event == "expired" { classes::EXPIRED } else { classes::EVICTED };
+        self.notify(class, event, key);
+    }
+
+    /// Publishes the removal of elements, and `del` if they were the last ones.
+    pub(super) fn notify_removal(&mut self, class: u16, event: &str, key: &[u8]) {
+        self.notify(class, event, key);
+        if self.listening.events && self.get(key).is_none() {
+            self.notify(GENERIC, "del", key);
+        }
+    }
+
+    /// Publishes `new` for a key that `RENAME` or `COPY` is about to replace. Redis deletes it, and creates it again.
+    pub(super) fn notify_replaced(&mut self, key: &[u8]) {
+        if self.listening.events && self.get(key).is_some() {
+            self.notify(classes::NEW, "new", key);
+        }
+    }
+
+    /// Stores the result of a command, whose name in lower case is the event. An empty result deletes the key.
+    pub(super) fn store<T: Typed>(&mut self, key: &[u8], value: T, class: u16, name: &[u8]) {
+        if value.is_absent() {
+            self.delete(key);
+            return;
+        }
+        self.put_value(key, value, None);
         if self.listening.events {
-            self.tell(false, &[b"__keyspace@0__:", key].concat(), event.as_bytes());
-            self.tell(false, format!("__keyevent@0__:{event}").as_bytes(), key);
+            self.notify(class, &String::from_utf8_lossy(name).to_lowercase(), key);
         }
     }
-
-    /// Tells what a command did to a key.
-    pub(super) fn tell_change(&mut self, spec: &CommandSpec, args: Args<'_>, key: &[u8]) {
-        let is_source = args.get(1).is_some_and(|first| *first == key);
-        let deadline = self.deadline(key);
-        let event = event(spec.name, args, is_source, deadline.flatten().is_some());
-        let is_del = matches!(event, "del" | "expire") || event.ends_with("store");
-        if deadline.is_some() || !is_del {
-            self.tell_event(event, key);
-        }
-        if spec.keys == TWO && matches!(event, "lpop" | "rpop") && args[2] == key {
-            // A list that is rotated.
-            self.tell_event(self::event(spec.name, args, false, false), key);
-        }
-        if deadline.is_none() && event != "rename_from" {
-            self.tell_event("del", key);
-        }
-        if event == "set" && deadline.flatten().is_some() {
-            self.tell_event("expire", key);
-        }
-    }
-}
-
-/// The name that Redis gives the change.
-fn event(
-    command: &'static str,
-    args: Args<'_>,
-    is_source: bool,
-    has_deadline: bool,
-) -> &'static str {
-    let side = |place: usize, left, right| match args.get(place) {
-        Some(word) if is(word, "LEFT") => left,
-        _ => right,
-    };
-    let has = |word| args.iter().any(|argument| is(argument, word));
-    match command {
-        "SET" | "SETEX" | "PSETEX" | "SETNX" | "MSET" | "MSETNX" | "GETSET" | "BITOP" => "set",
-        "INCR" | "DECR" | "INCRBY" | "DECRBY" => "incrby",
-        "DEL" | "UNLINK" | "GETDEL" => "del",
-        "EXPIRE" | "PEXPIRE" | "EXPIREAT" | "PEXPIREAT" => "expire",
-        "GETEX" if has_deadline => "expire",
-        "GETEX" | "PERSIST" => "persist",
-        "LPUSHX" | "LPUSH" => "lpush",
-        "RPUSHX" | "RPUSH" => "rpush",
-        "BLPOP" | "LPOP" => "lpop",
-        "BRPOP" | "RPOP" => "rpop",
-        "LMPOP" | "BLMPOP" => {
-            if has("LEFT") {
-                "lpop"
-            } else {
-                "rpop"
-            }
-        }
-        "LMOVE" | "BLMOVE" if is_source => side(3, "lpop", "rpop"),
-        "LMOVE" | "BLMOVE" => side(4, "lpush", "rpush"),
-        "RPOPLPUSH" | "BRPOPLPUSH" => {
-            if is_source {
-                "rpop"
-            } else {
-                "lpush"
-            }
-        }
-        "RENAME" | "RENAMENX" => {
-            if is_source {
-                "rename_from"
-            } else {
-                "rename_to"
-            }
-        }
-        "HSET" | "HMSET" | "HSETNX" => "hset",
-        "SMOVE" => {
-            if is_source {
-                "srem"
-            } else {
-                "sadd"
-            }
-        }
-        "GEOADD" => "zadd",
-        "GEORADIUS" | "GEORADIUSBYMEMBER" => "georadiusstore",
-        "PFMERGE" => "pfadd",
-        "ZINCRBY" => "zincr",
-        "BZPOPMIN" => "zpopmin",
-        "BZPOPMAX" => "zpopmax",
-        "ZMPOP" | "BZMPOP" => {
-            if has("MIN") {
-                "zpopmin"
-            } else {
-                "zpopmax"
-            }
-        }
-        "BITFIELD" => "setbit",
-        "COPY" => "copy_to",
-        "SORT" => "sortstore",
-        other => lower(other),
-    }
-}
-
-/// The other events have the names of their commands.
-fn lower(command: &'static str) -> &'static str {
-    const NAMES: &[&str] = &[
-        "append",
-        "geosearchstore",
-        "hdel",
-        "hincrby",
-        "hincrbyfloat",
-        "incrbyfloat",
-        "linsert",
-        "lrem",
-        "lset",
-        "ltrim",
-        "pfadd",
-        "restore",
-        "sadd",
-        "sdiffstore",
-        "setbit",
-        "setrange",
-        "sinterstore",
-        "spop",
-        "srem",
-        "sunionstore",
-        "zadd",
-        "zdiffstore",
-        "zinterstore",
-        "zpopmax",
-        "zpopmin",
-        "zrangestore",
-        "zrem",
-        "zremrangebylex",
-        "zremrangebyrank",
-        "zremrangebyscore",
-        "zunionstore",
-    ];
-    NAMES.iter().find(|name| name.eq_ignore_ascii_case(command)).copied().unwrap_or("change")
 }

@@ -50,6 +50,11 @@ impl Packed {
         self.len
     }
 
+    /// The bytes of the elements and of their lengths, however they are divided into leaves.
+    pub(super) const fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// The memory that it needs, nearly.
     pub(super) const fn weight_bytes(&self) -> usize {
         size_of::<Self>() + self.bytes + self.bytes / 2

@@ -1,6 +1,6 @@
 //! The places of keys among the arguments of a command.
 
-use super::{CommandSpec, stream};
+use super::{CommandSpec, is, stream};
 
 /// Commands that say how many keys they have, and where they say so. `EVAL script 2 a b` has its keys after the number.
 const COUNTED: &[(&str, usize)] = &[
@@ -23,6 +23,9 @@ const COUNTED: &[(&str, usize)] = &[
     ("ZUNION", 1),
     ("ZUNIONSTORE", 2),
 ];
+
+/// Commands with an option that names a key.
+const STORING: &[&str] = &["GEORADIUS", "GEORADIUSBYMEMBER", "SORT"];
 
 impl CommandSpec {
     /// The places of the keys in a call, whose name is at 0.
@@ -48,12 +51,37 @@ impl CommandSpec {
         let read = self.name.starts_with("XREAD").then(|| stream::first_key(call)).flatten();
         // As many ids follow.
         let read = read.map(|first| first..first + (len - first) / 2);
-        plain.chain(counted.or(read).unwrap_or_default()).collect()
+        plain.chain(counted.or(read).unwrap_or_default()).chain(self.targets(call)).collect()
     }
 
-    /// Whether a call says how many keys it has.
+    /// The places of the keys behind `STORE` and `STOREDIST`. `SORT` uses only the last one.
+    fn targets(&self, call: &[&[u8]]) -> Vec<usize> {
+        let mut targets = Vec::new();
+        if !STORING.contains(&self.name) {
+            return targets;
+        }
+        let (is_sort, mut at) = (self.name == "SORT", usize::from(self.arity.unsigned_abs()));
+        while at + 1 < call.len() {
+            let word = call[at];
+            at += if is(word, "STORE") || !is_sort && is(word, "STOREDIST") {
+                targets.retain(|_| !is_sort);
+                targets.push(at + 1);
+                2
+            } else if is(word, "LIMIT") {
+                3
+            } else {
+                1 + usize::from(is(word, "BY") || is(word, "GET"))
+            };
+        }
+        targets
+    }
+
+    /// Whether the places of its keys depend on its arguments.
     #[cfg(feature = "server")]
     pub(crate) fn counts_keys(&self) -> bool {
-        COUNTED.iter().any(|(name, _)| *name == self.name) || self.name.starts_with("XREAD")
+        COUNTED.iter().any(|(name, _)| *name == self.name)
+            || self.name.starts_with("XREAD")
+            || STORING.contains(&self.name)
+            || self.name == "SORT_RO"
     }
 }

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::keyspace::Keyspace;
+use super::meter::SEARCH;
 use super::{Fault, number};
 
 /// Elements that may come again have so many bytes together at most.
@@ -31,7 +32,7 @@ pub(super) fn elements<T>(
     get: impl Fn(usize) -> (T, usize),
 ) -> Result<Vec<T>, Fault> {
     if count >= 0 {
-        return Ok(places(keys, count as usize, len)
+        return Ok(places(keys, count as usize, len)?
             .into_iter()
             .map(|place| get(place).0)
             .collect());
@@ -40,6 +41,7 @@ pub(super) fn elements<T>(
     if count.unsigned_abs() > REPEATED_MAX {
         return Err(TOO_MANY);
     }
+    keys.meter.charge(count.unsigned_abs() * SEARCH)?;
     let drawn = (0..count.unsigned_abs()).map(|_| {
         let (element, element_bytes) = get(keys.draw(len));
         bytes += element_bytes;
@@ -51,7 +53,8 @@ pub(super) fn elements<T>(
 const TOO_MANY: Fault = "ERR value is out of range: too many repetitions for one reply";
 
 /// So many different places below `len`, or all, in their order.
-pub(super) fn places(keys: &Keyspace, count: usize, len: usize) -> BTreeSet<usize> {
+pub(super) fn places(keys: &Keyspace, count: usize, len: usize) -> Result<BTreeSet<usize>, Fault> {
+    keys.meter.each(count.min(len), 2 * SEARCH)?;
     let mut places = BTreeSet::new();
     // Robert Floyd's algorithm: one draw for each place.
     for last in len - count.min(len)..len {
@@ -60,5 +63,5 @@ pub(super) fn places(keys: &Keyspace, count: usize, len: usize) -> BTreeSet<usiz
             places.insert(last);
         }
     }
-    places
+    Ok(places)
 }

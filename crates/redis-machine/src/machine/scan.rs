@@ -1,5 +1,6 @@
 //! The arguments and the reply of `SCAN` and its relatives.
 
+use super::meter::{Meter, VISIT};
 use super::{Args, Fault, SYNTAX, glob, is, number};
 use crate::Replies;
 
@@ -12,6 +13,11 @@ pub(super) struct Scan<'a> {
 }
 
 impl<'a> Scan<'a> {
+    /// Looks at all elements.
+    pub(super) const fn all(pattern: &'a [u8]) -> Self {
+        Self { pattern, count: usize::MAX, kind: None }
+    }
+
     /// Reads the options `MATCH` and `COUNT`, and `TYPE` if there are types.
     pub(super) fn new(options: Args<'a>, has_types: bool) -> Result<Self, Fault> {
         let mut scan = Self { pattern: b"*", count: 10, kind: None };
@@ -31,8 +37,21 @@ impl<'a> Scan<'a> {
         if is_odd { Err(SYNTAX) } else { Ok(scan) }
     }
 
-    pub(super) fn matches(&self, name: &[u8]) -> bool {
-        self.pattern == b"*" || glob::matches(self.pattern, name)
+    /// The elements whose names match the pattern.
+    pub(super) fn filter<T>(
+        &self,
+        elements: Vec<T>,
+        name: impl Fn(&T) -> &[u8],
+        meter: &Meter,
+    ) -> Result<Vec<T>, Fault> {
+        meter.each(elements.len(), 2 * VISIT)?;
+        let mut kept = Vec::new();
+        for element in elements {
+            if glob::matches_metered(self.pattern, name(&element), meter)? {
+                kept.push(element);
+            }
+        }
+        Ok(kept)
     }
 }
 

@@ -4,6 +4,8 @@ use std::borrow::Cow;
 
 use super::keyspace::Keyspace;
 use super::map::Map;
+use super::meter::{CHANGE, SEARCH, VISIT};
+use super::news::classes::SET;
 use super::packed::Packed;
 use super::scan::{self, Scan};
 use super::table::{ALL, CommandSpec, NONE, ONE, TWO, read, write};
@@ -107,6 +109,13 @@ impl Kind for Set {
 }
 
 impl Set {
+    pub(super) const fn bytes(&self) -> usize {
+        match self {
+            Self::Integers(integers) => integers.bytes(),
+            Self::Members(members) => members.bytes(),
+        }
+    }
+
     /// Adds a member, and returns whether it is new.
     pub(super) fn insert(&mut self, member: &[u8]) -> bool {
         if let Self::Integers(integers) = self {
@@ -220,8 +229,7 @@ fn smismember(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 fn smembers(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let set = keys.value::<Set>(args[1])?;
     out.set(set.map_or(0, Kind::len));
-    set.iter().flat_map(|set| set.iter()).for_each(|member| out.bulk(&member));
-    Ok(())
+    set.into_iter().flat_map(Set::iter).try_for_each(|member| keys.meter.bulk(&member, out))
 }
 
 /// `SRANDMEMBER key [count]`.
@@ -234,7 +242,7 @@ fn srandmember(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let set = keys.value::<Set>(args[1])?;
     match (count, set) {
         (None, None) => out.null(),
-        (None, Some(set)) => out.bulk(&set.at(keys.draw(set.len()))),
+        (None, Some(set)) => keys.meter.bulk(&set.at(keys.draw(set.len())), out)?,
         (Some(_), None) => out.array(0),
         (Some(count), Some(set)) => {
             let chosen = random::elements(keys, count, set.len(), |place| {
@@ -243,7 +251,7 @@ fn srandmember(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
                 (member, len)
             })?;
             out.array(chosen.len());
-            chosen.iter().for_each(|member| out.bulk(member));
+            chosen.iter().try_for_each(|member| keys.meter.bulk(member, out))?;
         }
     }
     Ok(())
@@ -256,17 +264,16 @@ fn sscan(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         return Ok(());
     };
     let scan = Scan::new(&args[3..], false)?;
-    let (mut found, next) = match set {
+    let (found, next) = match set {
         Set::Integers(_) => (set.iter().collect(), 0),
         Set::Members(members) => {
             let (found, next) = members.scan(cursor, scan.count);
             (found.into_iter().map(|(member, _)| Cow::Borrowed(member)).collect::<Vec<_>>(), next)
         }
     };
-    found.retain(|member| scan.matches(member));
+    let found = scan.filter(found, |member| member, &keys.meter)?;
     scan::reply(next, found.len(), out);
-    found.iter().for_each(|member| out.bulk(member));
-    Ok(())
+    found.iter().try_for_each(|member| keys.meter.bulk(member, out))
 }
 
 fn sadd(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
@@ -274,6 +281,9 @@ fn sadd(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         let new = args[2..].iter().filter(|member| set.insert(member)).count();
         (new, new > 0)
     })?;
+    if new > 0 {
+        keys.notify(SET, "sadd", args[1]);
+    }
     out.integer(new as i64);
     Ok(())
 }
@@ -283,6 +293,9 @@ fn srem(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         let removed = args[2..].iter().filter(|member| set.remove(member)).count();
         (removed, removed > 0)
     })?;
+    if removed > 0 {
+        keys.notify_removal(SET, "srem", args[1]);
+    }
     out.integer(removed as i64);
     Ok(())
 }
@@ -298,7 +311,14 @@ fn smove(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     };
     if is_there && source != target {
         keys.change_value(source, |set: &mut Set| set.remove(member))?;
-        keys.change_if(target, |set: &mut Set| ((), set.insert(member)))?;
+        keys.notify_removal(SET, "srem", source);
+        let is_new = keys.change_if(target, |set: &mut Set| {
+            let is_new = set.insert(member);
+            (is_new, is_new)
+        })?;
+        if is_new {
+            keys.notify(SET, "sadd", target);
+        }
     }
     out.integer(is_there.into());
     Ok(())
@@ -319,11 +339,12 @@ fn spop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         }
         return Ok(());
     };
-    let places = random::places(keys, count.unwrap_or(1), set.len());
+    let places = random::places(keys, count.unwrap_or(1), set.len())?;
+    keys.meter.each(places.len(), SEARCH)?;
     if count.is_some() {
         out.set(places.len());
     }
-    places.iter().for_each(|&place| out.bulk(&set.at(place)));
+    places.iter().try_for_each(|&place| keys.meter.bulk(&set.at(place), out))?;
     keys.change_if(args[1], |set: &mut Set| {
         if places.len() == set.len() {
             *set = Set::default();
@@ -332,74 +353,107 @@ fn spop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
             places.iter().rev().for_each(|&place| set.remove_at(place));
         }
         ((), !places.is_empty())
-    })
+    })?;
+    if !places.is_empty() {
+        keys.notify_removal(SET, "spop", args[1]);
+    }
+    Ok(())
 }
 
 /// `SINTER`, `SUNION` and `SDIFF`.
 fn combined(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let set = combine(keys, args[0], &args[1..])?;
     out.set(set.len());
-    set.iter().for_each(|member| out.bulk(&member));
-    Ok(())
+    set.iter().try_for_each(|member| keys.meter.bulk(&member, out))
 }
 
 /// `SINTERSTORE`, `SUNIONSTORE` and `SDIFFSTORE`.
 fn store(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let set = combine(keys, args[0], &args[2..])?;
     out.integer(set.len() as i64);
-    keys.put_value(args[1], set, None);
+    keys.store(args[1], set, SET, args[0]);
     Ok(())
 }
 
 /// The set that a command with this name makes of others.
 fn combine(keys: &Keyspace, name: &[u8], sources: Args<'_>) -> Result<Set, Fault> {
     if name.starts_with(b"SI") {
-        return intersection(keys, sources, usize::MAX);
+        let mut common = Set::default();
+        intersect(keys, sources, usize::MAX, |member| add(keys, &mut common, member))?;
+        return Ok(common);
     }
     let sets = sources.iter().map(|key| keys.value::<Set>(key));
     let sets: Vec<Option<&Set>> = sets.collect::<Result<_, Fault>>()?;
     let (first, others) =
         sets.split_first().map_or((None, &[][..]), |(first, rest)| (*first, rest));
-    let others = others.iter().flatten();
+    let others: Vec<&Set> = others.iter().flatten().copied().collect();
     if name.starts_with(b"SU") {
         // A large set is shared until members are added. A small one may become one of integers.
         let shared = first.filter(|set| set.len() > INTEGERS_MAX);
         let small = first.filter(|_| shared.is_none());
+        keys.meter.grow(shared.map_or(0, Set::bytes))?;
         let mut union = shared.cloned().unwrap_or_default();
-        for member in small.into_iter().chain(others.copied()).flat_map(Set::iter) {
-            union.insert(&member);
+        for member in small.into_iter().chain(others).flat_map(Set::iter) {
+            add(keys, &mut union, &member)?;
         }
         return Ok(union);
     }
     let mut rest = Set::default();
     for member in first.into_iter().flat_map(Set::iter) {
-        if !others.clone().any(|set| set.contains(&member)) {
-            rest.insert(&member);
+        if all_agree(keys, &others, &member, false)? {
+            add(keys, &mut rest, &member)?;
         }
     }
     Ok(rest)
 }
 
-/// The members that all sets have, `len_max` at most.
-fn intersection(keys: &Keyspace, sources: Args<'_>, len_max: usize) -> Result<Set, Fault> {
-    let sets = sources.iter().map(|key| keys.value::<Set>(key));
-    let sets: Vec<Option<&Set>> = sets.collect::<Result<_, Fault>>()?;
-    let mut common = Set::default();
-    let Some(mut sets) = sets.into_iter().collect::<Option<Vec<&Set>>>() else {
-        return Ok(common);
-    };
-    sets.sort_by_key(|set| set.len());
-    let (smallest, others) =
-        sets.split_first().map_or((None, &[][..]), |(set, rest)| (Some(set), rest));
-    for member in smallest.into_iter().flat_map(|set| set.iter()) {
-        if common.len() == len_max {
-            break;
-        }
-        if others.iter().all(|set| set.contains(&member)) {
-            common.insert(&member);
+/// Adds a member to a result.
+fn add(keys: &Keyspace, set: &mut Set, member: &[u8]) -> Done {
+    keys.meter.insert(CHANGE, member)?;
+    set.insert(member);
+    Ok(())
+}
+
+/// Whether all these sets have a member, if `is_member`, or else whether all lack it.
+fn all_agree(
+    keys: &Keyspace,
+    sets: &[&Set],
+    member: &[u8],
+    is_member: bool,
+) -> Result<bool, Fault> {
+    keys.meter.charge(VISIT)?;
+    for set in sets {
+        keys.meter.element(SEARCH, member)?;
+        if set.contains(member) != is_member {
+            return Ok(false);
         }
     }
-    Ok(common)
+    Ok(true)
+}
+
+/// Passes the members that all sets have to `found`, `len_max` at most, and counts them.
+fn intersect(
+    keys: &Keyspace,
+    sources: Args<'_>,
+    len_max: usize,
+    mut found: impl FnMut(&[u8]) -> Done,
+) -> Result<usize, Fault> {
+    let sets = sources.iter().map(|key| keys.value::<Set>(key));
+    let sets: Vec<Option<&Set>> = sets.collect::<Result<_, Fault>>()?;
+    let mut sets: Vec<&Set> = sets.into_iter().collect::<Option<_>>().unwrap_or_default();
+    sets.sort_by_key(|set| set.len());
+    let Some((smallest, others)) = sets.split_first() else { return Ok(0) };
+    let mut len = 0;
+    for member in smallest.iter() {
+        if len == len_max {
+            break;
+        }
+        if all_agree(keys, others, &member, true)? {
+            found(&member)?;
+            len += 1;
+        }
+    }
+    Ok(len)
 }
 
 /// `SINTERCARD numkeys key ... [LIMIT limit]`.
@@ -419,6 +473,6 @@ fn sintercard(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         }
     }
     let most = if limit == 0 { usize::MAX } else { limit };
-    out.integer(intersection(keys, sources, most)?.len() as i64);
+    out.integer(intersect(keys, sources, most, |_| Ok(()))? as i64);
     Ok(())
 }

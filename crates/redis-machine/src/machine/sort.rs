@@ -6,10 +6,12 @@ use std::cmp::Ordering;
 use super::hash::Hash;
 use super::keyspace::Keyspace;
 use super::list::List;
+use super::meter::{Meter, SEARCH, VISIT};
+use super::news::classes::LIST;
 use super::set::Set;
 use super::table::{CommandSpec, ONE, read, write};
 use super::values::Kind;
-use super::{Args, Done, Fault, STREAMS, SYNTAX, TYPES, is, number};
+use super::{Args, Done, Fault, METERED, STREAMS, SYNTAX, TYPES, is, number};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
@@ -22,7 +24,7 @@ const NOT_NUMBERS: Fault = "ERR One or more scores can't be converted into doubl
 type Text<'a> = Cow<'a, [u8]>;
 
 /// The options of a call.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Order<'a> {
     by: Option<&'a [u8]>,
     /// The patterns of the values to return.
@@ -63,27 +65,35 @@ impl<'a> Order<'a> {
         Ok(order)
     }
 
+    /// A pattern that names one key for all elements means that their order is wanted as it is.
+    fn keeps_order(&self) -> bool {
+        self.by.is_some_and(|by| !by.contains(&b'*'))
+    }
+
     /// Sorts the elements and cuts them to the limit.
     fn apply<'b>(&self, keys: &'b Keyspace, elements: &mut Vec<Text<'b>>) -> Done {
-        // A pattern that names one key for all elements means that their order is wanted as it is.
-        if self.by.is_some_and(|by| !by.contains(&b'*')) {
+        if self.keeps_order() {
             if self.is_descending {
                 elements.reverse();
             }
         } else {
-            let by = |element: &Text<'b>| match self.by {
-                Some(pattern) => look_up(keys, pattern, element),
-                None => Some(element.clone()),
+            let len = elements.len();
+            let by = |element: &Text<'b>| -> Result<_, Fault> {
+                let weight = look_up(keys, self.by.unwrap_or(b"#"), element)?;
+                let weight_len = weight.as_ref().map_or(0, |weight| weight.len());
+                charge_sorting(len, element.len() + weight_len, &keys.meter)?;
+                Ok(weight)
             };
             if self.is_text {
-                let mut weighed: Vec<_> = elements.drain(..).map(|one| (by(&one), one)).collect();
+                let weighed = elements.drain(..).map(|one| Ok((by(&one)?, one)));
+                let mut weighed: Vec<_> = weighed.collect::<Result<_, Fault>>()?;
                 let is_whole = self.target.is_some() || keys.rules() < STREAMS;
                 weighed.sort_by(|a, b| {
                     self.directed(compared(&a.0, is_whole).cmp(&compared(&b.0, is_whole)))
                 });
                 elements.extend(weighed.into_iter().map(|(_, element)| element));
             } else {
-                let weigh = |one: Text<'b>| Ok((by(&one).map_or(Ok(0.0), |by| score(&by))?, one));
+                let weigh = |one: Text<'b>| Ok((by(&one)?.map_or(Ok(0.0), |by| score(&by))?, one));
                 let weighed = elements.drain(..).map(weigh);
                 let mut weighed: Vec<(f64, Text<'b>)> = weighed.collect::<Result<_, Fault>>()?;
                 weighed
@@ -104,6 +114,13 @@ impl<'a> Order<'a> {
     }
 }
 
+/// Charges for the comparisons of one of `len` elements that are sorted, which has so many bytes.
+pub(super) fn charge_sorting(len: usize, bytes: usize, meter: &Meter) -> Done {
+    let comparisons = len.max(2).ilog2() as usize;
+    meter.each(comparisons, VISIT)?;
+    meter.copy(bytes.saturating_mul(comparisons))
+}
+
 /// The part of a text that decides its place. Redis compares texts that it stores whole, and others up to their first zero.
 fn compared<'a>(text: &'a Option<Text<'_>>, is_whole: bool) -> Option<&'a [u8]> {
     let text = text.as_deref()?;
@@ -120,23 +137,29 @@ fn score(text: &[u8]) -> Result<f64, Fault> {
 }
 
 /// The value of a key, or of the field of a hash, whose name a pattern makes of an element. `#` is the element itself.
-fn look_up<'a>(keys: &'a Keyspace, pattern: &[u8], element: &Text<'a>) -> Option<Text<'a>> {
+fn look_up<'a>(
+    keys: &'a Keyspace,
+    pattern: &[u8],
+    element: &Text<'a>,
+) -> Result<Option<Text<'a>>, Fault> {
     if pattern == b"#" {
-        return Some(element.clone());
+        return keys.meter.charge(2 * VISIT).map(|()| Some(element.clone()));
     }
-    let star = pattern.iter().position(|&byte| byte == b'*')?;
+    keys.meter.element(SEARCH, pattern)?;
+    keys.meter.copy(element.len())?;
+    let Some(star) = pattern.iter().position(|&byte| byte == b'*') else { return Ok(None) };
     let (before, after) = (&pattern[..star], &pattern[star + 1..]);
     let arrow = after.windows(2).position(|two| two == b"->").filter(|at| at + 2 < after.len());
     let end = arrow.unwrap_or(after.len());
     let key = [before, element, &after[..end]].concat();
     let value = match arrow {
         Some(arrow) => {
-            let hash = keys.value::<Hash>(&key).ok().flatten()?;
-            hash.get(&after[arrow + 2..])
+            let hash = keys.value::<Hash>(&key).ok().flatten();
+            hash.and_then(|hash| hash.get(&after[arrow + 2..]))
         }
         None => keys.text(&key).ok().flatten(),
     };
-    value.map(Cow::Borrowed)
+    Ok(value.map(Cow::Borrowed))
 }
 
 /// The sorted elements, and the values that are wanted for each.
@@ -149,17 +172,28 @@ fn sorted<'a>(
         Some(entry) => entry.sortable().ok_or(super::WRONG_TYPE)?,
         None => Vec::new(),
     };
-    // A set has no order that a stored list could keep.
-    if order.target.is_some() && keys.value::<Set>(key).is_ok() {
+    keys.meter.each(elements.len(), VISIT)?;
+    // A set has no order that a stored list could keep, or on which a script could rely.
+    let is_set = keys.value::<Set>(key).is_ok();
+    if is_set && order.target.is_some() {
+        let len = elements.len();
+        elements.iter().try_for_each(|element| charge_sorting(len, element.len(), &keys.meter))?;
         elements.sort();
     }
-    order.apply(keys, &mut elements)?;
+    let is_in_script = keys.scripts.is_running && keys.rules() >= METERED;
+    if is_set && is_in_script && order.keeps_order() {
+        Order { by: None, is_text: true, ..order.clone() }.apply(keys, &mut elements)?;
+    } else {
+        order.apply(keys, &mut elements)?;
+    }
     if order.wanted.is_empty() {
         return Ok(elements.into_iter().map(Some).collect());
     }
     let mut values = Vec::new();
     for element in &elements {
-        values.extend(order.wanted.iter().map(|pattern| look_up(keys, pattern, element)));
+        for pattern in &order.wanted {
+            values.push(look_up(keys, pattern, element)?);
+        }
     }
     Ok(values)
 }
@@ -171,8 +205,7 @@ fn sort_ro(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     }
     let values = sorted(keys, args[1], &order)?;
     out.array(values.len());
-    values.iter().for_each(|value| out.optional(value.as_deref()));
-    Ok(())
+    values.iter().try_for_each(|value| keys.meter.optional(value.as_deref(), out))
 }
 
 fn sort(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
@@ -182,9 +215,11 @@ fn sort(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     };
     let mut list = List::default();
     for value in sorted(keys, args[1], &order)? {
-        list.load(&[&value.unwrap_or_default()]);
+        let value = value.unwrap_or_default();
+        keys.meter.insert(SEARCH, &value)?;
+        list.load(&[&value]);
     }
     out.integer(list.len() as i64);
-    keys.put_value(target, list, None);
+    keys.store(target, list, LIST, b"sortstore");
     Ok(())
 }

@@ -2,8 +2,12 @@
 
 use super::float::Float;
 use super::keyspace::Keyspace;
+use super::meter::Meter;
+use super::news::classes::{GENERIC, STRING};
 use super::table::{ALL, CommandSpec, ONE, PAIRS, read, write};
-use super::{Args, Done, Fault, SYNTAX, TOO_LONG, TYPES, VALUE_BYTES_MAX, WRONG_COUNT, is, number};
+use super::{
+    Args, Done, Fault, METERED, SYNTAX, TOO_LONG, TYPES, VALUE_BYTES_MAX, WRONG_COUNT, is, number,
+};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
@@ -36,8 +40,7 @@ pub(super) const NOT_FINITE: Fault = "ERR increment would produce NaN or Infinit
 pub(super) const INVALID_EXPIRY: Fault = "ERR invalid expire time";
 
 fn get(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    out.optional(keys.text(args[1])?);
-    Ok(())
+    keys.meter.optional(keys.text(args[1])?, out)
 }
 
 fn strlen(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
@@ -48,7 +51,7 @@ fn strlen(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 fn mget(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     out.array(args.len() - 1);
     for key in &args[1..] {
-        out.optional(keys.text(key).unwrap_or(None));
+        keys.meter.optional(keys.text(key).unwrap_or(None), out)?;
     }
     Ok(())
 }
@@ -59,8 +62,7 @@ fn getrange(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     // An end before the text means its first byte, unless the start is behind the end.
     let is_reversed = start < 0 && end < 0 && start > end;
     let end = if is_reversed { end } else { end.max(-(text.len() as i64)) };
-    out.bulk(&text[range(start, end, text.len())]);
-    Ok(())
+    keys.meter.bulk(&text[range(start, end, text.len())], out)
 }
 
 /// The elements from `start` to `end`, both included; negative ones count from the end.
@@ -97,20 +99,29 @@ fn set(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         }
     }
     let mut deadline = lifetime.deadline(keys)?;
-    let old = if wants_old { Some(keys.text(key)?.map(<[u8]>::to_vec)) } else { None };
     let is_wanted = must_be.is_none_or(|must| must == keys.get(key).is_some());
+    if wants_old {
+        keys.meter.optional(keys.text(key)?, out)?;
+    } else if is_wanted {
+        out.ok();
+    } else {
+        out.null();
+    }
     if is_wanted {
         if keeps_deadline {
             deadline = keys.deadline(key).flatten();
         }
         keys.put_text(key, value, deadline);
-    }
-    match old {
-        Some(old) => out.optional(old.as_deref()),
-        None if is_wanted => out.ok(),
-        None => out.null(),
+        notify_set(keys, key, lifetime.unit.is_some());
     }
     Ok(())
+}
+
+fn notify_set(keys: &mut Keyspace, key: &[u8], has_lifetime: bool) {
+    keys.notify(STRING, "set", key);
+    if has_lifetime {
+        keys.notify(GENERIC, "expire", key);
+    }
 }
 
 /// The deadline that an option such as `EX 10` means.
@@ -187,6 +198,7 @@ fn setex(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let unit: &[u8] = if is(args[0], "SETEX") { b"EX" } else { b"PX" };
     let deadline = Lifetime::new(unit, args[2]).deadline(keys)?;
     keys.put_text(args[1], args[3], deadline);
+    notify_set(keys, args[1], true);
     out.ok();
     Ok(())
 }
@@ -195,20 +207,22 @@ fn setnx(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let is_absent = keys.get(args[1]).is_none();
     if is_absent {
         keys.put_text(args[1], args[2], None);
+        notify_set(keys, args[1], false);
     }
     out.integer(is_absent.into());
     Ok(())
 }
 
 fn getset(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    out.optional(keys.text(args[1])?);
+    keys.meter.optional(keys.text(args[1])?, out)?;
     keys.put_text(args[1], args[2], None);
+    notify_set(keys, args[1], false);
     Ok(())
 }
 
 fn getdel(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    out.optional(keys.text(args[1])?);
-    keys.remove(args[1]);
+    keys.meter.optional(keys.text(args[1])?, out)?;
+    keys.delete(args[1]);
     Ok(())
 }
 
@@ -232,10 +246,15 @@ fn getex(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         return Ok(());
     };
     let deadline = lifetime.deadline(keys)?;
-    out.bulk(text);
+    keys.meter.bulk(text, out)?;
+    if keys.rules() >= METERED && deadline.is_some_and(|deadline| deadline <= keys.now_ms()) {
+        keys.delete(args[1]);
+        return Ok(());
+    }
     let had_deadline = keys.rules() < TYPES || keys.deadline(args[1]).flatten().is_some();
     if persists && had_deadline || deadline.is_some() {
         keys.set_deadline(args[1], deadline);
+        keys.notify(GENERIC, if persists { "persist" } else { "expire" }, args[1]);
     }
     Ok(())
 }
@@ -253,6 +272,7 @@ fn mset(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     }
     for pair in pairs {
         keys.put_text(pair[0], pair[1], None);
+        notify_set(keys, pair[0], false);
     }
     if only_new {
         out.integer(1);
@@ -270,6 +290,7 @@ fn append(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         text.extend_from_slice(args[2]);
         Ok(text.len())
     })?;
+    keys.notify(STRING, "append", args[1]);
     out.integer(len as i64);
     Ok(())
 }
@@ -279,8 +300,12 @@ fn setrange(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done 
     if args[3].is_empty() {
         return strlen(keys, &args[..2], out);
     }
+    let end = offset.saturating_add(args[3].len());
+    if end <= VALUE_BYTES_MAX {
+        // The argument has paid for its own bytes.
+        keys.charge_growth(args[1], offset)?;
+    }
     let len = keys.change_text(args[1], |text| {
-        let end = offset.saturating_add(args[3].len());
         if end > VALUE_BYTES_MAX {
             return Err(TOO_LONG);
         }
@@ -288,6 +313,7 @@ fn setrange(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done 
         text[offset..end].copy_from_slice(args[3]);
         Ok(text.len())
     })?;
+    keys.notify(STRING, "setrange", args[1]);
     out.integer(len as i64);
     Ok(())
 }
@@ -306,12 +332,14 @@ fn incr(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         *text = sum.to_string().into_bytes();
         Ok(())
     })?;
+    keys.notify(STRING, "incrby", args[1]);
     out.integer(sum);
     Ok(())
 }
 
 fn incrbyfloat(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let old = keys.text(args[1])?;
+    charge_floats(old, args[2], &keys.meter)?;
     let sum = if keys.rules() < TYPES {
         early_float_sum(old, args[2])?
     } else {
@@ -323,7 +351,14 @@ fn incrbyfloat(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Do
     keys.change_text(args[1], |text| {
         *text = sum.into_bytes();
         Ok(())
-    })
+    })?;
+    keys.notify(STRING, "incrbyfloat", args[1]);
+    Ok(())
+}
+
+/// Charges for adding an amount to a number with a point.
+pub(super) fn charge_floats(old: Option<&[u8]>, amount: &[u8], meter: &Meter) -> Done {
+    meter.charge(old.map_or(0, Float::steps) + Float::steps(amount))
 }
 
 /// A number with a point; the inner `None`: it is infinite.

@@ -254,9 +254,6 @@ impl Keyspace {
     /// Counts the lookups of a command whose arity is valid, and charges for its arguments.
     pub(super) fn begin_command(&self, spec: &CommandSpec, call: Args<'_>) -> Done {
         self.count_lookups(spec, call);
-        if !self.meter.has_limit() {
-            return Ok(());
-        }
         self.meter.each((call.len() - 1).max(1), spec.argument_steps)?;
         let bytes = call[1..].iter().map(|argument| argument.len()).sum();
         if spec.grows { self.meter.grow(bytes) } else { self.meter.copy(bytes) }

@@ -149,6 +149,11 @@ macro_rules! kinds {
                 match self { $(Self::$kind(value) => value.sortable()),* }
             }
 
+            /// The size for which a copy is charged. Unlike the weight, it is the same in every build.
+            pub(super) fn bytes(&self) -> usize {
+                match self { $(Self::$kind(value) => value.bytes()),* }
+            }
+
             pub(super) fn weight_bytes(&self) -> usize {
                 match self { $(Self::$kind(value) => value.weight_bytes()),* }
             }

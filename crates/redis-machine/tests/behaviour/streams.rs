@@ -127,7 +127,7 @@ fn a_refused_script_leaves_no_entry_behind() {
     );
     let before = store.text(&["XINFO", "STREAM", "s", "FULL"]);
     let endless = "redis.call('XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', 's', '>')
-        redis.call('XADD', 's', '*', 'a', 'b') while true do end";
+        redis.call('XADD', 's', '*', 'a', 'b') string.rep('x', 1e12)";
     assert!(store.eval(endless).starts_with(REFUSED));
     assert_eq!(store.text(&["XINFO", "STREAM", "s", "FULL"]), before);
 }

@@ -46,7 +46,10 @@ const ARGUMENTS_MAX: usize = 1_024;
 
 fn dump(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     match keys.get(args[1]) {
-        Some(entry) => out.bulk(&payload(entry, keys.wall_ahead_ms())),
+        Some(entry) => {
+            keys.charge_dump(entry)?;
+            out.bulk(&payload(entry, keys.wall_ahead_ms()));
+        }
         None => out.null(),
     }
     Ok(())

@@ -4,6 +4,7 @@
 //! HyperLogLog sketches", 2017.
 
 use super::keyspace::Keyspace;
+use super::news::classes::STRING;
 use super::table::{ALL, CommandSpec, ONE, read, write};
 use super::{Args, Done, Fault, STREAMS};
 use crate::Replies;
@@ -21,6 +22,9 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
 /// The bits of a hash that choose its register, and the others.
 const INDEX_BITS: u32 = 14;
 const REST_BITS: u32 = 64 - INDEX_BITS;
+
+/// The cost of a pass through all registers.
+const PASS_STEPS: u64 = 1_500;
 
 /// The register of an element, and its value.
 fn place(element: &[u8]) -> (usize, u8) {
@@ -48,8 +52,9 @@ fn murmur(bytes: &[u8]) -> u64 {
 
 /// How many different elements have these registers, nearly.
 fn estimate(registers: &[u8]) -> u64 {
-    let mut counts = [0.0; REST_BITS as usize + 2];
-    registers.iter().for_each(|&value| counts[usize::from(value).min(counts.len() - 1)] += 1.0);
+    let mut counts = [0_u32; REST_BITS as usize + 2];
+    registers.iter().for_each(|&value| counts[usize::from(value).min(counts.len() - 1)] += 1);
+    let counts = counts.map(f64::from);
     let all = REGISTERS as f64;
     let [zeros, between @ .., full] = &counts;
     let mut sum = all * tau(1.0 - full / all);
@@ -97,32 +102,54 @@ fn sigma(mut x: f64) -> f64 {
 fn pfadd(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let known = keys.text(args[1])?.map(registers::check).transpose()?;
     let places = args[2..].iter().map(|element| place(element));
-    let is_changed = match known.map(registers::all) {
-        Some(Some(all)) => places.clone().any(|(register, value)| all[register] < value),
-        Some(None) => return Err(DAMAGED),
+    keys.meter.charge(registers::steps(known.unwrap_or_default(), places.len()))?;
+    let is_changed = match known {
+        Some(text) if !registers::is_intact(text) => return Err(DAMAGED),
+        Some(text) => {
+            places.clone().any(|(register, value)| registers::get(text, register) < value)
+        }
         None => true,
     };
     if is_changed {
-        keys.change_text(args[1], |text| {
-            if text.is_empty() {
-                *text = registers::empty();
-            }
-            for (register, value) in places {
-                registers::raise(text, register, value)?;
-            }
-            registers::forget_estimate(text);
-            Ok(())
-        })?;
+        raise(keys, args[1], places, false)?;
     }
     out.integer(is_changed.into());
     Ok(())
 }
 
+/// Raises registers of a key to these values.
+fn raise(
+    keys: &mut Keyspace,
+    key: &[u8],
+    values: impl Iterator<Item = (usize, u8)>,
+    makes_dense: bool,
+) -> Done {
+    let grown_bytes = keys.change_text(key, |text| {
+        let len = text.len();
+        if text.is_empty() {
+            *text = registers::empty();
+        }
+        if makes_dense {
+            registers::make_dense(text)?;
+        }
+        for (register, value) in values {
+            registers::raise(text, register, value)?;
+        }
+        registers::forget_estimate(text);
+        Ok(text.len().saturating_sub(len))
+    })?;
+    keys.notify(STRING, "pfadd", key);
+    // Only the change shows whether a text becomes dense, which takes 12 KiB.
+    keys.meter.grow(grown_bytes)
+}
+
 /// The greatest registers of some keys, and whether one of them is dense.
 fn union(keys: &Keyspace, names: Args<'_>) -> Result<(Vec<u8>, bool), Fault> {
+    keys.meter.charge(PASS_STEPS)?;
     let (mut union, mut is_dense) = (vec![0; REGISTERS], false);
     for name in names {
         let Some(text) = keys.text(name)? else { continue };
+        keys.meter.charge(PASS_STEPS)?;
         let all = registers::all(registers::check(text)?).ok_or(DAMAGED)?;
         is_dense |= registers::is_dense(text);
         union.iter_mut().zip(all).for_each(|(own, other)| *own = other.max(*own));
@@ -146,19 +173,12 @@ fn pfcount(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 
 fn pfmerge(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (union, is_dense) = union(keys, &args[1..])?;
-    keys.change_text(args[1], |text| {
-        if text.is_empty() {
-            *text = registers::empty();
-        }
-        if is_dense {
-            registers::make_dense(text)?;
-        }
-        for (register, &value) in union.iter().enumerate().filter(|(_, value)| **value > 0) {
-            registers::raise(text, register, value)?;
-        }
-        registers::forget_estimate(text);
-        Ok(())
-    })?;
+    let values = union.iter().copied().enumerate().filter(|(_, value)| *value > 0);
+    if !is_dense {
+        let text = keys.text(args[1])?.unwrap_or_default();
+        keys.meter.charge(registers::steps(text, values.clone().count()))?;
+    }
+    raise(keys, args[1], values, is_dense)?;
     out.ok();
     Ok(())
 }

@@ -107,6 +107,43 @@ pub(super) fn all(text: &[u8]) -> Option<Vec<u8>> {
     (all.len() == REGISTERS && rest.is_empty()).then_some(all)
 }
 
+/// The runs of a sparse text, each with the register behind it.
+fn spans(text: &[u8]) -> impl Iterator<Item = (u8, usize)> {
+    let (mut rest, mut end) = (text.get(HEAD..).unwrap_or_default(), 0);
+    std::iter::from_fn(move || {
+        if rest.is_empty() || end > REGISTERS {
+            return None;
+        }
+        // Half a run at the end is a run that is too long.
+        let (span, len) = Span::read(rest).unwrap_or((Span { value: 0, len: REGISTERS + 1 }, 1));
+        (rest, end) = (&rest[len..], end + span.len);
+        Some((span.value, end))
+    })
+}
+
+/// Whether a text that passed [`check`] has all registers, and no more.
+pub(super) fn is_intact(text: &[u8]) -> bool {
+    is_dense(text) || spans(text).last().is_some_and(|(_, end)| end == REGISTERS)
+}
+
+/// One register of an intact text.
+pub(super) fn get(text: &[u8], register: usize) -> u8 {
+    if is_dense(text) {
+        return dense(&text[HEAD..], register);
+    }
+    spans(text).find(|&(_, end)| register < end).map_or(0, |(value, _)| value)
+}
+
+/// The cost of reading and raising `count` registers of a text, which may be empty. In a sparse text each one is a linear search.
+pub(super) fn steps(text: &[u8], count: usize) -> u64 {
+    if is_dense(text) {
+        return count as u64;
+    }
+    // A register adds three bytes at most.
+    let len = (text.len() + 3 * count).min(SPARSE_LEN_MAX).max(text.len()).min(2 * REGISTERS);
+    (count as u64 + 1) * (1 + len as u64 / 8)
+}
+
 fn dense(registers: &[u8], at: usize) -> u8 {
     let (byte, bit) = (at * 6 / 8, at * 6 % 8);
     let next = registers.get(byte + 1).copied().unwrap_or_default();
@@ -214,12 +251,15 @@ mod tests {
                 assert_eq!(raise(&mut sparse, register, value), Ok(is_lower));
                 assert_eq!(raise(&mut full, register, value), Ok(is_lower));
             }
-            all(&sparse).unwrap() == expected && all(&full).unwrap() == expected
+            (0..300).all(|at| [get(&sparse, at), get(&full, at)] == [expected[at]; 2])
+                && all(&sparse).unwrap() == expected
+                && all(&full).unwrap() == expected
         }
 
         fn any_text_is_read_or_refused(text: Vec<u8>, register: u16) -> bool {
             let mut text = [&empty()[..HEAD], &text].concat();
             let is_whole = all(&text).is_some();
+            assert_eq!(is_intact(&text), is_whole);
             let raised = raise(&mut text, usize::from(register) % REGISTERS, 33);
             is_whole == raised.is_ok()
         }

@@ -1,9 +1,10 @@
 //! `XCLAIM` and `XAUTOCLAIM`: a consumer takes over what another one has not acknowledged.
 
 use super::super::keyspace::Keyspace;
+use super::super::meter::{Meter, SEARCH, VISIT};
 use super::super::{Args, Done, Fault, SYNTAX, is, number};
 use super::group::Pending;
-use super::{Id, Stream, groups, wall_ms, write_entry};
+use super::{DELIVERY_STEPS, Id, Stream, groups, notify, wall_ms, write_entry};
 use crate::Replies;
 
 /// How a claim changes a delivery.
@@ -76,7 +77,10 @@ impl Claim {
         consumer: &[u8],
         id: Id,
         now_ms: u64,
-    ) -> Outcome {
+        meter: &Meter,
+    ) -> Result<Outcome, Fault> {
+        meter.element(2 * DELIVERY_STEPS, consumer)?;
+        meter.scan(name.len())?;
         let is_there = stream.entries.get(id).is_some();
         let outcome = stream.change_group(name, |group| {
             let old = group.pending(id);
@@ -97,17 +101,19 @@ impl Claim {
             group.deliver(Pending { id, consumer, delivered_ms, deliveries });
             Outcome::Claimed
         });
-        outcome.unwrap_or(Outcome::Kept)
+        Ok(outcome.unwrap_or(Outcome::Kept))
     }
 
-    fn reply(&self, stream: &Stream, ids: &[Id], out: &mut Replies<'_>) {
+    fn reply(&self, stream: &Stream, ids: &[Id], meter: &Meter, out: &mut Replies<'_>) -> Done {
+        meter.each(ids.len(), SEARCH)?;
         out.array(ids.len());
         for &id in ids {
             match stream.entries.get(id) {
-                Some(entry) if !self.only_ids => write_entry(entry, out),
+                Some(entry) if !self.only_ids => write_entry(entry, meter, out)?,
                 _ => out.bulk(&id.text()),
             }
         }
+        Ok(())
     }
 }
 
@@ -141,18 +147,20 @@ pub(super) fn xclaim(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
         };
     }
     let now_ms = keys.now_ms();
-    let is_new = keys.change_if(key, |stream: &mut Stream| {
+    let is_new = keys.change_metered(key, |stream: &mut Stream, meter| {
         stream.change_group(name, |group| group.last = group.last.max(claim.last));
         let was_there = has_consumer(stream, name, consumer);
-        let mut claimed = ids;
-        claimed.retain(|&id| {
-            matches!(claim.take(stream, name, consumer, id, now_ms), Outcome::Claimed)
-        });
-        claim.reply(stream, &claimed, out);
-        (!was_there && has_consumer(stream, name, consumer), false)
+        let mut claimed = Vec::new();
+        for id in ids {
+            if let Outcome::Claimed = claim.take(stream, name, consumer, id, now_ms, meter)? {
+                claimed.push(id);
+            }
+        }
+        claim.reply(stream, &claimed, meter, out)?;
+        Ok((!was_there && has_consumer(stream, name, consumer), false))
     })?;
     if is_new {
-        keys.touch_as("xgroup-createconsumer", key);
+        notify(keys, "xgroup-createconsumer", key);
     }
     Ok(())
 }
@@ -189,13 +197,14 @@ pub(super) fn xautoclaim(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<
     let now_ms = keys.now_ms();
     let looked_at = group.pending_from(first).take(count.saturating_mul(LOOKS).saturating_add(1));
     let ids: Vec<Id> = looked_at.map(|pending| pending.id).collect();
-    let is_new = keys.change_if(key, |stream: &mut Stream| {
+    keys.meter.each(ids.len(), VISIT)?;
+    let is_new = keys.change_metered(key, |stream: &mut Stream, meter| {
         let was_there = has_consumer(stream, name, consumer);
         let (mut claimed, mut gone, mut next) = (Vec::new(), Vec::new(), 0);
         while next < ids.len().min(count.saturating_mul(LOOKS))
             && claimed.len() + gone.len() < count
         {
-            match claim.take(stream, name, consumer, ids[next], now_ms) {
+            match claim.take(stream, name, consumer, ids[next], now_ms, meter)? {
                 Outcome::Claimed => claimed.push(ids[next]),
                 Outcome::Gone => gone.push(ids[next]),
                 Outcome::Kept => {}
@@ -204,13 +213,13 @@ pub(super) fn xautoclaim(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<
         }
         out.array(3);
         out.bulk(&ids.get(next).copied().unwrap_or_default().text());
-        claim.reply(stream, &claimed, out);
+        claim.reply(stream, &claimed, meter, out)?;
         out.array(gone.len());
         gone.iter().for_each(|id| out.bulk(&id.text()));
-        (!was_there && has_consumer(stream, name, consumer), false)
+        Ok((!was_there && has_consumer(stream, name, consumer), false))
     })?;
     if is_new {
-        keys.touch_as("xgroup-createconsumer", key);
+        notify(keys, "xgroup-createconsumer", key);
     }
     Ok(())
 }

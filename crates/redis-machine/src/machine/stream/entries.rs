@@ -72,6 +72,10 @@ impl Entries {
         self.packed.len()
     }
 
+    pub(super) const fn bytes(&self) -> usize {
+        self.packed.bytes()
+    }
+
     pub(super) const fn weight_bytes(&self) -> usize {
         self.packed.weight_bytes() + self.shapes_bytes
     }

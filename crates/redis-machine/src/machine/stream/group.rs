@@ -91,6 +91,10 @@ impl Group {
         Self { last, entries_read, ..Self::default() }
     }
 
+    pub(super) const fn bytes(&self) -> usize {
+        self.consumers.bytes() + self.pending.bytes() + self.owned.bytes()
+    }
+
     pub(super) const fn weight_bytes(&self) -> usize {
         size_of::<Self>()
             + self.consumers.weight_bytes()

@@ -1,9 +1,10 @@
 //! `XGROUP`, `XACK` and `XPENDING`.
 
 use super::super::keyspace::Keyspace;
-use super::super::{Args, Done, SYNTAX, is, number};
+use super::super::meter::{CHANGE, Meter, REPLY, SEARCH, VISIT};
+use super::super::{Args, Done, METERED, SYNTAX, is, number};
 use super::group::{Group, Pending};
-use super::{Id, Stream, count};
+use super::{Id, Stream, count, notify};
 use crate::Replies;
 
 const HELP: [&str; 17] = [
@@ -131,6 +132,7 @@ pub(super) fn xgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
     }
     let last = || match args[4] {
         b"$" => Ok(stream.map_or(Id::MIN, |stream| stream.last)),
+        b"-" | b"+" if name == "SETID" && keys.rules() >= METERED => Id::first(args[4]),
         id => Id::parse(id, 0),
     };
     match name {
@@ -143,7 +145,7 @@ pub(super) fn xgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
             // Transactions that watch a stream go on, as in Redis.
             let is_first = stream.is_none();
             keys.change_if(key, |stream: &mut Stream| (stream.add_group(group, new), is_first))?;
-            keys.touch_as("xgroup-create", key);
+            notify(keys, "xgroup-create", key);
             out.ok();
         }
         "SETID" => {
@@ -151,13 +153,13 @@ pub(super) fn xgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
             change(keys, key, group, |group| {
                 (group.last, group.entries_read) = (last, options.entries_read);
             })?;
-            keys.touch_as("xgroup-setid", key);
+            notify(keys, "xgroup-setid", key);
             out.ok();
         }
         "DESTROY" => {
             if is_known {
                 keys.change_if(key, |stream: &mut Stream| (stream.remove_group(group), false))?;
-                keys.touch_as("xgroup-destroy", key);
+                notify(keys, "xgroup-destroy", key);
             }
             out.integer(is_known.into());
         }
@@ -167,14 +169,18 @@ pub(super) fn xgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
                 group.consumer(args[4]).is_none() && group.meet(args[4], now_ms).1
             })?;
             if is_new {
-                keys.touch_as("xgroup-createconsumer", key);
+                notify(keys, "xgroup-createconsumer", key);
             }
             out.integer(is_new.into());
         }
         _ => {
+            let known = stream.and_then(|stream| stream.group(group));
+            let pending =
+                known.and_then(|it| Some(it.pending_len_of(it.consumer(args[4])?.number)));
+            keys.meter.each(pending.unwrap_or_default(), CHANGE)?;
             let removed = change(keys, key, group, |group| group.part_from(args[4]))?;
             if removed.is_some() {
-                keys.touch_as("xgroup-delconsumer", key);
+                notify(keys, "xgroup-delconsumer", key);
             }
             out.integer(removed.unwrap_or_default() as i64);
         }
@@ -229,7 +235,7 @@ pub(super) fn xpending(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -
     let (idle_ms, rest) = match &args[3..] {
         [] => {
             if let Some((_, group)) = find(keys, args[1], args[2], out)? {
-                summary(group, out);
+                summary(group, &keys.meter, out)?;
             }
             return Ok(());
         }
@@ -243,23 +249,29 @@ pub(super) fn xpending(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -
     let Some((_, group)) = find(keys, args[1], args[2], out)? else { return Ok(()) };
     let idle = |pending: &Pending| keys.now_ms().saturating_sub(pending.delivered_ms);
     let is_wanted = |pending: &Pending| idle_ms <= 0 || idle(pending) >= idle_ms.unsigned_abs();
-    let found: Vec<Pending> = match consumer.map(|name| group.consumer(name)) {
-        None => {
-            let all = group.pending_from(first).take_while(|it| it.id <= last);
-            all.filter(is_wanted).take(most).collect()
-        }
-        Some(None) => Vec::new(),
-        Some(Some(consumer)) => {
-            let all = group.pending_of(consumer.number, first).take_while(|it| it.id <= last);
-            all.filter(is_wanted).take(most).collect()
-        }
+    let select = |all: &mut dyn Iterator<Item = Pending>, steps| {
+        let looked_at =
+            all.take_while(|it| it.id <= last).map(|it| keys.meter.charge(steps).map(|()| it));
+        let wanted = looked_at.filter(|it| it.as_ref().map_or(true, is_wanted));
+        wanted.take(most).collect::<Result<Vec<_>, _>>()
     };
-    let names = group.names();
+    let (found, names) = match consumer.map(|name| group.consumer(name)) {
+        None => {
+            keys.meter.each(group.consumers_len(), 2 * VISIT)?;
+            (select(&mut group.pending_from(first), VISIT)?, group.names())
+        }
+        Some(None) => Default::default(),
+        Some(Some(consumer)) => (
+            select(&mut group.pending_of(consumer.number, first), SEARCH)?,
+            [(consumer.number, consumer.name)].into(),
+        ),
+    };
+    keys.meter.each(found.len(), 5 * REPLY)?;
     out.array(found.len());
     for pending in found {
         out.array(4);
         out.bulk(&pending.id.text());
-        out.bulk(names.get(&pending.consumer).copied().unwrap_or_default());
+        keys.meter.bulk(names.get(&pending.consumer).copied().unwrap_or_default(), out)?;
         out.integer(idle(&pending) as i64);
         out.integer(pending.deliveries as i64);
     }
@@ -267,23 +279,26 @@ pub(super) fn xpending(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -
 }
 
 /// How many entries are pending, the first and the last one, and how many each consumer has.
-fn summary(group: &Group, out: &mut Replies<'_>) {
+fn summary(group: &Group, meter: &Meter, out: &mut Replies<'_>) -> Done {
     out.array(4);
     out.integer(group.pending_len() as i64);
     let ends = group.pending_from(Id::MIN).next().zip(group.last_pending());
     let Some((first, last)) = ends else {
         out.null();
         out.null();
-        return out.null_array();
+        out.null_array();
+        return Ok(());
     };
     out.bulk(&first.id.text());
     out.bulk(&last.id.text());
+    meter.each(group.consumers_len(), 2 * SEARCH)?;
     let lens = group.consumers().map(|it| (it.name, group.pending_len_of(it.number)));
     let lens: Vec<_> = lens.filter(|(_, len)| *len > 0).collect();
     out.array(lens.len());
     for (name, len) in lens {
         out.array(2);
-        out.bulk(name);
+        meter.bulk(name, out)?;
         out.bulk(len.to_string().as_bytes());
     }
+    Ok(())
 }

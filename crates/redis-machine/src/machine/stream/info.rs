@@ -1,6 +1,7 @@
 //! `XINFO`.
 
 use super::super::keyspace::Keyspace;
+use super::super::meter::{Meter, REPLY, SEARCH};
 use super::super::values::Kind;
 use super::super::{Args, Done, is};
 use super::entries::BLOCK_LEN;
@@ -26,6 +27,9 @@ const SUBCOMMANDS: [(&str, i8); 4] = [("CONSUMERS", 4), ("GROUPS", 3), ("HELP", 
 /// `FULL` shows so many entries of each kind, unless it says another number.
 const SHOWN: usize = 10;
 
+/// The cost of describing a stream, a group or a consumer.
+const SUMMARY_STEPS: u64 = 2 * SEARCH + 10 * REPLY;
+
 pub(super) fn xinfo(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let Some(name) = subcommand(args, &SUBCOMMANDS, out) else { return Ok(()) };
     if name == "HELP" {
@@ -35,9 +39,9 @@ pub(super) fn xinfo(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> D
     let stream = keys.value::<Stream>(args[2])?.ok_or("ERR no such key")?;
     match name {
         "STREAM" => return info(keys, stream, args, out),
-        "GROUPS" => groups(stream, out),
+        "GROUPS" => groups(stream, &keys.meter, out)?,
         _ => match stream.group(args[3]) {
-            Some(group) => consumers(keys, group, out),
+            Some(group) => consumers(keys, group, out)?,
             None => {
                 let (key, group) =
                     (String::from_utf8_lossy(args[2]), String::from_utf8_lossy(args[3]));
@@ -82,6 +86,7 @@ fn info(keys: &Keyspace, stream: &Stream, args: Args<'_>, out: &mut Replies<'_>)
             return Ok(());
         }
     };
+    keys.meter.charge(SUMMARY_STEPS)?;
     // A count of the blocks would take long.
     let blocks = stream.len().div_ceil(BLOCK_LEN);
     out.map(if shown.is_some() { 9 } else { 10 });
@@ -99,7 +104,7 @@ fn info(keys: &Keyspace, stream: &Stream, args: Args<'_>, out: &mut Replies<'_>)
         {
             word(name, out);
             match entry {
-                Some(entry) => write_entry(entry, out),
+                Some(entry) => write_entry(entry, &keys.meter, out)?,
                 None => out.null(),
             }
         }
@@ -109,11 +114,11 @@ fn info(keys: &Keyspace, stream: &Stream, args: Args<'_>, out: &mut Replies<'_>)
     let shown = if shown == 0 { usize::MAX } else { shown };
     word("entries", out);
     out.array(shown.min(stream.len()));
-    stream.entries.iter_from(0).take(shown).for_each(|entry| write_entry(entry, out));
+    let mut entries = stream.entries.iter_from(0).take(shown);
+    entries.try_for_each(|entry| write_entry(entry, &keys.meter, out))?;
     word("groups", out);
     out.array(stream.groups().len());
-    stream.groups().for_each(|(name, group)| whole_group(keys, stream, name, group, shown, out));
-    Ok(())
+    stream.groups().try_for_each(|(name, group)| whole_group(keys, stream, name, group, shown, out))
 }
 
 fn whole_group(
@@ -123,11 +128,14 @@ fn whole_group(
     group: &Group,
     shown: usize,
     out: &mut Replies<'_>,
-) {
+) -> Done {
+    let meter = &keys.meter;
+    meter.each(1 + group.consumers_len(), SUMMARY_STEPS)?;
+    meter.each(shown.min(group.pending_len()), 5 * REPLY)?;
     let wall = |time_ms: u64| time_ms.saturating_add_signed(keys.wall_ahead_ms()) as i64;
     out.map(7);
     word("name", out);
-    out.bulk(name);
+    meter.bulk(name, out)?;
     id("last-delivered-id", group.last, out);
     perhaps("entries-read", group.entries_read, out);
     perhaps("lag", stream.lag(group), out);
@@ -138,7 +146,7 @@ fn whole_group(
     for pending in group.pending_from(Id::MIN).take(shown) {
         out.array(4);
         out.bulk(&pending.id.text());
-        out.bulk(names.get(&pending.consumer).copied().unwrap_or_default());
+        meter.bulk(names.get(&pending.consumer).copied().unwrap_or_default(), out)?;
         out.integer(wall(pending.delivered_ms));
         out.integer(pending.deliveries as i64);
     }
@@ -148,11 +156,12 @@ fn whole_group(
         let len = group.pending_len_of(consumer.number);
         out.map(4);
         word("name", out);
-        out.bulk(consumer.name);
+        keys.meter.bulk(consumer.name, out)?;
         word("seen-time", out);
         out.integer(wall(consumer.seen_ms));
         integer("pel-count", len, out);
         word("pending", out);
+        meter.each(shown.min(len), SEARCH + 4 * REPLY)?;
         out.array(shown.min(len));
         for pending in group.pending_of(consumer.number, Id::MIN).take(shown) {
             out.array(3);
@@ -161,29 +170,34 @@ fn whole_group(
             out.integer(pending.deliveries as i64);
         }
     }
+    Ok(())
 }
 
-fn groups(stream: &Stream, out: &mut Replies<'_>) {
+fn groups(stream: &Stream, meter: &Meter, out: &mut Replies<'_>) -> Done {
+    meter.each(stream.groups().len(), SUMMARY_STEPS)?;
     out.array(stream.groups().len());
     for (name, group) in stream.groups() {
         out.map(6);
         word("name", out);
-        out.bulk(name);
+        meter.bulk(name, out)?;
         integer("consumers", group.consumers_len(), out);
         integer("pending", group.pending_len(), out);
         id("last-delivered-id", group.last, out);
         perhaps("entries-read", group.entries_read, out);
         perhaps("lag", stream.lag(group), out);
     }
+    Ok(())
 }
 
-fn consumers(keys: &Keyspace, group: &Group, out: &mut Replies<'_>) {
+fn consumers(keys: &Keyspace, group: &Group, out: &mut Replies<'_>) -> Done {
+    keys.meter.each(group.consumers_len(), SUMMARY_STEPS)?;
     out.array(group.consumers_len());
     for consumer in group.consumers() {
         out.map(3);
         word("name", out);
-        out.bulk(consumer.name);
+        keys.meter.bulk(consumer.name, out)?;
         integer("pending", group.pending_len_of(consumer.number), out);
         integer("idle", keys.now_ms().saturating_sub(consumer.seen_ms) as usize, out);
     }
+    Ok(())
 }

@@ -18,6 +18,8 @@
 //! wall clock makes no entry idle.
 
 use super::keyspace::Keyspace;
+use super::meter::{CHANGE, Meter, REPLY, SEARCH, VISIT};
+use super::news::classes::STREAM;
 use super::table::{CommandSpec, NONE, ONE, SECOND, read as reader, write};
 use super::values::Kind;
 use super::{Args, Done, Fault, STREAMS, SYNTAX, is, number};
@@ -44,7 +46,7 @@ use trim::Trim;
 pub(super) use value::{Requests, Stream};
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    write("XACK", -4, ONE, groups::xack).since(STREAMS),
+    write("XACK", -4, ONE, groups::xack).since(STREAMS).costing(2 * CHANGE),
     write("XADD", -5, ONE, xadd).growing().since(STREAMS),
     write("XAUTOCLAIM", -6, ONE, claim::xautoclaim).since(STREAMS),
     write("XCLAIM", -6, ONE, claim::xclaim).since(STREAMS),
@@ -63,6 +65,24 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
 
 const SMALLER_THAN_TOP: Fault =
     "ERR The ID specified in XADD is equal or smaller than the target stream top item";
+
+/// The cost of recording that an entry is pending.
+const DELIVERY_STEPS: u64 = 2 * CHANGE;
+/// What a group without consumers counts for in the size of its stream.
+const GROUP_BYTES: usize = 256;
+
+impl Stream {
+    pub(super) fn bytes(&self) -> usize {
+        let groups = self.groups().map(|(name, group)| GROUP_BYTES + name.len() + group.bytes());
+        self.entries.bytes() + groups.sum::<usize>()
+    }
+}
+
+/// Publishes an event. The key counts as touched even if its revision stays, so that blocked readers hear of a destroyed group.
+fn notify(keys: &mut Keyspace, event: &str, key: &[u8]) {
+    keys.touch(key);
+    keys.notify(STREAM, event, key);
+}
 
 /// The time of wall clocks, as the log says it.
 fn wall_ms(keys: &Keyspace) -> u64 {
@@ -146,9 +166,10 @@ fn xadd(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         stream.push(id, fields);
         trim.map_or(0, |trim| trim.apply(stream))
     })?;
-    keys.touch_as("xadd", args[1]);
+    keys.meter.each(removed, VISIT)?;
+    notify(keys, "xadd", args[1]);
     if removed > 0 {
-        keys.touch_as("xtrim", args[1]);
+        notify(keys, "xtrim", args[1]);
     }
     out.bulk(&id.text());
     Ok(())
@@ -166,8 +187,9 @@ fn xtrim(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         let removed = trim.apply(stream);
         (removed, removed > 0)
     })?;
+    keys.meter.each(removed.unwrap_or_default(), VISIT)?;
     if removed.is_some_and(|removed| removed > 0) {
-        keys.touch_as("xtrim", args[1]);
+        notify(keys, "xtrim", args[1]);
     }
     out.integer(removed.unwrap_or_default() as i64);
     Ok(())
@@ -202,7 +224,7 @@ fn xdel(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         (removed, removed > 0)
     })?;
     if removed > 0 {
-        keys.touch_as("xdel", args[1]);
+        notify(keys, "xdel", args[1]);
     }
     out.integer(removed);
     Ok(())
@@ -240,23 +262,24 @@ fn xrange(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let end = last.next().map_or(entries.len(), |next| entries.place(next)).max(start);
     let len = most.min(end - start);
     out.array(len);
+    let write = |entry| write_entry(entry, &keys.meter, out);
     if is_reversed {
-        entries.iter_back(end).take(len).for_each(|entry| write_entry(entry, out));
+        entries.iter_back(end).take(len).try_for_each(write)
     } else {
-        entries.iter_from(start).take(len).for_each(|entry| write_entry(entry, out));
+        entries.iter_from(start).take(len).try_for_each(write)
     }
-    Ok(())
 }
 
 /// An entry as an array of its id and its fields.
-fn write_entry(entry: Entry<'_>, out: &mut Replies<'_>) {
+fn write_entry(entry: Entry<'_>, meter: &Meter, out: &mut Replies<'_>) -> Done {
+    meter.charge(SEARCH + REPLY)?;
     out.array(2);
     out.bulk(&entry.id.text());
     out.array(2 * entry.fields().count());
-    for (name, value) in entry.fields() {
-        out.bulk(name);
-        out.bulk(value);
-    }
+    entry.fields().try_for_each(|(name, value)| {
+        meter.bulk(name, out)?;
+        meter.bulk(value, out)
+    })
 }
 
 /// `XSETID key id [ENTRIESADDED count] [MAXDELETEDID id]`.
@@ -301,7 +324,7 @@ fn xsetid(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         stream.deleted = deleted.unwrap_or(stream.deleted);
         ((), false)
     })?;
-    keys.touch_as("xsetid", args[1]);
+    notify(keys, "xsetid", args[1]);
     out.ok();
     Ok(())
 }

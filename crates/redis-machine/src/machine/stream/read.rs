@@ -5,9 +5,10 @@
 pub(super) mod waiting;
 
 use super::super::keyspace::Keyspace;
+use super::super::meter::{Meter, SEARCH};
 use super::super::{Args, Done, Fault, SYNTAX, is, number};
 use super::group::Pending;
-use super::{Id, Stream, count, write_entry};
+use super::{DELIVERY_STEPS, Id, Stream, count, notify, write_entry};
 use crate::Replies;
 
 /// The arguments of both commands.
@@ -146,7 +147,8 @@ pub(super) fn xread(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> D
         out.bulk(key);
         let len = query.count().min(stream.entries.len() - place);
         out.array(len);
-        stream.entries.iter_from(place).take(len).for_each(|entry| write_entry(entry, out));
+        let mut entries = stream.entries.iter_from(place).take(len);
+        entries.try_for_each(|entry| write_entry(entry, &keys.meter, out))?;
     }
     Ok(())
 }
@@ -208,18 +210,19 @@ pub(super) fn xreadgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<
     for (key, wanted) in found {
         out.pair_of_map();
         out.bulk(key);
-        let is_new = keys.change_if(key, |stream: &mut Stream| {
+        let is_new = keys.change_metered(key, |stream: &mut Stream, meter| {
+            meter.insert(SEARCH, consumer)?;
             let (number, is_new) = stream
                 .change_group(group, |group| group.meet(consumer, now_ms))
                 .unwrap_or_default();
             match wanted {
-                Wanted::New => deliver(stream, &query, number, now_ms, out),
-                Wanted::Old(after) => repeat(stream, &query, number, after, now_ms, out),
+                Wanted::New => deliver(stream, &query, number, now_ms, meter, out)?,
+                Wanted::Old(after) => repeat(stream, &query, number, after, now_ms, meter, out)?,
             }
-            (is_new, false)
+            Ok((is_new, false))
         })?;
         if is_new {
-            keys.touch_as("xgroup-createconsumer", key);
+            notify(keys, "xgroup-createconsumer", key);
         }
     }
     Ok(())
@@ -236,17 +239,19 @@ fn deliver(
     query: &Query<'_>,
     consumer: u64,
     now_ms: u64,
+    meter: &Meter,
     out: &mut Replies<'_>,
-) {
+) -> Done {
     let name = query.group.unwrap_or_default().0;
-    let Some(group) = stream.group(name) else { return };
+    let Some(group) = stream.group(name) else { return Ok(()) };
     let (mut last, mut read) = (group.last, group.entries_read);
     let place = last.next().map_or(stream.entries.len(), |next| stream.entries.place(next));
     let len = query.count().min(stream.entries.len() - place);
+    meter.each(len, if query.no_ack { SEARCH } else { DELIVERY_STEPS })?;
     let mut ids = Vec::with_capacity(len);
     out.array(len);
     for entry in stream.entries.iter_from(place).take(len) {
-        write_entry(entry, out);
+        write_entry(entry, meter, out)?;
         last = entry.id;
         read = match read {
             Some(read) if !stream.has_gaps_from(last) => Some(read + 1),
@@ -262,6 +267,7 @@ fn deliver(
             }
         }
     });
+    Ok(())
 }
 
 /// Gives a consumer again what it has not acknowledged.
@@ -271,17 +277,19 @@ fn repeat(
     consumer: u64,
     after: Id,
     now_ms: u64,
+    meter: &Meter,
     out: &mut Replies<'_>,
-) {
+) -> Done {
     let name = query.group.unwrap_or_default().0;
-    let Some(group) = stream.group(name) else { return };
+    let Some(group) = stream.group(name) else { return Ok(()) };
     let pending = after.next().map(|first| group.pending_of(consumer, first));
     let pending: Vec<Pending> = pending.into_iter().flatten().take(query.count()).collect();
+    meter.each(pending.len(), DELIVERY_STEPS)?;
     out.array(pending.len());
     let mut delivered = Vec::new();
     for old in pending {
         if let Some(entry) = stream.entries.get(old.id) {
-            write_entry(entry, out);
+            write_entry(entry, meter, out)?;
             delivered.push(Pending { delivered_ms: now_ms, deliveries: old.deliveries + 1, ..old });
         } else {
             out.array(2);
@@ -290,4 +298,5 @@ fn repeat(
         }
     }
     stream.change_group(name, |group| delivered.into_iter().for_each(|it| group.deliver(it)));
+    Ok(())
 }

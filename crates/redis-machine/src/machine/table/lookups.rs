@@ -14,6 +14,10 @@ impl Keyspace {
         let count_from = |first: usize| {
             spec.keys_of(call).into_iter().skip(first).for_each(|place| count(call[place]));
         };
+        if spec.name.starts_with("XREAD") {
+            // Redis looks each stream up once to check its ID, and once to read it.
+            return (0..2).for_each(|_| count_from(0));
+        }
         if spec.access() == Access::Read {
             return match spec.name {
                 "MEMORY" | "WATCH" => {}
@@ -21,11 +25,13 @@ impl Keyspace {
                 _ => count_from(0),
             };
         }
+        let has = |first: usize, word| call[first..].iter().any(|option| is(option, word));
         match spec.name {
-            "SET" if call[3..].iter().any(|option| is(option, "GET")) => count(call[1]),
+            "SET" if has(3, "GET") => count(call[1]),
+            "BITFIELD" if !has(2, "SET") && !has(2, "INCRBY") => count(call[1]),
             "COPY" | "GEORADIUS" | "GEORADIUSBYMEMBER" | "GETDEL" | "GETEX" | "GETSET" | "SORT"
             | "XACK" | "XAUTOCLAIM" | "XCLAIM" => count(call[1]),
-            "PFMERGE" | "XREADGROUP" => count_from(0),
+            "PFMERGE" => count_from(0),
             name if name == "BITOP" || name.ends_with("STORE") => count_from(1),
             _ => {}
         }

@@ -3,7 +3,10 @@
 use std::borrow::Cow;
 
 use super::super::keyspace::Keyspace;
+use super::super::meter::{Meter, SEARCH, VISIT};
+use super::super::news::classes::ZSET;
 use super::super::set::Set;
+use super::super::sort::charge_sorting;
 use super::super::values::Kind as _;
 use super::super::{Args, Done, Fault, SYNTAX, is, number};
 use super::{SortedSet, score, scored};
@@ -12,8 +15,8 @@ use crate::Replies;
 /// `ZUNION`, `ZINTER` and `ZDIFF`.
 pub(super) fn reply(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     if let Some(call) = Call::read(keys, args, 1, out)? {
-        let set = call.combine();
-        scored(set.range(0..set.len(), false), call.options.with_scores, out);
+        let set = call.combine()?;
+        scored(set.range(0..set.len(), false), call.options.with_scores, &keys.meter, out)?;
     }
     Ok(())
 }
@@ -21,16 +24,17 @@ pub(super) fn reply(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> D
 /// `ZUNIONSTORE`, `ZINTERSTORE` and `ZDIFFSTORE`.
 pub(super) fn store(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     if let Some(call) = Call::read(keys, args, 2, out)? {
-        let set = call.combine();
+        let set = call.combine()?;
         out.integer(set.len() as i64);
-        keys.put_value(args[1], set, None);
+        keys.store(args[1], set, ZSET, args[0]);
     }
     Ok(())
 }
 
 pub(super) fn zintercard(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     if let Some(call) = Call::read(keys, args, 1, out)? {
-        out.integer(call.common().take(call.options.limit).count() as i64);
+        let mut common = call.common().take(call.options.limit);
+        out.integer(common.try_fold(0, |count, member| member.map(|_| count + 1))?);
     }
     Ok(())
 }
@@ -41,6 +45,7 @@ struct Call<'a> {
     /// The sets and their weights. Those of a union and of an intersection begin with the smallest one.
     sources: Vec<(Source<'a>, f64)>,
     options: Options,
+    meter: &'a Meter,
 }
 
 /// What stands behind the keys.
@@ -84,25 +89,32 @@ impl<'a> Call<'a> {
         if !args[0].starts_with(b"ZDIFF") {
             sources.sort_by_key(|(source, _)| source.len());
         }
-        Ok(Some(Self { name: args[0], sources, options }))
+        Ok(Some(Self { name: args[0], sources, options, meter: &keys.meter }))
     }
 
-    fn combine(&self) -> SortedSet {
+    fn combine(&self) -> Result<SortedSet, Fault> {
         let mut members: Vec<Scored<'_>> = match self.name.get(1) {
             Some(b'U') => self.union(),
             Some(b'I') => self.common().collect(),
             _ => self.difference().collect(),
-        };
+        }?;
+        let len = members.len();
+        members.iter().try_for_each(|(member, _)| charge_sorting(len, member.len(), self.meter))?;
         // Members that come in their order fill the memory better.
         members.sort_unstable_by(|a, b| a.1.total_cmp(&b.1).then_with(|| a.0.cmp(&b.0)));
         let mut set = SortedSet::default();
-        members.iter().for_each(|(member, score)| set.insert(member, *score));
-        set
+        members.iter().try_for_each(|(member, score)| set.add(member, *score, self.meter))?;
+        Ok(set)
     }
 
-    fn union(&self) -> Vec<Scored<'a>> {
-        let members = self.sources.iter().flat_map(|&source| weighted(source));
-        let mut all: Vec<Scored<'a>> = members.collect();
+    fn union(&self) -> Result<Vec<Scored<'a>>, Fault> {
+        let len = self.sources.iter().map(|(source, _)| source.len()).sum();
+        let mut all: Vec<Scored<'a>> = Vec::new();
+        for member in self.sources.iter().flat_map(|&source| weighted(source)) {
+            self.meter.charge(SEARCH)?;
+            charge_sorting(len, member.0.len(), self.meter)?;
+            all.push(member);
+        }
         // The scores of one member keep the order of the sets: another one can have another sum.
         all.sort_by(|a, b| a.0.cmp(&b.0));
         all.dedup_by(|next, kept| {
@@ -112,26 +124,42 @@ impl<'a> Call<'a> {
             }
             is_same
         });
-        all
+        Ok(all)
     }
 
     /// The members that all sets have.
-    fn common(&self) -> impl Iterator<Item = Scored<'a>> {
+    fn common(&self) -> impl Iterator<Item = Result<Scored<'a>, Fault>> {
         let others = self.sources.get(1..).unwrap_or_default();
         let members = self.sources.first().into_iter().flat_map(|&first| weighted(first));
-        members.filter_map(|(member, score)| {
-            let score = others.iter().try_fold(score, |sum, (other, weight)| {
-                Some((self.options.aggregate)(sum, weight * other.score(&member)?))
-            });
-            Some((member, score?))
-        })
+        let aggregate = move |(member, mut sum): Scored<'a>| {
+            self.meter.charge(VISIT)?;
+            for &(other, weight) in others {
+                let Some(score) = self.score(other, &member)? else { return Ok(None) };
+                sum = (self.options.aggregate)(sum, weight * score);
+            }
+            Ok(Some((member, sum)))
+        };
+        members.map(aggregate).filter_map(Result::transpose)
     }
 
     /// The members that the first set alone has.
-    fn difference(&self) -> impl Iterator<Item = Scored<'a>> {
-        let members = self.sources.first().into_iter().flat_map(|(first, _)| first.iter());
+    fn difference(&self) -> impl Iterator<Item = Result<Scored<'a>, Fault>> {
         let others = self.sources.get(1..).unwrap_or_default();
-        members.filter(|(member, _)| others.iter().all(|(other, _)| other.score(member).is_none()))
+        let members = self.sources.first().into_iter().flat_map(|(first, _)| first.iter());
+        let keep = move |member: Scored<'a>| {
+            self.meter.charge(VISIT)?;
+            for &(other, _) in others {
+                if self.score(other, &member.0)?.is_some() {
+                    return Ok(None);
+                }
+            }
+            Ok(Some(member))
+        };
+        members.map(keep).filter_map(Result::transpose)
+    }
+
+    fn score(&self, source: Source<'_>, member: &[u8]) -> Result<Option<f64>, Fault> {
+        self.meter.element(SEARCH, member).map(|()| source.score(member))
     }
 }
 

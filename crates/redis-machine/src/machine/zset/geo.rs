@@ -1,12 +1,20 @@
 //! Places: sorted sets whose scores are geohashes.
 
 use super::super::keyspace::Keyspace;
+use super::super::meter::{Meter, SEARCH};
+use super::super::news::classes::ZSET;
+use super::super::sort::charge_sorting;
 use super::super::{Args, Done, Fault, SYNTAX, is, number};
 use super::geohash::{Place, Shape};
 use super::{NOT_A_FLOAT, Rule, SortedSet, put, score};
 use crate::Replies;
 
 const NO_MEMBER: Fault = "ERR could not decode requested zset member";
+
+/// The cost of computing a distance.
+const DISTANCE_STEPS: u64 = 8;
+/// The cost of printing a distance or a coordinate.
+const NUMBER_STEPS: u64 = 20;
 
 fn place(longitude: &[u8], latitude: &[u8]) -> Result<Place, String> {
     let degrees = score::parse(longitude).zip(score::parse(latitude)).ok_or(NOT_A_FLOAT)?;
@@ -276,30 +284,35 @@ impl<'a> Search<'a> {
         }
     }
 
-    fn run<'b>(&self, set: Option<&'b SortedSet>) -> Vec<Found<'b>> {
+    fn run<'b>(&self, set: Option<&'b SortedSet>, meter: &Meter) -> Result<Vec<Found<'b>>, Fault> {
         let mut found = Vec::new();
         let (Some(set), Some(middle), Some((shape, _))) = (set, self.middle, self.shape) else {
-            return found;
+            return Ok(found);
         };
         let most = self.count.unwrap_or(usize::MAX);
         let enough = if self.takes_any { most } else { usize::MAX };
         for (first, end) in shape.scores(middle) {
-            let ranks = set.below(first, false)..set.below(end, false);
-            let near = set.range(ranks, false).filter_map(|(member, score)| {
-                let metres = shape.distance(middle, Place::from_score(score))?;
-                Some(Found { member, metres, score })
-            });
-            found.extend(near.take(enough - found.len()));
+            meter.charge(2 * SEARCH)?;
+            for (member, score) in set.range(set.below(first, false)..set.below(end, false), false)
+            {
+                if found.len() == enough {
+                    break;
+                }
+                meter.charge(DISTANCE_STEPS)?;
+                let metres = shape.distance(middle, Place::from_score(score));
+                found.extend(metres.map(|metres| Found { member, metres, score }));
+            }
         }
         let sorts = self.order != Order::Any || self.count.is_some() && !self.takes_any;
         if sorts {
+            found.iter().try_for_each(|_| charge_sorting(found.len(), 0, meter))?;
             found.sort_by(|a, b| match self.order {
                 Order::Farthest => b.metres.total_cmp(&a.metres),
                 _ => a.metres.total_cmp(&b.metres),
             });
         }
         found.truncate(most);
-        found
+        Ok(found)
     }
 }
 
@@ -316,7 +329,7 @@ fn circle(radius: &[u8], word: &[u8]) -> Result<(Shape, f64), Fault> {
 pub(super) fn search(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let set = keys.value::<SortedSet>(args[1])?;
     match Search::read(args, set) {
-        Ok(search) => reply(&search, set, out),
+        Ok(search) => reply(&search, set, &keys.meter, out)?,
         Err(text) => out.error(&text),
     }
     Ok(())
@@ -334,30 +347,36 @@ pub(super) fn store(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) 
         }
     };
     let Some(target) = search.target else {
-        reply(&search, set, out);
-        return Ok(());
+        return reply(&search, set, &keys.meter, out);
     };
     let unit = search.shape.map_or(1.0, |shape| shape.1);
     let mut copy = SortedSet::default();
-    for found in search.run(set) {
+    for found in search.run(set, &keys.meter)? {
         let score = if search.stores_distances { found.metres / unit } else { found.score };
-        copy.insert(found.member, score);
+        copy.add(found.member, score, &keys.meter)?;
     }
     out.integer(super::Kind::len(&copy) as i64);
-    keys.put_value(target, copy, None);
+    let event = if args[0] == b"GEOSEARCHSTORE" { args[0] } else { b"georadiusstore" };
+    keys.store(target, copy, ZSET, event);
     Ok(())
 }
 
-fn reply(search: &Search<'_>, set: Option<&SortedSet>, out: &mut Replies<'_>) {
-    let (found, unit) = (search.run(set), search.shape.map_or(1.0, |shape| shape.1));
+fn reply(
+    search: &Search<'_>,
+    set: Option<&SortedSet>,
+    meter: &Meter,
+    out: &mut Replies<'_>,
+) -> Done {
+    let (found, unit) = (search.run(set, meter)?, search.shape.map_or(1.0, |shape| shape.1));
     let [with_distance, with_hash, with_place] = search.with;
     let parts = search.with.iter().filter(|&&with| with).count();
+    meter.each(found.len() * (parts + usize::from(with_place)), NUMBER_STEPS)?;
     out.array(found.len());
     for Found { member, metres, score } in found {
         if parts > 0 {
             out.array(parts + 1);
         }
-        out.bulk(member);
+        meter.bulk(member, out)?;
         if with_distance {
             write_distance(metres / unit, out);
         }
@@ -368,4 +387,5 @@ fn reply(search: &Search<'_>, set: Option<&SortedSet>, out: &mut Replies<'_>) {
             write_place(Place::from_score(score), out);
         }
     }
+    Ok(())
 }

@@ -10,6 +10,8 @@
 //! | `score.rs` | scores as texts |
 
 use super::keyspace::Keyspace;
+use super::meter::{CHANGE, Meter, REPLY, SEARCH};
+use super::news::classes::ZSET;
 use super::scan::{self, Scan};
 use super::table::{BUT_LAST, CommandSpec, NONE, ONE, TWO, read, write};
 use super::values::Kind;
@@ -33,9 +35,9 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("BZPOPMAX", -3, BUT_LAST, bzpop).since(TYPES),
     write("BZPOPMIN", -3, BUT_LAST, bzpop).since(TYPES),
     write("GEOADD", -5, ONE, geo::geoadd).growing().since(STREAMS),
-    read("GEODIST", -4, ONE, geo::geodist).since(STREAMS),
-    read("GEOHASH", -2, ONE, geo::geohash).since(STREAMS),
-    read("GEOPOS", -2, ONE, geo::geopos).since(STREAMS),
+    read("GEODIST", -4, ONE, geo::geodist).since(STREAMS).costing(2 * SEARCH),
+    read("GEOHASH", -2, ONE, geo::geohash).since(STREAMS).costing(2 * SEARCH),
+    read("GEOPOS", -2, ONE, geo::geopos).since(STREAMS).costing(6 * SEARCH),
     write("GEORADIUS", -6, ONE, geo::store).growing().since(STREAMS),
     write("GEORADIUSBYMEMBER", -5, ONE, geo::store).growing().since(STREAMS),
     read("GEORADIUSBYMEMBER_RO", -5, ONE, geo::search).since(STREAMS),
@@ -61,15 +63,15 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     read("ZRANGEBYLEX", -4, ONE, ranges::zrange).since(TYPES),
     read("ZRANGEBYSCORE", -4, ONE, ranges::zrange).since(TYPES),
     write("ZRANGESTORE", -5, TWO, ranges::zrangestore).growing().since(TYPES),
-    read("ZRANK", 3, ONE, zrank).since(TYPES),
-    write("ZREM", -3, ONE, zrem).since(TYPES),
+    read("ZRANK", 3, ONE, zrank).since(TYPES).costing(2 * SEARCH),
+    write("ZREM", -3, ONE, zrem).since(TYPES).costing(2 * CHANGE),
     write("ZREMRANGEBYLEX", 4, ONE, ranges::zremrange).since(TYPES),
     write("ZREMRANGEBYRANK", 4, ONE, ranges::zremrange).since(TYPES),
     write("ZREMRANGEBYSCORE", 4, ONE, ranges::zremrange).since(TYPES),
     read("ZREVRANGE", -4, ONE, ranges::zrange).since(TYPES),
     read("ZREVRANGEBYLEX", -4, ONE, ranges::zrange).since(TYPES),
     read("ZREVRANGEBYSCORE", -4, ONE, ranges::zrange).since(TYPES),
-    read("ZREVRANK", 3, ONE, zrank).since(TYPES),
+    read("ZREVRANK", 3, ONE, zrank).since(TYPES).costing(2 * SEARCH),
     read("ZSCAN", -3, ONE, zscan).since(TYPES),
     read("ZSCORE", 3, ONE, zscore).since(TYPES),
     read("ZUNION", -3, NONE, combine::reply).since(TYPES),
@@ -152,8 +154,11 @@ fn put(
         let outcome = add(set, pairs, rule);
         (outcome, outcome.is_ok_and(|(added, changed, _)| added + changed > 0))
     })??;
+    if added + changed > 0 {
+        keys.notify(ZSET, if rule.is_increment { "zincr" } else { "zadd" }, key);
+    }
     match last {
-        Some(score) if rule.is_increment => out.double(&score::text(score)),
+        Some(score) if rule.is_increment => write_score(score, &keys.meter, out)?,
         None if rule.is_increment => out.null(),
         _ => out.integer(added + if counts_changed { changed } else { 0 }),
     }
@@ -188,6 +193,9 @@ fn zrem(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         let removed = args[2..].iter().filter(|member| set.remove(member)).count();
         (removed, removed > 0)
     })?;
+    if removed > 0 {
+        keys.notify_removal(ZSET, "zrem", args[1]);
+    }
     out.integer(removed as i64);
     Ok(())
 }
@@ -199,24 +207,28 @@ fn zcard(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 
 fn zscore(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let set = keys.value::<SortedSet>(args[1])?;
-    optional(set.and_then(|set| set.score(args[2])), out);
-    Ok(())
+    optional(set.and_then(|set| set.score(args[2])), &keys.meter, out)
 }
 
 fn zmscore(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let set = keys.value::<SortedSet>(args[1])?;
     out.array(args.len() - 2);
     for member in &args[2..] {
-        optional(set.and_then(|set| set.score(member)), out);
+        optional(set.and_then(|set| set.score(member)), &keys.meter, out)?;
     }
     Ok(())
 }
 
-fn optional(score: Option<f64>, out: &mut Replies<'_>) {
+fn optional(score: Option<f64>, meter: &Meter, out: &mut Replies<'_>) -> Done {
     match score {
-        Some(score) => out.double(&score::text(score)),
+        Some(score) => write_score(score, meter, out)?,
         None => out.null(),
     }
+    Ok(())
+}
+
+fn write_score(score: f64, meter: &Meter, out: &mut Replies<'_>) -> Done {
+    meter.charge(score::steps(score)).map(|()| out.double(&score::text(score)))
 }
 
 /// `ZRANK` and `ZREVRANK`.
@@ -238,14 +250,13 @@ fn zpop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         _ => return Err(SYNTAX),
     };
     let popped = pop(keys, args[1], args[0] == b"ZPOPMIN", count.unwrap_or(1))?;
-    let popped = popped.iter().map(|(member, score)| (&member[..], *score));
+    let mut popped = popped.iter().map(|(member, score)| (&member[..], *score));
     if count.is_some() {
-        scored(popped, true, out);
+        scored(popped, true, &keys.meter, out)
     } else {
         out.array(2 * popped.len());
-        popped.for_each(|(member, score)| pair(member, score, out));
+        popped.try_for_each(|(member, score)| pair(member, score, &keys.meter, out))
     }
-    Ok(())
 }
 
 fn zmpop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
@@ -266,7 +277,7 @@ fn zmpop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     out.array(popped.len());
     for (member, score) in popped {
         out.array(2);
-        pair(&member, score, out);
+        pair(&member, score, &keys.meter, out)?;
     }
     Ok(())
 }
@@ -285,16 +296,15 @@ fn bzpop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let popped = pop(keys, name, args[0] == b"BZPOPMIN", 1)?;
     out.array(3);
     out.bulk(name);
-    popped.iter().for_each(|(member, score)| pair(member, *score, out));
-    Ok(())
+    popped.iter().try_for_each(|(member, score)| pair(member, *score, &keys.meter, out))
 }
 
 /// `ZRANDMEMBER key [count [WITHSCORES]]`.
 fn zrandmember(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let Some(&count) = args.get(2) else {
         let set = keys.value::<SortedSet>(args[1])?;
-        out.optional(set.and_then(|set| set.at(keys.draw(set.len()))).map(|found| found.0));
-        return Ok(());
+        let found = set.and_then(|set| set.at(keys.draw(set.len())));
+        return keys.meter.optional(found.map(|found| found.0), out);
     };
     let count = random::count(count)?;
     let with_scores = match args[3..] {
@@ -312,8 +322,7 @@ fn zrandmember(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         })?,
         None => Vec::new(),
     };
-    scored(chosen.into_iter(), with_scores, out);
-    Ok(())
+    scored(chosen.into_iter(), with_scores, &keys.meter, out)
 }
 
 fn zscan(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
@@ -323,11 +332,12 @@ fn zscan(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         return Ok(());
     };
     let scan = Scan::new(&args[3..], false)?;
-    let (mut found, next) = set.scan(cursor, scan.count);
-    found.retain(|(member, _)| scan.matches(member));
+    let (found, next) = set.scan(cursor, scan.count);
+    let found = scan.filter(found, |(member, _)| member, &keys.meter)?;
     scan::reply(next, 2 * found.len(), out);
     for (member, score) in found {
-        out.bulk(member);
+        keys.meter.bulk(member, out)?;
+        keys.meter.charge(score::steps(score))?;
         // Both protocols have a text here, and a small set has its integers whole.
         let is_whole = set.form() == 0 && score.fract() == 0.0 && score.abs() < INTEGER_MAX;
         out.bulk(&if is_whole { format!("{score:.0}").into_bytes() } else { score::text(score) });
@@ -342,34 +352,42 @@ fn pop(
     is_first: bool,
     count: usize,
 ) -> Result<Vec<(Vec<u8>, f64)>, Fault> {
-    keys.change_if(key, |set: &mut SortedSet| {
+    let popped = keys.change_metered(key, |set: &mut SortedSet, meter| {
         let len = count.min(set.len());
         let ranks = if is_first { 0..len } else { set.len() - len..set.len() };
-        let owned = |(member, score): Scored<'_>| (member.to_vec(), score);
-        let popped: Vec<_> = set.range(ranks.clone(), !is_first).map(owned).collect();
-        set.remove_range(ranks);
-        (popped, len > 0)
-    })
+        let owned = |(member, score): Scored<'_>| {
+            meter.element(REPLY, member).map(|()| (member.to_vec(), score))
+        };
+        let popped = set.range(ranks.clone(), !is_first).map(owned);
+        let popped: Vec<_> = popped.collect::<Result<_, Fault>>()?;
+        set.remove_range(ranks, meter)?;
+        Ok((popped, len > 0))
+    })?;
+    if !popped.is_empty() {
+        keys.notify_removal(ZSET, if is_first { "zpopmin" } else { "zpopmax" }, key);
+    }
+    Ok(popped)
 }
 
 /// Members, perhaps with their scores. Protocol 3 has pairs.
 fn scored<'a>(
-    members: impl ExactSizeIterator<Item = Scored<'a>>,
+    mut members: impl ExactSizeIterator<Item = Scored<'a>>,
     with_scores: bool,
+    meter: &Meter,
     out: &mut Replies<'_>,
-) {
+) -> Done {
     if !with_scores {
         out.array(members.len());
-        return members.for_each(|(member, _)| out.bulk(member));
+        return members.try_for_each(|(member, _)| meter.bulk(member, out));
     }
     out.pairs(members.len());
-    for (member, score) in members {
+    members.try_for_each(|(member, score)| {
         out.pair();
-        pair(member, score, out);
-    }
+        pair(member, score, meter, out)
+    })
 }
 
-fn pair(member: &[u8], score: f64, out: &mut Replies<'_>) {
-    out.bulk(member);
-    out.double(&score::text(score));
+fn pair(member: &[u8], score: f64, meter: &Meter, out: &mut Replies<'_>) -> Done {
+    meter.bulk(member, out)?;
+    write_score(score, meter, out)
 }

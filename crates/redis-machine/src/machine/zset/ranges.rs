@@ -1,11 +1,17 @@
-//! Ranges of sorted sets: by rank, by score, and by text where all scores are equal.
+//! Ranges of sorted sets: by rank, by score, and by text.
+//!
+//! Redis defines a range of texts only where all scores are equal. Otherwise a small set gives Redis' result, and a large one is searched
+//! as if its members were in order.
 
+use std::cmp::Ordering;
 use std::ops::Range;
 
 use super::super::keyspace::Keyspace;
+use super::super::meter::{SEARCH, VISIT};
+use super::super::news::classes::ZSET;
 use super::super::strings;
 use super::super::values::Kind;
-use super::super::{Args, Done, Fault, SYNTAX, is, number};
+use super::super::{Args, Done, Fault, METERED, SYNTAX, is, number};
 use super::{SortedSet, score, scored};
 use crate::Replies;
 
@@ -50,19 +56,19 @@ pub(super) fn zrange(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> 
         out.array(0);
         return Ok(());
     };
-    scored(set.range(query.ranks(set), query.is_reversed), query.with_scores, out);
-    Ok(())
+    let members = set.range(query.ranks(keys, set)?, query.is_reversed);
+    scored(members, query.with_scores, &keys.meter, out)
 }
 
 pub(super) fn zrangestore(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let query = Query::read(args[0], &args[3..])?;
     let mut copy = SortedSet::default();
     if let Some(set) = keys.value::<SortedSet>(args[2])? {
-        let members = set.range(query.ranks(set), false);
-        members.for_each(|(member, score)| copy.insert(member, score));
+        let mut members = set.range(query.ranks(keys, set)?, false);
+        members.try_for_each(|(member, score)| copy.add(member, score, &keys.meter))?;
     }
     out.integer(copy.len() as i64);
-    keys.put_value(args[1], copy, None);
+    keys.store(args[1], copy, ZSET, args[0]);
     Ok(())
 }
 
@@ -70,20 +76,26 @@ pub(super) fn zrangestore(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies
 pub(super) fn zcount(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let by = if args[0] == b"ZCOUNT" { By::Score } else { By::Text };
     let ends = Ends::read(by, args[2], args[3])?;
-    let set = keys.value::<SortedSet>(args[1])?;
-    out.integer(set.map_or(0, |set| ends.ranks(set, false).len()) as i64);
+    out.integer(ends.ranks_of(keys, args[1])?.len() as i64);
     Ok(())
 }
 
 /// `ZREMRANGEBYRANK`, `ZREMRANGEBYSCORE` and `ZREMRANGEBYLEX`.
 pub(super) fn zremrange(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let ends = Ends::read(measure(args[0]), args[2], args[3])?;
-    let removed = keys.change_if(args[1], |set: &mut SortedSet| {
-        let ranks = ends.ranks(set, false);
-        let removed = ranks.len();
-        set.remove_range(ranks);
-        (removed, removed > 0)
+    let by = measure(args[0]);
+    let ranks = Ends::read(by, args[2], args[3])?.ranks_of(keys, args[1])?;
+    let removed = ranks.len();
+    keys.change_metered(args[1], |set: &mut SortedSet, meter| {
+        Ok((set.remove_range(ranks, meter)?, removed > 0))
     })?;
+    if removed > 0 {
+        let event = match by {
+            By::Rank => "zremrangebyrank",
+            By::Score => "zremrangebyscore",
+            By::Text => "zremrangebylex",
+        };
+        keys.notify_removal(ZSET, event, args[1]);
+    }
     out.integer(removed as i64);
     Ok(())
 }
@@ -134,19 +146,13 @@ impl<'a> Query<'a> {
         Ok(Self { ends, is_reversed, limit: limit.unwrap_or((0, -1)), with_scores })
     }
 
-    fn ranks(&self, set: &SortedSet) -> Range<usize> {
-        let Range { start, end } = self.ends.ranks(set, self.is_reversed);
-        if matches!(self.ends, Ends::Ranks(..)) {
-            return start..end;
-        }
+    fn ranks(&self, keys: &Keyspace, set: &SortedSet) -> Result<Range<usize>, Fault> {
         // A negative offset leaves out everything, and a negative count nothing.
-        let offset = usize::try_from(self.limit.0).unwrap_or(usize::MAX).min(end - start);
-        let count = usize::try_from(self.limit.1).unwrap_or(usize::MAX).min(end - start - offset);
-        if self.is_reversed {
-            end - offset - count..end - offset
-        } else {
-            start + offset..start + offset + count
-        }
+        let [offset, count] =
+            [self.limit.0, self.limit.1].map(|limit| usize::try_from(limit).unwrap_or(usize::MAX));
+        let Range { start, end } = self.ends.ranks(keys, set, self.is_reversed, offset)?;
+        let count = count.min(end - start);
+        Ok(if self.is_reversed { end - count..end } else { start..start + count })
     }
 }
 
@@ -167,24 +173,96 @@ impl<'a> Ends<'a> {
         }
     }
 
-    /// The ranks of the members between the ends.
-    fn ranks(&self, set: &SortedSet, is_reversed: bool) -> Range<usize> {
+    fn ranks_of(&self, keys: &Keyspace, key: &[u8]) -> Result<Range<usize>, Fault> {
+        keys.value::<SortedSet>(key)?.map_or(Ok(0..0), |set| self.ranks(keys, set, false, 0))
+    }
+
+    /// The ranks of the members between the ends. A range of scores or texts leaves out its first `offset` members.
+    fn ranks(
+        &self,
+        keys: &Keyspace,
+        set: &SortedSet,
+        is_reversed: bool,
+        offset: usize,
+    ) -> Result<Range<usize>, Fault> {
         let len = set.len();
         let (start, end) = match *self {
             Self::Ranks(first, last) => {
                 let Range { start, end } = strings::range(first, last, len);
-                return if is_reversed { len - end..len - start } else { start..end };
+                return Ok(if is_reversed { len - end..len - start } else { start..end });
             }
             Self::Scores(first, last) => (
                 first.place(len, |score, is_included| set.below(score, !is_included)),
                 last.place(len, |score, is_included| set.below(score, is_included)),
             ),
-            Self::Texts(first, last) => (
+            Self::Texts(first, last) if keys.rules() < METERED || set.has_equal_scores() => (
                 first.place(len, |text, is_included| set.before(text, !is_included)),
                 last.place(len, |text, is_included| set.before(text, is_included)),
             ),
+            Self::Texts(first, last) if set.form() == 0 => {
+                keys.meter.each(len, VISIT)?;
+                return Ok(walk(set, (first, last), is_reversed, offset).unwrap_or_default());
+            }
+            Self::Texts(first, last) => {
+                keys.meter.each(len.max(1).ilog2() as usize, SEARCH)?;
+                (
+                    bisect(set, |member| !first.admits(member, Ordering::Greater)),
+                    bisect(set, |member| last.admits(member, Ordering::Less)),
+                )
+            }
         };
-        start..end.max(start)
+        let end = end.max(start);
+        let offset = offset.min(end - start);
+        Ok(if is_reversed { start..end - offset } else { start + offset..end })
+    }
+}
+
+/// A range of texts as Redis finds it in a small set: from the first member inside one end, while members are inside the other.
+fn walk(
+    set: &SortedSet,
+    (first, last): (Edge<&[u8]>, Edge<&[u8]>),
+    is_reversed: bool,
+    offset: usize,
+) -> Option<Range<usize>> {
+    let members: Vec<&[u8]> =
+        set.range(0..set.len(), is_reversed).map(|(member, _)| member).collect();
+    let (near, far, side) =
+        if is_reversed { (last, first, Ordering::Less) } else { (first, last, Ordering::Greater) };
+    let has_begun = |member: &&[u8]| near.admits(member, side);
+    let continues = |member: &&[u8]| far.admits(member, side.reverse());
+    let start = members.iter().position(has_begun)?;
+    if !has_begun(members.last()?) || !continues(&members[0]) || !continues(&members[start]) {
+        return None;
+    }
+    let start = start.checked_add(offset)?;
+    let end = start + members.get(start..)?.iter().copied().take_while(continues).count();
+    Some(if is_reversed { set.len() - end..set.len() - start } else { start..end })
+}
+
+/// The rank of the first member that is not `is_before`, by binary search.
+fn bisect(set: &SortedSet, is_before: impl Fn(&[u8]) -> bool) -> usize {
+    let (mut start, mut end) = (0, set.len());
+    while start < end {
+        let middle = start.midpoint(end);
+        if set.at(middle).is_some_and(|(member, _)| is_before(member)) {
+            start = middle + 1;
+        } else {
+            end = middle;
+        }
+    }
+    start
+}
+
+impl Edge<&[u8]> {
+    /// Whether a member is inside a range that lies on this side of the edge.
+    fn admits(self, member: &[u8], side: Ordering) -> bool {
+        match self {
+            Self::Least => side.is_gt(),
+            Self::At(edge, is_included) => {
+                member.cmp(edge) == side || is_included && member == edge
+            }
+            Self::Greatest => side.is_lt(),
+        }
     }
 }
 

@@ -13,12 +13,20 @@ pub(super) fn parse(text: &[u8]) -> Option<f64> {
     (!is_changed).then_some(score)
 }
 
+/// The cost of [`text`].
+pub(super) fn steps(score: f64) -> u64 {
+    if score.abs() < 1e17 && score.fract() == 0.0 { 6 } else { 30 }
+}
+
 /// The text of a number, with 17 digits at most: `%.17g` of C, as in Redis.
 pub(super) fn text(score: f64) -> Vec<u8> {
     let trim = |digits: &str| digits.trim_end_matches('0').trim_end_matches('.').to_owned();
     let text = match () {
         () if score.is_infinite() => score.to_string(),
-        () if score.abs() < 1e17 && score.fract() == 0.0 => format!("{score:.0}"),
+        () if score.abs() < 1e17 && score.fract() == 0.0 => {
+            let sign = if score.is_sign_negative() { "-" } else { "" };
+            format!("{sign}{}", score.abs() as u64)
+        }
         () => {
             let text = format!("{score:.16e}");
             let (digits, exponent) = text.split_once('e').unwrap_or((&text, "0"));

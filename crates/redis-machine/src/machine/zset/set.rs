@@ -3,7 +3,9 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
+use super::super::Done;
 use super::super::map::Map;
+use super::super::meter::{CHANGE, Meter};
 use super::super::packed::Packed;
 use super::super::values::Kind;
 use super::score;
@@ -79,6 +81,19 @@ impl Kind for SortedSet {
 }
 
 impl SortedSet {
+    pub(in super::super) fn bytes(&self) -> usize {
+        self.by_score.bytes() + self.by_member.as_ref().map_or(0, Map::bytes)
+    }
+
+    /// Charges for a member of a result, and adds it.
+    pub(super) fn add(&mut self, member: &[u8], score: f64, meter: &Meter) -> Done {
+        // Both orders keep a copy.
+        meter.insert(CHANGE, member)?;
+        meter.insert(CHANGE, member)?;
+        self.insert(member, score);
+        Ok(())
+    }
+
     pub(super) fn score(&self, member: &[u8]) -> Option<f64> {
         match &self.by_member {
             Some(index) => index.get(member).map(score_of),
@@ -116,17 +131,20 @@ impl SortedSet {
     }
 
     /// Removes the members of these ranks.
-    pub(super) fn remove_range(&mut self, ranks: Range<usize>) {
+    pub(super) fn remove_range(&mut self, ranks: Range<usize>, meter: &Meter) -> Done {
+        meter.discard(ranks.len())?;
         if ranks.len() == self.len() {
             *self = Self::default();
-            return;
+            return Ok(());
         }
-        if let Some(index) = &mut self.by_member {
-            for element in self.by_score.iter_from(ranks.start).take(ranks.len()) {
-                index.remove(split(element).0);
+        for (member, _) in self.by_score.iter_from(ranks.start).take(ranks.len()).map(split) {
+            meter.element(CHANGE, member)?;
+            if let Some(index) = &mut self.by_member {
+                index.remove(member);
             }
         }
         self.by_score.remove_range(ranks.start, ranks.end);
+        Ok(())
     }
 
     /// How many members stand before this one.
@@ -149,6 +167,11 @@ impl SortedSet {
             edge.push(0);
         }
         self.by_score.search(&edge).0
+    }
+
+    pub(super) fn has_equal_scores(&self) -> bool {
+        let score = |rank| self.at(rank).map(|(_, score)| score);
+        score(0) == score(self.len().saturating_sub(1))
     }
 
     pub(super) fn at(&self, rank: usize) -> Option<Scored<'_>> {
