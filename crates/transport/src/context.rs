@@ -2,8 +2,12 @@
 
 use alloc::vec::Vec;
 use core::fmt;
+use core::time::Duration;
 
-use crate::{Choose, Effect, EffectOf, Effects, NodeId, Process, Time, Token, Warning};
+use crate::keepalive::{Mark, Owner};
+use crate::{
+    Choose, Effect, EffectOf, Effects, NodeId, Process, StepMonitor, Time, Token, Warning,
+};
 
 /// The environment as a process sees it during one step.
 ///
@@ -47,6 +51,8 @@ pub struct Context<'a, P: Process> {
     choices: &'a mut dyn Choose,
     effects: &'a mut Effects<P>,
     warnings: Option<&'a mut Vec<Warning>>,
+    monitor: Option<&'a dyn StepMonitor>,
+    owner: Owner,
 }
 
 impl<'a, P: Process> Context<'a, P> {
@@ -57,13 +63,20 @@ impl<'a, P: Process> Context<'a, P> {
         choices: &'a mut dyn Choose,
         effects: &'a mut Effects<P>,
     ) -> Self {
-        Self { now, wall, choices, effects, warnings: None }
+        Self { now, wall, choices, effects, warnings: None, monitor: None, owner: 0 }
     }
 
     /// Collects the [warnings](Self::warn) of this step in `warnings`. Without this call they are discarded.
     #[must_use]
     pub const fn with_warnings(mut self, warnings: &'a mut Vec<Warning>) -> Self {
         self.warnings = Some(warnings);
+        self
+    }
+
+    /// Lets `monitor` answer the questions about long steps. Without this call, steps count as taking no time.
+    #[must_use]
+    pub const fn with_monitor(mut self, monitor: &'a dyn StepMonitor) -> Self {
+        self.monitor = Some(monitor);
         self
     }
 
@@ -177,24 +190,28 @@ impl<'a, P: Process> Context<'a, P> {
         step: impl FnOnce(&mut Context<'_, Q>),
     ) {
         inner.continue_from(self.effects);
-        self.step_in(inner, step);
+        self.step_in(inner, self.owner, step);
     }
 
     /// As [`nested`](Self::nested), for one of several processes that share the log of this node and do not wait for
-    /// each other's records. `newest` is the newest record of this one.
+    /// each other's records. `newest` is the newest record of this one, and `group` its number.
     pub(crate) fn nested_apart<Q: Process>(
         &mut self,
         inner: &mut Effects<Q>,
+        group: u64,
         newest: Token,
         step: impl FnOnce(&mut Context<'_, Q>),
     ) {
         inner.share(newest, self.effects.taken_to());
-        self.step_in(inner, step);
+        // Groups inside groups get different owners too.
+        let owner = self.owner.rotate_left(32) ^ group.wrapping_add(1);
+        self.step_in(inner, owner, step);
     }
 
     fn step_in<Q: Process>(
         &mut self,
         inner: &mut Effects<Q>,
+        owner: Owner,
         step: impl FnOnce(&mut Context<'_, Q>),
     ) {
         step(&mut Context {
@@ -203,12 +220,83 @@ impl<'a, P: Process> Context<'a, P> {
             choices: &mut *self.choices,
             effects: inner,
             warnings: self.warnings.as_deref_mut(),
+            monitor: self.monitor,
+            owner,
         });
+        self.effects.adopt_marks(inner);
     }
 
     /// Appends an effect with its token and gate as they are.
+    ///
+    /// A [keepalive](Self::keep_alive) of a [nested](Self::nested) process stays one if the wrapper passes all messages of that
+    /// process through this call, in order, and sends its own with the other calls.
     pub fn forward(&mut self, effect: EffectOf<P>) {
-        self.effects.push(effect);
+        self.effects.forward(effect);
+    }
+}
+
+/// Long steps. These calls pass through wrappers by themselves. The example of [`Keepalives`](crate::Keepalives) has a mark.
+impl<P: Process> Context<'_, P> {
+    /// For how long the environment repeats keepalives during a step. Zero: it does not, or steps take no time there.
+    #[must_use]
+    #[inline]
+    pub fn step_limit(&self) -> Duration {
+        self.monitor.map_or(Duration::ZERO, StepMonitor::step_limit)
+    }
+
+    /// As [`send_after`](Self::send_after), and marks the message: during later long steps the environment repeats it at least
+    /// once in each `interval`. It replaces this process's earlier keepalive for `to`.
+    pub fn keep_alive(
+        &mut self,
+        to: NodeId,
+        message: P::Message,
+        after: Token,
+        interval: Duration,
+    ) {
+        if !self.step_limit().is_zero() {
+            self.effects.mark_next(Mark { owner: self.owner, to, interval, position: 0 });
+        }
+        self.send_after(to, message, after);
+    }
+
+    /// Ends the repeats of all messages that this process has marked so far, from the end of this step on.
+    pub fn withdraw_keepalives(&mut self) {
+        if !self.step_limit().is_zero() {
+            self.effects.withdraw(self.owner);
+        }
+    }
+
+    /// The total time that this node has spent in long steps before this one.
+    #[must_use]
+    #[inline]
+    pub fn busy_time(&self) -> Duration {
+        self.monitor.map_or(Duration::ZERO, StepMonitor::busy_time)
+    }
+
+    /// The time by which to judge whether a peer is silent: [`now`](Self::now), or an earlier one while messages may still be
+    /// waiting behind a long step.
+    #[must_use]
+    #[inline]
+    pub fn caught_up_to(&self) -> Time {
+        let since = self.monitor.and_then(StepMonitor::backlog_since);
+        since.map_or(self.now, |since| since.min(self.now))
+    }
+
+    /// Whether this step has taken long. A process with several pieces of work then leaves the rest to a later step, so that the
+    /// limit applies to each piece. Like a choice, the answer is an input: a process is correct for every sequence of answers.
+    #[must_use]
+    #[inline]
+    pub fn should_yield(&self) -> bool {
+        self.monitor.is_some_and(StepMonitor::should_yield)
+    }
+
+    /// Names the log entry that is applied next, or `None` afterwards, so that the environment can report it if the step hangs
+    /// or the node fails. `is_recovered`: the entry was in the log at the start, so it may have ended the previous run.
+    #[inline]
+    pub fn applying(&self, index: Option<u64>, is_recovered: bool) {
+        if let Some(monitor) = self.monitor {
+            monitor.applying(index, is_recovered);
+        }
     }
 }
 

@@ -1,7 +1,9 @@
 //! Effects: what a step asks its environment to do, in the order it asked.
 
+use alloc::boxed::Box;
 use alloc::vec::{self, Vec};
 
+use crate::keepalive::{Mark, Marks, Owner};
 use crate::{NodeId, Process, Token};
 
 /// One thing a step asks of the environment.
@@ -119,6 +121,7 @@ pub struct Effects<P: Process> {
     last_token: Token,
     /// Tokens up to here are taken, some of them by other processes that share the log.
     taken_to: Token,
+    marks: Option<Box<Marks>>,
 }
 
 impl<P: Process> Effects<P> {
@@ -133,7 +136,7 @@ impl<P: Process> Effects<P> {
     /// named again.
     #[must_use]
     pub const fn resume(last_token: Token) -> Self {
-        Self { list: Vec::new(), last_token, taken_to: Token::NONE }
+        Self { list: Vec::new(), last_token, taken_to: Token::NONE, marks: None }
     }
 
     /// Takes the effects out, in order; the memory stays.
@@ -185,6 +188,50 @@ impl<P: Process> Effects<P> {
     pub(crate) fn continue_from<Q: Process>(&mut self, outer: &Effects<Q>) {
         self.advance(outer.last_token);
         self.taken_to = self.taken_to.max(outer.taken_to);
+    }
+
+    /// Marks the message that is pushed next as a keepalive.
+    #[cold]
+    pub(crate) fn mark_next(&mut self, mark: Mark) {
+        let position = self.list.iter().filter(|it| matches!(it, Effect::Send { .. })).count();
+        self.marks.get_or_insert_default().push(Mark { position, ..mark });
+    }
+
+    #[cold]
+    pub(crate) fn withdraw(&mut self, owner: Owner) {
+        self.marks.get_or_insert_default().withdraw(owner);
+    }
+
+    /// Takes over the marks of a nested process after its step.
+    #[inline]
+    pub(crate) fn adopt_marks<Q: Process>(&mut self, inner: &mut Effects<Q>) {
+        if self.marks.is_some() || inner.marks.is_some() {
+            let marks = inner.take_marks().unwrap_or_default();
+            self.marks.get_or_insert_default().adopt(marks);
+        }
+    }
+
+    /// Appends an effect of a nested process, with its mark.
+    #[inline]
+    pub(crate) fn forward(&mut self, effect: EffectOf<P>) {
+        if let Some(marks) = &mut self.marks
+            && let Effect::Send { to, .. } = &effect
+            && let Some(mark) = marks.forward(*to)
+        {
+            self.mark_next(mark);
+        }
+        self.push(effect);
+    }
+
+    pub(crate) fn take_marks(&mut self) -> Option<Marks> {
+        self.marks.take().map(|marks| *marks)
+    }
+
+    /// Whether the step may have changed the keepalives, so that [`Keepalives::update`](crate::Keepalives::update) has work.
+    #[must_use]
+    #[inline]
+    pub const fn has_marks(&self) -> bool {
+        self.marks.is_some()
     }
 
     /// The effects so far, in order.

@@ -204,7 +204,7 @@ impl<P: Recover<Record: Clone>> Process for Groups<P> {
         for (&group, member) in &mut self.members {
             let queued = asked.remove(&group).unwrap_or_default();
             let shut_down = |cx: &mut Context<'_, P>| member.process.shut_down(queued, cx);
-            cx.nested_apart(&mut self.effects, member.newest, shut_down);
+            cx.nested_apart(&mut self.effects, group.0, member.newest, shut_down);
             for effect in self.effects.drain() {
                 if let Effect::Emit { event, after } = effect {
                     cx.emit_after(Event::Told { group, event }, after);
@@ -274,6 +274,9 @@ impl<P: Recover<Record: Clone>> Groups<P> {
             if let Some(due) = member.due {
                 self.due.remove(&due);
             }
+            cx.nested_apart(&mut self.effects, group.0, member.newest, |cx| {
+                cx.withdraw_keepalives()
+            });
             self.closed.insert(group);
             let at = cx.persist(Record::Closed { group });
             let kind = Kind::Closed;
@@ -311,6 +314,9 @@ impl<P: Recover<Record: Clone>> Groups<P> {
         let due: Vec<GroupId> = due.take(INPUTS_PER_WAKE).map(|(_, &group)| group).collect();
         for group in due {
             self.step_member(group, Input::Wake, cx);
+            if cx.should_yield() {
+                break;
+            }
         }
     }
 
@@ -320,13 +326,13 @@ impl<P: Recover<Record: Clone>> Groups<P> {
         };
         let (before, is_wake) = (member.newest, matches!(input, Input::Wake));
         let mut effects = mem::take(&mut self.effects);
-        cx.nested_apart(&mut effects, before, |cx| member.process.step(input, cx));
+        cx.nested_apart(&mut effects, group.0, before, |cx| member.process.step(input, cx));
         self.rules = self.rules.max(member.process.rules());
         for effect in effects.drain() {
             let (token, record, keep_from) = match effect {
                 Effect::Send { to, message, after } => {
                     let message = Message { group, message };
-                    cx.send_after(to, message, after);
+                    cx.forward(Effect::Send { to, message, after });
                     continue;
                 }
                 Effect::Emit { event, after } => {

@@ -64,6 +64,9 @@ pub mod groups;
 mod id;
 pub use id::{NodeId, RequestId, Token};
 
+mod keepalive;
+pub use keepalive::Keepalives;
+
 mod limits;
 pub use limits::{LimitError, Limits};
 
@@ -75,6 +78,9 @@ pub use rules::Rules;
 
 mod standing;
 pub use standing::{Founding, Standing};
+
+mod step_monitor;
+pub use step_monitor::StepMonitor;
 
 mod time;
 pub use time::Time;

@@ -27,6 +27,8 @@
 //! 7. What waits for a disk is bounded by the environment, in number and in bytes: while too many effects
 //!    of a node are gated, or too many of its records are not durable, it drops messages to that node, as
 //!    a network may, and holds its requests back. A process need not count them.
+//! 8. A step may take long. An environment with a [`StepMonitor`](crate::StepMonitor) repeats the messages that the process has
+//!    marked with [`Context::keep_alive`] meanwhile, so that peers can tell a busy node from a dead one.
 //!
 //! A [`Gate`](crate::Gate) keeps rules 2 and 7 for one node.
 

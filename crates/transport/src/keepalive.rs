@@ -1,0 +1,170 @@
+//! Keepalives: messages that the environment repeats while their sender is in a long step.
+//!
+//! | a message | when | then |
+//! |---|---|---|
+//! | is marked | [`Context::keep_alive`](crate::Context::keep_alive) | it is sent once, and replaces the mark for the same peer |
+//! | keeps its mark | a wrapper [forwards](crate::Context::forward) it | the wrapped message is marked |
+//! | is repeated | the node is busy, within the limit, and the message's records are durable | twice in each of its intervals |
+//! | loses its mark | [`Context::withdraw_keepalives`](crate::Context::withdraw_keepalives), or a crash | |
+//!
+//! Only a message that was sent is ever repeated, and the contract allows duplicates. So safety never depends on the marks.
+
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use crate::{Effect, Effects, NodeId, Process, Time, Token};
+
+/// The shortest pause between two repeats of a message.
+const PAUSE_MIN: Duration = Duration::from_millis(1);
+
+/// The process that owns a mark, where several share a node: 0, or derived from the number of a group.
+pub(crate) type Owner = u64;
+
+/// The marks of one outbox. Most steps have none.
+#[derive(Debug, Default)]
+pub(crate) struct Marks {
+    /// Owners whose marks of earlier steps end.
+    withdrawn: Vec<Owner>,
+    /// In the order of their messages.
+    own: VecDeque<Mark>,
+    /// Those of a nested process, until its messages are forwarded.
+    nested: VecDeque<Mark>,
+    /// How many messages of the nested process were forwarded.
+    forwarded: usize,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Mark {
+    pub(crate) owner: Owner,
+    pub(crate) to: NodeId,
+    pub(crate) interval: Duration,
+    /// How many messages precede this one in its outbox.
+    pub(crate) position: usize,
+}
+
+impl Marks {
+    pub(crate) fn push(&mut self, mark: Mark) {
+        self.own.push_back(mark);
+    }
+
+    pub(crate) fn withdraw(&mut self, owner: Owner) {
+        self.own.retain(|mark| mark.owner != owner);
+        if !self.withdrawn.contains(&owner) {
+            self.withdrawn.push(owner);
+        }
+    }
+
+    /// Takes over what a nested process has marked and withdrawn in its step.
+    pub(crate) fn adopt(&mut self, inner: Self) {
+        inner.withdrawn.into_iter().for_each(|owner| self.withdraw(owner));
+        (self.nested, self.forwarded) = (inner.own, 0);
+    }
+
+    /// The mark of the nested process's next message, which a wrapper forwards to `to`.
+    pub(crate) fn forward(&mut self, to: NodeId) -> Option<Mark> {
+        self.forwarded += 1;
+        self.nested.front().filter(|mark| mark.position < self.forwarded)?;
+        self.nested.pop_front().filter(|mark| mark.to == to)
+    }
+}
+
+/// The marked messages of one node, each stored as a `T`. An environment with a [`StepMonitor`](crate::StepMonitor) keeps one.
+///
+/// It holds one message for each peer of each group.
+///
+/// ```
+/// # use transport::{Context, Input, Process, StepMonitor};
+/// # struct Leader;
+/// # impl Process for Leader {
+/// #     type Message = &'static str; type Request = (); type Event = (); type Record = ();
+/// #     fn step(&mut self, _: Input<Self>, _: &mut Context<'_, Self>) {}
+/// #     fn deadline(&self) -> Option<Time> { None }
+/// # }
+/// # struct Limit;
+/// # impl StepMonitor for Limit {
+/// #     fn step_limit(&self) -> Duration { Duration::from_secs(10) }
+/// # }
+/// use std::time::Duration;
+/// use transport::{Effects, Keepalives, NodeId, Scripted, Time, Token};
+///
+/// let (mut effects, mut choices) = (Effects::<Leader>::new(), Scripted::default());
+/// let cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut effects);
+/// cx.with_monitor(&Limit).keep_alive(NodeId(2), "alive", Token::NONE, Duration::from_millis(50));
+///
+/// let mut keepalives = Keepalives::default();
+/// keepalives.update(&mut effects, |message| Some(*message));
+/// let (began, now) = (Time::from_millis(100), Time::from_millis(125));
+/// assert!(keepalives.take_due(began, now, Token::NONE).eq([(NodeId(2), &"alive")]));
+/// assert_eq!(keepalives.take_due(began, now, Token::NONE).count(), 0);
+/// ```
+#[derive(Clone, Debug)]
+pub struct Keepalives<T>(BTreeMap<(Owner, NodeId), Keepalive<T>>);
+
+#[derive(Clone, Debug)]
+struct Keepalive<T> {
+    message: T,
+    after: Token,
+    pause: Duration,
+    repeated: Time,
+}
+
+impl<T> Keepalives<T> {
+    /// Applies the marks and withdrawals of a step. Call it before the effects are drained. `store` copies a message.
+    pub fn update<P: Process>(
+        &mut self,
+        effects: &mut Effects<P>,
+        mut store: impl FnMut(&P::Message) -> Option<T>,
+    ) {
+        let Some(mut marks) = effects.take_marks() else {
+            return;
+        };
+        if !marks.withdrawn.is_empty() {
+            self.0.retain(|(owner, _), _| !marks.withdrawn.contains(owner));
+        }
+        let sends = effects.as_slice().iter().filter_map(|effect| match effect {
+            Effect::Send { message, after, .. } => Some((message, *after)),
+            _ => None,
+        });
+        for (position, (message, after)) in sends.enumerate() {
+            if marks.own.front().is_some_and(|mark| mark.position == position)
+                && let Some(mark) = marks.own.pop_front()
+                && let Some(message) = store(message)
+            {
+                let pause = (mark.interval / 2).max(PAUSE_MIN);
+                let keepalive = Keepalive { message, after, pause, repeated: Time::ZERO };
+                self.0.insert((mark.owner, mark.to), keepalive);
+            }
+        }
+    }
+
+    /// The messages to repeat at `now`, for a node that has been busy since `began` and whose records are durable up to
+    /// `durable_to`.
+    pub fn take_due(
+        &mut self,
+        began: Time,
+        now: Time,
+        durable_to: Token,
+    ) -> impl Iterator<Item = (NodeId, &T)> {
+        self.0.iter_mut().filter_map(move |(&(_, to), keepalive)| {
+            let is_due = keepalive.repeated.max(began) + keepalive.pause <= now;
+            if !is_due || keepalive.after > durable_to {
+                return None;
+            }
+            keepalive.repeated = now;
+            Some((to, &keepalive.message))
+        })
+    }
+
+    /// How often [`take_due`](Self::take_due) must be called while the node is busy. `None`: nothing is marked.
+    #[must_use]
+    pub fn pause(&self) -> Option<Duration> {
+        self.0.values().map(|keepalive| keepalive.pause).min()
+    }
+}
+
+impl<T> Default for Keepalives<T> {
+    fn default() -> Self {
+        Self(BTreeMap::new())
+    }
+}
