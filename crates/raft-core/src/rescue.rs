@@ -52,8 +52,8 @@ pub struct Rescue<T> {
     members: Members,
     term: Term,
     loss: Loss,
-    /// The log that is kept, of which only the end matters.
-    kept: core::marker::PhantomData<T>,
+    /// The survivor's log.
+    log: crate::Log<T>,
 }
 
 /// The price of a [`Rescue`].
@@ -98,8 +98,22 @@ impl<T: Command> Rescue<T> {
             members: members.settled(),
             term: durable.term,
             loss: Loss { last: durable.log.last(), certain: durable.log.base().index, lost_voters },
-            kept: core::marker::PhantomData,
+            log: durable.log,
         })
+    }
+
+    /// Also drops the entry `index` and all later ones, committed or not: for an entry that the state machine cannot apply.
+    /// No other survivor may be started afterwards, because it may have applied them.
+    ///
+    /// Returns `None` if the log does not hold the entry: it is part of the snapshot, or beyond the end.
+    #[must_use]
+    pub fn before(mut self, index: Index) -> Option<Self> {
+        if index <= self.log.base().index || index > self.log.last().index {
+            return None;
+        }
+        self.log.truncate(index);
+        self.loss.last = self.log.last();
+        Some(self)
     }
 
     /// The price, for the operator to read.
