@@ -140,9 +140,9 @@ impl<T: Command> Raft<T> {
         if matches!(self.role, RoleState::Leader(_)) {
             return true;
         }
-        let heard_lately = self
-            .leader_heard
-            .is_some_and(|heard| cx.now() < heard.plus_nanos(self.config.election_timeout_ns));
+        let heard_lately = self.leader_heard.is_some_and(|heard| {
+            cx.caught_up_to() < heard.plus_nanos(self.config.election_timeout_ns)
+        });
         heard_lately && self.leader() != Some(asker)
     }
 
@@ -210,6 +210,7 @@ impl<T: Command> Raft<T> {
                 self.role = RoleState::Follower { leader: None };
             }
             self.reset_election(cx);
+            self.mark_answer(from, cx);
         }
         let term = self.term;
         if weakness("vote-told-before-durable") {

@@ -61,6 +61,7 @@ impl<T: Command> Raft<T> {
         if matches!(self.role, RoleState::Leader(_)) || !is_well_formed(term, previous, span) {
             return self.ignore();
         }
+        let changes_marks = self.leader() != Some(from) && !cx.step_limit().is_zero();
         self.follow(from, cx);
         if !self.follows(previous) {
             if previous.index <= self.commit {
@@ -76,7 +77,10 @@ impl<T: Command> Raft<T> {
         let matched_or_held =
             if weakness("commit-beyond-what-matches") { self.log.last().index } else { matched };
         let commit = commit.min(matched_or_held);
-        if commit > self.commit {
+        if commit > self.commit && changes_marks {
+            // The next step hands the entries over, when the keepalive for this leader is in force.
+            self.commit = commit;
+        } else if commit > self.commit {
             self.commit_to(commit, cx);
         }
         if cx.last_token() > token {
@@ -195,7 +199,7 @@ impl<T: Command> Raft<T> {
         self.persist_ballot(cx);
         let (first, last, bytes) = (batch.first(), batch.last(), batch.weight_bytes());
         if self.log.append(batch.clone()) {
-            self.note_disk(cx.now());
+            self.note_disk(cx);
             let token = cx.persist(Record::Append(batch));
             self.durability.appended(token, first, last, bytes);
         } else {

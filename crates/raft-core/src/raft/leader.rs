@@ -101,7 +101,7 @@ impl<T: Command> Raft<T> {
     /// start a read round and show life.
     pub(super) fn lead(&mut self, cx: &mut Context<'_, Self>) {
         let now = cx.now();
-        if !self.passes_checks(now) {
+        if !self.passes_checks(cx) {
             // Before the proposals at hand enter the log: so they are refused, not unknown.
             return self.become_follower(self.term, cx);
         }
@@ -129,7 +129,8 @@ impl<T: Command> Raft<T> {
     }
 
     /// Once an election timeout: may this node go on leading? In between the answer is yes.
-    fn passes_checks(&mut self, now: Time) -> bool {
+    pub(super) fn passes_checks(&mut self, cx: &Context<'_, Self>) -> bool {
+        let now = cx.now();
         let RoleState::Leader(leadership) = &mut self.role else {
             return true;
         };
@@ -137,7 +138,7 @@ impl<T: Command> Raft<T> {
             return true;
         }
         leadership.quorum_due = now.plus_nanos(self.config.election_timeout_ns);
-        self.hears_quorum(now) && !self.disk_hangs(now)
+        self.hears_quorum(cx.caught_up_to()) && !self.disk_hangs(cx)
     }
 
     /// Whether a write quorum, this node included, answered within the last election timeout. With
@@ -235,6 +236,7 @@ impl<T: Command> Raft<T> {
     /// conflict. With `repeats`, a peer whose log is not known gets its probe again instead, and a
     /// snapshot that does not advance is probed.
     pub(super) fn heartbeat(&mut self, repeats: bool, cx: &mut Context<'_, Self>) {
+        self.mark_heartbeats(cx);
         let (term, commit, now) = (self.term, self.commit, cx.now());
         let (base, last) = (self.log.base(), self.log.last().index);
         for slot in 0..self.members.roll().ids().len() {

@@ -278,7 +278,7 @@ impl<T: Command> Raft<T> {
         if !self.log.append(Batch::blank(term, index)) {
             return self.ignore();
         }
-        self.note_disk(cx.now());
+        self.note_disk(cx);
         let record = Record::Members { position, members: Box::new(members.clone()) };
         let token = cx.persist(record);
         self.durability.appended(token, index, index, 0);

@@ -34,7 +34,7 @@
 //! (storing appends), `appends` (building them), `leader` (replication, commit, quorum check),
 //! `progress` (what the leader knows of one peer), `install` (a snapshot in transit), `requests` (proposals until they end), `reads`,
 //! `apply` (pages for the application), `durability` (which part of the log is on disk), `snapshots`,
-//! `membership`, `transfer` (of the leadership), `scale` (what commands take).
+//! `membership`, `transfer` (of the leadership), `scale` (what commands take), `keepalive` (long steps).
 //!
 //! Functions that a commit seldom needs are `#[cold]`. The compiler keeps them out of its path, which then fits into the
 //! processor's cache of instructions beside an application.
@@ -45,6 +45,7 @@ pub(crate) mod durability;
 mod election;
 mod follower;
 mod install;
+mod keepalive;
 mod leader;
 mod loan;
 mod membership;
@@ -58,6 +59,7 @@ mod transfer;
 
 use alloc::vec::Vec;
 use core::mem;
+use core::time::Duration;
 
 use transport::{
     Context, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time, Token,
@@ -71,6 +73,7 @@ use crate::{
 };
 use durability::Durability;
 use follower::Addition;
+use keepalive::Stalls;
 use leader::Leadership;
 use loan::Loan;
 use membership::Membership;
@@ -126,6 +129,9 @@ pub struct Raft<T> {
     bound_from: Option<Time>,
     /// When the disk last acknowledged a record, or had nothing to write.
     disk_heard: Time,
+    /// The node's [`Context::busy_time`] at that moment.
+    disk_heard_busy: Duration,
+    stalls: Stalls,
     /// An election was withheld because the application's state is ahead of the log.
     has_withheld_election: bool,
     ignored: u64,
@@ -371,7 +377,7 @@ impl<T: Command> Process for Raft<T> {
 impl<T: Command> Raft<T> {
     #[cold]
     fn start(&mut self, cx: &mut Context<'_, Self>) {
-        self.disk_heard = cx.now();
+        self.hear_disk(cx);
         // Before the crash it may have answered a leader that still counts on it.
         self.bound_from = (self.term > Term(0)).then_some(cx.now());
         self.reset_election(cx);
@@ -395,6 +401,7 @@ impl<T: Command> Raft<T> {
         if binds && message.term() > self.term {
             self.become_follower(message.term(), cx);
         }
+        self.hear_keepalive(from, &message, cx);
         match slot {
             Some(slot) if is_reply(&message) => self.on_reply(from, slot, message, cx),
             None if is_reply(&message) => self.ignore(),
@@ -468,7 +475,7 @@ impl<T: Command> Raft<T> {
 
     fn on_durable(&mut self, token: Token, cx: &mut Context<'_, Self>) {
         self.durability.advance(token);
-        self.disk_heard = cx.now();
+        self.hear_disk(cx);
         self.close_snapshot(token, cx.now());
         match self.role {
             RoleState::Candidate { ballot, .. } if ballot <= token => self.count_own_vote(cx),
@@ -480,6 +487,10 @@ impl<T: Command> Raft<T> {
     fn on_wake(&mut self, cx: &mut Context<'_, Self>) {
         self.expire_fates(cx);
         if self.owes_a_page() {
+            // A leader that must step down does so first, or its keepalives would outlast another long step.
+            if !cx.step_limit().is_zero() && !self.passes_checks(cx) {
+                return self.become_follower(self.term, cx);
+            }
             self.hand_over(cx);
         }
         if matches!(self.role, RoleState::Leader(_)) {
@@ -487,22 +498,29 @@ impl<T: Command> Raft<T> {
         }
         self.ask_for_reads(cx);
         self.end_reads(cx);
-        if cx.now() >= self.election_due {
+        if cx.caught_up_to() >= self.election_due {
             self.begin_election(cx);
         }
     }
 
     /// A record is about to be written.
-    fn note_disk(&mut self, now: Time) {
+    fn note_disk(&mut self, cx: &Context<'_, Self>) {
         if self.durability.is_idle() {
-            self.disk_heard = now;
+            self.hear_disk(cx);
         }
     }
 
-    /// Whether the disk has acknowledged nothing for too long.
-    fn disk_hangs(&self, now: Time) -> bool {
-        let patience_ns = self.config.disk_patience_ns;
-        !self.durability.is_idle() && now >= self.disk_heard.plus_nanos(patience_ns)
+    fn hear_disk(&mut self, cx: &Context<'_, Self>) {
+        (self.disk_heard, self.disk_heard_busy) = (cx.now(), cx.busy_time());
+    }
+
+    /// Whether the disk has acknowledged nothing for too long. The records of a long step reach the disk at its end, and get a
+    /// quarter of the patience from then on.
+    fn disk_hangs(&self, cx: &Context<'_, Self>) -> bool {
+        let patience = Duration::from_nanos(self.config.disk_patience_ns);
+        let busy = cx.busy_time().saturating_sub(self.disk_heard_busy).min(cx.step_limit());
+        let due = self.disk_heard + patience.max(busy.saturating_add(patience / 4));
+        !self.durability.is_idle() && cx.caught_up_to() >= due
     }
 
     /// Enters `term`, or stays in it, as a follower that knows no leader. What a leader had not yet
@@ -529,6 +547,9 @@ impl<T: Command> Raft<T> {
     /// Tells the client when the view of the leader differs from the one `known` before.
     fn announce_leader(&mut self, known: (Term, Option<NodeId>), cx: &mut Context<'_, Self>) {
         let (term, leader) = (self.term, self.leader());
+        if known != (term, leader) {
+            self.renew_keepalives(cx);
+        }
         if known != (term, leader) && (leader.is_some() || known.1.is_some()) {
             if !matches!(self.role, RoleState::Leader(_)) {
                 // The one that would have confirmed them leads no more.
@@ -601,6 +622,8 @@ impl<T: Command> Recover for Raft<T> {
             leader_heard: None,
             bound_from: None,
             disk_heard: Time::ZERO,
+            disk_heard_busy: Duration::ZERO,
+            stalls: Stalls::default(),
             has_withheld_election: false,
             ignored: 0,
         })

@@ -25,6 +25,10 @@ pub(super) struct Progress {
     pub(super) mode: Mode,
     /// When it last answered in this term.
     pub(super) heard: Time,
+    /// When its last keepalive came. It counts as busy until it answers otherwise.
+    pub(super) busy_heard: Option<Time>,
+    /// Whether a keepalive for it is marked.
+    pub(super) is_marked: bool,
     /// The newest read round it answered, and when that round began.
     pub(super) round: u64,
     pub(super) round_began: Time,
@@ -50,6 +54,8 @@ impl Progress {
             next,
             mode: Mode::Probing { waiting: false },
             heard: now,
+            busy_heard: None,
+            is_marked: false,
             round: 0,
             round_began: Time::ZERO,
             in_flight: VecDeque::new(),

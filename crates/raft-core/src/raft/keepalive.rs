@@ -1,0 +1,147 @@
+//! Keepalives: a node in a long step is busy, not dead.
+//!
+//! The environment repeats marked messages while a step runs. Both kinds are ordinary messages that claim nothing, so every
+//! release understands them, and they neither confirm a read nor extend a lease:
+//!
+//! | sender | keepalive | marked | withdrawn |
+//! |---|---|---|---|
+//! | leader | an empty append at the start of the log, in round 0 | on becoming leader; for a new member, with its first heartbeat | when the term or the leader changes |
+//! | follower | a conflict at the start of the log, in round 0 | on voting, and on accepting a leader | the same |
+//!
+//! A step that changes the marks hands nothing over to the application, so the marks are in force before the next long step.
+//!
+//! An idle node sends no keepalives but the first. So a series of them shows that the sender is busy. A leader whose quorum is
+//! busy passes that on to its idle followers. [`Raft::peer_busy_time`] adds these periods up, for the timers of requests.
+//!
+//! None of this happens in an environment without a step limit.
+
+use core::time::Duration;
+
+use transport::{Context, NodeId, Time, Token};
+
+use super::progress::Progress;
+use super::{Raft, RoleState};
+use crate::{Command, Entries, Index, Message, Position, Term, Verdict};
+
+const START: Position = Position { term: Term(0), index: Index(0) };
+const NO_VERDICT: Verdict = Verdict::Conflict { previous: Index(0), hint: START };
+
+/// The periods in which this node waited for busy peers.
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+pub(super) struct Stalls {
+    total: Duration,
+    /// When the last keepalive came that showed one.
+    heard: Option<Time>,
+}
+
+impl<T> Raft<T> {
+    /// The total time for which this node's leader, or the quorum of that leader, was in long steps. A timer of a request adds its
+    /// growth, so that it outlasts a busy leader and expires on time for a dead one.
+    ///
+    /// ```
+    /// use raft_core::{Config, Raft};
+    /// use transport::{NodeId, Recover};
+    /// let raft = Raft::<u64>::recover(&Config::new(NodeId(1), [NodeId(1)])?, vec![])?;
+    /// assert!(raft.peer_busy_time().is_zero());
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    #[must_use]
+    pub const fn peer_busy_time(&self) -> Duration {
+        self.stalls.total
+    }
+}
+
+impl<T: Command> Raft<T> {
+    /// The term or the leader has changed.
+    #[cold]
+    pub(super) fn renew_keepalives(&mut self, cx: &mut Context<'_, Self>) {
+        cx.withdraw_keepalives();
+        match self.role {
+            RoleState::Leader(_) => self.mark_heartbeats(cx),
+            RoleState::Follower { leader: Some(leader) } => self.mark_answer(leader, cx),
+            _ => {}
+        }
+    }
+
+    /// Marks a keepalive for each peer that has none.
+    pub(super) fn mark_heartbeats(&mut self, cx: &mut Context<'_, Self>) {
+        let RoleState::Leader(leadership) = &mut self.role else {
+            return;
+        };
+        let interval = Duration::from_nanos(self.config.heartbeat_interval_ns);
+        for (progress, &peer) in leadership.peers.iter_mut().zip(self.members.roll().ids()) {
+            if !progress.is_marked && peer != self.config.id() && !cx.step_limit().is_zero() {
+                progress.is_marked = true;
+                cx.keep_alive(peer, heartbeat(self.term), Token::NONE, interval);
+            }
+        }
+    }
+
+    /// Marks the keepalive for a leader, or for a candidate that may be the leader before this node hears of it.
+    pub(super) fn mark_answer(&mut self, leader: NodeId, cx: &mut Context<'_, Self>) {
+        if !cx.step_limit().is_zero() {
+            self.persist_ballot(cx);
+            let answer = Message::AppendReply { term: self.term, round: 0, verdict: NO_VERDICT };
+            let interval = Duration::from_nanos(self.config.heartbeat_interval_ns);
+            cx.keep_alive(leader, answer, self.ballot, interval);
+        }
+    }
+
+    /// Notes a keepalive. The message is handled like any other as well.
+    #[inline]
+    pub(super) fn hear_keepalive(
+        &mut self,
+        from: NodeId,
+        message: &Message<T>,
+        cx: &mut Context<'_, Self>,
+    ) {
+        let is_keepalive = match message {
+            Message::Append { previous: START, entries, commit: Index(0), round: 0, .. } => {
+                entries.is_empty()
+            }
+            Message::AppendReply { round: 0, verdict: NO_VERDICT, .. } => true,
+            _ => false,
+        };
+        if is_keepalive && message.term() == self.term && !cx.step_limit().is_zero() {
+            self.hear_busy(from, cx);
+        }
+    }
+
+    #[cold]
+    fn hear_busy(&mut self, from: NodeId, cx: &mut Context<'_, Self>) {
+        if self.leader() != Some(from) && !self.waits_for_busy_quorum(from, cx) {
+            return;
+        }
+        let gap = self.stalls.heard.replace(cx.now()).map(|heard| cx.now().since(heard));
+        let timeout = Duration::from_nanos(self.config.election_timeout_ns);
+        self.stalls.total += gap.filter(|&gap| gap <= timeout).unwrap_or_default();
+    }
+
+    /// Notes that a follower is busy. Whether this leader cannot commit without busy ones; then it tells the others.
+    fn waits_for_busy_quorum(&mut self, from: NodeId, cx: &mut Context<'_, Self>) -> bool {
+        let (now, slot) = (cx.now(), self.members.roll().slot(from));
+        if let RoleState::Leader(leadership) = &mut self.role
+            && let Some(progress) = slot.and_then(|slot| leadership.peers.get_mut(slot))
+        {
+            (progress.heard, progress.busy_heard) = (now, Some(now));
+        }
+        let RoleState::Leader(leadership) = &self.role else {
+            return false;
+        };
+        let is_idle = |peer: &Progress| peer.busy_heard != Some(peer.heard);
+        let is_ready = |peer: &Progress| is_idle(peer) && self.is_alive(peer, now);
+        if self.is_write_quorum_with_self(&leadership.peers, is_ready) {
+            return false;
+        }
+        for (progress, &peer) in leadership.peers.iter().zip(self.members.roll().ids()) {
+            if peer != self.config.id() && is_ready(progress) {
+                cx.send_early(peer, heartbeat(self.term));
+            }
+        }
+        true
+    }
+}
+
+const fn heartbeat<T>(term: Term) -> Message<T> {
+    Message::Append { term, previous: START, entries: Entries::none(), commit: Index(0), round: 0 }
+}
