@@ -2,6 +2,7 @@
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
+use std::time::Duration;
 
 use serde::{Serialize, de::DeserializeOwned};
 use transport::{Bincode, Codec, FrameError, Limits, NodeId};
@@ -20,6 +21,7 @@ use crate::{Error, Notice, Tls};
 /// | `link_bytes_max` | 64 MiB | a slow peer may cost less memory |
 /// | `unsynced_bytes_max` | 64 MiB | a slow disk may cost less memory |
 /// | `requests_max` | 65,536 | clients may wait for less |
+/// | `step_limit` | 10 s | steps take longer, or a hung node must be replaced sooner. Equal on all nodes |
 /// | `allow_lost_disks` | refused | the process keeps its promises without its records |
 /// | `on_notice` | notices are discarded | the program should learn of warnings and of the node's exit: always, in production |
 /// | `tls` | plain text | anything but this machine is between the nodes |
@@ -48,6 +50,7 @@ pub struct Config {
     pub(crate) link_bytes_max: usize,
     pub(crate) unsynced_bytes_max: usize,
     pub(crate) requests_max: usize,
+    pub(crate) step_limit: Duration,
     pub(crate) may_lose_disks: bool,
     pub(crate) tls: Option<Tls>,
     pub(crate) notifier: Notifier,
@@ -77,6 +80,7 @@ impl Config {
             link_bytes_max: 64 << 20,
             unsynced_bytes_max: 64 << 20,
             requests_max: 65_536,
+            step_limit: Duration::from_secs(10),
             may_lose_disks: false,
             tls: None,
             notifier: Notifier::default(),
@@ -116,7 +120,8 @@ impl Config {
         self
     }
 
-    /// How many bytes may wait for one peer. More messages are dropped, as a network may.
+    /// How many bytes may wait for one peer. More messages are dropped, as a network may. As many bytes of each peer are
+    /// read during a long step.
     #[must_use]
     pub const fn link_bytes_max(mut self, bytes_max: usize) -> Self {
         self.link_bytes_max = bytes_max;
@@ -134,6 +139,14 @@ impl Config {
     #[must_use]
     pub const fn requests_max(mut self, requests_max: usize) -> Self {
         self.requests_max = requests_max;
+        self
+    }
+
+    /// For how long a step may run before peers treat the node as failed. Until then another thread repeats the process's
+    /// [keepalives](transport::Context::keep_alive), so Raft holds no election. Zero: nothing is repeated.
+    #[must_use]
+    pub const fn step_limit(mut self, limit: Duration) -> Self {
+        self.step_limit = limit;
         self
     }
 
@@ -156,7 +169,7 @@ impl Config {
     /// Sets the function that receives each [`Notice`]: warnings of the process, messages that cannot be encoded or decoded, and
     /// the exit of the node.
     ///
-    /// It runs on the node's thread, so it must not block, and must not stop or drop the [`Runtime`](crate::Runtime).
+    /// It runs on a thread of the node, so it must not block, and must not stop or drop the [`Runtime`](crate::Runtime).
     ///
     /// ```
     /// use runtime::{Config, Notice};

@@ -1,5 +1,6 @@
 //! One process with its gate: steps it, and carries out what its effects ask.
 
+use std::sync::Arc;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use serde::Serialize;
@@ -8,9 +9,10 @@ use transport::{
     Token, Warning,
 };
 
-use crate::links::Outbox;
 use crate::log::{Frames, Writer};
 use crate::notice::Notifier;
+use crate::sockets::SharedSockets;
+use crate::steps::Monitor;
 use crate::{Error, Handler, Notice};
 
 pub(crate) struct Core<P: Process, H> {
@@ -22,18 +24,17 @@ pub(crate) struct Core<P: Process, H> {
     warnings: Vec<Warning>,
     /// The rules of the process that are written down.
     rules: Rules,
-    /// The origin of the process's clock.
-    begin: Instant,
+    pub(crate) monitor: Monitor,
     is_bulk: fn(&P::Message) -> bool,
     pub(crate) world: World<H>,
 }
 
 /// Where effects go.
 pub(crate) struct World<H> {
-    pub(crate) outbox: Outbox,
+    pub(crate) sockets: Arc<SharedSockets>,
     pub(crate) writer: Writer,
     pub(crate) handler: H,
-    pub(crate) notifier: Notifier,
+    pub(crate) notifier: Arc<Notifier>,
     pub(crate) record_bytes_max: usize,
     pub(crate) unsynced_bytes_max: u64,
     /// Records of this round.
@@ -52,6 +53,7 @@ where
         newest: Token,
         seed: u64,
         is_bulk: fn(&P::Message) -> bool,
+        monitor: Monitor,
         world: World<H>,
     ) -> Self {
         Self {
@@ -61,7 +63,7 @@ where
             choices: Seeded::new(seed),
             warnings: Vec::new(),
             rules: Rules::default(),
-            begin: Instant::now(),
+            monitor,
             is_bulk,
             world,
         }
@@ -71,8 +73,11 @@ where
     fn call(&mut self, call: impl FnOnce(&mut P, &mut Context<'_, P>)) {
         let wall = SystemTime::now().duration_since(UNIX_EPOCH);
         let wall = Time::ZERO + wall.unwrap_or_default();
-        let cx = Context::new(self.now(), wall, &mut self.choices, &mut self.effects);
-        call(&mut self.process, &mut cx.with_warnings(&mut self.warnings));
+        let cx = Context::new(self.monitor.steps.now(), wall, &mut self.choices, &mut self.effects);
+        call(
+            &mut self.process,
+            &mut cx.with_warnings(&mut self.warnings).with_monitor(&self.monitor),
+        );
         if !self.warnings.is_empty() {
             let notices = self.warnings.drain(..).map(Notice::Warning);
             notices.for_each(|notice| self.world.notifier.notify(notice));
@@ -98,8 +103,11 @@ where
         let rules = self.process.rules();
         if rules != self.rules {
             // Before others can know that this node has said so.
-            self.world.outbox.raise(rules)?;
+            self.world.sockets.lock().outbox.raise(rules)?;
             self.rules = rules;
+        }
+        if self.effects.has_marks() {
+            self.world.sockets.update_keepalives(&mut self.effects);
         }
         for effect in self.effects.drain() {
             if let Some(effect) = self.gate.pass(effect)? {
@@ -121,7 +129,7 @@ where
         if token <= self.gate.durable_to() {
             return Ok(());
         }
-        self.world.outbox.identity().lives().durable(token);
+        self.world.sockets.lock().durable(token);
         for effect in self.gate.durable(token) {
             self.world.carry_out::<P>(effect, self.is_bulk)?;
         }
@@ -144,11 +152,7 @@ where
     /// How long `now` is before the deadline of the process; zero if that has passed.
     pub(crate) fn patience(&self, now: Instant) -> Option<std::time::Duration> {
         let deadline = self.process.deadline()?;
-        Some(deadline.since(Time::ZERO + now.saturating_duration_since(self.begin)))
-    }
-
-    fn now(&self) -> Time {
-        Time::ZERO + self.begin.elapsed()
+        Some(deadline.since(self.monitor.steps.time(now)))
     }
 }
 
@@ -167,7 +171,9 @@ impl<H> World<H> {
         match effect {
             Effect::Send { to, message, .. } => {
                 // A message that cannot be sent is one that the network has lost, and is counted there.
-                if let Err(error) = self.outbox.send(to, &message, is_bulk(&message)) {
+                let is_bulk = is_bulk(&message);
+                let sent = self.sockets.lock().outbox.send(to, &message, is_bulk);
+                if let Err(error) = sent {
                     let reason = error.to_string();
                     self.notifier.notify(Notice::UnencodableMessage { peer: to, reason });
                 }

@@ -8,6 +8,8 @@ pub use config::Config;
 
 mod core;
 
+mod entry_file;
+
 mod error;
 pub use error::Error;
 
@@ -24,13 +26,19 @@ mod notice;
 pub use notice::Notice;
 
 mod runtime;
-pub use runtime::{Refused, Runtime};
+pub use runtime::{Refused, Runtime, Unavailable};
+
+mod sockets;
 
 mod status;
 pub use status::{LinkStatus, Status};
+
+mod steps;
 
 mod stopped;
 pub use stopped::StoppedLog;
 
 mod tls;
 pub use tls::{Stream, Tls, TlsClient};
+
+mod watchdog;

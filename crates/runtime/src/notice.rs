@@ -16,7 +16,16 @@ use crate::Error;
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum Notice {
-    /// The process has called [`Context::warn`](transport::Context::warn).
+    /// The process has called [`Context::warn`](transport::Context::warn), or the runtime warns:
+    ///
+    /// | kind | when |
+    /// |---|---|
+    /// | `long-step` | a step has been running for a second |
+    /// | `step-beyond-limit` | a step has exceeded [`Config::step_limit`](crate::Config::step_limit) |
+    /// | `entry-failed` | the process has panicked while it applied a log entry; the node exits |
+    /// | `entry-aborted` | the previous run was aborted or killed while it replayed a log entry |
+    ///
+    /// Each names the entry that the process has announced with [`Context::applying`](transport::Context::applying).
     Warning(Warning),
     /// A link was closed because the peer sent a message that this node cannot decode. The peer dials again.
     UndecodableMessage {
@@ -57,7 +66,7 @@ impl fmt::Display for Notice {
 
 type Callback = Box<dyn FnMut(Notice) + Send>;
 
-/// The program's callback, if it has one. The mutex is never locked: it keeps [`Config`](crate::Config) `Sync`.
+/// The program's callback, if it has one. The loop and the watchdog call it.
 #[derive(Default)]
 pub(crate) struct Notifier(Option<Mutex<Callback>>);
 
@@ -66,9 +75,9 @@ impl Notifier {
         Self(Some(Mutex::new(Box::new(callback))))
     }
 
-    pub(crate) fn notify(&mut self, notice: Notice) {
-        if let Some(callback) = &mut self.0 {
-            callback.get_mut().unwrap_or_else(PoisonError::into_inner)(notice);
+    pub(crate) fn notify(&self, notice: Notice) {
+        if let Some(callback) = &self.0 {
+            callback.lock().unwrap_or_else(PoisonError::into_inner)(notice);
         }
     }
 }

@@ -6,18 +6,21 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::thread::{self, JoinHandle};
+use std::time::Duration;
 
-use crossbeam_channel::{Receiver, Sender, TrySendError, bounded, unbounded};
-use mio::Poll;
+use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, TrySendError, bounded, unbounded};
 use serde::{Serialize, de::DeserializeOwned};
-use transport::{NodeId, Process, Recover, Stored};
+use transport::{NodeId, Process, Recover, Stored, Warning};
 
 use crate::alarm::Alarm;
 use crate::core::{Core, World};
+use crate::entry_file::EntryFile;
 use crate::event_loop::{EventLoop, Order};
-use crate::links::{Identity, Inbox, Lives, Meeting, Outbox, Refusals, WAKER};
+use crate::links::{Lives, Meeting, Refusals};
 use crate::log::{Frames, Log, OsFolder, Owner, Progress, Writer};
+use crate::sockets::SharedSockets;
 use crate::status::Status;
+use crate::steps::{Monitor, Steps};
 use crate::stopped;
 use crate::{Config, Error, Handler, Notice};
 
@@ -35,6 +38,7 @@ pub struct Runtime<P: Process> {
     turned_away: Arc<AtomicU64>,
     refusals: Refusals,
     meeting: Arc<Meeting>,
+    steps: Arc<Steps>,
     /// The thread until it is joined, and then how it ended.
     thread: Mutex<Ending>,
 }
@@ -52,6 +56,21 @@ pub enum Refused<R> {
     Busy(R),
     /// The node has ended.
     Stopped(R),
+}
+
+/// Why a node has not answered in time.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Unavailable {
+    /// It is alive, and in a step that is within [`Config::step_limit`].
+    #[error("the node is busy")]
+    Busy,
+    /// Its step has exceeded the limit.
+    #[error("a step of the node exceeds the limit")]
+    Stuck,
+    /// It has exited.
+    #[error("the node has exited")]
+    Stopped,
 }
 
 impl<P> Runtime<P>
@@ -121,9 +140,9 @@ where
         lives.begin_epoch(newest)?;
         let refusals = Arc::clone(lives.refusals());
         let meeting = Arc::clone(lives.meeting());
-        let sockets = Error::io("prepare the sockets");
-        let parts = Sockets::new(&config, lives, P::RULES).map_err(sockets)?;
-        let alarm = parts.alarm;
+        let (sockets, alarm, address) = SharedSockets::open(&config, lives, P::RULES, newest)
+            .map_err(Error::io("prepare the sockets"))?;
+        let alarm = Arc::new(alarm);
         let ring = Arc::clone(&alarm);
         let notify = move || {
             let _ = ring.ring();
@@ -134,11 +153,15 @@ where
         let (orders, orders_in) = unbounded();
         let turned_away = Arc::new(AtomicU64::new(0));
         let is_closed = Arc::new(RwLock::new(false));
+        let notifier = Arc::new(std::mem::take(&mut config.notifier));
+        let steps = Arc::new(Steps::new(config.step_limit));
+        let (entry_file, aborted) = EntryFile::open(&config.folder);
+        let monitor = Monitor::new(Arc::clone(&steps), entry_file);
         let world = World {
-            outbox: parts.outbox,
+            sockets: Arc::new(sockets),
             writer,
             handler,
-            notifier: std::mem::take(&mut config.notifier),
+            notifier: Arc::clone(&notifier),
             record_bytes_max: config.record_bytes_max as usize,
             unsynced_bytes_max: config.unsynced_bytes_max as u64,
             frames: Frames::default(),
@@ -146,10 +169,8 @@ where
         // The hasher's keys are random, and differ from node to node.
         let seed = RandomState::new().build_hasher().finish();
         let event_loop = EventLoop {
-            poll: parts.poll,
             alarm: Arc::clone(&alarm),
-            inbox: parts.inbox,
-            core: Core::new(process, newest, seed, is_bulk, world),
+            core: Core::new(process, newest, seed, is_bulk, monitor, world),
             requests: requests_in,
             is_closed: Arc::clone(&is_closed),
             orders: orders_in,
@@ -159,7 +180,12 @@ where
         let thread = thread::Builder::new()
             .name(format!("node {}", config.node))
             .spawn(move || {
-                let (ended, mut notifier) = event_loop.run();
+                if let Some(index) = aborted {
+                    let text =
+                        format_args!("the previous run exited while it applied log entry {index}");
+                    notifier.notify(Notice::Warning(Warning::new("entry-aborted", text)));
+                }
+                let ended = event_loop.run();
                 drop(lock);
                 notifier.notify(Notice::Exited(ended.clone()));
                 ended
@@ -170,11 +196,12 @@ where
             is_closed,
             orders,
             alarm,
-            address: parts.address,
+            address,
             progress,
             turned_away,
             refusals,
             meeting,
+            steps,
             thread: Mutex::new(Ending::Open(thread)),
         })
     }
@@ -208,21 +235,55 @@ impl<P: Process> Runtime<P> {
         &self,
         look: impl FnOnce(&P) -> R + Send + 'static,
     ) -> Option<R> {
+        self.inspect_within(Duration::MAX, look).ok()
+    }
+
+    /// As [`inspect`](Self::inspect), for callers that must not wait for a long step, such as a liveness probe.
+    ///
+    /// # Errors
+    ///
+    /// The node has not answered within `timeout`, and may run `look` later. Or it has exited.
+    pub fn inspect_within<R: Send + 'static>(
+        &self,
+        timeout: Duration,
+        look: impl FnOnce(&P) -> R + Send + 'static,
+    ) -> Result<R, Unavailable> {
         let (answer, answered) = bounded(1);
         let look = move |process: &P| {
             let _ = answer.send(look(process));
         };
-        self.ask(Order::Inspect(Box::new(look)), &answered)
+        self.ask(Order::Inspect(Box::new(look)), &answered, timeout)
     }
 
     /// The state of the log and the links. `None`: the node has ended.
     #[must_use]
     pub fn status(&self) -> Option<Status> {
+        self.status_within(Duration::MAX).ok()
+    }
+
+    /// As [`status`](Self::status), for callers that must not wait for a long step.
+    ///
+    /// # Errors
+    ///
+    /// The node has not answered within `timeout`, or has exited.
+    pub fn status_within(&self, timeout: Duration) -> Result<Status, Unavailable> {
         let (answer, answered) = bounded(1);
-        let (links, dropped, refused) = self.ask(Order::Links(answer), &answered)?;
+        let (links, dropped, refused) = self.ask(Order::Links(answer), &answered, timeout)?;
         let turned_away = self.turned_away.load(Ordering::Relaxed);
         let dropped = dropped + turned_away;
-        Some(Status::new(&self.progress, links, dropped, refused, self.awaited()))
+        Ok(Status::new(&self.progress, links, dropped, refused, self.awaited()))
+    }
+
+    /// [`Config::step_limit`]. A timer that waits for a replicated command allows for twice as long.
+    #[must_use]
+    pub fn step_limit(&self) -> Duration {
+        self.steps.limit
+    }
+
+    /// The log entry that the process is [applying](transport::Context::applying). After [`Error::Panicked`], the entry that failed.
+    #[must_use]
+    pub fn applying(&self) -> Option<u64> {
+        self.steps.entry()
     }
 
     /// Whether the process has begun. Requests wait until then, and [`awaited`](Self::awaited) says for whom. It is cheap to ask.
@@ -307,10 +368,23 @@ impl<P: Process> Runtime<P> {
         self.thread.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn ask<R>(&self, order: Order<P>, answered: &Receiver<R>) -> Option<R> {
-        self.orders.send(order).ok()?;
+    fn ask<R>(
+        &self,
+        order: Order<P>,
+        answered: &Receiver<R>,
+        timeout: Duration,
+    ) -> Result<R, Unavailable> {
+        // Probes of a hung node must not pile up in its queue.
+        if timeout < Duration::MAX && self.steps.is_beyond_limit() {
+            return Err(Unavailable::Stuck);
+        }
+        self.orders.send(order).map_err(|_| Unavailable::Stopped)?;
         self.ring();
-        answered.recv().ok()
+        answered.recv_timeout(timeout).map_err(|error| match error {
+            RecvTimeoutError::Disconnected => Unavailable::Stopped,
+            RecvTimeoutError::Timeout if self.steps.is_beyond_limit() => Unavailable::Stuck,
+            RecvTimeoutError::Timeout => Unavailable::Busy,
+        })
     }
 
     fn ring(&self) {
@@ -331,40 +405,6 @@ impl<P: Process> std::fmt::Debug for Runtime<P> {
             .field("address", &self.address)
             .field("is_running", &self.is_running())
             .finish_non_exhaustive()
-    }
-}
-
-struct Sockets {
-    poll: Poll,
-    alarm: Arc<Alarm>,
-    inbox: Inbox,
-    outbox: Outbox,
-    address: SocketAddr,
-}
-
-impl Sockets {
-    fn new(config: &Config, lives: Lives, known: u32) -> std::io::Result<Self> {
-        let identity = Identity {
-            cluster: config.cluster.clone(),
-            node: config.node,
-            message_bytes_max: config.message_bytes_max,
-            tls: config.tls.clone(),
-            known,
-            lives: Arc::new(Mutex::new(lives)),
-        };
-        let listener = config.listener.try_clone()?;
-        listener.set_nonblocking(true)?;
-        let address = listener.local_addr()?;
-        let listener = mio::net::TcpListener::from_std(listener);
-        let poll = Poll::new()?;
-        let alarm = Alarm::new(&poll, WAKER)?;
-        let registry = || poll.registry().try_clone();
-        let inbox = Inbox::new(registry()?, listener, identity.clone())?;
-        let mut outbox = Outbox::new(registry()?, identity, config.link_bytes_max);
-        for &(peer, address) in &config.peers {
-            outbox.connect(peer, address);
-        }
-        Ok(Self { alarm: Arc::new(alarm), poll, inbox, outbox, address })
     }
 }
 

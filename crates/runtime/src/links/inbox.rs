@@ -40,7 +40,7 @@ pub(crate) struct Inbox {
     accepted: u64,
     /// Where bytes arrive, so that buffers need not be filled with zeros first.
     scratch: Vec<u8>,
-    /// Where the next round begins, so that no peer is always the last.
+    /// Where the search for the next message begins, so that no peer is always the last.
     first: usize,
     refused: u64,
     /// Why the node must end.
@@ -80,15 +80,6 @@ enum Answers {
     Yes,
 }
 
-/// The result of a round.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Taken {
-    /// Every message that has arrived was taken.
-    All,
-    /// The limit was reached; there may be more.
-    Some,
-}
-
 impl Inbox {
     pub(crate) fn new(
         registry: Registry,
@@ -123,45 +114,45 @@ impl Inbox {
         }
     }
 
-    /// Passes messages to `take` until it has taken `limit` of them, or there is none left. With a limit of 0 it only
-    /// answers handshakes, and messages stay where they are.
-    pub(crate) fn receive<M: DeserializeOwned, E>(
-        &mut self,
-        limit: usize,
-        mut take: impl FnMut(NodeId, M) -> Result<(), E>,
-    ) -> Result<Taken, E> {
-        self.close_ignorant();
+    /// The next message; connections take turns. With `takes` false it only answers handshakes, and messages stay where they are.
+    pub(crate) fn next_message<M: DeserializeOwned>(&mut self, takes: bool) -> Option<(NodeId, M)> {
         let count = self.connections.len();
-        let mut left = limit;
         for at in (0..count).map(|step| (self.first + step) % count) {
             let Some(connection) = &mut self.connections[at] else {
                 continue;
             };
-            let scratch = &mut self.scratch;
-            let outcome = connection.receive(&self.identity, scratch, &mut left, &mut take)?;
-            if let Err(reason) = outcome {
-                let refusal = reason.get_ref().and_then(|error| error.downcast_ref::<Error>());
-                self.refusal = self.refusal.take().or_else(|| refusal.cloned());
-                let peer = connection.peer.as_ref();
-                self.notices.extend(peer.and_then(|peer| parcels::undecodable(peer.id, &reason)));
-                if reason.kind() == ErrorKind::Unsupported {
-                    connection.answer_plain();
+            let reason = match connection.receive(&self.identity, &mut self.scratch, takes) {
+                Ok(None) => continue,
+                Ok(message) => {
+                    self.first = at + 1;
+                    return message;
                 }
-                let is_stranger =
-                    matches!(reason.kind(), ErrorKind::InvalidData | ErrorKind::Unsupported);
-                self.refused += u64::from(is_stranger);
-                self.connections[at] = None;
+                Err(reason) => reason,
+            };
+            let refusal = reason.get_ref().and_then(|error| error.downcast_ref::<Error>());
+            self.refusal = self.refusal.take().or_else(|| refusal.cloned());
+            let peer = connection.peer.as_ref();
+            self.notices.extend(peer.and_then(|peer| parcels::undecodable(peer.id, &reason)));
+            if reason.kind() == ErrorKind::Unsupported {
+                connection.answer_plain();
             }
-            if left == 0 && limit > 0 {
-                self.first = at + 1;
-                return Ok(Taken::Some);
-            }
+            let is_stranger =
+                matches!(reason.kind(), ErrorKind::InvalidData | ErrorKind::Unsupported);
+            self.refused += u64::from(is_stranger);
+            self.connections[at] = None;
         }
-        Ok(Taken::All)
+        None
+    }
+
+    /// Reads from each peer without taking messages, until `bytes_max` of its bytes wait.
+    pub(crate) fn read_ahead(&mut self, bytes_max: usize) {
+        for connection in self.connections.iter_mut().flatten().filter(|it| it.peer.is_some()) {
+            connection.reader.read_ahead(&mut connection.stream, &mut self.scratch, bytes_max);
+        }
     }
 
     /// Closes connections of peers that do not know the rules in force.
-    fn close_ignorant(&mut self) {
+    pub(crate) fn close_ignorant(&mut self) {
         let needed = self.identity.lives().rules().begun;
         for place in &mut self.connections {
             let peer = place.as_ref().and_then(|connection| connection.peer.as_ref());
@@ -286,43 +277,32 @@ impl Inbox {
 }
 
 impl Connection {
-    /// The inner error ends the connection, the outer one the node.
-    fn receive<M: DeserializeOwned, E>(
+    /// An error ends the connection.
+    fn receive<M: DeserializeOwned>(
         &mut self,
         identity: &Identity,
         scratch: &mut [u8],
-        left: &mut usize,
-        take: &mut impl FnMut(NodeId, M) -> Result<(), E>,
-    ) -> Result<io::Result<()>, E> {
+        takes: bool,
+    ) -> io::Result<Option<(NodeId, M)>> {
         loop {
-            if let Err(error) = self.hear_judgement(identity) {
-                return Ok(Err(error));
-            }
-            while let Some(peer) = self.peer.as_ref().filter(|peer| peer.answers != Answers::Asked)
-            {
-                if *left == 0 {
-                    return Ok(Ok(()));
+            self.hear_judgement(identity)?;
+            if let Some(peer) = self.peer.as_ref().filter(|peer| peer.answers != Answers::Asked) {
+                if !takes {
+                    return Ok(None);
                 }
-                match parcels::next(&mut self.reader, identity, peer.version, (peer.id, &peer.seen))
+                let sender = (peer.id, &peer.seen);
+                if let Some(message) =
+                    parcels::next(&mut self.reader, identity, peer.version, sender)?
                 {
-                    Ok(Some(message)) => {
-                        *left -= 1;
-                        take(peer.id, message)?;
-                    }
-                    Ok(None) => break,
-                    Err(error) => return Ok(Err(error)),
+                    return Ok(Some((peer.id, message)));
                 }
             }
             if !self.stream.is_readable() {
-                return Ok(Ok(()));
+                return Ok(None);
             }
-            if let Err(error) = self.reader.read(&mut self.stream, scratch) {
-                return Ok(Err(error));
-            }
-            if self.peer.is_none()
-                && let Err(error) = self.greet(identity)
-            {
-                return Ok(Err(error));
+            self.reader.read(&mut self.stream, scratch)?;
+            if self.peer.is_none() {
+                self.greet(identity)?;
             }
         }
     }

@@ -291,6 +291,13 @@ impl Link {
         }
     }
 
+    /// Reads the answers of such a peer without taking them, until `bytes_max` bytes wait.
+    pub(super) fn read_ahead(&mut self, scratch: &mut [u8], bytes_max: usize) {
+        if let (State::Up(stream), Some((_, heard))) = (&mut self.state, &mut self.heard) {
+            heard.read_ahead(stream, scratch, bytes_max);
+        }
+    }
+
     /// Tells the peer how this node stands.
     pub(super) fn beat(&mut self, identity: &Identity, now: Instant) {
         if self.is_up() && self.due <= now {

@@ -348,7 +348,7 @@ impl Lives {
 
     /// Compares a linked peer again. `false`: they contradict each other, and one hears it when the link is dialled again.
     pub(super) fn hear_pulse(&mut self, peer: NodeId, pulse: &Pulse) -> bool {
-        self.clocks.hear(peer, pulse.wall_ms, wall_ms());
+        self.clocks.hear(peer, pulse.wall_ms, (wall_ms(), Instant::now()));
         let own = self.claim(peer);
         let fits = compare((self.node, &own), (peer, &pulse.claim), Records::Fits).is_none();
         if fits {
@@ -370,6 +370,11 @@ impl Lives {
 
     pub(super) fn hears_answers(&mut self, peer: NodeId, version: u32) {
         self.hearing.insert(peer, version);
+    }
+
+    /// Whether messages wait behind slow work, so that pulses say nothing about clocks.
+    pub(crate) const fn set_backlog(&mut self, has_backlog: bool) {
+        self.clocks.has_backlog = has_backlog;
     }
 
     /// How far the clock of a peer is ahead.

@@ -17,7 +17,7 @@ mod queue;
 mod reader;
 mod standing;
 
-pub(crate) use inbox::{Inbox, Taken};
+pub(crate) use inbox::Inbox;
 pub(crate) use lives::{Lives, Meeting, Refusals};
 pub(crate) use outbox::{LinkState, Outbox};
 
@@ -49,7 +49,7 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    /// Both ends of the links are on one thread, so nobody waits here.
+    /// Both ends of the links are under one lock, so nobody waits here.
     pub(crate) fn lives(&self) -> MutexGuard<'_, Lives> {
         self.lives.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -194,6 +194,11 @@ impl Outbox {
         None
     }
 
+    /// Reads such messages without taking them, until `bytes_max` bytes of each peer wait.
+    pub(crate) fn read_ahead(&mut self, bytes_max: usize) {
+        self.links.iter_mut().for_each(|link| link.read_ahead(&mut self.scratch, bytes_max));
+    }
+
     /// Writes what waits, and dials what is due.
     pub(crate) fn flush(&mut self, now: Instant) {
         self.identity.lives().tick(now);

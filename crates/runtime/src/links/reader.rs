@@ -10,11 +10,14 @@ use crate::Stream;
 /// How much is read at once.
 pub(super) const CHUNK_BYTES: usize = 1 << 16;
 
-/// Bytes received, of which the first `taken` are used. It holds at most one unfinished frame and a chunk.
+/// Bytes received, of which the first `taken` are used. It holds at most one unfinished frame and a chunk, and what
+/// was read ahead.
 #[derive(Default)]
 pub(super) struct Reader {
     buffer: Vec<u8>,
     taken: usize,
+    /// What ended reading ahead. It is reported after the frames before it.
+    failure: Option<io::Error>,
 }
 
 impl Reader {
@@ -46,8 +49,21 @@ impl Reader {
         self.take(|unread| framing.decode_first(unread))
     }
 
+    /// Reads what has arrived, until `bytes_max` bytes wait.
+    pub(super) fn read_ahead(&mut self, stream: &mut Stream, scratch: &mut [u8], bytes_max: usize) {
+        while self.failure.is_none()
+            && stream.is_readable()
+            && self.buffer.len() - self.taken < bytes_max
+        {
+            self.failure = self.read(stream, scratch).err();
+        }
+    }
+
     /// Reads one chunk.
     pub(super) fn read(&mut self, stream: &mut Stream, scratch: &mut [u8]) -> io::Result<()> {
+        if let Some(failure) = self.failure.take() {
+            return Err(failure);
+        }
         self.buffer.drain(..self.taken);
         self.taken = 0;
         if self.buffer.is_empty() {

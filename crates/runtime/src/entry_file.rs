@@ -1,0 +1,63 @@
+//! The file `applying`: which log entry a node was applying when it was aborted or killed.
+//!
+//! A failed allocation, a stack overflow and the OOM killer leave no time for a message. But an entry that causes them does so again
+//! after a restart. So the node writes the index of each *recovered* entry into this file before it applies the entry, and the next
+//! start reports what it finds there. New entries cost no write.
+//!
+//! The file holds one line: the index in decimal, or blanks between entries. It is never synced, since it need only outlive the
+//! process. It is a diagnostic aid, so errors are ignored.
+
+use std::cell::{Cell, RefCell};
+use std::fs::{self, File};
+use std::io::{Seek, Write};
+use std::path::{Path, PathBuf};
+
+const NAME: &str = "applying";
+
+pub(crate) struct EntryFile {
+    path: PathBuf,
+    /// From the first recovered entry to the first new one.
+    file: RefCell<Option<File>>,
+    is_open: Cell<bool>,
+}
+
+impl EntryFile {
+    /// Also returns the entry that the previous run left in the file.
+    pub(crate) fn open(directory: &Path) -> (Self, Option<u64>) {
+        let path = directory.join(NAME);
+        let previous = fs::read_to_string(&path).ok().and_then(|text| text.trim().parse().ok());
+        let _ = fs::remove_file(&path);
+        (Self { path, file: RefCell::new(None), is_open: Cell::new(false) }, previous)
+    }
+
+    #[inline]
+    pub(crate) fn note(&self, index: Option<u64>, is_recovered: bool) {
+        if is_recovered || self.is_open.get() {
+            self.write(index, is_recovered);
+        }
+    }
+
+    #[cold]
+    fn write(&self, index: Option<u64>, is_recovered: bool) {
+        if index.is_some() && !is_recovered {
+            return self.remove();
+        }
+        let mut file = self.file.borrow_mut();
+        if !self.is_open.replace(true) {
+            *file = File::create(&self.path).ok();
+        }
+        if let Some(file) = &mut *file {
+            let line =
+                format!("{:<20}\n", index.map(|index| index.to_string()).unwrap_or_default());
+            let _ = file.rewind().and_then(|()| file.write_all(line.as_bytes()));
+        }
+    }
+
+    /// The replay is over, or the node exits in a way that it can report.
+    pub(crate) fn remove(&self) {
+        if self.is_open.replace(false) {
+            self.file.take();
+            let _ = fs::remove_file(&self.path);
+        }
+    }
+}

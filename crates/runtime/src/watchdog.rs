@@ -1,0 +1,116 @@
+//! The watchdog: a thread that stands in for the loop while a step takes long.
+//!
+//! | the loop has not flushed for | the watchdog |
+//! |---|---|
+//! | one pause | asks the process to yield. In each pause it repeats the keepalives, writes and reads the sockets, and answers handshakes |
+//! | a second | warns |
+//! | the limit | warns, and leaves the sockets alone: peers treat the node as failed |
+//!
+//! It never touches the process, and passes no message to it. What it reads waits for the loop, within a bound.
+
+use std::marker::PhantomData;
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
+use serde::{Serialize, de::DeserializeOwned};
+use transport::{Time, Warning};
+
+use crate::notice::Notifier;
+use crate::sockets::SharedSockets;
+use crate::steps::Steps;
+use crate::{Error, Notice};
+
+/// The pause without keepalives that need a shorter one.
+const PAUSE_MAX: Duration = Duration::from_millis(25);
+const WARNING_AFTER: Duration = Duration::from_secs(1);
+
+/// The running thread. Dropping this stops it.
+pub(crate) struct Watchdog {
+    stop: Sender<()>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Watchdog {
+    /// `M` is the message of the process.
+    pub(crate) fn start<M: Serialize + DeserializeOwned + 'static>(
+        steps: Arc<Steps>,
+        sockets: Arc<SharedSockets>,
+        notifier: Arc<Notifier>,
+    ) -> Result<Self, Error> {
+        let (stop, stopped) = bounded(1);
+        let watch = Watch::<M> { steps, sockets, notifier, warned: None, message: PhantomData };
+        let name = format!("{} watchdog", thread::current().name().unwrap_or("node"));
+        let thread = thread::Builder::new().name(name).spawn(move || watch.run(&stopped));
+        Ok(Self { stop, thread: Some(thread.map_err(Error::io("start the watchdog's thread"))?) })
+    }
+}
+
+impl Drop for Watchdog {
+    fn drop(&mut self) {
+        let _ = self.stop.try_send(());
+        if let Some(thread) = self.thread.take() {
+            // The panic hook has reported a panic, and the node has worked without repeats since.
+            let _ = thread.join();
+        }
+    }
+}
+
+struct Watch<M> {
+    steps: Arc<Steps>,
+    sockets: Arc<SharedSockets>,
+    notifier: Arc<Notifier>,
+    /// The work of the last warning, by its beginning, and whether it was beyond the limit.
+    warned: Option<(Time, bool)>,
+    message: PhantomData<fn(M)>,
+}
+
+impl<M: Serialize + DeserializeOwned> Watch<M> {
+    fn run(mut self, stopped: &Receiver<()>) {
+        let mut wait = Duration::ZERO;
+        while stopped.recv_timeout(wait) == Err(RecvTimeoutError::Timeout) {
+            let pause = self.sockets.keepalive_pause().min(PAUSE_MAX);
+            let began = self.steps.began();
+            let worked = began.map_or(Duration::ZERO, |began| self.steps.now().since(began));
+            wait = pause.checked_sub(worked).unwrap_or(pause);
+            if let Some(began) = began.filter(|_| worked >= pause) {
+                self.stand_in(began, worked);
+            }
+        }
+    }
+
+    fn stand_in(&mut self, began: Time, worked: Duration) {
+        let mut sockets = self.sockets.lock();
+        if self.steps.began() != Some(began) {
+            return;
+        }
+        self.steps.mark_slow();
+        let is_beyond_limit = self.steps.is_beyond_limit();
+        if !is_beyond_limit {
+            sockets.serve_during_step::<M>(began, self.steps.now());
+        }
+        drop(sockets);
+        let warning = Some((began, is_beyond_limit));
+        if (is_beyond_limit || worked >= WARNING_AFTER) && self.warned != warning {
+            self.warned = warning;
+            self.notifier.notify(Notice::Warning(self.warning(is_beyond_limit)));
+        }
+    }
+
+    fn warning(&self, is_beyond_limit: bool) -> Warning {
+        let entry = self.steps.entry().map(|index| format!(", applying log entry {index}"));
+        let entry = entry.unwrap_or_default();
+        if is_beyond_limit {
+            let limit = self.steps.limit.as_secs_f64();
+            let text = format!(
+                "a step has exceeded the limit of {limit} s{entry}: the other nodes treat this node as failed"
+            );
+            Warning::new("step-beyond-limit", text)
+        } else {
+            let seconds = WARNING_AFTER.as_secs();
+            let text = format!("a step has been running for {seconds} s{entry}: clients wait");
+            Warning::new("long-step", text)
+        }
+    }
+}
