@@ -28,6 +28,7 @@ impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
             }
         }
         state.paused_by = None;
+        state.pace.crash();
         state.wake_at_ns = NEVER;
         state.life += 1;
         let unsynced = state.disk.unsynced();

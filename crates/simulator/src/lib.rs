@@ -62,6 +62,9 @@ pub use settings::{Links, Settings};
 mod shrink;
 pub use shrink::{Shrunk, shrink};
 
+mod slow_steps;
+pub use slow_steps::SlowSteps;
+
 mod step;
 
 mod tape;

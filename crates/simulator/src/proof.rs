@@ -24,8 +24,8 @@ use checker::{
 use transport::{Choose, Ended, Ends, Process, RequestId};
 
 use crate::{
-    FaultCounts, FaultPlan, FaultSet, Outcome, Settings, Simulated, SimulatorError, Tape,
-    Violation, run,
+    FaultCounts, FaultPlan, FaultSet, Outcome, Settings, Simulated, SimulatorError, SlowSteps,
+    Tape, Violation,
 };
 use clients::Clients;
 
@@ -105,6 +105,27 @@ impl Trial {
         P: Simulated + Process<Event: Ends>,
         M: Model,
     {
+        self.prove_with::<P, M>(SlowSteps::default(), configs, model, ask, hear, seeds)
+    }
+
+    /// As [`prove`](Self::prove), with slow steps besides the faults.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`SlowSteps::run`].
+    pub fn prove_with<P, M>(
+        &self,
+        slow: SlowSteps,
+        configs: &[P::Config],
+        model: &M,
+        ask: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
+        hear: impl Fn(P::Event) -> Option<Ended<M::Output>>,
+        seeds: Range<u64>,
+    ) -> Result<Proof, SimulatorError>
+    where
+        P: Simulated + Process<Event: Ends>,
+        M: Model,
+    {
         let chaos_ns = u64::try_from(self.chaos.as_nanos()).unwrap_or(u64::MAX);
         let mut proof = Proof::default();
         for seed in seeds {
@@ -115,7 +136,8 @@ impl Trial {
             let pause_ns = 2 * chaos_ns / u64::from(self.operations.max(1));
             let attempt = |tape| {
                 let mut clients = Clients::new(self.clients, pause_ns, &ask, &hear);
-                let outcome = run::<P, _, _>(&settings, configs, &mut clients, &mut (), tape)?;
+                let outcome =
+                    slow.run::<P, _, _>(&settings, configs, &mut clients, &mut (), tape)?;
                 Ok((outcome, clients.into_recorder()))
             };
             let (outcome, recorder) = attempt(Tape::seeded(seed))?;

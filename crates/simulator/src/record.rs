@@ -10,7 +10,9 @@ use transport::{Input, Summary, Words};
 use crate::network::Route;
 use crate::run::run_before;
 use crate::trace::{Condition, Happening, Listener, Loss};
-use crate::{Fault, Observer, Outcome, Settings, Simulated, SimulatorError, Tape, Workload};
+use crate::{
+    Fault, Observer, Outcome, Settings, Simulated, SimulatorError, SlowSteps, Tape, Workload,
+};
 
 /// Runs a simulation as [`run`](crate::run) does, and draws it into `diagram`: the run is the same, and slower.
 ///
@@ -59,17 +61,37 @@ pub fn record<P: Simulated + Words, W: Workload<P>, O: Observer<P>>(
     tape: Tape,
     diagram: SpaceTime,
 ) -> Result<(Outcome, SpaceTime), SimulatorError> {
-    let scribe = Arc::new(Mutex::new(Scribe { diagram, under_way: BTreeMap::new() }));
-    let listener = Box::new(Shared(Arc::clone(&scribe)));
-    let outcome = run_before(Some(listener), settings, configs, workload, observer, tape)?;
-    let mut scribe = scribe.lock().unwrap_or_else(PoisonError::into_inner);
-    let mut diagram = std::mem::replace(&mut scribe.diagram, SpaceTime::new("", [""; 0]));
-    match (&outcome.violation, &outcome.unknown) {
-        (Some(violation), _) => diagram.end(Finding::Violated, violation.to_string()),
-        (None, Some(reason)) => diagram.end(Finding::Unknown, reason),
-        (None, None) => diagram.end(Finding::Holds, "every rule held to the end of the run"),
+    SlowSteps::default().record(settings, configs, workload, observer, tape, diagram)
+}
+
+impl SlowSteps {
+    /// As [`record`], with this setting. A busy node is drawn like a paused one.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`run`](Self::run).
+    pub fn record<P: Simulated + Words, W: Workload<P>, O: Observer<P>>(
+        self,
+        settings: &Settings,
+        configs: &[P::Config],
+        workload: &mut W,
+        observer: &mut O,
+        tape: Tape,
+        diagram: SpaceTime,
+    ) -> Result<(Outcome, SpaceTime), SimulatorError> {
+        let scribe = Arc::new(Mutex::new(Scribe { diagram, under_way: BTreeMap::new() }));
+        let listener = Box::new(Shared(Arc::clone(&scribe)));
+        let outcome =
+            run_before(Some(listener), (settings, self), configs, workload, observer, tape)?;
+        let mut scribe = scribe.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut diagram = std::mem::replace(&mut scribe.diagram, SpaceTime::new("", [""; 0]));
+        match (&outcome.violation, &outcome.unknown) {
+            (Some(violation), _) => diagram.end(Finding::Violated, violation.to_string()),
+            (None, Some(reason)) => diagram.end(Finding::Unknown, reason),
+            (None, None) => diagram.end(Finding::Holds, "every rule held to the end of the run"),
+        }
+        Ok((outcome, diagram))
     }
-    Ok((outcome, diagram))
 }
 
 struct Shared(Arc<Mutex<Scribe>>);

@@ -15,7 +15,7 @@ use crate::queue::Queue;
 use crate::trace::{Happening, Listener};
 use crate::world::{Event, EventOf, Mark, World};
 use crate::{
-    Cluster, Observer, Outcome, Settings, Simulated, SimulatorError, Tape, Workload,
+    Cluster, Observer, Outcome, Settings, Simulated, SimulatorError, SlowSteps, Tape, Workload,
     WorkloadContext,
 };
 
@@ -55,28 +55,30 @@ pub fn run<P: Simulated, W: Workload<P>, O: Observer<P>>(
     observer: &mut O,
     tape: Tape,
 ) -> Result<Outcome, SimulatorError> {
-    run_before(None, settings, configs, workload, observer, tape)
+    SlowSteps::default().run(settings, configs, workload, observer, tape)
 }
 
 /// [`run`], with a listener who hears every step.
 pub(crate) fn run_before<P: Simulated, W: Workload<P>, O: Observer<P>>(
     listener: Option<Box<dyn Listener<P> + Send + Sync>>,
-    settings: &Settings,
+    (settings, slow): (&Settings, SlowSteps),
     configs: &[P::Config],
     workload: &mut W,
     observer: &mut O,
     tape: Tape,
 ) -> Result<Outcome, SimulatorError> {
     settings.check()?;
+    slow.check()?;
     if configs.len() != settings.nodes as usize {
         return Err(SimulatorError::ConfigCount { nodes: settings.nodes, configs: configs.len() });
     }
     let mut run = Run {
         settings,
+        slow,
         configs: Configs::new(configs),
         workload,
         observer,
-        world: World::new(settings, tape),
+        world: World::new(settings, slow, tape),
         events: 0,
         is_stepping: false,
         reached_chaos_end: false,
@@ -110,6 +112,7 @@ pub(crate) fn run_before<P: Simulated, W: Workload<P>, O: Observer<P>>(
 /// A run under way.
 pub(crate) struct Run<'a, P: Simulated, W, O> {
     pub(crate) settings: &'a Settings,
+    pub(crate) slow: SlowSteps,
     pub(crate) configs: Configs<'a, P::Config>,
     pub(crate) workload: &'a mut W,
     pub(crate) observer: &'a mut O,
@@ -198,6 +201,7 @@ impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
             Event::EpisodeEnd { fault, node, episode } => self.end_episode(fault, node, episode),
             Event::Crash { node, life, fault } => self.crash_in_sync(node, life, fault),
             Event::Restart { node, life } => self.restart(node, life),
+            Event::Busy { node, life } => self.continue_slow_step(node, life),
             Event::Heal => self.heal(),
         }
     }

@@ -5,7 +5,7 @@
 //!    made them so. Effects with the same gate keep their order.
 //! 3. After the step there is a sync under way if any record is buffered, and a wake on its way if
 //!    the process has a deadline.
-//! 4. What reaches a paused node waits; what reaches a node that is down is gone.
+//! 4. What reaches a paused or busy node waits; what reaches a node that is down is gone.
 //! 5. A node for whose disk too many effects wait gets no messages: they are lost, so that what waits
 //!    stays bounded whatever its peers send.
 
@@ -32,7 +32,7 @@ impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
             wire.lose(from, to, &message, Loss::NoRoom);
             return;
         }
-        if self.world.nodes[to as usize].paused_by.is_some() {
+        if self.world.nodes[to as usize].is_held() {
             self.hold(to, Event::Deliver { from, to, message });
             return;
         }
@@ -45,7 +45,7 @@ impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
         if state.life != life {
             return;
         }
-        if state.paused_by.is_some() {
+        if state.is_held() {
             let event = Event::Request { node, life, request };
             self.hold(node, event);
             return;
@@ -58,7 +58,7 @@ impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
     pub(crate) fn wake(&mut self, node: u32) {
         let now_ns = self.world.wire.now_ns;
         let state = &mut self.world.nodes[node as usize];
-        if state.wake_at_ns != now_ns || state.paused_by.is_some() {
+        if state.wake_at_ns != now_ns || state.is_held() {
             return;
         }
         state.wake_at_ns = NEVER;
@@ -76,7 +76,7 @@ impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
         if state.life != life {
             return;
         }
-        if state.paused_by.is_some() {
+        if state.is_held() {
             self.hold(node, Event::Synced { node, life });
             return;
         }
@@ -95,13 +95,13 @@ impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
         }
     }
 
-    /// Gives a node that was paused all that waited.
+    /// Gives a node that was paused or busy all that waited, until a step is slow.
     pub(crate) fn resume(&mut self, node: u32) {
-        let state = &mut self.world.nodes[node as usize];
-        state.paused_by = None;
-        let held = core::mem::take(&mut state.held);
-        for event in held {
+        self.world.nodes[node as usize].paused_by = None;
+        self.end_slow_step(node);
+        for event in core::mem::take(&mut self.world.nodes[node as usize].held) {
             match event {
+                _ if self.world.nodes[node as usize].is_held() => self.hold(node, event),
                 Event::Deliver { from, message, .. } => {
                     let from = NodeId(from);
                     self.step(node, Input::Message { from, message });
@@ -112,12 +112,19 @@ impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
             }
         }
         let state = &mut self.world.nodes[node as usize];
-        state.wake_at_ns = NEVER;
-        arm(state, &mut self.world.wire, node);
+        if !state.is_held() {
+            state.pace.monitor.backlog_since = None;
+            state.wake_at_ns = NEVER;
+            arm(state, &mut self.world.wire, node);
+        }
     }
 
     #[inline]
     pub(crate) fn step(&mut self, node: u32, input: Input<P>) {
+        let state = &self.world.nodes[node as usize];
+        if state.pace.next.0 <= self.world.wire.now_ns && state.is_up() {
+            self.begin_slow_step(node);
+        }
         let state = &mut self.world.nodes[node as usize];
         let wire = &mut self.world.wire;
         let Some(process) = &mut state.process else {
@@ -131,11 +138,22 @@ impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
         let now = state.clock.monotonic(wire.now_ns);
         let wall = state.clock.wall(wire.now_ns);
         self.is_stepping = true;
-        let mut context = Context::new(now, wall, &mut wire.tape, &mut state.effects);
-        process.step(input, &mut context);
+        let context = Context::new(now, wall, &mut wire.tape, &mut state.effects);
+        process.step(input, &mut context.with_monitor(&state.pace.monitor));
         self.is_stepping = false;
         if wire.is_traced {
             wire.trace(Happening::Stepped { node, process });
+        }
+        if state.pace.busy.is_none() {
+            self.end_step(node);
+        }
+    }
+
+    #[inline]
+    pub(crate) fn end_step(&mut self, node: u32) {
+        let (state, wire) = (&mut self.world.nodes[node as usize], &mut self.world.wire);
+        if state.effects.has_marks() {
+            state.pace.keepalives.update(&mut state.effects, |message| Some(message.clone()));
         }
         carry_out(state, wire, node, &mut self.emitted);
         arm(state, wire, node);

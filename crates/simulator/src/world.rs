@@ -9,8 +9,11 @@ use transport::{Disk, Effects, Gate, NodeId, Process, Recover};
 use crate::clock::Clock;
 use crate::network::{Network, Route};
 use crate::queue::Queue;
+use crate::slow_steps::Pace;
 use crate::trace::{Condition, Happening, Listener, Loss};
-use crate::{Delay, Fault, FaultCounts, Settings, StreamHasher, Tape, Timeline, Violation};
+use crate::{
+    Delay, Fault, FaultCounts, Settings, SlowSteps, StreamHasher, Tape, Timeline, Violation,
+};
 
 /// A process that can be simulated: it recovers, and what it says can be hashed and shown.
 ///
@@ -47,6 +50,7 @@ pub(crate) enum Event<M, Q> {
     EpisodeEnd { fault: Fault, node: u32, episode: u64 },
     Crash { node: u32, life: u32, fault: Fault },
     Restart { node: u32, life: u32 },
+    Busy { node: u32, life: u32 },
     Heal,
 }
 
@@ -70,6 +74,7 @@ pub(crate) struct Node<P: Process> {
     pub(crate) paused_by: Option<u64>,
     pub(crate) held: VecDeque<EventOf<P>>,
     pub(crate) disk_faults: DiskFaults,
+    pub(crate) pace: Pace<P::Message>,
 }
 
 /// Faults that wait for the node's next sync.
@@ -96,7 +101,7 @@ pub(crate) enum ArmedCrash {
 }
 
 impl<P: Process> Node<P> {
-    fn new(clock: Clock, gated_max: usize) -> Self {
+    fn new(clock: Clock, gated_max: usize, pace: Pace<P::Message>) -> Self {
         Self {
             process: None,
             effects: Effects::new(),
@@ -108,7 +113,13 @@ impl<P: Process> Node<P> {
             paused_by: None,
             held: VecDeque::new(),
             disk_faults: DiskFaults::default(),
+            pace,
         }
+    }
+
+    /// Whether its inputs wait: it is paused, or in a slow step.
+    pub(crate) const fn is_held(&self) -> bool {
+        self.paused_by.is_some() || self.pace.busy.is_some()
     }
 
     pub(crate) const fn is_up(&self) -> bool {
@@ -265,7 +276,7 @@ pub(crate) struct World<P: Process> {
 }
 
 impl<P: Simulated> World<P> {
-    pub(crate) fn new(settings: &Settings, mut tape: Tape) -> Self {
+    pub(crate) fn new(settings: &Settings, slow: SlowSteps, mut tape: Tape) -> Self {
         let mut counts = FaultCounts::default();
         let plan = &settings.plan;
         let mut nodes = Vec::with_capacity(settings.nodes as usize);
@@ -276,7 +287,7 @@ impl<P: Simulated> World<P> {
             counts.add(Fault::ClockOffset, u64::from(start_ns > 0 || wall_ns != 0));
             counts.add(Fault::ClockDrift, u64::from(drift_ppm != 0));
             let clock = Clock::new(start_ns, drift_ppm, wall_ns);
-            nodes.push(Node::new(clock, settings.gated_max));
+            nodes.push(Node::new(clock, settings.gated_max, Pace::new(slow, &mut tape)));
         }
         let (has_every_step, is_traced) = (settings.is_traced, tape.tells_clients());
         let wire = Wire {

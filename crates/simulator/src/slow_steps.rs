@@ -1,0 +1,236 @@
+//! Slow steps: a node is busy for a while, and its keepalives are repeated as in the crate `runtime`.
+//!
+//! | a node | when | then |
+//! |---|---|---|
+//! | is idle | it takes its first input after a drawn time of the chaos phase, or after [`WorkloadContext::slow_step`] | busy; the process is asked to yield |
+//! | is busy | an input comes | the input waits |
+//! | is busy, within the limit, and not paused | a keepalive is due | it is sent again |
+//! | is busy | the step's time is over, and the node is not paused | its effects are carried out; it takes the waiting inputs, and then a wake-up |
+//! | is busy | it crashes | the effects of the step are lost |
+
+use core::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use transport::{Keepalives, NodeId, StepMonitor, Time};
+
+use crate::run::{Run, run_before};
+use crate::trace::Condition;
+use crate::world::{Event, NEVER, Node};
+use crate::{
+    Delay, Observer, Outcome, Settings, Simulated, SimulatorError, Tape, Workload, WorkloadContext,
+};
+
+/// The setting of a run in which steps can take long. The default has none, and no keepalives.
+///
+/// ```
+/// use std::time::Duration;
+/// use simulator::{Settings, SlowSteps, Tape};
+/// # use transport::*;
+/// # struct Idle;
+/// # impl Process for Idle {
+/// #     type Message = (); type Request = (); type Event = (); type Record = ();
+/// #     fn step(&mut self, _: Input<Self>, _: &mut Context<'_, Self>) {}
+/// #     fn deadline(&self) -> Option<Time> { None }
+/// # }
+/// # impl Recover for Idle {
+/// #     type Config = (); type Error = std::convert::Infallible;
+/// #     fn recover(_: &(), _: Vec<Stored<()>>) -> Result<Self, Self::Error> { Ok(Idle) }
+/// # }
+/// // About every 20 s, a step of each node takes up to 12 s. Its peers wait for 10 s.
+/// let slow = SlowSteps::new(Duration::from_secs(10)).random(Duration::from_secs(20), Duration::from_secs(12));
+/// let settings = Settings { chaos_ns: 60_000_000_000, ..Settings::new(3) };
+/// assert!(slow.run::<Idle, _, _>(&settings, &[(); 3], &mut (), &mut (), Tape::seeded(1))?.holds());
+/// # Ok::<(), simulator::SimulatorError>(())
+/// ```
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct SlowSteps {
+    limit_ns: u64,
+    gap_ns: u64,
+    longest_ns: u64,
+}
+
+impl SlowSteps {
+    /// Keepalives are repeated for `limit` at most. Only [`WorkloadContext::slow_step`] makes a step slow.
+    #[must_use]
+    pub fn new(limit: Duration) -> Self {
+        Self { limit_ns: nanos(limit), ..Self::default() }
+    }
+
+    /// In the chaos phase, each node also has slow steps of up to `longest`, `gap` apart on average. A quarter of them follow
+    /// the previous one at once.
+    #[must_use]
+    pub fn random(self, gap: Duration, longest: Duration) -> Self {
+        Self { gap_ns: nanos(gap), longest_ns: nanos(longest), ..self }
+    }
+
+    /// As [`run`](crate::run), with this setting.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`run`](crate::run), and [`SimulatorError::BadPlan`] for a duration of more than [`Delay::LONGEST_NS`].
+    pub fn run<P: Simulated, W: Workload<P>, O: Observer<P>>(
+        self,
+        settings: &Settings,
+        configs: &[P::Config],
+        workload: &mut W,
+        observer: &mut O,
+        tape: Tape,
+    ) -> Result<Outcome, SimulatorError> {
+        run_before(None, (settings, self), configs, workload, observer, tape)
+    }
+
+    pub(crate) fn check(self) -> Result<(), SimulatorError> {
+        if self.limit_ns.max(self.gap_ns).max(self.longest_ns) > Delay::LONGEST_NS {
+            return Err(SimulatorError::BadPlan { field: "slow steps", reason: "last too long" });
+        }
+        Ok(())
+    }
+
+    /// When the next slow step of a node begins. The choice zero means never.
+    fn draw_next(self, now_ns: u64, tape: &mut Tape) -> u64 {
+        if self.longest_ns == 0 {
+            return NEVER;
+        }
+        match tape.draw(self.gap_ns / 3 * 8 + 2) {
+            0 => NEVER,
+            _ if now_ns > 0 && tape.draw(4) == 3 => now_ns,
+            gap_ns => now_ns + gap_ns,
+        }
+    }
+}
+
+/// The slow steps of one node.
+pub(crate) struct Pace<M> {
+    /// Its first step from then on is slow, and takes this long if that is not drawn.
+    pub(crate) next: (u64, Option<u64>),
+    pub(crate) busy: Option<Busy>,
+    pub(crate) keepalives: Keepalives<M>,
+    pub(crate) monitor: Monitor,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Busy {
+    began_ns: u64,
+    end_ns: u64,
+}
+
+#[derive(Default)]
+pub(crate) struct Monitor {
+    limit: Duration,
+    busy: Duration,
+    pub(crate) backlog_since: Option<Time>,
+    is_slow: bool,
+}
+
+impl<M> Pace<M> {
+    pub(crate) fn new(slow: SlowSteps, tape: &mut Tape) -> Self {
+        Self {
+            next: (slow.draw_next(0, tape), None),
+            busy: None,
+            keepalives: Keepalives::default(),
+            monitor: Monitor { limit: Duration::from_nanos(slow.limit_ns), ..Monitor::default() },
+        }
+    }
+
+    pub(crate) fn crash(&mut self) {
+        (self.busy, self.keepalives) = (None, Keepalives::default());
+        self.monitor = Monitor { limit: self.monitor.limit, ..Monitor::default() };
+    }
+}
+
+impl StepMonitor for Monitor {
+    fn step_limit(&self) -> Duration {
+        self.limit
+    }
+
+    fn busy_time(&self) -> Duration {
+        self.busy
+    }
+
+    fn backlog_since(&self) -> Option<Time> {
+        self.backlog_since
+    }
+
+    fn should_yield(&self) -> bool {
+        self.is_slow
+    }
+}
+
+impl<P: Simulated> WorkloadContext<'_, P> {
+    /// Makes the next step of `node` take `length`, at most [`Delay::LONGEST_NS`]. `false`: there is no such node. The limit for its
+    /// keepalives is that of the run's [`SlowSteps`].
+    pub fn slow_step(&mut self, node: NodeId, length: Duration) -> bool {
+        let next = (self.world.wire.now_ns, Some(nanos(length).min(Delay::LONGEST_NS)));
+        let state = self.world.nodes.get_mut(node.0 as usize);
+        state.map(|state| state.pace.next = next).is_some()
+    }
+}
+
+impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
+    /// The step that the node is about to take is its next slow one.
+    #[cold]
+    pub(crate) fn begin_slow_step(&mut self, node: u32) {
+        let (state, wire) = (&mut self.world.nodes[node as usize], &mut self.world.wire);
+        let (_, length_ns) = core::mem::replace(&mut state.pace.next, (NEVER, None));
+        if wire.is_healed && length_ns.is_none() {
+            return;
+        }
+        let length_ns = length_ns.unwrap_or_else(|| 1 + wire.tape.draw(self.slow.longest_ns));
+        let busy = Busy { began_ns: wire.now_ns, end_ns: wire.now_ns + length_ns };
+        state.pace.next.0 = self.slow.draw_next(busy.end_ns, &mut wire.tape);
+        (state.pace.busy, state.pace.monitor.is_slow) = (Some(busy), true);
+        wire.hasher.word(length_ns);
+        wire.note_change(
+            node,
+            Condition::Paused,
+            format!("a step of n{node} takes {length_ns} ns"),
+        );
+        wire.queue.push(wire.now_ns, Event::Busy { node, life: state.life });
+    }
+
+    /// Repeats the keepalives of a busy node that are due, or ends its step.
+    pub(crate) fn continue_slow_step(&mut self, node: u32, life: u32) {
+        let (state, wire) = (&mut self.world.nodes[node as usize], &mut self.world.wire);
+        let Some(Busy { began_ns, end_ns }) = state.pace.busy.filter(|_| state.life == life) else {
+            return;
+        };
+        if wire.now_ns >= end_ns {
+            if state.paused_by.is_none() {
+                self.resume(node);
+            }
+            return;
+        }
+        let pause = state.pace.keepalives.pause();
+        let pause = pause.filter(|_| wire.now_ns - began_ns <= self.slow.limit_ns);
+        if pause.is_some() && state.paused_by.is_none() {
+            let (began, now) = (Time::from_nanos(began_ns), Time::from_nanos(wire.now_ns));
+            for (to, message) in state.pace.keepalives.take_due(began, now, state.gate.durable_to())
+            {
+                wire.send(node, to, message.clone());
+            }
+        }
+        let at_ns =
+            pause.map_or(end_ns, |pause| end_ns.min(wire.now_ns.saturating_add(nanos(pause))));
+        wire.queue.push(at_ns, Event::Busy { node, life });
+    }
+
+    /// Carries out the effects of a slow step whose time is over.
+    pub(crate) fn end_slow_step(&mut self, node: u32) {
+        let Node { pace, clock, .. } = &mut self.world.nodes[node as usize];
+        let wire = &mut self.world.wire;
+        let Some(busy) = pace.busy.take_if(|busy| busy.end_ns <= wire.now_ns) else {
+            return;
+        };
+        let began = clock.monotonic(busy.began_ns);
+        pace.monitor.busy += clock.monotonic(wire.now_ns).since(began);
+        pace.monitor.backlog_since.get_or_insert(began);
+        pace.monitor.is_slow = false;
+        wire.note_change(node, Condition::Up, format!("the step of n{node} ends"));
+        self.end_step(node);
+    }
+}
+
+fn nanos(duration: Duration) -> u64 {
+    (Time::ZERO + duration).as_nanos()
+}
