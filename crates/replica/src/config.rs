@@ -6,7 +6,7 @@ use core::time::Duration;
 ///
 /// | setting | default | meaning |
 /// |---|---|---|
-/// | `patience` | 4 s | how long a request of [`Routed`](crate::Routed) may take |
+/// | `patience` | 4 s | how long a request of [`Routed`](crate::Routed) may take, apart from long steps |
 /// | `requests_max` | 65,536 | how many requests a [`Routed`](crate::Routed) holds, and how many may wait for another state |
 /// | `wait_for_initial_members` | no | whether the first start of a cluster needs all its members, instead of a majority |
 /// | `snapshots` | 65,536 entries, 16 MiB | how much the log gains before a snapshot replaces it |
@@ -47,7 +47,8 @@ impl<M> Config<M> {
         Config { raft, machine, patience, requests_max, snapshots, waits_for_initial_members }
     }
 
-    /// How long a request may take before it is refused, or its fate reported as unknown.
+    /// How long a request may take before it is refused, or its fate reported as unknown. Time in which the cluster is busy with
+    /// long steps does not count, up to twice the [step limit](transport::Context::step_limit).
     #[must_use]
     pub const fn patience(mut self, patience: Duration) -> Self {
         self.patience = patience;

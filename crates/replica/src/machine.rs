@@ -2,6 +2,7 @@
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use raft_core::{Index, Members, Raft};
 use transport::{NodeId, Time};
@@ -140,7 +141,11 @@ pub trait Machine: Sized {
     }
 
     /// The command that corrects by how much the wall clock differs from the time of the log, if the state is wrong about
-    /// that. The leader asks often. Requests wait until the command is applied.
+    /// that. The leader asks often, also with other values of `wall` than its own, so the answer must follow from the state and
+    /// the arguments alone. Requests wait until the command is applied.
+    ///
+    /// The command is proposed only for a `wall` that is within 2 s of the clocks of a majority. A leader whose own clock is not
+    /// hands over. If no majority agrees on any time, the leader warns and serves requests without the correction.
     fn clock(&self, _now: Time, _wall: Time) -> Option<Self::Command> {
         None
     }
@@ -176,6 +181,10 @@ pub trait Machine: Sized {
     fn part(&mut self, _is_first: bool) -> Option<(Vec<Self::Command>, bool)> {
         None
     }
+
+    /// Learns the [step limit](transport::Context::step_limit) of this node, once at the start. A timer of [`plan`](Self::plan)
+    /// that waits for a command allows for twice the limit. It differs between nodes, so it must not influence the state.
+    fn set_step_limit(&mut self, _limit: Duration) {}
 
     /// The snapshot that was begun is not needed.
     fn thaw(&mut self) {}

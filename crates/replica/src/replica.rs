@@ -10,20 +10,21 @@
 //! | waiting | a command changes the state | planned again |
 //! | waiting | the node no longer leads | refused |
 //!
-//! `routes` has the stages of a request that travels. The replica adds no record to those of Raft.
+//! `routes` has the stages of a request that travels, and `apply` the rules for slow commands.
+//! The replica adds no record to those of Raft.
 
+mod apply;
 mod clock;
 mod identity;
 mod shutdown;
+mod wall_clock;
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::mem;
 use core::time::Duration;
 
-use raft_core::{
-    Batch, Command as _, Entries, Index, Outcome, Raft, Record, SnapshotSchedule, Term, Turn,
-};
+use raft_core::{Command as _, Index, Outcome, Raft, Record, SnapshotSchedule, Term, Turn};
 use transport::{
     Context, Effect, Effects, Founding, Input, LimitError, Limits, NodeId, Process, Recover,
     RequestId, Rules, Standing, Stored, Time, Token,
@@ -35,6 +36,7 @@ use crate::rules::Agreement;
 use crate::unhashed::Unhashed;
 use crate::{Config, Event, EventOf, Machine, Message, Plan, Refusal, Request};
 use identity::Identity;
+use wall_clock::WallClocks;
 
 /// The names of the replica's own requests.
 const ALARM: RequestId = RequestId(u64::MAX - 1);
@@ -70,6 +72,10 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     has_news: bool,
     /// The answers of the commands applied in this step, in index order; empty between steps.
     results: Vec<(Index, Option<M::Reply>)>,
+    /// Events of Raft that wait for a later step, because an earlier one has taken long.
+    backlog: VecDeque<(raft_core::Event<M::Command>, Token)>,
+    /// The end of the log at the start.
+    recovered_to: Unhashed<Index>,
     pub(crate) routes: Routes,
     snapshots: SnapshotSchedule,
     /// The rest of a snapshot that the machine gave as a whole, and the length of the last one.
@@ -83,6 +89,8 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     alarm_from: Time,
     /// The time of the log, if the machine has one, and the steady clock at that moment.
     clock: Option<(Time, Time)>,
+    /// Only while this node leads a machine with a wall clock.
+    wall_clocks: Option<WallClocks>,
     /// The term of the last entry applied.
     applied_term: Term,
     pub(crate) agreement: Agreement,
@@ -102,6 +110,8 @@ pub(crate) struct Open<Q, R> {
     pub(crate) stage: Stage<R>,
     /// When it is given up; `None`: a [`Replica`] that does not route has the patience of its Raft node.
     pub(crate) due: Option<Time>,
+    /// [`Replica::stalled`] when the request came. Its growth postpones `due`.
+    pub(crate) stalled: Duration,
 }
 
 type OpenOf<M> = Open<<M as Machine>::Request, <M as Machine>::Reply>;
@@ -165,6 +175,13 @@ impl<M: Machine, W> Replica<M, W> {
         self.open.len()
     }
 
+    /// The total time for which this node, its leader or the leader's quorum was in long steps. A timer that adds the growth of
+    /// this time, up to twice [`Context::step_limit`], outlasts a busy cluster and expires on time if the leader is dead.
+    #[must_use]
+    pub fn stalled<P: Process>(&self, cx: &Context<'_, P>) -> Duration {
+        self.raft.peer_busy_time().saturating_add(cx.busy_time())
+    }
+
     /// Whether this node leads.
     #[must_use]
     pub fn leads(&self) -> bool {
@@ -185,6 +202,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                     self.routes.sent.life = cx.choose(u64::MAX);
                     self.routes.taken.first_term = self.raft.term().0;
                 }
+                self.machine.set_step_limit(cx.step_limit());
                 self.reset_clock(cx);
                 self.step_raft(Input::Start, cx);
             }
@@ -195,12 +213,18 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 self.step_raft(Input::Durable(token), cx);
             }
             Input::Wake => {
+                let (has_backlog, leader) = (!self.backlog.is_empty(), self.raft.leader());
                 self.sound_alarm(cx);
                 if self.raft.deadline().is_some_and(|due| due <= cx.now()) {
                     self.step_raft(Input::Wake, cx);
                 }
+                // The keepalives of a former role must end before the next long step.
+                if has_backlog && leader == self.raft.leader() {
+                    self.work_off(cx);
+                }
             }
         }
+        self.watch_wall_clocks(cx);
         if self.routes.look_at.is_some_and(|at| at <= cx.now()) {
             self.look_after_all(cx);
         }
@@ -215,11 +239,11 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
         self.take_snapshot(cx);
         self.alarm_at = self.next_alarm(cx);
-        let plans_at = (self.waiting.due > 0).then_some(Time::ZERO);
-        self.wake_at = if self.alarm_at.is_some() || self.routes.look_at.is_some() {
-            [self.alarm_at, self.routes.look_at, plans_at].into_iter().flatten().min()
+        self.wake_at = if self.waiting.due > 0 || !self.backlog.is_empty() {
+            Some(Time::ZERO)
         } else {
-            plans_at
+            let poll_at = self.wall_clocks.as_ref().map(|clocks| clocks.due);
+            earlier(earlier(self.alarm_at, self.routes.look_at), poll_at)
         };
     }
 
@@ -254,14 +278,15 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         };
         let due = P::Message::IS_ROUTED.then(|| cx.now() + patience);
         self.routes.look_by(due);
-        self.open.insert(ticket, Open { origin, ask, stage: Stage::Parked, due });
+        let stalled = if due.is_some() { self.stalled(cx) } else { Duration::ZERO };
+        self.open.insert(ticket, Open { origin, ask, stage: Stage::Parked, due, stalled });
         self.route(ticket, cx);
     }
 
     /// Turns a request into one for Raft.
     pub(crate) fn plan<P: Around<M>>(&mut self, ticket: u64, cx: &mut Context<'_, P>) {
         let (id, leads, now) = (RequestId(ticket), self.leads(), self.time(cx));
-        if leads && (self.is_behind() || self.machine.clock(now, cx.wall()).is_some()) {
+        if leads && (self.is_behind() || self.doubts_wall_clock(now, cx)) {
             return self.routes.look_by(Some(cx.now() + ALARM_PAUSE));
         }
         let Some(open) = self.open.get_mut(&ticket) else {
@@ -357,9 +382,11 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         cx.nested(&mut effects, |cx| self.raft.step(input, cx));
         for effect in effects.drain() {
             match effect {
-                Effect::Emit { event, after } => self.on_raft_event(event, after, cx),
+                Effect::Emit { event, after } => self.take_event(event, after, cx),
                 Effect::Send { to, message, after } => {
-                    self.send(to, Message::Raft(message), after, cx);
+                    if let Some(message) = Wire::send(Message::Raft(message)) {
+                        cx.forward(Effect::Send { to, message, after });
+                    }
                 }
                 Effect::Persist { token, record } => cx.forward(Effect::Persist { token, record }),
                 Effect::Checkpoint { token, record, keep_from } => {
@@ -368,8 +395,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             }
         }
         self.effects = effects;
-        self.results.clear();
-        self.ask_round(cx);
+        self.end_applying(cx);
     }
 
     #[inline(always)]
@@ -400,12 +426,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         after: Token,
         cx: &mut Context<'_, P>,
     ) {
-        self.snapshots.hear(&event, after);
         let (id, fate) = match event {
-            raft_core::Event::Committed(batch) => {
-                self.apply(&batch);
-                return self.follow_clock(&batch, cx);
-            }
+            raft_core::Event::Committed(batch) => return self.apply(&batch, cx),
             raft_core::Event::Restore { position, commands, is_first, is_last } => {
                 self.load(position.index, &commands, is_first, is_last);
                 return self.reset_clock(cx);
@@ -421,11 +443,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             raft_core::Event::Transferred { id } => {
                 return self.carried_out(id.0, Index(0), after, cx);
             }
-            raft_core::Event::Readable { id: ROUND, .. } => {
-                let mut readers = mem::take(&mut self.routes.readers);
-                readers.drain(..).for_each(|ticket| self.read(ticket, after, cx));
-                self.routes.readers = readers;
-                return;
+            raft_core::Event::Readable { id: ROUND, index } => {
+                return self.read_round(index, after, cx);
             }
             raft_core::Event::Readable { id, .. } => return self.read(id.0, after, cx),
             raft_core::Event::Refused { request: raft_core::Request::Snapshot { .. }, .. } => {
@@ -457,13 +476,6 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         self.ended(id.0, fate, after, cx);
     }
 
-    fn read<P: Around<M>>(&mut self, ticket: u64, after: Token, cx: &mut Context<'_, P>) {
-        if let Some(open) = self.open.get(&ticket) {
-            let reply = self.machine.read(&open.ask);
-            self.ended(ticket, Fate::Done(reply), after, cx);
-        }
-    }
-
     /// Answers a request that Raft has carried out. Raft hands a committed batch over in the same step, before the proposals
     /// in it end.
     fn carried_out<P: Around<M>>(
@@ -489,49 +501,10 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         self.ended(ticket, fate, after, cx);
     }
 
-    fn apply(&mut self, batch: &Batch<M::Command>) {
-        if self.has_new_rules() {
-            self.hear_rules(batch);
-        }
-        self.applied_term = batch.term();
-        if batch.entries().is_empty() {
-            // Requests wait for the first entry of a leader.
-            self.routes.look_by(Some(Time::ZERO));
-        }
-        let mut index = batch.first();
-        for command in batch.entries() {
-            if self.planned == 0 && self.waiting.tickets.is_empty() {
-                // Without a request the answers are not needed, for example on followers.
-                self.machine.replay(index, command);
-            } else {
-                let reply = self.machine.apply(index, command);
-                self.has_news |= reply.is_some();
-                self.results.push((index, reply));
-            }
-            index = index.next();
-        }
-        self.machine.reached(batch.last());
-    }
-
-    /// Loads commands of a snapshot.
-    fn load(&mut self, index: Index, part: &Entries<M::Command>, is_first: bool, is_last: bool) {
-        if is_first {
-            self.machine.clear();
-            self.snapshot_len = 0;
-        }
-        for command in part.batches().flat_map(Batch::entries) {
-            self.snapshot_len += 1;
-            self.machine.load(index, command);
-        }
-        if is_last {
-            self.machine.loaded(index);
-        }
-    }
-
     /// Writes the next part of a snapshot, if it is time for one.
     fn take_snapshot<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
         let turn = self.snapshots.turn(self.machine.keys_len().unwrap_or(self.snapshot_len));
-        if turn == Turn::Rest {
+        if turn == Turn::Rest || !self.backlog.is_empty() {
             return;
         }
         let applied = self.machine.applied().unwrap_or(self.raft.applied());
@@ -598,8 +571,15 @@ impl<M: Machine, W: Wire<M>> Process for Replica<M, W> {
     }
 
     fn deadline(&self) -> Option<Time> {
-        let raft = self.raft.deadline();
-        if self.wake_at.is_none() { raft } else { raft.into_iter().chain(self.wake_at).min() }
+        earlier(self.raft.deadline(), self.wake_at)
+    }
+}
+
+#[inline]
+fn earlier(first: Option<Time>, second: Option<Time>) -> Option<Time> {
+    match (first, second) {
+        (Some(first), Some(second)) => Some(first.min(second)),
+        _ => first.or(second),
     }
 }
 
@@ -618,6 +598,7 @@ impl<M: Machine + Clone, W: Wire<M>> Recover for Replica<M, W> {
         let raft = Raft::recover(&raft, records)?;
         Ok(Self {
             identity: Unhashed(Identity::recovered(&raft, config.waits_for_initial_members)),
+            recovered_to: Unhashed(raft.log().last().index),
             raft,
             machine: config.machine.clone(),
             effects: Effects::new(),
@@ -626,6 +607,7 @@ impl<M: Machine + Clone, W: Wire<M>> Recover for Replica<M, W> {
             waiting: Waiting::default(),
             has_news: false,
             results: Vec::new(),
+            backlog: VecDeque::new(),
             routes: Routes {
                 patience: config.patience,
                 requests_max: config.requests_max,
@@ -639,6 +621,7 @@ impl<M: Machine + Clone, W: Wire<M>> Recover for Replica<M, W> {
             wake_at: None,
             alarm_from: Time::ZERO,
             clock: None,
+            wall_clocks: None,
             applied_term: Term(0),
             agreement: Agreement::default(),
             link_limits: Unhashed(None),

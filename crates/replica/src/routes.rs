@@ -9,6 +9,9 @@
 //! | away, and it writes | another node has led for a second | unknown |
 //! | any | the patience ends | refused; a write in the log, or away: unknown |
 //!
+//! The patience does not run while this node, its leader or the leader's quorum is in a long step, up to twice the step limit:
+//! followers apply a command after their leader.
+//!
 //! With follower reads, a read is served here from the start. A request is given to one leader at a time, and to the next one only after it was certainly not executed. A read may be
 //! repeated. `copies` has the rules for those that travel. A [`Replica`] that does not route answers instead of parking.
 
@@ -67,7 +70,11 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         cx: &mut Context<'_, P>,
     ) {
         match message {
-            Message::Raft(message) => self.step_raft(Input::Message { from, message }, cx),
+            Message::Raft(message) => {
+                if !self.hear_probe(from, &message, cx) {
+                    self.step_raft(Input::Message { from, message }, cx);
+                }
+            }
             Message::Forward(Forward { attempt, ask }) => {
                 let members = self.raft.members();
                 let is_member =
@@ -221,13 +228,17 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     pub(crate) fn look_after_all<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
         let (now, term) = (cx.now(), self.raft.term().0);
         self.routes.look_at = None;
+        let (stalled, allowance) = (self.stalled(cx), cx.step_limit().saturating_mul(2));
+        let due = |open: &Open<_, _>| {
+            open.due.map(|due| due + stalled.saturating_sub(open.stalled).min(allowance))
+        };
         for ticket in self.open.keys().copied().collect::<Vec<_>>() {
             let (leads, leader) = (self.leads(), self.raft.leader());
             let Some(open) = self.open.get_mut(&ticket) else {
                 continue;
             };
             let (is_read, is_late) =
-                (M::is_read(&open.ask), open.due.is_some_and(|due| due <= now));
+                (M::is_read(&open.ask), due(open).is_some_and(|due| due <= now));
             if is_read && matches!(open.stage, Stage::Away(at, _) if at < term) {
                 open.stage = Stage::Parked;
             }
@@ -246,14 +257,14 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 // Only a leader sees at once that the state changes.
                 Stage::Wait if !leads => Fate::Refused(Refusal::Raft(Raft::LostLeadership), None),
                 Stage::Away(at, _) if at < term => {
-                    open.due = open.due.min(Some(now + ORPHAN));
+                    (open.due, open.stalled) = (due(open).min(Some(now + ORPHAN)), Duration::MAX);
                     continue;
                 }
                 _ => continue,
             };
             self.ended(ticket, fate, Token::NONE, cx);
         }
-        let next = self.open.values().filter_map(|open| open.due).min();
+        let next = self.open.values().filter_map(due).min();
         self.routes.look_by(next.map(|due| due.max(now + PAUSE)));
     }
 }

@@ -4,8 +4,8 @@ use alloc::format;
 use alloc::string::String;
 use core::fmt::Debug;
 
-use raft_core::Raft;
-use transport::{Summary, Words};
+use raft_core::{Raft, Term};
+use transport::{Summary, Time, Words};
 
 use crate::message::Wire;
 use crate::{Event, EventOf, Machine, Message, Replica, Request};
@@ -17,6 +17,12 @@ where
 {
     fn message(message: &W) -> String {
         match message.clone().receive() {
+            Message::Raft(raft_core::Message::ReadIndexReply { term: Term(0), index, .. }) => {
+                match index.0 {
+                    0 => "clock     what is your wall clock?".into(),
+                    wall => format!("clock     {}", Time::from_nanos(wall)),
+                }
+            }
             Message::Raft(message) => Raft::message(&message),
             Message::Forward(forward) => format!("forward   {:?}", forward.ask),
             Message::Answer(answer) => format!("answer    {:?}", answer.outcome),

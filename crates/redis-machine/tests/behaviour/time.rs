@@ -1,4 +1,4 @@
-//! Time in the log: durations count by steady clocks, and times of the day by the leader's wall clock.
+//! Time in the log: durations count by steady clocks, and times of the day by the majority's wall clock.
 //!
 //! Each test has wall clocks that are wrong, or a node that missed the time.
 
@@ -102,6 +102,17 @@ fn a_wrong_clock_that_led_for_a_moment_changes_nothing() {
     ask(&mut cluster, IDS[0], &["SET", "lock", "me", "NX", "EX", "2"]);
     cluster.run(Duration::from_secs(2)).unwrap();
     assert_eq!(ask(&mut cluster, IDS[0], &["GET", "lock"]), "$-1");
+}
+
+// `EXPIREAT` an hour ahead deleted its key at once while a node led whose clock was 400 days ahead.
+#[test]
+fn a_leader_with_an_odd_clock_keeps_times_of_the_day_right_and_hands_over() {
+    let mut cluster = cluster([0, 0, 400]);
+    lead(&mut cluster, IDS[2]);
+    ask(&mut cluster, IDS[2], &["SET", "until", "x", "EXAT", &(BEGIN + 3_600).to_string()]);
+    assert!((3_500..=3_600).contains(&number(&ask(&mut cluster, IDS[2], &["TTL", "until"]))));
+    cluster.run(Duration::from_secs(2)).unwrap();
+    assert!(node(&cluster, IDS[2]).raft().leader().is_some_and(|leader| leader != IDS[2]));
 }
 
 #[test]

@@ -25,8 +25,9 @@ impl<M: Machine, W> Replica<M, W> {
             return None;
         }
         let now = self.time(cx);
-        let is_wrong = self.machine.clock(now, cx.wall()).is_some();
-        let due = if is_wrong { now } else { self.machine.due()? };
+        let is_wrong = self.doubts_wall_clock(now, cx);
+        let due =
+            if is_wrong { self.correction(now, cx).map(|_| now)? } else { self.machine.due()? };
         Some(self.alarm_from.max(cx.now() + due.since(now)))
     }
 
@@ -39,7 +40,7 @@ impl<M: Machine, W> Replica<M, W> {
         }
         self.alarm_from = cx.now() + ALARM_PAUSE;
         let now = self.time(cx);
-        let command = self.machine.clock(now, cx.wall()).or_else(|| self.machine.alarm(now));
+        let command = self.correction(now, cx).or_else(|| self.machine.alarm(now));
         if let Some(command) = command {
             let propose = raft_core::Request::Propose { id: ALARM, command };
             self.step_raft(Input::Request(propose), cx);

@@ -17,7 +17,7 @@ use crate::queue::{Ask, Entry, IDS, Queue, config};
 use crate::requests::request;
 
 /// A queue without waiting: a pop of nothing is refused, and then had no effect.
-fn correct() -> Specification<Queue, Ask, u64> {
+pub(crate) fn correct() -> Specification<Queue, Ask, u64> {
     Specification::new(Queue::default(), |queue, ask| {
         let entry = match ask {
             Ask::Push(number) => Entry::Push(*number),
@@ -29,7 +29,7 @@ fn correct() -> Specification<Queue, Ask, u64> {
     })
 }
 
-fn ask(id: RequestId, choices: &mut dyn Choose) -> (Ask, Request<Ask>) {
+pub(crate) fn ask(id: RequestId, choices: &mut dyn Choose) -> (Ask, Request<Ask>) {
     let ask = match choices.choose(3) {
         0 => Ask::Len,
         1 => Ask::Push(id.0),

@@ -13,6 +13,7 @@ use serde::de::DeserializeOwned;
 use transport::{Ends, NodeId, RequestId};
 
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const STEP_LIMIT: Duration = Duration::from_secs(4);
 pub(crate) const MESSAGE_BYTES_MAX: usize = 64 << 10;
 
 /// A value that can be stored and sent.
@@ -68,6 +69,7 @@ impl Site {
             let links = runtime::Config::new("test", id, self.directory(id.0), listener)
                 .segment_bytes(1 << 16)
                 .message_bytes_max(MESSAGE_BYTES_MAX as u32)
+                .step_limit(STEP_LIMIT)
                 .on_notice(move |notice| drop(notify.send(notice)));
             let links =
                 peers.iter().fold(links, |links, &(peer, address)| links.peer(peer, address));

@@ -1,0 +1,179 @@
+//! Applying: the work that Raft's events give the machine, in steps of bounded length.
+//!
+//! The step limit of an environment holds for one command or one read, not for a page of them. So once a step has taken long
+//! ([`Context::should_yield`]), the remaining events wait in a backlog, and each wake-up works some of it off.
+//!
+//! # Invariants
+//!
+//! - The machine sees commands, snapshots and reads in the order of Raft's events.
+//! - A command's request is answered in the step that applies it.
+//! - The machine's state is that of [`Raft::applied`](raft_core::Raft::applied) whenever the backlog is empty. Only then is a
+//!   snapshot taken.
+
+use core::mem;
+
+use raft_core::{Batch, Entries, Event, Index, Outcome};
+use transport::{Context, Time, Token};
+
+use super::{Around, ROUND, Replica};
+use crate::Machine;
+use crate::message::{Fate, Wire};
+
+impl<M: Machine, W: Wire<M>> Replica<M, W> {
+    /// Handles an event of Raft now, or behind the backlog.
+    #[inline]
+    pub(super) fn take_event<P: Around<M>>(
+        &mut self,
+        event: Event<M::Command>,
+        after: Token,
+        cx: &mut Context<'_, P>,
+    ) {
+        self.snapshots.hear(&event, after);
+        let waits = match event {
+            Event::Leader { .. } => false,
+            _ if !self.backlog.is_empty() => true,
+            Event::Committed(_) | Event::Restore { .. } | Event::Readable { .. } => {
+                cx.should_yield()
+            }
+            _ => false,
+        };
+        if waits {
+            self.backlog.push_back((event, after));
+        } else {
+            self.on_raft_event(event, after, cx);
+        }
+    }
+
+    /// Handles events of the backlog: at least one, and more until the step has taken long.
+    #[cold]
+    pub(super) fn work_off<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+        while let Some((event, after)) = self.backlog.pop_front() {
+            self.on_raft_event(event, after, cx);
+            if cx.should_yield() {
+                break;
+            }
+        }
+        self.end_applying(cx);
+    }
+
+    /// Answers the remaining requests of the commands that this step has applied, and asks for the next read round.
+    #[inline]
+    pub(super) fn end_applying<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+        if let Some(&(applied, _)) = self.results.last()
+            && !self.backlog.is_empty()
+        {
+            self.answer_from_backlog(applied, cx);
+        }
+        self.results.clear();
+        self.ask_round(cx);
+    }
+
+    #[cold]
+    fn answer_from_backlog<P: Around<M>>(&mut self, applied: Index, cx: &mut Context<'_, P>) {
+        let mut backlog = mem::take(&mut self.backlog);
+        backlog.retain(|(event, after)| match *event {
+            Event::Proposed { id, outcome: Outcome::Committed { index, .. } }
+                if index <= applied =>
+            {
+                self.carried_out(id.0, index, *after, cx);
+                false
+            }
+            _ => true,
+        });
+        self.backlog = backlog;
+    }
+
+    pub(super) fn apply<P: Around<M>>(&mut self, batch: &Batch<M::Command>, cx: &Context<'_, P>) {
+        if self.has_new_rules() {
+            self.hear_rules(batch);
+        }
+        self.applied_term = batch.term();
+        if batch.entries().is_empty() {
+            // Requests wait for the first entry of a leader.
+            self.routes.look_by(Some(Time::ZERO));
+        }
+        let mut index = batch.first();
+        for command in batch.entries() {
+            cx.applying(Some(index.0), index <= self.recovered_to.0);
+            if self.planned == 0 && self.waiting.tickets.is_empty() {
+                // Without a request the answers are not needed, for example on followers.
+                self.machine.replay(index, command);
+            } else {
+                let reply = self.machine.apply(index, command);
+                self.has_news |= reply.is_some();
+                self.results.push((index, reply));
+            }
+            if index == batch.last() || cx.should_yield() {
+                break;
+            }
+            index = index.next();
+        }
+        cx.applying(None, false);
+        self.machine.reached(index);
+        if index == batch.last() {
+            return self.follow_clock(batch, cx);
+        }
+        if let Some(applied) = batch.slice(batch.first(), index) {
+            self.follow_clock(&applied, cx);
+        }
+        if let Some(rest) = batch.slice(index.next(), batch.last()) {
+            self.backlog.push_front((Event::Committed(rest), Token::NONE));
+        }
+    }
+
+    /// Serves the reads of a confirmed round.
+    pub(super) fn read_round<P: Around<M>>(
+        &mut self,
+        index: Index,
+        after: Token,
+        cx: &mut Context<'_, P>,
+    ) {
+        let mut readers = mem::take(&mut self.routes.readers);
+        let mut served = 0;
+        for &ticket in &readers {
+            self.read(ticket, after, cx);
+            served += 1;
+            if cx.should_yield() {
+                break;
+            }
+        }
+        readers.drain(..served);
+        if !readers.is_empty() {
+            self.backlog.push_front((Event::Readable { id: ROUND, index }, after));
+        }
+        self.routes.readers = readers;
+    }
+
+    pub(super) fn read<P: Around<M>>(
+        &mut self,
+        ticket: u64,
+        after: Token,
+        cx: &mut Context<'_, P>,
+    ) {
+        if let Some(open) = self.open.get(&ticket) {
+            let reply = self.machine.read(&open.ask);
+            self.ended(ticket, Fate::Done(reply), after, cx);
+        }
+    }
+
+    /// Loads commands of a snapshot.
+    pub(super) fn load(
+        &mut self,
+        index: Index,
+        part: &Entries<M::Command>,
+        is_first: bool,
+        is_last: bool,
+    ) {
+        if is_first {
+            self.machine.clear();
+            self.snapshot_len = 0;
+        }
+        for command in part.batches().flat_map(Batch::entries) {
+            self.snapshot_len += 1;
+            self.machine.load(index, command);
+        }
+        if is_last {
+            self.machine.loaded(index);
+        }
+    }
+}

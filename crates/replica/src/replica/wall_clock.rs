@@ -1,0 +1,280 @@
+//! Wall clock agreement: whose wall clock may correct that of the log ([`Machine::clock`]).
+//!
+//! A leader polls the voters' wall clocks at the start of its term, when its own clock is set, and every ten seconds.
+//!
+//! | the poll shows | the leader | corrects the log by |
+//! |---|---|---|
+//! | nothing yet | holds requests back if its clock differs from the log's | nothing |
+//! | a majority that agrees with it | continues | its own clock |
+//! | a majority that agrees with another voter | hands over to that voter if the next poll, a second later, confirms it | that voter's clock |
+//! | no majority for any clock | warns, and continues | nothing |
+//! | a live majority of an earlier release, which does not answer | continues | its own clock |
+//!
+//! The confirmation spares a handover when all clocks are set at about the same time. Handovers end: a successor needs a closer majority than a leader needs to stay, by more than the error of a reading.
+//!
+//! A probe travels as a `ReadIndexReply` of term 0. No node leads that term, so earlier releases drop it.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use raft_core::{Index, Term};
+use transport::{Context, Input, NodeId, Process, Time, Token, Warning};
+
+use super::{ALARM, Around, Replica};
+use crate::message::Wire;
+use crate::{Machine, Message};
+
+/// How far the clocks of a majority may be from that of a leader, and from that of its successor.
+const LEADER_ERROR_MS: u64 = 2_000;
+const SUCCESSOR_ERROR_MS: u64 = 1_200;
+/// A clock that moves by more against the monotonic one was set.
+const LEAP_MS: u64 = 250;
+/// A reading is wrong by at most half of its round trip.
+const ROUND_TRIP_MAX: Duration = Duration::from_millis(500);
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// How long an idle voter may take to answer.
+const PATIENCE: Duration = Duration::from_secs(1);
+const POLL_PAUSE: Duration = Duration::from_secs(10);
+/// A difference that every machine with a wall clock wants to correct.
+const YEAR: Duration = Duration::from_secs(365 * 86_400);
+
+/// What a leader knows about the wall clocks. It holds for one term, until the own clock is set.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub(super) struct WallClocks {
+    term: Term,
+    /// The own wall clock minus the monotonic one.
+    skew_ms: i64,
+    verdict: Option<Verdict>,
+    poll: Option<Poll>,
+    /// When to send the next probes.
+    pub(super) due: Time,
+}
+
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+enum Verdict {
+    Agreed,
+    Outvoted { successor: NodeId, ahead_ms: i64 },
+    Split,
+}
+
+#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
+struct Poll {
+    began: Time,
+    /// [`Replica::stalled`] at that time.
+    stalled: Duration,
+    /// How far each voter's clock is ahead of this one.
+    ahead_ms: BTreeMap<NodeId, i64>,
+    /// The nodes that sent other messages after the patience had ended.
+    silent: BTreeSet<NodeId>,
+}
+
+impl Poll {
+    /// `None`: further answers may change the result.
+    fn verdict(&self, own: NodeId, voters: &[NodeId]) -> Option<Verdict> {
+        let reading =
+            |id: &NodeId| if *id == own { Some(0) } else { self.ahead_ms.get(id).copied() };
+        let readings: Vec<_> = voters.iter().filter_map(|id| Some((*id, reading(id)?))).collect();
+        let is_majority = |count: usize| count > voters.len() / 2;
+        let agrees = |ahead_ms: i64, error_ms: u64| {
+            is_majority(readings.iter().filter(|it| it.1.abs_diff(ahead_ms) <= error_ms).count())
+        };
+        if agrees(0, LEADER_ERROR_MS) {
+            return Some(Verdict::Agreed);
+        }
+        if let Some(&(successor, ahead_ms)) =
+            readings.iter().find(|it| agrees(it.1, SUCCESSOR_ERROR_MS))
+        {
+            return Some(Verdict::Outvoted { successor, ahead_ms });
+        }
+        let silent = voters.iter().filter(|id| self.silent.contains(id));
+        let alive = voters.iter().filter(|id| **id == own || self.silent.contains(id)).count();
+        let is_over = readings.len() == voters.len() || is_majority(alive);
+        let is_earlier_release = readings.iter().all(|it| it.0 == own) && silent.count() > 0;
+        is_over.then_some(if is_earlier_release { Verdict::Agreed } else { Verdict::Split })
+    }
+}
+
+impl<M: Machine, W> Replica<M, W> {
+    /// The command that corrects the log's wall clock, if the poll allows one.
+    pub(super) fn correction<P: Process>(
+        &self,
+        now: Time,
+        cx: &Context<'_, P>,
+    ) -> Option<M::Command> {
+        let wall = match self.wall_clocks(cx)?.verdict? {
+            Verdict::Agreed => cx.wall(),
+            Verdict::Outvoted { ahead_ms, .. } => {
+                Time::from_millis(millis(cx.wall()).saturating_add(ahead_ms).max(0).unsigned_abs())
+            }
+            Verdict::Split => return None,
+        };
+        self.machine.clock(now, wall)
+    }
+
+    /// Whether requests must wait, because the log's wall clock is or may be wrong.
+    pub(super) fn doubts_wall_clock<P: Process>(&self, now: Time, cx: &Context<'_, P>) -> bool {
+        if self.wall_clocks(cx).is_some_and(|clocks| clocks.verdict.is_some()) {
+            self.correction(now, cx).is_some()
+        } else {
+            self.machine.clock(now, cx.wall()).is_some()
+        }
+    }
+
+    fn wall_clocks<P: Process>(&self, cx: &Context<'_, P>) -> Option<&WallClocks> {
+        self.wall_clocks.as_ref().filter(|clocks| {
+            clocks.term == self.raft.term() && clocks.skew_ms.abs_diff(skew_ms(cx)) <= LEAP_MS
+        })
+    }
+}
+
+impl<M: Machine, W: Wire<M>> Replica<M, W> {
+    /// Begins and repeats polls, after each step.
+    #[inline]
+    pub(super) fn watch_wall_clocks<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+        if !self.leads() {
+            self.wall_clocks = None;
+        } else if let Some(clocks) = self.wall_clocks(cx) {
+            if clocks.due <= cx.now() {
+                self.poll_wall_clocks(cx);
+            }
+        } else {
+            let is_wrong = |wall| self.machine.clock(self.time(cx), wall).is_some();
+            let has_wall_clock = is_wrong(cx.wall() + YEAR) || is_wrong(cx.wall());
+            self.wall_clocks = has_wall_clock.then(|| {
+                let (term, skew_ms) = (self.raft.term(), skew_ms(cx));
+                WallClocks { term, skew_ms, verdict: None, poll: None, due: cx.now() }
+            });
+            if has_wall_clock {
+                self.poll_wall_clocks(cx);
+            }
+        }
+    }
+
+    #[cold]
+    fn poll_wall_clocks<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+        let (stalled, own, mut asked) = (self.stalled(cx), self.raft.config().id(), self.voters());
+        let Some(clocks) = &mut self.wall_clocks else {
+            return;
+        };
+        clocks.due = cx.now() + RETRY_PAUSE;
+        let poll =
+            clocks.poll.get_or_insert_with(|| Poll { began: cx.now(), stalled, ..Poll::default() });
+        asked.retain(|id| *id != own && !poll.ahead_ms.contains_key(id));
+        for voter in asked {
+            self.send_probe(voter, cx.now().as_nanos(), 0, cx);
+        }
+        self.judge_wall_clocks(cx);
+    }
+
+    /// Whether the message is a probe; then it is handled. Any other shows a poll that its sender is alive.
+    #[inline]
+    pub(crate) fn hear_probe<P: Around<M>>(
+        &mut self,
+        from: NodeId,
+        message: &raft_core::Message<M::Command>,
+        cx: &mut Context<'_, P>,
+    ) -> bool {
+        if let raft_core::Message::ReadIndexReply { term: Term(0), number, index } = *message {
+            match index.0 {
+                0 => self.send_probe(from, number, cx.wall().as_nanos().max(1), cx),
+                wall => {
+                    self.hear_reading(from, Time::from_nanos(number), Time::from_nanos(wall), cx)
+                }
+            }
+            return true;
+        }
+        if self.wall_clocks.as_ref().is_some_and(|clocks| clocks.poll.is_some()) {
+            self.hear_silent(from, cx);
+        }
+        false
+    }
+
+    /// A question has no `wall`. Its answer repeats the time at which it was `asked`.
+    fn send_probe<P: Around<M>>(&self, to: NodeId, asked: u64, wall: u64, cx: &mut Context<'_, P>) {
+        let probe =
+            raft_core::Message::ReadIndexReply { term: Term(0), number: asked, index: Index(wall) };
+        self.send(to, Message::Raft(probe), Token::NONE, cx);
+    }
+
+    #[cold]
+    fn hear_reading<P: Around<M>>(
+        &mut self,
+        from: NodeId,
+        asked: Time,
+        wall: Time,
+        cx: &mut Context<'_, P>,
+    ) {
+        let round_trip = cx.now().since(asked);
+        if let Some(WallClocks { poll: Some(poll), skew_ms, .. }) = &mut self.wall_clocks
+            && (poll.began..=cx.now()).contains(&asked)
+            && round_trip <= ROUND_TRIP_MAX
+        {
+            poll.ahead_ms.insert(from, millis(wall) - millis(asked + round_trip / 2) - *skew_ms);
+            self.judge_wall_clocks(cx);
+        }
+    }
+
+    #[cold]
+    fn hear_silent<P: Around<M>>(&mut self, from: NodeId, cx: &mut Context<'_, P>) {
+        let stalled = self.stalled(cx);
+        if let Some(WallClocks { poll: Some(poll), .. }) = &mut self.wall_clocks
+            && cx.now() >= poll.began + PATIENCE + stalled.saturating_sub(poll.stalled)
+            && poll.silent.insert(from)
+        {
+            self.judge_wall_clocks(cx);
+        }
+    }
+
+    /// Ends the poll if its result is known.
+    fn judge_wall_clocks<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+        let (own, voters) = (self.raft.config().id(), self.voters());
+        let is_valid = self.wall_clocks(cx).is_some();
+        let Some(clocks) = self.wall_clocks.as_mut().filter(|_| is_valid) else {
+            return;
+        };
+        let Some(verdict) = clocks.poll.as_ref().and_then(|poll| poll.verdict(own, &voters)) else {
+            return;
+        };
+        let before = clocks.verdict.replace(verdict);
+        let is_confirmed =
+            matches!((before, verdict), (Some(Verdict::Outvoted { .. }), Verdict::Outvoted { .. }));
+        let is_settled = is_confirmed || verdict == Verdict::Agreed;
+        clocks.poll = None;
+        clocks.due = cx.now() + if is_settled { POLL_PAUSE } else { PATIENCE };
+        match verdict {
+            Verdict::Outvoted { successor, ahead_ms } if is_confirmed => {
+                cx.warn(outvoted(successor, ahead_ms));
+                let transfer = raft_core::Request::Transfer { id: ALARM, to: Some(successor) };
+                self.step_raft(Input::Request(transfer), cx);
+            }
+            Verdict::Split if before != Some(verdict) => {
+                let text = "no majority of the nodes agrees on the wall clock: the log's wall clock is not corrected";
+                cx.warn(Warning::new("wall-clocks-disagree", text));
+            }
+            _ => {}
+        }
+    }
+
+    fn voters(&self) -> Vec<NodeId> {
+        let voters = self.raft.members().map(|members| members.voters().members().copied());
+        voters.into_iter().flatten().collect()
+    }
+}
+
+fn outvoted(successor: NodeId, ahead_ms: i64) -> Warning {
+    let side = if ahead_ms < 0 { "ahead of" } else { "behind" };
+    let (seconds, node) = (ahead_ms.unsigned_abs() as f64 / 1_000.0, successor.0);
+    let text = format_args!(
+        "the wall clock of this node is {seconds:.1} s {side} that of the majority: it hands the leadership over to node {node}"
+    );
+    Warning::new("wall-clock-outvoted", text)
+}
+
+const fn millis(time: Time) -> i64 {
+    (time.as_nanos() / 1_000_000).cast_signed()
+}
+
+const fn skew_ms<P: Process>(cx: &Context<'_, P>) -> i64 {
+    millis(cx.wall()) - millis(cx.now())
+}
