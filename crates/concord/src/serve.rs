@@ -4,6 +4,7 @@ mod file;
 mod join;
 mod local;
 mod member;
+mod notices;
 mod peers;
 mod refusal;
 mod tls;
@@ -18,7 +19,7 @@ use std::time::Duration;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use redis_machine::{Eviction, Member, NodeConfig, Server, ServerConfig};
 use refusal::Contacts;
-use runtime::{Notice, Tls};
+use runtime::{Error, Notice, Tls};
 use transport::NodeId;
 
 use crate::ctl::client::{Access, Client};
@@ -110,6 +111,10 @@ pub(crate) struct Serve {
     #[arg(long, value_name = "POLICY", requires = "memory_max", value_parser = policies())]
     #[arg(default_value = "noeviction")]
     memory_policy: Eviction,
+    /// For how long one command may keep a node busy before the others treat the node
+    /// as failed. Give the same to every node. 0: a busy node counts as failed.
+    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = seconds)]
+    step_limit: Duration,
     /// Answer /health and /metrics on this port of this machine.
     #[arg(long, value_name = "PORT", conflicts_with = "local")]
     metrics_port: Option<u16>,
@@ -166,7 +171,9 @@ impl Serve {
         // A wrong file is found before the node becomes a member.
         let tls = self.tls.read()?;
         let (own, members) = self.members()?;
+        let journal = Arc::new(Journal::new(own.id.0, self.log_level));
         let (notify, notices) = mpsc::sync_channel(NOTICES_MAX);
+        let logger = notices::log(notices, Arc::clone(&journal))?;
         let server = self.start(own, members.clone(), tls.clone(), notify)?;
         let mut contacts = Contacts::new(members.clone());
         contacts.learn(&server);
@@ -183,7 +190,6 @@ impl Serve {
         if self.is_joining() {
             self.take_part(own, members.clone())?;
         }
-        let journal = Journal::new(own.id.0, self.log_level);
         let listed = if self.is_joining() { &[][..] } else { &members };
         let mut watch = watch::Watch::new(&journal, tls.clone(), listed);
         let found = member::look_up(&self.member, &members, own.id);
@@ -198,15 +204,18 @@ impl Serve {
                 server.introduce(member);
             }
             contacts.learn(&server);
-            notices.try_iter().for_each(|notice| watch.notice(&notice));
             watch.look(&server);
         }
         if stop.load(Ordering::Relaxed) {
             journal.info("stops after a signal");
         }
         let ended = server.stop();
-        ended.map_err(|error| {
+        let failed_entry = logger.join().unwrap_or_default();
+        ended.map_err(|mut error| {
             journal.error("ends by itself, for the reason that follows");
+            if let (Error::Panicked { reason }, Some(text)) = (&mut error, failed_entry) {
+                *reason = text;
+            }
             self.ended(&error, own, &contacts)
         })?;
         journal.info("has stopped");
@@ -360,6 +369,7 @@ impl Serve {
             node = node.snapshots(entries, 16 << 20);
         }
         let mut runtime = runtime::Config::new(&self.cluster, own.id, &self.data, links)
+            .step_limit(self.step_limit)
             .on_notice(move |notice| drop(notify.try_send(notice)));
         if let Some(tls) = &tls {
             tls::check(tls, own)?;
@@ -381,13 +391,19 @@ impl Serve {
     }
 }
 
-/// A number of bytes, with K, M or G behind it for powers of 1,024.
 /// The names that Redis has in `maxmemory-policy`.
 fn policies() -> impl TypedValueParser<Value = Eviction> {
     let names = PossibleValuesParser::new(Eviction::names());
     names.map(|name| Eviction::from_name(&name).unwrap_or_default())
 }
 
+/// A duration of up to an hour.
+fn seconds(text: &str) -> Result<Duration, String> {
+    let seconds = text.parse().ok().filter(|seconds| (0.0..=3_600.0).contains(seconds));
+    seconds.map(Duration::from_secs_f64).ok_or_else(|| "expected a number from 0 to 3600".into())
+}
+
+/// A number of bytes, with K, M or G behind it for powers of 1,024.
 fn bytes(text: &str) -> Result<usize, String> {
     let digits = text.trim_end_matches(['K', 'M', 'G', 'k', 'm', 'g']);
     let shift = match &text[digits.len()..] {

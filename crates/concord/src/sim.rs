@@ -120,6 +120,9 @@ pub(crate) struct Sim {
     /// The faults that happen: `all`, `none`, or a list.
     #[arg(long, value_name = "LIST", default_value = "all", value_parser = faults_named)]
     faults: FaultSet,
+    /// Let some steps of each node take long, while its heartbeats are repeated as in `concord serve`.
+    #[arg(long, conflicts_with = "scenario")]
+    slow_steps: bool,
     /// Write the clients' history of the seed as JSON lines, for `concord check`: raft and strong with
     /// `--model kv`, paxos with `--model cas-register`, causal with `--model register --consistency
     /// causal-convergence`. The other protocols have none.
@@ -279,6 +282,7 @@ impl Sim {
             clients: self.clients,
             operations: self.ops,
             faults: Faults::from_set(faults),
+            slow_steps: self.slow_steps,
             fixed: None,
         }
     }

@@ -22,25 +22,51 @@ pub(super) struct Peers {
     had_log: bool,
     /// Peers with another time.
     clocks: BTreeSet<NodeId>,
+    /// Whether a majority has another time than this node.
+    is_odd: bool,
 }
 
 impl Peers {
     pub(super) fn new(listed: &[Member]) -> Self {
         let listed = listed.iter().map(|member| member.id).collect();
-        Self { listed, awaited: Vec::new(), had_log: false, clocks: BTreeSet::new() }
+        Self { listed, awaited: Vec::new(), had_log: false, clocks: BTreeSet::new(), is_odd: false }
     }
 
     pub(super) fn look(&mut self, server: &Server, status: &Status, journal: &Journal) {
         self.tell_awaited(server, status, journal);
         self.compare_list(server, journal);
-        for link in &status.links {
-            let ahead_ms = link.clock_ahead_ms.unwrap_or_default();
-            match self.compare_clock(link.peer, ahead_ms) {
-                Some(Ok(text)) => journal.info(text),
-                Some(Err(text)) => journal.warn(text),
-                None => {}
+        let clocks: Vec<_> =
+            status.links.iter().map(|link| (link.peer, link.clock_ahead_ms)).collect();
+        for line in self.compare_clocks(&clocks) {
+            match line {
+                Ok(text) => journal.info(text),
+                Err(text) => journal.warn(text),
             }
         }
+    }
+
+    /// Blames the clocks that differ from the majority's: this node's own, or those of peers.
+    fn compare_clocks(&mut self, peers: &[(NodeId, Option<i64>)]) -> Vec<Result<String, String>> {
+        let known = || peers.iter().filter_map(|&(_, ahead_ms)| ahead_ms);
+        let is_majority = |ahead_ms: &i64| {
+            let near = known().chain([0]).filter(|it| it.abs_diff(*ahead_ms) <= CLOCK_MS_MAX);
+            2 * near.count() > peers.len() + 1
+        };
+        let majority_ms = [0].into_iter().chain(known()).find(is_majority).filter(|&ms| ms != 0);
+        let was_odd = std::mem::replace(&mut self.is_odd, majority_ms.is_some());
+        if let Some(majority_ms) = majority_ms {
+            let seconds = majority_ms.unsigned_abs() as f64 / 1_000.0;
+            let side = if majority_ms < 0 { "ahead of" } else { "behind" };
+            let text =
+                format!("the clock of this node is {seconds:.1} s {side} that of the majority");
+            return (!was_odd).then_some(Err(text)).into_iter().collect();
+        }
+        let agrees = was_odd && is_majority(&0);
+        let own =
+            agrees.then(|| Ok("the clock of this node agrees with the majority again".into()));
+        let others =
+            peers.iter().filter_map(|&(peer, ms)| self.compare_clock(peer, ms.unwrap_or_default()));
+        own.into_iter().chain(others).collect()
     }
 
     fn tell_awaited(&mut self, server: &Server, status: &Status, journal: &Journal) {
@@ -131,6 +157,19 @@ mod tests {
         assert!(text("", false).contains("has met the others"));
         assert!(text("node 2", true).contains("was rescued"));
         assert_eq!(text("", true), "");
+    }
+
+    #[test]
+    fn the_odd_clock_is_blamed_also_when_it_is_the_own() {
+        let mut peers = Peers::new(&[]);
+        let mut compare =
+            |two, three| peers.compare_clocks(&[(NodeId(2), two), (NodeId(3), three)]);
+        let own = "the clock of this node is 12.0 s ahead of that of the majority";
+        assert_eq!(compare(Some(-12_000), Some(-12_100)), [Err(own.to_owned())]);
+        assert_eq!(compare(Some(-12_000), Some(-12_100)), []);
+        assert!(matches!(compare(Some(0), Some(9))[..], [Ok(_)]));
+        let other = "the clock of node 3 is 12.0 s behind this one";
+        assert_eq!(compare(Some(0), Some(-12_000)), [Err(other.to_owned())]);
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant, SystemTime};
 
 use redis_machine::{Member, Server, Warning};
-use runtime::{Error, Notice, Tls};
+use runtime::{Error, Tls};
 use transport::NodeId;
 
 use super::peers::Peers;
@@ -17,8 +17,6 @@ const PAUSE: Duration = Duration::from_secs(1);
 const LEAP_MIN: Duration = Duration::from_millis(500);
 /// A certificate that ends so soon is to be renewed, as one warning a day says.
 const RENEWAL: Duration = Duration::from_secs(30 * 86_400);
-/// A peer that repeats a bad message each second costs one line a minute.
-const LINK_NOTICE_PAUSE: Duration = Duration::from_secs(60);
 const DAY: Duration = Duration::from_secs(86_400);
 
 /// The steady clock and the wall clock of this machine at one moment.
@@ -36,8 +34,6 @@ pub(super) struct Watch<'a> {
     clocks: Clocks,
     /// When the end of the certificate was reported.
     renewal: Option<Instant>,
-    /// When a message that could not be encoded or decoded was reported.
-    link_notice: Option<Instant>,
     peers: Peers,
 }
 
@@ -53,7 +49,6 @@ impl<'a> Watch<'a> {
             members: String::new(),
             clocks: (Instant::now(), SystemTime::now()),
             renewal: None,
-            link_notice: None,
             peers: Peers::new(listed),
         }
     }
@@ -86,19 +81,6 @@ impl<'a> Watch<'a> {
         self.looked = Some(Instant::now());
         self.look_at_links(server);
         self.look_at_certificate();
-    }
-
-    /// Logs a notice of the runtime. The exit of the node is reported with advice, elsewhere.
-    pub(super) fn notice(&mut self, notice: &Notice) {
-        match notice {
-            Notice::Exited(_) => {}
-            Notice::Warning(warning) => self.journal.warn(warning),
-            _ if self.link_notice.is_some_and(|at| at.elapsed() < LINK_NOTICE_PAUSE) => {}
-            _ => {
-                self.link_notice = Some(Instant::now());
-                self.journal.warn(notice);
-            }
-        }
     }
 
     fn hear(&mut self, warning: Warning, server: &Server) {

@@ -233,6 +233,7 @@ mod tests {
             clients: 5,
             operations: 200,
             faults: Faults::Swarm,
+            slow_steps: false,
             fixed: None,
         };
         let artefact = Artefact::of_seed(&scenario, 3).expect("a case that can run");

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use simulator::FaultPlan;
+use simulator::{FaultPlan, SlowSteps};
 
 /// The size of a run.
 #[derive(Clone, Copy, Debug)]
@@ -36,6 +36,8 @@ pub(crate) struct Setup {
     pub(crate) plan: FaultPlan,
     /// The limits of the nodes, as the system writes them.
     pub(crate) limits: serde_json::Value,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) slow_steps: Option<SlowSteps>,
     /// Draws the run, which stays the same.
     #[serde(skip)]
     pub(crate) drawn: Option<Drawn>,

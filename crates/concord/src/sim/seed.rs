@@ -1,7 +1,7 @@
 //! One seed: a cluster, its clients, its faults, and the verdict on the run.
 
 use serde::{Deserialize, Serialize};
-use simulator::{Fault, FaultPlan, FaultSet, Tape};
+use simulator::{Fault, FaultPlan, FaultSet, SlowSteps, Tape};
 
 use super::case::{Case, Setup, nanos};
 use super::system::SeedRun;
@@ -17,6 +17,9 @@ pub(crate) struct Scenario {
     pub(crate) clients: u32,
     pub(crate) operations: u64,
     pub(crate) faults: Faults,
+    /// Whether some steps take long.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) slow_steps: bool,
     /// The faults and limits of every seed, instead of drawing them.
     pub(crate) fixed: Option<Box<Setup>>,
 }
@@ -59,7 +62,9 @@ impl Scenario {
             }
         };
         let limits = (system.limits)(&mut Tape::seeded_stream(seed, 2)).map_err(BadInput::new)?;
-        Ok(Setup { plan, limits, drawn: None })
+        // Some steps exceed the limit.
+        let slow = SlowSteps::new(system.chaos / 5).random(system.chaos / 2, system.chaos / 4);
+        Ok(Setup { plan, limits, slow_steps: self.slow_steps.then_some(slow), drawn: None })
     }
 
     /// Runs one seed with these faults and limits, its choices taken from `tape`.

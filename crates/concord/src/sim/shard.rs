@@ -136,6 +136,7 @@ mod tests {
             clients: 2,
             operations: 20,
             faults: Faults::Swarm,
+            slow_steps: false,
             fixed: None,
         }
     }

@@ -7,9 +7,7 @@ use checker::space_time::SpaceTime;
 use consistency::{Consistency, History};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use simulator::{
-    Fault, FaultSet, Observer, Outcome, Settings, Simulated, Tape, Workload, record, run,
-};
+use simulator::{Fault, FaultSet, Observer, Outcome, Settings, Simulated, Tape, Workload};
 use transport::{Choose, NodeId, Recover, Words};
 
 use super::case::{Case, Setup, nanos};
@@ -154,23 +152,25 @@ fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedR
     }
     let (mut clients, mut invariants) = S::players(case, &limits);
     let settings = settings(case, setup, S::CHAOS);
+    let slow = setup.slow_steps.unwrap_or_default();
     let Some(drawn) = setup.drawn else {
         let outcome =
-            run::<S::Process, _, _>(&settings, &configs, &mut clients, &mut invariants, tape);
+            slow.run::<S::Process, _, _>(&settings, &configs, &mut clients, &mut invariants, tape);
         return Ok(S::verdict(outcome.map_err(BadInput::new)?, clients, invariants));
     };
     let diagram = SpaceTime::new(S::ABOUT.name, nodes.iter().map(NodeId::to_string))
         .moments_max(drawn.moments_max)
         .from_ns(drawn.from_ns);
-    let (outcome, mut diagram) = record::<S::Process, _, _>(
-        &settings,
-        &configs,
-        &mut clients,
-        &mut invariants,
-        tape,
-        diagram,
-    )
-    .map_err(BadInput::new)?;
+    let (outcome, mut diagram) = slow
+        .record::<S::Process, _, _>(
+            &settings,
+            &configs,
+            &mut clients,
+            &mut invariants,
+            tape,
+            diagram,
+        )
+        .map_err(BadInput::new)?;
     diagram.reword(short_names);
     let run = S::verdict(outcome, clients, invariants);
     // The verdict on the clients' history comes after the run.

@@ -1,0 +1,43 @@
+//! Notices of the runtime in the log of a node.
+//!
+//! They have a thread of their own: the main thread waits for the node during a long step, and the notice about that step must not.
+
+use std::sync::Arc;
+use std::sync::mpsc::Receiver;
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use runtime::Notice;
+
+use crate::exit::BadInput;
+use crate::journal::Journal;
+
+/// A peer that repeats a bad message each second costs one line a minute.
+const LINK_NOTICE_PAUSE: Duration = Duration::from_secs(60);
+
+/// Logs notices until the node has exited. The exit itself is reported with advice, elsewhere: for that, the thread
+/// returns the notice about an entry that has failed.
+pub(super) fn log(
+    notices: Receiver<Notice>,
+    journal: Arc<Journal>,
+) -> Result<JoinHandle<Option<String>>, BadInput> {
+    let log = move || {
+        let mut link_notice: Option<Instant> = None;
+        for notice in notices {
+            match notice {
+                Notice::Exited(_) => {}
+                Notice::Warning(warning) if warning.kind == "entry-failed" => {
+                    return Some(warning.message);
+                }
+                Notice::Warning(warning) => journal.warn(warning),
+                _ if link_notice.is_some_and(|at| at.elapsed() < LINK_NOTICE_PAUSE) => {}
+                _ => {
+                    link_notice = Some(Instant::now());
+                    journal.warn(notice);
+                }
+            }
+        }
+        None
+    };
+    thread::Builder::new().name("notices".into()).spawn(log).map_err(BadInput::new)
+}
