@@ -62,6 +62,10 @@ impl Calls {
         self.0.len()
     }
 
+    pub(crate) const fn from_bytes(bytes: Bytes) -> Self {
+        Self(bytes)
+    }
+
     pub(crate) const fn bytes(&self) -> &Bytes {
         &self.0
     }

@@ -21,13 +21,43 @@ impl raft_core::Command for Command {
         self.calls.bytes_len() + 20
     }
 
-    /// A script is the first call of its entry, unless a transaction has it.
     fn is_slow(&self) -> bool {
-        let is_script = |name: &[u8]| name.len() >= 4 && name[..4].eq_ignore_ascii_case(b"EVAL");
-        match self.calls.first_name() {
-            Some(b"EXEC") => self.calls.iter().any(|call| is_script(call[0])),
-            Some(name) => is_script(name),
-            None => false,
-        }
+        self.calls.names().any(can_be_slow)
     }
+}
+
+/// Commands that can do much work with short arguments, by the beginning of their names.
+const SLOW: [&str; 28] = [
+    "BITOP",
+    "COPY",
+    "DUMP",
+    "EVAL",
+    "FCALL",
+    "FLUSH",
+    "FUNCTION",
+    "GEORADIUS",
+    "GEOSEARCH",
+    "KEYS",
+    "LCS",
+    "LINSERT",
+    "LPOS",
+    "LREM",
+    "PFMERGE",
+    "RESTORE",
+    "SCRIPT",
+    "SDIFF",
+    "SINTER",
+    "SORT",
+    "SUNION",
+    "XAUTOCLAIM",
+    "XGROUP",
+    "ZDIFF",
+    "ZINTER",
+    "ZRANGESTORE",
+    "ZREMRANGE",
+    "ZUNION",
+];
+
+fn can_be_slow(name: &[u8]) -> bool {
+    SLOW.iter().any(|slow| name.get(..slow.len()).is_some_and(|head| super::is(head, slow)))
 }

@@ -7,9 +7,12 @@
 //!
 //! `buckets` has the table, which a snapshot shares: so a snapshot costs no time when it begins.
 
+mod deadlines;
+mod memory;
 mod undo;
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use transport::Bytes;
@@ -24,21 +27,19 @@ use super::settings::Settings;
 use super::statistics::Statistics;
 use super::values::{Elements, Typed};
 use super::waits::Waits;
-use super::{Fault, TYPES, WRONG_TYPE};
-use crate::Eviction;
+use super::{Done, Fault, METERED, TYPES, WRONG_TYPE};
+pub(super) use deadlines::{Deadline, WALL};
+pub(super) use memory::Room;
 use undo::Undo;
 
 /// `SCAN` returns whole buckets, and its cursor is the number of the next one.
 pub(super) const BUCKETS: usize = 1 << 14;
 
-/// How many expired keys an entry of the log removes at most.
-const REMOVED_MAX: usize = 512;
-
 #[derive(Clone, Debug)]
 pub(super) struct Keyspace {
     buckets: Vec<Bucket>,
     len: usize,
-    deadlines: BTreeSet<(u64, Box<[u8]>)>,
+    deadlines: BTreeSet<(Deadline, Box<[u8]>)>,
     now_ms: u64,
     /// By how much wall clocks are ahead of that.
     wall_ahead_ms: i64,
@@ -62,7 +63,10 @@ pub(super) struct Keyspace {
     pub(super) settings: Settings,
     pub(super) meter: Meter,
     pub(super) statistics: Statistics,
-    undo: Option<Box<Undo>>,
+    /// The hashes of the keys that scripts have used, if this node wants to know.
+    pub(super) used_by_scripts: Option<Vec<u64>>,
+    /// The open levels, the innermost one last.
+    undo: Vec<Undo>,
 }
 
 /// How many random numbers were drawn since the last entry of the log began.
@@ -98,7 +102,8 @@ impl Default for Keyspace {
             settings: Settings::default(),
             meter: Meter::default(),
             statistics: Statistics::default(),
-            undo: None,
+            used_by_scripts: None,
+            undo: Vec::new(),
         }
     }
 }
@@ -135,11 +140,7 @@ impl Keyspace {
         self.draws = Draws::default();
         self.forget_news();
         self.scripts.begin();
-        for _ in 0..REMOVED_MAX {
-            let due = self.deadlines.first().filter(|due| due.0 <= self.now_ms);
-            let Some((_, key)) = due.cloned() else { break };
-            self.remove(&key);
-        }
+        self.remove_expired();
     }
 
     /// All buckets as they are now.
@@ -157,7 +158,7 @@ impl Keyspace {
         &mut self,
         key: &[u8],
         text: &[u8],
-        deadline: Option<u64>,
+        deadline: Option<Deadline>,
         revision: u64,
     ) {
         self.put_text(key, text, deadline);
@@ -170,7 +171,7 @@ impl Keyspace {
         key: &[u8],
         mut value: Elements,
         arguments: &[&[u8]],
-        deadline: Option<u64>,
+        deadline: Option<Deadline>,
         revision: u64,
     ) {
         let is_more = self.with(key, |entry| match &mut entry.value {
@@ -228,10 +229,6 @@ impl Keyspace {
         self.wall_ahead_ms
     }
 
-    pub(super) const fn set_wall_ahead_ms(&mut self, wall_ahead_ms: i64) {
-        self.wall_ahead_ms = wall_ahead_ms;
-    }
-
     /// The rules of the log that have begun. A command whose result was corrected asks for them.
     pub(super) const fn rules(&self) -> u32 {
         self.rules
@@ -244,14 +241,17 @@ impl Keyspace {
     /// A random number below `end`. It depends on the entry of the log and the draws before it, so all nodes that apply a command draw
     /// the same. Reads between two entries draw new ones each time.
     pub(super) fn draw(&self, end: usize) -> usize {
+        ((u128::from(self.draw_bits()) * end as u128) >> 64) as usize
+    }
+
+    fn draw_bits(&self) -> u64 {
         let draw = self.draws.0.fetch_add(1, Ordering::Relaxed) + 1;
         let seed = super::hash(&self.revision.to_be_bytes()) ^ self.now_ms.rotate_left(32);
         // SplitMix64.
         let mut bits = seed.wrapping_add(draw.wrapping_mul(0x9e37_79b9_7f4a_7c15));
         bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        bits ^= bits >> 31;
-        ((u128::from(bits) * end as u128) >> 64) as usize
+        bits ^ (bits >> 31)
     }
 
     pub(super) const fn removals(&self) -> &Removals {
@@ -264,19 +264,6 @@ impl Keyspace {
 
     pub(super) const fn len(&self) -> usize {
         self.len
-    }
-
-    pub(super) fn next_deadline(&self) -> Option<u64> {
-        self.deadlines.first().map(|due| due.0)
-    }
-
-    pub(super) fn expires_by(&self, time_ms: u64) -> bool {
-        if self.deadlines.is_empty() || time_ms <= self.now_ms {
-            return false;
-        }
-        let after_now = (self.now_ms + 1, Box::default());
-        let next = self.deadlines.range(after_now..).next();
-        next.is_some_and(|due| due.0 <= time_ms)
     }
 
     pub(super) fn get(&self, key: &[u8]) -> Option<&Entry> {
@@ -305,7 +292,7 @@ impl Keyspace {
     }
 
     /// The deadline of a key; the outer `None`: there is no such key.
-    pub(super) fn deadline(&self, key: &[u8]) -> Option<Option<u64>> {
+    pub(super) fn deadline(&self, key: &[u8]) -> Option<Option<Deadline>> {
         self.get(key).map(Entry::deadline)
     }
 
@@ -323,21 +310,17 @@ impl Keyspace {
     }
 
     /// Sets a text and its deadline, whatever there was.
-    pub(super) fn put_text(&mut self, key: &[u8], text: &[u8], deadline: Option<u64>) {
+    pub(super) fn put_text(&mut self, key: &[u8], text: &[u8], deadline: Option<Deadline>) {
         self.put(key, Entry::text(&self.command, key, text), deadline);
     }
 
-    fn put(&mut self, key: &[u8], mut entry: Entry, deadline: Option<u64>) {
+    fn put(&mut self, key: &[u8], mut entry: Entry, deadline: Option<Deadline>) {
         self.save(key);
         entry.set_deadline(deadline);
         entry.set_revision(self.revision);
-        let deadline = entry.deadline();
-        self.weight_bytes += entry.weight_bytes();
-        let old = self.buckets[bucket(key)].insert(entry);
-        self.notify_put(key, old.as_ref().map(|old| self.is_live(old)));
-        self.weight_bytes -= old.as_ref().map_or(0, Entry::weight_bytes);
-        self.len += usize::from(old.is_none());
-        self.index_deadline(key, old.and_then(|old| old.deadline()), deadline);
+        let was_live = self.replace(key, Some(entry)).map(|old| self.is_live(&old));
+        self.statistics.expired_keys.add((was_live == Some(false)).into());
+        self.notify_put(key, was_live);
         self.touch(key);
     }
 
@@ -347,7 +330,27 @@ impl Keyspace {
         key: &[u8],
         change: impl FnOnce(&mut Vec<u8>) -> Result<R, Fault>,
     ) -> Result<R, Fault> {
+        self.edit_text(key, None, change)
+    }
+
+    /// The same, for a change that only overwrites these bytes and appends others. The undo log then copies no more.
+    pub(super) fn change_range<R>(
+        &mut self,
+        key: &[u8],
+        range: Range<usize>,
+        change: impl FnOnce(&mut Vec<u8>) -> Result<R, Fault>,
+    ) -> Result<R, Fault> {
+        self.edit_text(key, Some(range), change)
+    }
+
+    fn edit_text<R>(
+        &mut self,
+        key: &[u8],
+        range: Option<Range<usize>>,
+        change: impl FnOnce(&mut Vec<u8>) -> Result<R, Fault>,
+    ) -> Result<R, Fault> {
         if self.is_present(key) {
+            self.save_text(key, range)?;
             return self.edit(key, |entry| {
                 let result = entry.text_mut().ok_or(WRONG_TYPE).and_then(change);
                 let is_changed = result.is_ok();
@@ -383,6 +386,7 @@ impl Keyspace {
             }
             return Ok(result);
         }
+        self.save(key);
         let mut is_empty = false;
         let result = self.edit(key, |entry| match entry.of_mut::<T>() {
             Some(value) => {
@@ -399,7 +403,7 @@ impl Keyspace {
     }
 
     /// Sets a value and its deadline, whatever there was. An empty value removes the key.
-    pub(super) fn put_value<T: Typed>(&mut self, key: &[u8], value: T, deadline: Option<u64>) {
+    pub(super) fn put_value<T: Typed>(&mut self, key: &[u8], value: T, deadline: Option<Deadline>) {
         if value.is_absent() {
             self.remove(key);
         } else {
@@ -408,7 +412,8 @@ impl Keyspace {
     }
 
     /// Changes the deadline of a key that is there.
-    pub(super) fn set_deadline(&mut self, key: &[u8], deadline: Option<u64>) {
+    pub(super) fn set_deadline(&mut self, key: &[u8], deadline: Option<Deadline>) {
+        self.save_deadline(key);
         let revision = self.revision;
         let deadlines = self.with(key, |entry| {
             entry.set_revision(revision);
@@ -425,15 +430,12 @@ impl Keyspace {
     /// Removes a key. Returns its entry if it was present.
     pub(super) fn remove(&mut self, key: &[u8]) -> Option<Entry> {
         self.save(key);
-        let place = bucket(key);
-        let entry = self.buckets[place].remove(key)?;
+        let entry = self.replace(key, None)?;
         if self.rules >= TYPES {
-            self.removals.note(place, entry.revision());
+            self.removals.note(bucket(key), entry.revision());
         }
-        self.len -= 1;
-        self.weight_bytes -= entry.weight_bytes();
-        self.index_deadline(key, entry.deadline(), None);
         if !self.is_live(&entry) {
+            self.statistics.expired_keys.add(1);
             self.tell_event("expired", key);
             return None;
         }
@@ -478,6 +480,7 @@ impl Keyspace {
     }
 
     pub(super) fn clear(&mut self) {
+        let removals = (!self.undo.is_empty()).then(|| self.removals.clone());
         if self.rules >= TYPES {
             let full = self
                 .buckets
@@ -486,50 +489,12 @@ impl Keyspace {
                 .filter(|(_, bucket)| bucket.iter().next().is_some());
             full.for_each(|(place, _)| self.removals.note(place, self.revision));
         }
-        self.save_all();
+        if let Some(removals) = removals {
+            self.save_table(removals);
+        }
         self.buckets = vec![Bucket::default(); BUCKETS];
         self.deadlines.clear();
         (self.len, self.weight_bytes) = (0, 0);
-    }
-
-    /// Some keys that may leave when memory is full, with the memory that they need.
-    pub(super) fn some_keys(
-        &self,
-        policy: Eviction,
-        draw: u64,
-        count: usize,
-    ) -> Vec<(&[u8], usize)> {
-        let weigh = |entry: &Entry| entry.weight_bytes();
-        if matches!(policy, Eviction::AllLru | Eviction::AllRandom) {
-            let places = (0..BUCKETS).map(|step| (draw as usize + step) % BUCKETS);
-            let found = places.flat_map(|place| self.live(place)).take(count);
-            return found.map(|entry| (entry.key(), weigh(entry))).collect();
-        }
-        let (first, last) = (self.deadlines.first(), self.deadlines.last());
-        let (Some((first, _)), Some((last, _))) = (first, last) else {
-            return Vec::new();
-        };
-        let begin = match policy {
-            Eviction::VolatileTtl => *first,
-            _ => first + draw % (last - first + 1),
-        };
-        let found = self.deadlines.range((begin, Box::default())..).chain(&self.deadlines);
-        let found = found.take(count).filter_map(|(_, key)| {
-            let entry = self.buckets[bucket(key)].get(key)?;
-            Some((&**key, weigh(entry)))
-        });
-        found.collect()
-    }
-
-    /// Removes keys because memory is full.
-    pub(super) fn evict(&mut self, keys: &[&[u8]]) {
-        for key in keys {
-            if self.remove(key).is_some() {
-                self.tell_event("evicted", key);
-            }
-        }
-        // No command has changed them.
-        self.touched.clear();
     }
 
     /// The present keys of some buckets from `cursor` on, at least `count` if there are so many, and the next cursor.
@@ -576,9 +541,8 @@ impl Keyspace {
         result.unwrap_or(Err(WRONG_TYPE))
     }
 
-    /// Gives an entry to `change`, if it is there, and weighs it again.
+    /// Gives an entry to `change`, if it is there, and weighs it again. The caller has told the undo log.
     fn with<R>(&mut self, key: &[u8], change: impl FnOnce(&mut Entry) -> R) -> Option<R> {
-        self.save(key);
         let entry = self.buckets[bucket(key)].get_mut(key)?;
         let before = entry.weight_bytes();
         let result = change(entry);
@@ -586,20 +550,20 @@ impl Keyspace {
         Some(result)
     }
 
-    pub(super) fn is_live(&self, entry: &Entry) -> bool {
-        entry.deadline().is_none_or(|deadline| deadline > self.now_ms)
-    }
-
-    fn index_deadline(&mut self, key: &[u8], old: Option<u64>, new: Option<u64>) {
-        if old == new {
-            return;
-        }
-        if let Some(old) = old {
-            self.deadlines.remove(&(old, key.into()));
-        }
-        if let Some(new) = new {
-            self.deadlines.insert((new, key.into()));
-        }
+    /// Sets or removes an entry and returns the old one. It updates the indexes, and nothing else.
+    fn replace(&mut self, key: &[u8], new: Option<Entry>) -> Option<Entry> {
+        let deadline = new.as_ref().and_then(Entry::deadline);
+        self.weight_bytes += new.as_ref().map_or(0, Entry::weight_bytes);
+        self.len += usize::from(new.is_some());
+        let bucket = &mut self.buckets[bucket(key)];
+        let old = match new {
+            Some(new) => bucket.insert(new),
+            None => bucket.remove(key),
+        };
+        self.weight_bytes -= old.as_ref().map_or(0, Entry::weight_bytes);
+        self.len -= usize::from(old.is_some());
+        self.index_deadline(key, old.as_ref().and_then(Entry::deadline), deadline);
+        old
     }
 }
 

@@ -10,6 +10,8 @@
 //! every node counts it on by a steady clock. So a wrong wall clock neither ends a lock nor keeps it. `EXPIREAT`, `EXAT`,
 //! `PXAT`, `EXPIRETIME` and backups mean wall clocks: the call `CLOCK` says how far these are ahead.
 //!
+//! From cluster version 5 on, a deadline that was given as a Unix time follows these corrections: see `keyspace/deadlines.rs`.
+//!
 //! Absent keys leave the memory a few at a time, so that no single entry takes long.
 
 mod bits;
@@ -18,6 +20,7 @@ mod buckets;
 mod command;
 mod connection;
 mod dump;
+mod entry;
 mod float;
 mod glob;
 mod hash;
@@ -44,6 +47,7 @@ pub(crate) mod statistics;
 mod stream;
 mod strings;
 mod table;
+mod transaction;
 mod values;
 mod waits;
 mod zset;
@@ -53,6 +57,7 @@ use raft_core::Index;
 use crate::member::AddressBook;
 use crate::{Calls, Eviction, Member, Replies};
 pub use command::Command;
+pub(crate) use entry::{OUT_OF_MEMORY, POSTPONED, needs_memory};
 #[cfg(feature = "server")]
 pub(crate) use glob::matches as glob_matches;
 use keyspace::Keyspace;
@@ -90,6 +95,8 @@ pub struct Machine {
     keys: Keyspace,
     members: AddressBook,
     applied: Index,
+    /// The pieces of a long snapshot command that have been loaded so far.
+    pieces: Vec<u8>,
 }
 
 /// An error reply.
@@ -145,7 +152,8 @@ impl Machine {
 
     /// Applies an entry of the log. The replies of its calls go to `replies`, if somebody wants them.
     ///
-    /// An entry at or below the last one applied changes nothing.
+    /// An entry at or below the last one applied changes nothing. From cluster version 5 on, an entry ends after the work of a second or
+    /// two: its remaining calls are not executed, and get the error `TRYAGAIN`. A transaction is never cut.
     pub fn apply(&mut self, index: Index, command: &Command, replies: Option<&mut Vec<u8>>) {
         if index <= self.applied {
             return;
@@ -154,69 +162,7 @@ impl Machine {
         self.keys.advance(command.time_ms, index.0);
         self.keys.read_from(command.calls.bytes());
         let mut unwanted = Vec::new();
-        let out = replies.unwrap_or(&mut unwanted);
-        let mut out = Replies::new(out, command.calls.protocol());
-        let mut calls = command.calls.iter();
-        loop {
-            self.keys.serve_waiters();
-            let Some(mut call) = calls.next() else { break };
-            if self.set_clock(&call) {
-                out.ok();
-                continue;
-            }
-            if matches!(call[0], b"MEET" | b"KNOWS" | b"RULES") {
-                let outcome = self.members.apply(&call);
-                self.keys.set_rules(self.members.rules);
-                match outcome {
-                    Some(number) => out.integer(number.into()),
-                    None => out.error("ERR not two addresses"),
-                }
-                continue;
-            }
-            // These two stand before other calls, and have no replies.
-            if matches!(call[0], b"EVICT" | b"FULL") && self.rules().0 >= STREAMS {
-                match call[0] {
-                    b"EVICT" => self.keys.evict(&call[1..]),
-                    _ => self.keys.scripts.is_memory_full = true,
-                }
-                continue;
-            }
-            if call[0] == b"LIMIT" && self.rules().0 >= METERED {
-                self.keys.settings.load(&call);
-                continue;
-            }
-            if call[0] == b"RETURN" && self.rules().0 >= METERED {
-                self.keys.return_elements(&call, &mut out);
-                continue;
-            }
-            if call[0] == b"LEAVE" {
-                self.keys.leave(&call);
-                out.ok();
-                continue;
-            }
-            if call[0] == b"AWAIT" {
-                if let Some(mut next) = calls.next() {
-                    self.keys.take_or_wait(&call, &mut next, &mut out);
-                }
-                continue;
-            }
-            if call[0] != b"EXEC" {
-                self::call(&mut self.keys, &mut call, &mut out);
-                continue;
-            }
-            let count = call.get(1).and_then(|count| number(count).ok());
-            let count = count.and_then(|count| usize::try_from(count).ok());
-            let count = count.unwrap_or(0);
-            if self.has_changed(&call) {
-                out.null_array();
-                calls.by_ref().take(count).for_each(drop);
-            } else {
-                out.array(count);
-                for mut call in calls.by_ref().take(count) {
-                    self::call(&mut self.keys, &mut call, &mut out);
-                }
-            }
-        }
+        self.execute(&command.calls, replies.unwrap_or(&mut unwanted));
     }
 
     /// Executes calls that only read. Others are answered with an error.
@@ -296,14 +242,21 @@ impl Machine {
         self.keys.expiring_len()
     }
 
-    /// Some keys that may leave, with the memory that they need.
+    /// Some keys that a policy allows to evict, with their weights.
     pub(crate) fn some_keys(
         &self,
         policy: Eviction,
         draw: u64,
         count: usize,
     ) -> Vec<(&[u8], usize)> {
-        self.keys.some_keys(policy, draw, count)
+        let entries = self.keys.sample(policy, draw, count).into_iter();
+        entries.map(|entry| (entry.key(), entry.weight_bytes())).collect()
+    }
+
+    /// Takes the hashes of the keys that scripts have used, and says whether to collect further ones.
+    pub(crate) fn take_uses(&mut self, collects: bool) -> Vec<u64> {
+        std::mem::replace(&mut self.keys.used_by_scripts, collects.then(Vec::new))
+            .unwrap_or_default()
     }
 
     /// Collects messages and events of keys from the next entry on.
@@ -348,15 +301,6 @@ impl Machine {
         self.keys.set_wall_ahead_ms(number(ahead_ms).unwrap_or_default());
         true
     }
-
-    /// Whether a watched key of a transaction has another revision now.
-    fn has_changed(&self, exec: &[&[u8]]) -> bool {
-        let watched = exec.get(2..).unwrap_or_default();
-        watched.chunks(2).any(|pair| {
-            let revision = pair.get(1).and_then(|revision| number(revision).ok());
-            revision != Some(self.keys.revision(pair[0]))
-        })
-    }
 }
 
 /// Executes a call of a client, or of a script: its name and its arguments. The reply is written in any case.
@@ -376,6 +320,7 @@ fn call(keys: &mut Keyspace, call: &mut [&[u8]], out: &mut Replies<'_>) {
             call[0] = spec.name.as_bytes();
         }
         keys.begin_command(spec, call)?;
+        keys.note_use(spec, call);
         match spec.run {
             Run::Read(run) => run(keys, call, out),
             Run::Write(run) => {

@@ -166,8 +166,9 @@ impl Keyspace {
         let entry = self.receipts.entries_of(hash(key)).rfind(is_own);
         let receipt = entry.and_then(|entry| self.receipts.remove(entry));
         let is_valid = |receipt: &Receipt| {
-            let end_ms = receipt.deadline.unwrap_or(u64::MAX).min(receipt.time_ms + VALID_MS);
-            self.now_ms() < end_ms && matches!(*name, b"LPUSH" | b"RPUSH" | b"ZADD")
+            let end_ms = receipt.deadline.map_or(u64::MAX, |deadline| self.due_ms(deadline));
+            self.now_ms() < end_ms.min(receipt.time_ms + VALID_MS)
+                && matches!(*name, b"LPUSH" | b"RPUSH" | b"ZADD")
         };
         let Some(receipt) = receipt.filter(is_valid) else {
             return out.integer(0);

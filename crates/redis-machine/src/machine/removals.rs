@@ -7,8 +7,14 @@ use super::keyspace::BUCKETS;
 use crate::calls::{read_number, write_number};
 
 /// For each bucket the greatest revision that left it. Empty: none did.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
+#[derive(Clone, Debug, Default, Eq)]
 pub(super) struct Removals(Vec<u64>);
+
+impl PartialEq for Removals {
+    fn eq(&self, other: &Self) -> bool {
+        self.bytes() == other.bytes()
+    }
+}
 
 impl Removals {
     /// The greatest revision that left a bucket, or zero.
@@ -20,6 +26,13 @@ impl Removals {
         if revision > self.latest(bucket) {
             self.0.resize(BUCKETS, 0);
             self.0[bucket] = revision;
+        }
+    }
+
+    /// Forgets what left a bucket since it had this latest revision.
+    pub(super) fn rewind(&mut self, bucket: usize, revision: u64) {
+        if let Some(latest) = self.0.get_mut(bucket) {
+            *latest = revision.min(*latest);
         }
     }
 

@@ -4,12 +4,14 @@
 //! |---|---|
 //! | 1 | the key |
 //! | 2 | `string`, or a word that the type of the value has for its form |
-//! | 3 | its deadline in milliseconds; empty: none |
+//! | 3 | its deadline in milliseconds of log time, or `@` and a Unix time; empty: none |
 //! | 4 | its revision |
 //! | 5 and on | the text, or elements; a large value takes several commands |
 //!
 //! The last command is `GONE`, with the revisions of keys that left: see `src/machine/removals.rs`. From cluster version 5 on, it also has
 //! the replicated settings.
+//!
+//! From cluster version 5 on, a command that is too long for Raft is cut into `PIECE is_last bytes`, each a command of its own.
 //!
 //! `SCRIPT` has a script and the entry of the log that used it last. `LIBRARY` has the name of a library, its text, and the name, the flags
 //! and the description of each function. The first command names the nodes that joined, if there are any: see `src/member.rs`. Clients cannot send `LOAD`. The time of the commands is that of the machine.
@@ -20,7 +22,7 @@ use std::sync::Arc;
 use raft_core::Index;
 
 use super::buckets::{Bucket, Entry, Value};
-use super::keyspace::BUCKETS;
+use super::keyspace::{BUCKETS, Deadline, WALL};
 use super::removals::Removals;
 use super::stream::{Requests, Stream};
 use super::values::{Elements, Kind};
@@ -64,6 +66,10 @@ pub struct Snapshot {
     /// The earlier parts of a stream, as far as its later requests need them.
     streams: Requests,
     libraries: Vec<Vec<Arc<[u8]>>>,
+    /// Whether the cluster version has `PIECE`.
+    can_cut: bool,
+    /// The remaining pieces of a long command, the next one last.
+    pieces: Vec<Calls>,
 }
 
 /// Where a bucket goes on: the first key that is not written whole, and how many elements of its value are written.
@@ -71,6 +77,10 @@ type Place = (Box<[u8]>, usize);
 
 /// A command ends with the text or the element that fills so many bytes.
 const COMMAND_BYTES: usize = 1 << 16;
+
+/// A longer command is cut. A key, a field and a value can each have 8 MiB, and Raft accepts less than 16 MiB.
+const WHOLE_BYTES_MAX: usize = 9 << 20;
+const PIECE_BYTES: usize = 4 << 20;
 
 impl Machine {
     /// The present state.
@@ -96,6 +106,8 @@ impl Machine {
             scripts: self.keys.scripts.all(),
             streams: Requests::default(),
             libraries: self.keys.functions.all(),
+            can_cut: self.keys.rules() >= METERED,
+            pieces: Vec::new(),
         }
     }
 
@@ -106,6 +118,13 @@ impl Machine {
         self.keys.set_rules(self.members.rules);
         self.keys.read_from(command.calls.bytes());
         for call in command.calls.iter() {
+            if let [b"PIECE", is_last, bytes] = &call[..] {
+                self.pieces.extend_from_slice(bytes);
+                if is_last == b"1" {
+                    let calls = Calls::from_bytes(std::mem::take(&mut self.pieces).into());
+                    self.load(&Command { time_ms: command.time_ms, calls });
+                }
+            }
             self.set_clock(&call);
             self.keys.settings.load(&call);
             if let [b"GONE", revisions] = &call[..] {
@@ -121,7 +140,7 @@ impl Machine {
                 self.keys.functions.restore(words);
             }
             if let [b"LOAD", key, kind, deadline, revision, elements @ ..] = &call[..] {
-                let deadline = number(deadline).ok().map(|deadline| deadline as u64);
+                let deadline = parse_deadline(deadline);
                 let revision = number(revision).unwrap_or_default() as u64;
                 if let Some(value) = Elements::new(kind) {
                     self.keys.load_elements(key, value, elements, deadline, revision);
@@ -191,13 +210,19 @@ impl Snapshot {
     pub fn next_requests(&mut self) -> Option<Vec<u8>> {
         loop {
             let mut out = Vec::new();
-            let command = self.next()?;
+            let command = self.next_whole()?;
             requests(&command, self.wall_ahead_ms, &mut self.streams, &mut out);
             // The addresses of members are no keys.
             if !out.is_empty() {
                 return Some(out);
             }
         }
+    }
+
+    fn next_whole(&mut self) -> Option<Command> {
+        let calls = self.members.take().or_else(|| self.fill()).or_else(|| self.receipts.take());
+        let calls = calls.or_else(|| self.removals.take())?;
+        Some(Command { time_ms: self.now_ms, calls })
     }
 
     /// The next command with keys. Its cost does not depend on the number of keys, nor on the sizes of values.
@@ -233,10 +258,19 @@ impl Iterator for Snapshot {
     type Item = Command;
 
     fn next(&mut self) -> Option<Command> {
-        let calls = self.members.take().or_else(|| self.fill()).or_else(|| self.receipts.take());
-        let calls = calls.or_else(|| self.removals.take())?;
-        let time_ms = self.now_ms;
-        Some(Command { time_ms, calls })
+        if self.pieces.is_empty() {
+            let whole = self.next_whole()?;
+            if !self.can_cut || whole.calls.bytes_len() <= WHOLE_BYTES_MAX {
+                return Some(whole);
+            }
+            for bytes in whole.calls.bytes().chunks(PIECE_BYTES).rev() {
+                let is_last = if self.pieces.is_empty() { b"1" } else { b"0" };
+                let mut builder = CallsBuilder::default();
+                builder.push([&b"PIECE"[..], is_last, bytes]);
+                self.pieces.push(builder.finish(2));
+            }
+        }
+        self.pieces.pop().map(|calls| Command { time_ms: self.now_ms, calls })
     }
 }
 
@@ -264,11 +298,18 @@ fn write(bucket: &Bucket, (first, mut done): Place, builder: &mut CallsBuilder) 
 }
 
 fn push(builder: &mut CallsBuilder, entry: &Entry, form: &str, elements: &[&[u8]]) {
-    let deadline = entry.deadline().map(|deadline| deadline.to_string());
-    let deadline = deadline.unwrap_or_default();
+    let deadline = match entry.deadline() {
+        Some(wall @ WALL..) => format!("@{}", wall - WALL),
+        steady => steady.map(|deadline| deadline.to_string()).unwrap_or_default(),
+    };
     let revision = entry.revision().to_string();
     let head = [b"LOAD", entry.key(), form.as_bytes(), deadline.as_bytes(), revision.as_bytes()];
     builder.push([&head, elements].concat());
+}
+
+fn parse_deadline(text: &[u8]) -> Option<Deadline> {
+    let (kind, digits) = text.strip_prefix(b"@").map_or((0, text), |digits| (WALL, digits));
+    number(digits).ok().map(|ms| kind | ms as u64)
 }
 
 fn requests(command: &Command, wall_ahead_ms: i64, streams: &mut Requests, out: &mut Vec<u8>) {
@@ -286,8 +327,9 @@ fn requests(command: &Command, wall_ahead_ms: i64, streams: &mut Requests, out: 
             request(&[&[name, key], elements].concat(), out);
         }
         // Another cluster has another time of its log, and the same wall clocks.
-        if let Ok(deadline) = number(deadline) {
-            let deadline = deadline.saturating_add(wall_ahead_ms).to_string();
+        if let Some(deadline) = parse_deadline(deadline) {
+            let ahead_ms = if deadline < WALL { wall_ahead_ms } else { 0 };
+            let deadline = ((deadline & !WALL) as i64).saturating_add(ahead_ms).to_string();
             request(&[b"PEXPIREAT", key, deadline.as_bytes()], out);
         }
     }

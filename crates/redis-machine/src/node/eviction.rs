@@ -1,12 +1,13 @@
-//! Eviction: the keys that leave when memory is full.
+//! Eviction policies, and the leader's choice of keys.
 //!
-//! The leader chooses them, and the log deletes them: `EVICT key...` stands before commands that could need more memory. So all nodes have
-//! the same keys. Like Redis, the leader looks at a few keys and takes the one that was used least recently among them. A new leader knows
-//! the writes that it has applied, and the reads from then on.
+//! Like Redis, the leader samples a few keys and takes the least recently used one. A new leader knows the writes and scripts that it has
+//! applied, and the reads from then on. Its choice stands in the log, so all nodes have the same keys: `machine/keyspace/memory.rs`
+//! describes the calls.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use crate::{CallsBuilder, Machine, find_command};
+use crate::{Machine, find_command};
 
 /// Which keys leave when memory is full.
 ///
@@ -59,10 +60,15 @@ impl Eviction {
     pub fn names() -> impl Iterator<Item = &'static str> {
         NAMES.iter().map(|known| known.0)
     }
+
+    pub(super) const fn is_lru(self) -> bool {
+        matches!(self, Self::AllLru | Self::VolatileLru)
+    }
 }
 
-/// An entry of the log deletes so many keys at most.
-const EVICTED_MAX: usize = 1_000;
+/// An entry of the log names so many keys at most, and no further one after so many bytes.
+const CHOSEN_MAX: usize = 4_096;
+const CHOSEN_BYTES_MAX: usize = 1 << 18;
 /// The leader looks at so many keys for each that leaves.
 const SAMPLES: usize = 8;
 /// Keys with the same place here look as if they were used together.
@@ -79,14 +85,18 @@ pub(super) struct Uses {
 impl Uses {
     /// Takes note of the keys of some calls.
     pub(super) fn note<'a>(&mut self, calls: impl Iterator<Item = Vec<&'a [u8]>>) {
-        self.last.resize(PLACES, 0);
         for call in calls {
             let Some(spec) = find_command(call[0]) else { continue };
             for place in spec.keys_of(&call) {
-                self.count = self.count.wrapping_add(1);
-                self.last[crate::machine::hash(call[place]) as usize % PLACES] = self.count;
+                self.note_hash(crate::machine::hash(call[place]));
             }
         }
+    }
+
+    pub(super) fn note_hash(&mut self, hash: u64) {
+        self.last.resize(PLACES, 0);
+        self.count = self.count.wrapping_add(1);
+        self.last[hash as usize % PLACES] = self.count;
     }
 
     fn age(&self, key: &[u8]) -> u32 {
@@ -101,37 +111,37 @@ impl Uses {
         mixed ^ mixed >> 31
     }
 
-    /// The call that deletes keys which need so many bytes, or as many as there are. `None`: there are none.
-    pub(super) fn evict(
+    /// Chooses keys of this weight, or as many as one entry may name. Returns them with their weight.
+    pub(super) fn choose<'a>(
         &mut self,
-        machine: &Machine,
+        machine: &'a Machine,
         policy: Eviction,
         wanted_bytes: usize,
-    ) -> Option<CallsBuilder> {
+    ) -> (Vec<&'a [u8]>, usize) {
         let mut chosen = BTreeSet::new();
-        let (mut freed, mut failures) = (0, 0);
-        while freed < wanted_bytes && chosen.len() < EVICTED_MAX && failures < SAMPLES {
+        let (mut weight_bytes, mut key_bytes, mut failures) = (0, 0, 0);
+        while weight_bytes < wanted_bytes
+            && chosen.len() < CHOSEN_MAX
+            && key_bytes < CHOSEN_BYTES_MAX
+            && failures < SAMPLES
+        {
             let found = machine.some_keys(policy, self.draw(), SAMPLES);
             let mut new = found.into_iter().filter(|(key, _)| !chosen.contains(key));
-            let best = match policy {
-                Eviction::AllLru | Eviction::VolatileLru => {
-                    new.max_by_key(|(key, _)| self.age(key))
-                }
-                _ => new.next(),
+            let best = match policy.is_lru() {
+                true => new.max_by_key(|(key, _)| self.age(key)),
+                false => new.next(),
             };
             match best {
                 Some((key, bytes)) => {
-                    freed += bytes;
+                    weight_bytes += bytes;
+                    key_bytes += key.len();
                     chosen.insert(key);
                 }
                 None => failures += 1,
             }
         }
-        if chosen.is_empty() {
-            return None;
-        }
-        let mut calls = CallsBuilder::default();
-        calls.push([&b"EVICT"[..]].into_iter().chain(chosen).collect::<Vec<_>>());
-        Some(calls)
+        let mut chosen = Vec::from_iter(chosen);
+        chosen.sort_by_cached_key(|key| Reverse(self.age(key)));
+        (chosen, weight_bytes)
     }
 }

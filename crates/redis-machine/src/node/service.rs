@@ -11,7 +11,9 @@ use transport::{Bytes, NodeId, Time};
 use super::eviction::Uses;
 use super::long::LongReplies;
 use super::{Eviction, Memory, orders};
-use crate::machine::{LocalNode, METERED, NEWEST, Ready, SETTINGS, STREAMS};
+use crate::machine::{
+    LocalNode, METERED, NEWEST, OUT_OF_MEMORY, Ready, SETTINGS, STREAMS, Settings, needs_memory,
+};
 use crate::{Calls, CallsBuilder, Command, CommandSpec, Machine, News, Snapshot, find_command};
 
 /// Calls that are executed together, as they travel to the leader.
@@ -34,8 +36,11 @@ const OWN_TIME: u32 = 2;
 /// last one.
 const TICK_MS: u64 = 10_000;
 
-/// How far the wall clock may be from what the log says about it.
+/// How far the wall clock may be from what the log says about it, before cluster version 5.
 const CLOCK_ERROR_MS: u64 = 1_000;
+
+/// From then on the log's wall clock never lags, so that no key outlives its Unix time. It may be ahead by so much.
+const CLOCK_LEAD_MAX_MS: i64 = 50;
 
 /// By how much `TTL` may be too long, and an idle time too short.
 const TTL_ERROR_MS: u64 = 10;
@@ -64,7 +69,7 @@ pub(super) struct Service {
     pub(super) memory: Cell<Memory>,
     /// The times at which keys were used, for that choice.
     uses: RefCell<Uses>,
-    /// Since when keys are about to leave: other commands need not delete more.
+    /// Since when an `EVICT` is in the log: other commands need not evict more.
     evicting: Cell<Option<Time>>,
     /// Whether clients of this node want messages, and events of keys.
     pub(super) listening: Cell<(bool, bool)>,
@@ -90,7 +95,8 @@ pub(super) struct Heard {
 /// How long keys that were chosen to leave may take. Their entry can be lost with its leader.
 const EVICTION_MAX: Duration = Duration::from_secs(1);
 
-const MEMORY_FULL: &str = "-OOM command not allowed when used memory > 'maxmemory'.\r\n";
+/// More than the weight of a key besides its bytes.
+const KEY_BYTES: usize = 256;
 
 impl Service {
     pub(super) fn new(memory: Memory, node: u32) -> Self {
@@ -106,13 +112,17 @@ impl Service {
         let (messages, events) = self.listening.get();
         self.machine.listen(messages, events);
         self.machine.set_local_node(self.local.get());
+        let is_lru = self.limit().eviction.is_lru();
+        self.machine.take_uses(is_lru);
         self.machine.apply(index, command, replies);
         let (news, ready) = self.machine.take_news();
-        if self.limit().eviction != Eviction::None {
-            self.uses.get_mut().note(command.calls.iter());
-            if command.calls.first_name() == Some(b"EVICT") {
-                self.evicting.set(None);
-            }
+        if is_lru {
+            let uses = self.uses.get_mut();
+            uses.note(command.calls.iter());
+            self.machine.take_uses(false).into_iter().for_each(|hash| uses.note_hash(hash));
+        }
+        if self.evicting.get().is_some() && command.calls.first_name() == Some(b"EVICT") {
+            self.evicting.set(None);
         }
         let heard = self.heard.get_mut();
         heard.news.extend(news);
@@ -120,8 +130,56 @@ impl Service {
         heard.served.extend(self.machine.take_served());
     }
 
-    /// The calls that must stand before others because memory is full, often none. `None`: the others are refused.
+    /// The calls that must stand before a request because of the memory limit, often none. `None`: all its calls are rejected.
     fn make_room(&self, calls: &Calls, now: Time) -> Option<CallsBuilder> {
+        if self.machine.rules().0 < METERED {
+            return self.make_room_alone(calls, now);
+        }
+        let (limit, weight) = (self.limit(), self.machine.weight_bytes());
+        let is_in_force = limit == self.machine.settings().memory_in_force();
+        let mut first = CallsBuilder::default();
+        let specs = || calls.names().map(find_command);
+        if is_in_force && limit.bytes_max == 0 || !specs().flatten().any(needs_memory) {
+            return Some(first);
+        }
+        let is_full = limit.bytes_max > 0 && weight > limit.bytes_max;
+        // The machine would reject them too, but the log would grow.
+        if is_full
+            && limit.eviction == Eviction::None
+            && specs().all(|spec| spec.is_some_and(CommandSpec::grows))
+        {
+            return None;
+        }
+        if !is_in_force {
+            Settings::write_limit(self.memory.get(), &mut first);
+        }
+        if limit.bytes_max > 0 && limit.eviction.is_lru() {
+            self.write_candidates(limit, calls, &mut first);
+        }
+        Some(first)
+    }
+
+    /// Offers the machine keys to evict. It takes only those that it needs, so the estimate is generous.
+    fn write_candidates(&self, limit: Memory, calls: &Calls, first: &mut CallsBuilder) {
+        let weight = self.machine.weight_bytes();
+        let growth = 4 * calls.bytes_len() + KEY_BYTES * calls.names().count();
+        // The margin is for entries that are in the log and not applied yet.
+        if weight + growth < limit.bytes_max - limit.bytes_max / 8 {
+            return;
+        }
+        let excess = weight.saturating_sub(limit.bytes_max);
+        let wanted = 2 * excess + growth;
+        let (keys, covered) = self.uses.borrow_mut().choose(&self.machine, limit.eviction, wanted);
+        // Without a backlog, a limit that was lowered would be reached at once, by evicting random keys.
+        let backlog = if covered < wanted { excess.saturating_sub(covered) } else { 0 };
+        let (index, backlog) = (self.machine.applied().0.to_string(), backlog.to_string());
+        first.push(
+            [&[&b"CANDIDATES"[..], index.as_bytes(), backlog.as_bytes()], &keys[..]].concat(),
+        );
+    }
+
+    /// The same before cluster version 5, where the machine does not know the limit.
+    fn make_room_alone(&self, calls: &Calls, now: Time) -> Option<CallsBuilder> {
         let Memory { bytes_max, eviction } = self.limit();
         let excess = self.machine.weight_bytes().saturating_sub(bytes_max);
         let mut first = CallsBuilder::default();
@@ -140,10 +198,11 @@ impl Service {
             if self.evicting.get().is_some_and(is_under_way) {
                 return Some(first);
             }
-            let found = self.uses.borrow_mut().evict(&self.machine, eviction, excess);
-            if let Some(found) = found {
+            let (keys, _) = self.uses.borrow_mut().choose(&self.machine, eviction, excess);
+            if !keys.is_empty() {
                 self.evicting.set(Some(now));
-                return Some(found);
+                first.push([&[&b"EVICT"[..]], &keys[..]].concat());
+                return Some(first);
             }
         }
         if grows {
@@ -163,7 +222,8 @@ impl replica::Machine for Service {
     type Reply = Bytes;
 
     /// 1: the cluster has a random number. 2: durations count by steady clocks. 3: further types, scripts and corrected results.
-    /// 4: streams, geographic commands, HyperLogLog, and further corrected results.
+    /// 4: streams, geographic commands, HyperLogLog, and further corrected results. 5: metered commands, atomic transactions,
+    /// replicated settings, and deadlines that follow the wall clock.
     const RULES: u32 = NEWEST;
 
     fn plan(&self, ask: &Ask, now: Time, raft: &Raft<Command>) -> Plan<Self> {
@@ -188,7 +248,8 @@ impl replica::Machine for Service {
             return Plan::Answer("-ERR not a command of the log\r\n".into());
         }
         let Some(first) = self.make_room(&ask.calls, now) else {
-            return Plan::Answer(MEMORY_FULL.repeat(ask.calls.replies_len()).as_str().into());
+            let errors = format!("-{OUT_OF_MEMORY}\r\n").repeat(ask.calls.replies_len());
+            return Plan::Answer(errors.as_str().into());
         };
         if !first.is_empty() {
             let calls = self.machine.in_turn(&ask.calls);
@@ -218,7 +279,7 @@ impl replica::Machine for Service {
 
     fn read(&self, ask: &Ask) -> Bytes {
         let mut replies = Vec::new();
-        if self.limit().eviction != Eviction::None {
+        if self.limit().eviction.is_lru() {
             self.uses.borrow_mut().note(ask.calls.iter());
         }
         self.machine.read(&ask.calls, &mut replies);
@@ -243,7 +304,12 @@ impl replica::Machine for Service {
 
     fn clock(&self, now: Time, wall: Time) -> Option<Command> {
         let (time_ms, ahead_ms) = (ms(now), ms(wall) as i64 - ms(now) as i64);
-        let is_wrong = ahead_ms.abs_diff(self.machine.wall_ahead_ms()) > CLOCK_ERROR_MS;
+        let lead_ms = self.machine.wall_ahead_ms().saturating_sub(ahead_ms);
+        let (is_wrong, ahead_ms) = match self.rules() >= METERED {
+            // Both times are rounded down, so their difference varies by one.
+            true => (!(0..=CLOCK_LEAD_MAX_MS).contains(&lead_ms), ahead_ms + 1),
+            false => (lead_ms.unsigned_abs() > CLOCK_ERROR_MS, ahead_ms),
+        };
         (self.rules() >= OWN_TIME && is_wrong).then(|| {
             let calls = Calls::new([&["CLOCK", &ahead_ms.to_string()][..]]);
             Command { time_ms, calls }

@@ -118,6 +118,7 @@ impl Front {
         };
         let begin = connection.output.len();
         let asked = connection.asked.take();
+        let (question, replies) = connection.postpone(question, asked.as_ref(), replies);
         if !matches!(question, Question::Pop(_)) {
             let Activity { command, last, .. } = connection.activity;
             let time = last.elapsed();

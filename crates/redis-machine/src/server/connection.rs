@@ -57,6 +57,8 @@ pub(super) struct Connection {
     pub(super) activity: Activity,
     /// The calls at the node, for `SLOWLOG`.
     pub(super) asked: Option<Calls>,
+    /// The rest of a pipeline that did not fit into its entry of the log.
+    pub(super) postponed: Option<(Calls, Question)>,
     pub(super) subscriptions: Subscriptions,
     pub(super) transaction: Option<Transaction>,
     /// Watched keys and their revisions.
@@ -195,6 +197,7 @@ impl Connection {
             library: [Vec::new(), Vec::new()],
             activity: Activity { begin: now, last: now, command: "NULL", request_bytes: 0 },
             asked: None,
+            postponed: None,
             subscriptions: Subscriptions::default(),
             transaction: None,
             watched: Vec::new(),

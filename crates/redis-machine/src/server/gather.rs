@@ -1,4 +1,7 @@
 //! The gathering of commands that go to the node together: they take one entry of the log.
+//!
+//! How a pipeline is cut into entries depends on how its bytes arrive, and its results must not. So the machine applies its limits to
+//! each command. If it ends an entry early, the remaining commands are sent again before any later one.
 
 use std::time::Instant;
 
@@ -7,7 +10,9 @@ use super::channels::Kind;
 use super::connection::{Addition, Connection, Next, Part, Question, Stage, Voice};
 use super::shared::Shared;
 use super::subcommands;
-use crate::{Access, CallsBuilder, find_command};
+use crate::machine::POSTPONED;
+use crate::reply::first_len;
+use crate::{Access, Calls, CallsBuilder, CommandSpec, find_command};
 
 /// One entry of the log holds so many calls of a pipeline, and about so many bytes.
 const CALLS_MAX: usize = 1_024;
@@ -19,6 +24,14 @@ impl Shared {
     pub(super) fn next(&mut self, connection: &mut Connection) -> Next {
         if matches!(connection.stage, Stage::Lost) {
             return Next::Close;
+        }
+        if connection.is_ready()
+            && let Some((calls, question)) = connection.postponed.take()
+        {
+            connection.stage = Stage::Waiting(question);
+            let access = |name| find_command(name).map(CommandSpec::access);
+            let is_read = calls.names().all(|name| access(name) == Some(Access::Read));
+            return Next::Ask { calls, is_read };
         }
         let mut batch = CallsBuilder::default();
         let mut additions = Vec::new();
@@ -84,7 +97,7 @@ impl Shared {
                 }
                 continue;
             };
-            // Scripts share the steps of their entry, and begin it: so a node knows the entries that can take long.
+            // Nodes of earlier releases look only at the first call to tell whether an entry can take long.
             let is_script = name.starts_with("EVAL") || name.starts_with("FCALL");
             if is_script && (batch.len() > scripts || scripts == SCRIPTS_MAX) {
                 break;
@@ -115,6 +128,39 @@ impl Shared {
         connection.stage = Stage::Waiting(Question::Calls(batch.len(), additions));
         let calls = batch.finish(connection.protocol);
         Next::Ask { calls, is_read }
+    }
+}
+
+impl Connection {
+    /// Keeps the calls that the machine has postponed. Returns the rest of the question, with its replies.
+    pub(super) fn postpone<'a>(
+        &mut self,
+        question: Question,
+        asked: Option<&Calls>,
+        replies: &'a [u8],
+    ) -> (Question, &'a [u8]) {
+        let (len, mut additions, asked) = match (question, asked) {
+            (Question::Calls(len, additions), Some(asked)) if replies.ends_with(POSTPONED) => {
+                (len, additions, asked)
+            }
+            (question, _) => return (question, replies),
+        };
+        // A value can end with the same bytes.
+        let (mut executed, mut end) = (0, 0);
+        while executed < len && !replies[end..].starts_with(POSTPONED) {
+            end += first_len(&replies[end..]).unwrap_or(replies.len() - end);
+            executed += 1;
+        }
+        if executed < len {
+            let mut rest = CallsBuilder::default();
+            asked.iter().skip(executed).for_each(|call| rest.push(call));
+            let mut later =
+                additions.split_off(additions.partition_point(|it| it.place < executed));
+            later.iter_mut().for_each(|addition| addition.place -= executed);
+            let question = Question::Calls(len - executed, later);
+            self.postponed = Some((rest.finish(asked.protocol()), question));
+        }
+        (Question::Calls(executed, additions), &replies[..end])
     }
 }
 

@@ -129,6 +129,7 @@ fn a_node_that_missed_a_quiet_time_keeps_a_lease_ten_seconds_longer_at_most() {
     // It applies the last entries again, and leads.
     cluster.crash(IDS[2], usize::MAX).unwrap();
     cluster.restart(IDS[2]).unwrap();
+    cluster.run(Duration::from_millis(200)).unwrap();
     lead(&mut cluster, IDS[2]);
     let left = number(&ask(&mut cluster, IDS[2], &["PTTL", "lock"]));
     let exact = 3_600_000 - 95_000;

@@ -197,7 +197,7 @@ fn restore(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         _ => Some(strings::deadline(ttl, 1, is_relative, keys)?),
     };
     let existed = keys.remove(key).is_some();
-    if deadline.is_none_or(|deadline| deadline > keys.now_ms()) {
+    if deadline.is_none_or(|deadline| keys.due_ms(deadline) > keys.now_ms()) {
         keys.without_events(|keys| match value {
             Restored::Stream(stream) => keys.put_value(key, *stream, None),
             Restored::Call(call) => add(keys, key, &call),

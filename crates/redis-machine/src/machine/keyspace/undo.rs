@@ -1,105 +1,251 @@
-//! What a script has changed, so that one that takes too many steps has changed nothing.
+//! Undo log: rolls back a script or a transaction that exceeds a limit.
+//!
+//! Levels nest: a transaction opens one, and each of its scripts another. Changes are recorded at the innermost level. A level that
+//! commits is merged into the one around it. A rollback applies a level's records in this order:
+//!
+//! | record | made by | restores |
+//! |---|---|---|
+//! | [`Table`] | the first `FLUSHALL`; nothing is recorded after it | all keys as they were at that moment |
+//! | [`Whole`] | the first other change of a key; no patch follows it | the entry, which shares its value with the copy |
+//! | [`Patch`] | each change of a deadline, or of some bytes of a string | these bytes, the length, the deadline and the revision |
+//!
+//! # Invariants
+//!
+//! - *Exact*: from cluster version 5 on, a rollback restores the keys, their revisions and the [`Removals`]. Earlier versions use no
+//!   patches, and count a rollback as a removal.
+//! - *Logical cost*: a charge depends on the commands of the level and on the lengths of values, never on how a value is stored.
 
+use std::collections::btree_map::Entry as Slot;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
-use super::{BUCKETS, Bucket, Entry, Keyspace, Value, bucket};
+use super::{BUCKETS, Bucket, Deadline, Done, Entry, Keyspace, METERED, Removals, Value, bucket};
 
-/// The entries as they were before the script.
+/// The cost of a record.
+const RECORD_STEPS: u64 = 10;
+/// The cost of copying the tree nodes that the first change of a collection passes through.
+const PATH_STEPS: u64 = 60;
+
+/// One level.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Undo {
-    /// Of each key that was changed. `None`: it was not there.
-    entries: BTreeMap<Box<[u8]>, Option<Entry>>,
-    /// All keys, if they were removed together.
-    all: Option<Box<All>>,
+    keys: BTreeMap<Box<[u8]>, Saved>,
+    table: Option<Box<Table>>,
+    /// What versions before 5 charge for.
     copied_bytes: usize,
-    /// How much news there was.
     news_len: usize,
-    /// How many keys had their receipts voided.
-    voided_len: usize,
+    voided_receipts_len: usize,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Saved {
+    patches: Vec<Patch>,
+    whole: Option<Whole>,
 }
 
 #[derive(Clone, Debug)]
-struct All {
+struct Whole {
+    /// `None`: the key was absent.
+    entry: Option<Entry>,
+    /// The latest removal from its bucket.
+    removal: u64,
+}
+
+#[derive(Clone, Debug)]
+struct Patch {
+    revision: u64,
+    deadline: Option<Deadline>,
+    /// `None`: only the deadline changed.
+    text: Option<Excerpt>,
+}
+
+#[derive(Clone, Debug)]
+struct Excerpt {
+    start: usize,
+    bytes: Box<[u8]>,
+    text_len: usize,
+}
+
+#[derive(Clone, Debug)]
+struct Table {
     buckets: Vec<Bucket>,
-    deadlines: BTreeSet<(u64, Box<[u8]>)>,
+    deadlines: BTreeSet<(Deadline, Box<[u8]>)>,
     len: usize,
     weight_bytes: usize,
+    removals: Removals,
 }
 
 impl Keyspace {
-    /// From here on, changes can be taken back.
+    /// Opens a level.
     pub(in crate::machine) fn begin_undoable(&mut self) {
-        let news_len = self.listening.news.len();
-        let voided_len = self.receipts.voided.len();
-        self.undo = Some(Box::new(Undo { news_len, voided_len, ..Undo::default() }));
+        let (news_len, voided_receipts_len) =
+            (self.listening.news.len(), self.receipts.voided.len());
+        self.undo.push(Undo { news_len, voided_receipts_len, ..Undo::default() });
     }
 
-    /// Keeps the changes since then, or takes them back.
-    pub(in crate::machine) fn end_undoable(&mut self, takes_back: bool) {
-        let Some(undo) = self.undo.take() else {
-            return;
-        };
-        if !takes_back {
+    /// Commits the innermost level, or rolls it back.
+    pub(in crate::machine) fn end_undoable(&mut self, rolls_back: bool) {
+        let Some(level) = self.undo.pop() else { return };
+        if !rolls_back {
+            if let Some(outer) = self.undo.last_mut() {
+                outer.merge(level);
+            }
             return;
         }
-        if let Some(all) = undo.all {
-            self.buckets = all.buckets;
-            self.deadlines = all.deadlines;
-            (self.len, self.weight_bytes) = (all.len, all.weight_bytes);
+        if let Some(table) = level.table {
+            (self.buckets, self.deadlines) = (table.buckets, table.deadlines);
+            (self.len, self.weight_bytes) = (table.len, table.weight_bytes);
+            if self.rules >= METERED {
+                self.removals = table.removals;
+            }
         }
-        self.put_back(undo.entries);
-        self.listening.news.truncate(undo.news_len);
-        self.receipts.voided.truncate(undo.voided_len);
+        self.restore(level.keys);
+        self.listening.news.truncate(level.news_len);
+        self.receipts.voided.truncate(level.voided_receipts_len);
     }
 
-    /// How many bytes of texts were copied since then.
+    /// The bytes that versions before 5 charge for. They depend on when this node took its snapshot.
     pub(in crate::machine) fn copied_bytes(&self) -> usize {
-        self.undo.as_ref().map_or(0, |undo| undo.copied_bytes)
+        self.undo.last().map_or(0, |level| level.copied_bytes)
     }
 
-    /// Takes note of an entry before its first change.
+    /// Records an entry before it is replaced or removed, or before a collection changes.
     pub(super) fn save(&mut self, key: &[u8]) {
-        let Some(undo) = &mut self.undo else {
-            return;
-        };
-        if undo.all.is_some() || undo.entries.contains_key(key) {
+        if !self.needs_record(key) {
             return;
         }
-        let entry = self.buckets[bucket(key)].get(key).cloned();
-        // The copies of other values share their elements.
-        if let Some(Value::Changed(text)) = entry.as_ref().map(|entry| &entry.value) {
-            undo.copied_bytes += text.len();
+        let place = bucket(key);
+        let entry = self.buckets[place].get(key).cloned();
+        let Some(level) = self.undo.last_mut() else { return };
+        let mut steps = RECORD_STEPS;
+        match entry.as_ref().map(|entry| &entry.value) {
+            Some(Value::Changed(text)) if self.rules < METERED => level.copied_bytes += text.len(),
+            Some(Value::Elements(_)) => steps += PATH_STEPS,
+            _ => {}
         }
-        undo.entries.insert(key.into(), entry);
+        // A failed charge is sticky, and rejects the script when the command ends.
+        let _ = self.meter.charge(steps);
+        let whole = Whole { entry, removal: self.removals.latest(place) };
+        level.keys.entry(key.into()).or_default().whole = Some(whole);
     }
 
-    /// Takes note of all keys before they are removed.
-    pub(super) fn save_all(&mut self) {
-        let Some(mut undo) = self.undo.take() else {
-            return;
+    /// Records a string before it changes in place. With a range, other bytes are at most appended.
+    pub(super) fn save_text(&mut self, key: &[u8], range: Option<Range<usize>>) -> Done {
+        if !self.needs_record(key) {
+            return Ok(());
+        }
+        let Some(text) = self.get(key).and_then(Entry::as_text) else {
+            self.save(key);
+            return Ok(());
         };
-        if undo.all.is_none() {
-            self.put_back(std::mem::take(&mut undo.entries));
-            undo.all = Some(Box::new(All {
+        let Some(range) = range.filter(|_| self.rules >= METERED) else {
+            // The record shares the string, so the change copies it.
+            self.meter.copy(text.len())?;
+            self.save(key);
+            return Ok(());
+        };
+        let end = range.end.min(text.len());
+        let start = range.start.min(end);
+        self.meter.copy(end - start)?;
+        let excerpt = Excerpt { start, bytes: text[start..end].into(), text_len: text.len() };
+        self.patch(key, Some(excerpt));
+        Ok(())
+    }
+
+    /// Records the deadline of a key before it changes.
+    pub(super) fn save_deadline(&mut self, key: &[u8]) {
+        if self.rules < METERED {
+            self.save(key);
+        } else if self.needs_record(key) {
+            self.patch(key, None);
+        }
+    }
+
+    /// Takes all keys, which are about to be removed. `removals` are those from before the command.
+    pub(super) fn save_table(&mut self, removals: Removals) {
+        let Some(mut level) = self.undo.pop() else { return };
+        if level.table.is_none() {
+            if self.rules < METERED {
+                self.restore(std::mem::take(&mut level.keys));
+            }
+            level.table = Some(Box::new(Table {
                 buckets: std::mem::replace(&mut self.buckets, vec![Bucket::default(); BUCKETS]),
                 deadlines: std::mem::take(&mut self.deadlines),
                 len: self.len,
                 weight_bytes: self.weight_bytes,
+                removals,
             }));
         }
-        self.undo = Some(undo);
+        self.undo.push(level);
     }
 
-    fn put_back(&mut self, entries: BTreeMap<Box<[u8]>, Option<Entry>>) {
-        let touched = std::mem::take(&mut self.touched);
-        for (key, entry) in entries {
-            self.remove(&key);
-            if let Some(entry) = entry {
-                let (deadline, revision) = (entry.deadline(), entry.revision());
-                self.put(&key, entry, deadline);
-                self.with(&key, |entry| entry.set_revision(revision));
+    fn needs_record(&self, key: &[u8]) -> bool {
+        self.undo.last().is_some_and(|level| {
+            level.table.is_none() && level.keys.get(key).is_none_or(|saved| saved.whole.is_none())
+        })
+    }
+
+    fn patch(&mut self, key: &[u8], text: Option<Excerpt>) {
+        let entry = self.buckets[bucket(key)].get(key);
+        let (Some(entry), Some(level)) = (entry, self.undo.last_mut()) else { return };
+        let _ = self.meter.charge(RECORD_STEPS);
+        let patch = Patch { revision: entry.revision(), deadline: entry.deadline(), text };
+        level.keys.entry(key.into()).or_default().patches.push(patch);
+    }
+
+    fn restore(&mut self, keys: BTreeMap<Box<[u8]>, Saved>) {
+        for (key, Saved { patches, whole }) in keys {
+            let changed = self.replace(&key, None);
+            let mut entry = match (whole, changed) {
+                (None, changed) => changed,
+                (Some(whole), _) if self.rules >= METERED => {
+                    self.removals.rewind(bucket(&key), whole.removal);
+                    whole.entry
+                }
+                (Some(whole), changed) => {
+                    self.removals.note(bucket(&key), changed.map_or(0, |entry| entry.revision()));
+                    whole.entry
+                }
+            };
+            if let Some(entry) = &mut entry {
+                patches.into_iter().rev().for_each(|patch| patch.revert(entry));
+            }
+            self.replace(&key, entry);
+        }
+    }
+}
+
+impl Undo {
+    /// Takes over the records of a level inside it, except those that its own make unnecessary.
+    fn merge(&mut self, inner: Self) {
+        if self.table.is_some() {
+            return;
+        }
+        for (key, saved) in inner.keys {
+            match self.keys.entry(key) {
+                Slot::Vacant(slot) => drop(slot.insert(saved)),
+                Slot::Occupied(slot) if slot.get().whole.is_some() => {}
+                Slot::Occupied(slot) => {
+                    let own = slot.into_mut();
+                    own.patches.extend(saved.patches);
+                    own.whole = saved.whole;
+                }
             }
         }
-        self.touched = touched;
+        self.table = inner.table;
+    }
+}
+
+impl Patch {
+    fn revert(self, entry: &mut Entry) {
+        entry.set_revision(self.revision);
+        entry.set_deadline(self.deadline);
+        if let Some(Excerpt { start, bytes, text_len }) = self.text
+            && let Some(text) = entry.text_mut()
+        {
+            text.truncate(text_len);
+            text.shrink_to(2 * text_len);
+            text[start..][..bytes.len()].copy_from_slice(&bytes);
+        }
     }
 }

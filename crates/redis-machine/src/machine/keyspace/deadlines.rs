@@ -1,0 +1,115 @@
+//! Deadlines of keys, and the two clocks that they count by.
+//!
+//! | deadline | given by | passes when |
+//! |---|---|---|
+//! | steady | a duration, such as `EX`; any command before cluster version 5 | log time reaches it |
+//! | wall | a Unix time, such as `EXAT` | log time plus the offset of the last `CLOCK` reaches it |
+//!
+//! One sorted index has both kinds, the steady ones first. An expired key never returns: before `CLOCK` sets the wall clock back, the
+//! keys that have expired by it are removed.
+
+use super::{Entry, Keyspace};
+
+/// Milliseconds, with the kind in the highest bit. Compare two of them by [`Keyspace::due_ms`].
+pub(in crate::machine) type Deadline = u64;
+
+/// Marks a wall deadline. No time has this bit, since commands compute times as `i64`.
+pub(in crate::machine) const WALL: Deadline = 1 << 63;
+
+/// How many expired keys an entry of the log removes at most.
+const REMOVED_MAX: usize = 512;
+
+impl Keyspace {
+    /// The deadline at a Unix time.
+    #[expect(
+        clippy::unused_self,
+        reason = "commands reach all deadline arithmetic through the keyspace"
+    )]
+    pub(in crate::machine) fn wall_deadline(&self, unix_ms: i64) -> Deadline {
+        WALL | u64::try_from(unix_ms).unwrap_or(0)
+    }
+
+    /// The log time at which a deadline passes, unless the wall clock is corrected before.
+    pub(in crate::machine) fn exact_due_ms(&self, deadline: Deadline) -> i128 {
+        let ahead_ms = if deadline < WALL { 0 } else { self.wall_ahead_ms };
+        i128::from(deadline & !WALL) - i128::from(ahead_ms)
+    }
+
+    /// The same, or zero if that is before the log's time begins.
+    pub(in crate::machine) fn due_ms(&self, deadline: Deadline) -> u64 {
+        u64::try_from(self.exact_due_ms(deadline)).unwrap_or(0)
+    }
+
+    pub(in crate::machine) fn is_live(&self, entry: &Entry) -> bool {
+        entry.deadline().is_none_or(|deadline| self.due_ms(deadline) > self.now_ms)
+    }
+
+    /// The log time of the earliest deadline, which may have passed.
+    pub(in crate::machine) fn next_deadline(&self) -> Option<u64> {
+        self.earliest().map(|(due_ms, _)| due_ms)
+    }
+
+    /// Whether a key that is present now is absent at this log time.
+    pub(in crate::machine) fn expires_by(&self, time_ms: u64) -> bool {
+        if self.deadlines.is_empty() || time_ms <= self.now_ms {
+            return false;
+        }
+        let wall_now_ms = (self.now_ms as i64).saturating_add(self.wall_ahead_ms);
+        let after_now = [self.now_ms + 1, self.wall_deadline(wall_now_ms.saturating_add(1))];
+        after_now.into_iter().any(|first| {
+            let next = self.deadlines.range((first, Box::default())..).next();
+            next.is_some_and(|next| (self.now_ms + 1..=time_ms).contains(&self.due_ms(next.0)))
+        })
+    }
+
+    pub(in crate::machine) fn set_wall_ahead_ms(&mut self, wall_ahead_ms: i64) {
+        while wall_ahead_ms < self.wall_ahead_ms
+            && let Some((_, key)) = self.earliest_wall().filter(|first| first.0 <= self.now_ms)
+        {
+            self.remove(&Box::<[u8]>::from(key));
+        }
+        self.wall_ahead_ms = wall_ahead_ms;
+    }
+
+    /// Frees some expired keys.
+    pub(super) fn remove_expired(&mut self) {
+        for _ in 0..REMOVED_MAX {
+            let Some(key) = self.first_expired() else { break };
+            self.remove(&key);
+        }
+    }
+
+    pub(super) fn first_expired(&self) -> Option<Box<[u8]>> {
+        self.earliest().filter(|first| first.0 <= self.now_ms).map(|first| first.1.into())
+    }
+
+    /// The key whose deadline passes first, after its log time.
+    pub(super) fn earliest(&self) -> Option<(u64, &[u8])> {
+        let (deadline, key) = self.deadlines.first()?;
+        let first = (self.due_ms(*deadline), &**key);
+        Some(self.earliest_wall().map_or(first, |wall| wall.min(first)))
+    }
+
+    fn earliest_wall(&self) -> Option<(u64, &[u8])> {
+        self.deadlines.last().filter(|last| last.0 >= WALL)?;
+        let (deadline, key) = self.deadlines.range((WALL, Box::default())..).next()?;
+        Some((self.due_ms(*deadline), key))
+    }
+
+    pub(super) fn index_deadline(
+        &mut self,
+        key: &[u8],
+        old: Option<Deadline>,
+        new: Option<Deadline>,
+    ) {
+        if old == new {
+            return;
+        }
+        if let Some(old) = old {
+            self.deadlines.remove(&(old, key.into()));
+        }
+        if let Some(new) = new {
+            self.deadlines.insert((new, key.into()));
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! The memory limit, as the machine enforces it from cluster version 5 on: before each command that can need more.
+//!
+//! The weight of the keys is a function of the logical state, so all nodes reject the same commands and evict the same keys. While it
+//! exceeds the limit, keys are removed in this order:
+//!
+//! 1. Keys that have expired.
+//! 2. The candidates of the entry. Only the leader knows which keys were read, so under an LRU policy it writes
+//!    `CANDIDATES index backlog key...` before the commands. A candidate that changed after the entry `index` is spared. `backlog` is
+//!    the excess in bytes that the leader leaves to later entries.
+//! 3. The key that expires first under `volatile-ttl`, and otherwise random keys among those that the policy allows.
+//!
+//! Memory is full if no such key is left. Before version 5 the leader decides alone, with the calls `EVICT key...` and `FULL`.
+
+use super::super::table::CommandSpec;
+use super::super::{Args, hash, number};
+use super::{BUCKETS, Entry, Keyspace, WALL, bucket};
+use crate::Eviction;
+
+/// An entry evicts so many keys at most, in some tenths of a second. Its remaining commands then run above the limit.
+const EVICTED_MAX: usize = 100_000;
+
+/// The state of eviction within one entry.
+#[derive(Debug, Default)]
+pub(in crate::machine) struct Room<'a> {
+    /// The least recently used one last.
+    candidates: Vec<&'a [u8]>,
+    /// The last entry that the leader had applied when it chose them.
+    chosen_at: u64,
+    backlog_bytes: usize,
+    evicted: usize,
+}
+
+impl<'a> Room<'a> {
+    /// Takes the arguments of `CANDIDATES`.
+    pub(in crate::machine) fn offer(&mut self, arguments: &[&'a [u8]]) {
+        if let [index, backlog, keys @ ..] = arguments {
+            self.chosen_at = number(index).unwrap_or_default() as u64;
+            self.backlog_bytes = number(backlog).unwrap_or_default() as usize;
+            self.candidates = keys.iter().rev().copied().collect();
+        }
+    }
+}
+
+impl Keyspace {
+    /// Evicts keys while the weight exceeds the limit. `false`: memory is full.
+    pub(in crate::machine) fn make_room(&mut self, room: &mut Room<'_>) -> bool {
+        let limit = self.settings.memory_in_force();
+        while limit.bytes_max > 0 && self.weight_bytes > limit.bytes_max {
+            if room.evicted == EVICTED_MAX {
+                return limit.eviction != Eviction::None;
+            }
+            if let Some(key) = self.first_expired() {
+                self.remove(&key);
+            } else if let Some(key) = self.next_candidate(limit.eviction, room) {
+                self.evict(&[key]);
+            } else {
+                let Some(key) = self.victim(limit.eviction) else { return false };
+                if self.weight_bytes - limit.bytes_max <= room.backlog_bytes {
+                    break;
+                }
+                self.evict(&[&key]);
+            }
+            room.evicted += 1;
+        }
+        true
+    }
+
+    /// Removes keys because memory is full.
+    pub(in crate::machine) fn evict(&mut self, keys: &[&[u8]]) {
+        for key in keys {
+            if self.remove(key).is_some() {
+                self.statistics.evicted_keys.add(1);
+                self.tell_event("evicted", key);
+            }
+        }
+        // No command has changed them.
+        self.touched.clear();
+    }
+
+    /// Records the keys that a script uses, if this node wants to know.
+    pub(in crate::machine) fn note_use(&mut self, spec: &CommandSpec, call: Args<'_>) {
+        if let Some(used) = &mut self.used_by_scripts
+            && self.scripts.is_running
+        {
+            used.extend(spec.keys_of(call).into_iter().map(|place| hash(call[place])));
+        }
+    }
+
+    /// Up to `count` entries that a policy allows to evict, from a place that `draw` selects.
+    pub(in crate::machine) fn sample(
+        &self,
+        policy: Eviction,
+        draw: u64,
+        count: usize,
+    ) -> Vec<&Entry> {
+        if matches!(policy, Eviction::AllLru | Eviction::AllRandom) {
+            let (start, skipped) = (draw as usize % BUCKETS, (draw >> 32) as usize);
+            let skipped = skipped % self.buckets[start].len().max(1);
+            // The first bucket comes again at the end, for the entries that were skipped.
+            let places = (start..BUCKETS).chain(0..=start);
+            let entries = places.flat_map(|place| self.buckets[place].iter());
+            return entries.skip(skipped).take(count).collect();
+        }
+        let steady = self.deadlines.range(..(WALL, Box::default()));
+        let wall = self.deadlines.range((WALL, Box::default())..);
+        let bounds = [steady, wall].map(|kind| Some((kind.clone().next()?.0, kind.last()?.0)));
+        let kind = (draw >> 63) as usize;
+        let Some((first, last)) = bounds[kind].or(bounds[1 - kind]) else {
+            return Vec::new();
+        };
+        let begin = match policy {
+            Eviction::VolatileTtl => first,
+            _ => first + draw % (last - first + 1),
+        };
+        let found = self.deadlines.range((begin, Box::default())..).chain(&self.deadlines);
+        found.take(count).filter_map(|(_, key)| self.buckets[bucket(key)].get(key)).collect()
+    }
+
+    fn next_candidate<'a>(&self, policy: Eviction, room: &mut Room<'a>) -> Option<&'a [u8]> {
+        // The policy may have changed since the leader chose them.
+        let is_allowed = |entry: &Entry| match policy {
+            Eviction::AllLru => true,
+            Eviction::VolatileLru => entry.deadline().is_some(),
+            _ => false,
+        };
+        let is_unchanged = |entry: &Entry| entry.revision() <= room.chosen_at;
+        let mut rest = std::iter::from_fn(|| room.candidates.pop());
+        rest.find(|key| self.get(key).is_some_and(|entry| is_allowed(entry) && is_unchanged(entry)))
+    }
+
+    /// The machine's own choice.
+    fn victim(&self, policy: Eviction) -> Option<Box<[u8]>> {
+        match policy {
+            Eviction::None => None,
+            Eviction::VolatileTtl => self.earliest().map(|first| first.1.into()),
+            _ => self.sample(policy, self.draw_bits(), 1).first().map(|entry| entry.key().into()),
+        }
+    }
+}
