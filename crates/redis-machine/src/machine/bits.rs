@@ -59,7 +59,7 @@ fn setbit(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (old, is_long) = (bit(text, at), at / 8 < text.len());
     if old != is_set || !is_long {
         keys.charge_growth(args[1], at / 8 + 1)?;
-        keys.change_text(args[1], |text| {
+        keys.change_range(args[1], at / 8..at / 8 + 1, |text| {
             text.resize(text.len().max(at / 8 + 1), 0);
             set_bit(text, at, is_set);
             Ok(())
@@ -368,12 +368,13 @@ fn bitfield_ro(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 fn bitfield(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let steps = steps(&args[2..])?;
     let writes = steps.iter().filter(|(_, step, _)| !matches!(step, Step::Get));
-    let Some(end) = writes.map(|(field, ..)| field.end()).max() else {
+    let Some(end) = writes.clone().map(|(field, ..)| field.end()).max() else {
         return bitfield_ro(keys, args, out);
     };
     keys.charge_growth(args[1], end.div_ceil(8))?;
     let mut is_changed = false;
-    let results = keys.change_text(args[1], |text| {
+    let written: Vec<_> = writes.map(|(field, ..)| field.at / 8..field.end().div_ceil(8)).collect();
+    let results = keys.change_ranges(args[1], &written, |text| {
         let has_grown = text.len() < end.div_ceil(8);
         text.resize(text.len().max(end.div_ceil(8)), 0);
         let execute = |&(field, step, overflow): &(Field, Step, Overflow)| {

@@ -167,7 +167,7 @@ fn ttl(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let is_relative = args[0].len() <= 4;
     // The last moments of all would not fit.
     let origin = i128::from(strings::origin(is_relative, keys));
-    let left = |deadline: u64| i128::from(deadline) - origin;
+    let left = |deadline: u64| keys.exact_due_ms(deadline) - origin;
     out.integer(match keys.deadline(args[1]) {
         None => -2,
         Some(None) => -1,
@@ -238,13 +238,14 @@ fn expire(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let deadline = strings::deadline(number(args[2])?, scale, is_relative, keys)?;
     let old = keys.deadline(args[1]);
     // A key without a deadline lives longer than any with one.
-    let current = old.flatten().unwrap_or(u64::MAX);
+    let current = old.flatten().map_or(u64::MAX, |old| keys.due_ms(old));
+    let due_ms = keys.due_ms(deadline);
     let is_wanted = old.is_some()
         && (!is_new || current == u64::MAX)
         && (!is_old || current < u64::MAX)
-        && (!is_later || deadline > current)
-        && (!is_earlier || deadline < current);
-    if is_wanted && deadline <= keys.now_ms() {
+        && (!is_later || due_ms > current)
+        && (!is_earlier || due_ms < current);
+    if is_wanted && due_ms <= keys.now_ms() {
         keys.delete(args[1]);
     } else if is_wanted {
         keys.set_deadline(args[1], Some(deadline));

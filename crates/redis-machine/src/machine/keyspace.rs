@@ -28,7 +28,7 @@ use super::statistics::Statistics;
 use super::values::{Elements, Typed};
 use super::waits::Waits;
 use super::{Done, Fault, METERED, TYPES, WRONG_TYPE};
-pub(super) use deadlines::{Deadline, WALL};
+pub(super) use deadlines::{Deadline, WALL, wall_deadline};
 pub(super) use memory::Room;
 use undo::Undo;
 
@@ -340,17 +340,27 @@ impl Keyspace {
         range: Range<usize>,
         change: impl FnOnce(&mut Vec<u8>) -> Result<R, Fault>,
     ) -> Result<R, Fault> {
-        self.edit_text(key, Some(range), change)
+        self.change_ranges(key, std::slice::from_ref(&range), change)
+    }
+
+    /// The same for several ranges, of which there is at least one.
+    pub(super) fn change_ranges<R>(
+        &mut self,
+        key: &[u8],
+        ranges: &[Range<usize>],
+        change: impl FnOnce(&mut Vec<u8>) -> Result<R, Fault>,
+    ) -> Result<R, Fault> {
+        self.edit_text(key, Some(ranges), change)
     }
 
     fn edit_text<R>(
         &mut self,
         key: &[u8],
-        range: Option<Range<usize>>,
+        ranges: Option<&[Range<usize>]>,
         change: impl FnOnce(&mut Vec<u8>) -> Result<R, Fault>,
     ) -> Result<R, Fault> {
         if self.is_present(key) {
-            self.save_text(key, range)?;
+            self.save_text(key, ranges)?;
             return self.edit(key, |entry| {
                 let result = entry.text_mut().ok_or(WRONG_TYPE).and_then(change);
                 let is_changed = result.is_ok();
@@ -495,18 +505,6 @@ impl Keyspace {
         self.buckets = vec![Bucket::default(); BUCKETS];
         self.deadlines.clear();
         (self.len, self.weight_bytes) = (0, 0);
-    }
-
-    /// The present keys of some buckets from `cursor` on, at least `count` if there are so many, and the next cursor.
-    pub(super) fn scan(&self, cursor: usize, count: usize) -> (Vec<&Entry>, usize) {
-        let mut found = Vec::new();
-        for (at, bucket) in self.buckets.iter().enumerate().skip(cursor) {
-            if found.len() >= count {
-                return (found, at);
-            }
-            found.extend(bucket.iter().filter(|entry| self.is_live(entry)));
-        }
-        (found, 0)
     }
 
     /// Whether a key is there. An expired one is removed.

@@ -165,10 +165,16 @@ impl Machine {
         self.execute(&command.calls, replies.unwrap_or(&mut unwanted));
     }
 
-    /// Executes calls that only read. Others are answered with an error.
+    /// Executes calls that only read. Others are answered with an error. Long work is cut as in [`Machine::apply`].
     pub fn read(&self, calls: &Calls, replies: &mut Vec<u8>) {
-        let mut out = Replies::new(replies, calls.protocol());
+        let before = self.keys.meter.used();
         for mut call in calls.iter() {
+            let steps = self.keys.meter.used() - before;
+            if steps > entry::ENTRY_STEPS && self.rules().0 >= METERED {
+                replies.extend_from_slice(POSTPONED);
+                continue;
+            }
+            let mut out = Replies::new(replies, calls.protocol());
             if call[0] == b"POSITION" && self.rules().0 >= TYPES {
                 out.integer(self.applied.0 as i64);
                 continue;
@@ -391,6 +397,10 @@ pub(crate) fn hash(bytes: &[u8]) -> u64 {
 
 /// A number as Redis reads it: digits, perhaps after a minus, and nothing else.
 fn number(bytes: &[u8]) -> Result<i64, Fault> {
+    // Checking a long string for UTF-8 would be work that nobody pays for.
+    if bytes.len() > "-9223372036854775808".len() {
+        return Err(NOT_AN_INTEGER);
+    }
     let text = std::str::from_utf8(bytes).map_err(|_| NOT_AN_INTEGER)?;
     let digits = text.strip_prefix('-').unwrap_or(text);
     let is_plain = digits.starts_with(|first: char| first.is_ascii_digit())

@@ -1,7 +1,7 @@
 //! Strings and counters.
 
 use super::float::Float;
-use super::keyspace::Keyspace;
+use super::keyspace::{Keyspace, wall_deadline};
 use super::meter::Meter;
 use super::news::classes::{GENERIC, STRING};
 use super::table::{ALL, CommandSpec, ONE, PAIRS, read, write};
@@ -185,6 +185,9 @@ pub(super) fn deadline(
 ) -> Result<u64, Fault> {
     let (amount, origin) =
         (amount.checked_mul(scale).ok_or(INVALID_EXPIRY)?, origin(is_relative, keys));
+    if !is_relative && keys.rules() >= METERED {
+        return Ok(wall_deadline(amount));
+    }
     let deadline = match amount.checked_add(origin) {
         // The last moments of wall clocks may have no time in the log.
         None if !is_relative && keys.rules() >= TYPES => amount.saturating_add(origin),
@@ -247,7 +250,9 @@ fn getex(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     };
     let deadline = lifetime.deadline(keys)?;
     keys.meter.bulk(text, out)?;
-    if keys.rules() >= METERED && deadline.is_some_and(|deadline| deadline <= keys.now_ms()) {
+    if keys.rules() >= METERED
+        && deadline.is_some_and(|deadline| keys.due_ms(deadline) <= keys.now_ms())
+    {
         keys.delete(args[1]);
         return Ok(());
     }
@@ -283,7 +288,7 @@ fn mset(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 }
 
 fn append(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let len = keys.change_text(args[1], |text| {
+    let len = keys.change_range(args[1], 0..0, |text| {
         if text.len() + args[2].len() > VALUE_BYTES_MAX {
             return Err(TOO_LONG);
         }
@@ -305,7 +310,7 @@ fn setrange(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done 
         // The argument has paid for its own bytes.
         keys.charge_growth(args[1], offset)?;
     }
-    let len = keys.change_text(args[1], |text| {
+    let len = keys.change_range(args[1], offset..end, |text| {
         if end > VALUE_BYTES_MAX {
             return Err(TOO_LONG);
         }

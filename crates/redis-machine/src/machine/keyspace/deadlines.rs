@@ -19,16 +19,12 @@ pub(in crate::machine) const WALL: Deadline = 1 << 63;
 /// How many expired keys an entry of the log removes at most.
 const REMOVED_MAX: usize = 512;
 
-impl Keyspace {
-    /// The deadline at a Unix time.
-    #[expect(
-        clippy::unused_self,
-        reason = "commands reach all deadline arithmetic through the keyspace"
-    )]
-    pub(in crate::machine) fn wall_deadline(&self, unix_ms: i64) -> Deadline {
-        WALL | u64::try_from(unix_ms).unwrap_or(0)
-    }
+/// The deadline at a Unix time.
+pub(in crate::machine) fn wall_deadline(unix_ms: i64) -> Deadline {
+    WALL | u64::try_from(unix_ms).unwrap_or(0)
+}
 
+impl Keyspace {
     /// The log time at which a deadline passes, unless the wall clock is corrected before.
     pub(in crate::machine) fn exact_due_ms(&self, deadline: Deadline) -> i128 {
         let ahead_ms = if deadline < WALL { 0 } else { self.wall_ahead_ms };
@@ -55,7 +51,7 @@ impl Keyspace {
             return false;
         }
         let wall_now_ms = (self.now_ms as i64).saturating_add(self.wall_ahead_ms);
-        let after_now = [self.now_ms + 1, self.wall_deadline(wall_now_ms.saturating_add(1))];
+        let after_now = [self.now_ms + 1, wall_deadline(wall_now_ms.saturating_add(1))];
         after_now.into_iter().any(|first| {
             let next = self.deadlines.range((first, Box::default())..).next();
             next.is_some_and(|next| (self.now_ms + 1..=time_ms).contains(&self.due_ms(next.0)))

@@ -19,7 +19,9 @@ use std::collections::btree_map::Entry as Slot;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use super::{BUCKETS, Bucket, Deadline, Done, Entry, Keyspace, METERED, Removals, Value, bucket};
+use super::{
+    BUCKETS, Bucket, Deadline, Done, Entry, Fault, Keyspace, METERED, Removals, Value, bucket,
+};
 
 /// The cost of a record.
 const RECORD_STEPS: u64 = 10;
@@ -129,8 +131,8 @@ impl Keyspace {
         level.keys.entry(key.into()).or_default().whole = Some(whole);
     }
 
-    /// Records a string before it changes in place. With a range, other bytes are at most appended.
-    pub(super) fn save_text(&mut self, key: &[u8], range: Option<Range<usize>>) -> Done {
+    /// Records a string before it changes in place. With ranges, other bytes are at most appended.
+    pub(super) fn save_text(&mut self, key: &[u8], ranges: Option<&[Range<usize>]>) -> Done {
         if !self.needs_record(key) {
             return Ok(());
         }
@@ -138,17 +140,21 @@ impl Keyspace {
             self.save(key);
             return Ok(());
         };
-        let Some(range) = range.filter(|_| self.rules >= METERED) else {
+        let Some(ranges) = ranges.filter(|_| self.rules >= METERED) else {
             // The record shares the string, so the change copies it.
             self.meter.copy(text.len())?;
             self.save(key);
             return Ok(());
         };
-        let end = range.end.min(text.len());
-        let start = range.start.min(end);
-        self.meter.copy(end - start)?;
-        let excerpt = Excerpt { start, bytes: text[start..end].into(), text_len: text.len() };
-        self.patch(key, Some(excerpt));
+        let excerpt = |range: &Range<usize>| {
+            let end = range.end.min(text.len());
+            let start = range.start.min(end);
+            self.meter.copy(end - start)?;
+            Ok(Excerpt { start, bytes: text[start..end].into(), text_len: text.len() })
+        };
+        for excerpt in ranges.iter().map(excerpt).collect::<Result<Vec<_>, Fault>>()? {
+            self.patch(key, Some(excerpt));
+        }
         Ok(())
     }
 
