@@ -4,6 +4,7 @@ mod backup;
 mod blocked;
 mod commands;
 mod costs;
+mod deadlines;
 mod dump;
 mod events;
 mod forwarding;

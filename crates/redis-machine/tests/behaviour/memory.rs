@@ -1,1 +1,153 @@
-//! Tests.
+//! The memory limit and eviction.
+
+use std::time::Duration;
+
+use redis_machine::{Calls, Event, Eviction, Node, NodeConfig, Request};
+use transport::cluster::Cluster;
+use transport::{NodeId, RequestId};
+
+use crate::store::Store;
+
+const OOM: &str = "-OOM command not allowed when used memory > 'maxmemory'.\r\n";
+const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
+
+/// A store that is over its limit until the key `large` is deleted.
+fn full() -> Store {
+    let mut store = Store::new();
+    store.pipeline(&[&["SET", "lock", "me"], &["SET", "large", &"x".repeat(10_000)]]);
+    store.configure("maxmemory", "5000");
+    store
+}
+
+#[test]
+fn only_the_commands_of_a_pipeline_that_grow_are_rejected() {
+    let set: &[&str] = &["SET", "k", "v"];
+    let replies = full().pipeline(&[&["GET", "lock"], set, &["DEL", "large"], set]);
+    assert_eq!(replies, format!("$2\r\nme\r\n{OOM}:1\r\n+OK\r\n"));
+}
+
+#[test]
+fn a_transaction_that_needs_memory_is_discarded_whole() {
+    let mut store = full();
+    let discarded = format!("-EXECABORT Transaction discarded because of: {}", &OOM[1..]);
+    let exec: &[&str] = &["EXEC", "2"];
+    for second in [&["SET", "k", "v"][..], &["EVAL", "#!lua\nreturn 1", "0"]] {
+        assert_eq!(store.pipeline(&[exec, &["DEL", "lock"], second]), discarded, "{second:?}");
+    }
+    let release: &[&str] = &["EVAL", "return redis.call('del', 'lock')", "0"];
+    assert_eq!(store.pipeline(&[exec, &["EXISTS", "k"], release]), "*2\r\n:0\r\n:1\r\n");
+}
+
+/// Sixty keys of 20 KB each in one entry, under a limit of 100 KB.
+fn flood(policy: &str) -> (Store, usize) {
+    let mut store = Store::new();
+    store.text(&["SETTINGS", "maxmemory", "100k", "maxmemory-policy", policy]);
+    let keys: Vec<String> = (0..60).map(|key| key.to_string()).collect();
+    let calls =
+        keys.iter().flat_map(|key| [vec!["SETBIT", key, "80000", "1"], vec!["EXPIRE", key, "9"]]);
+    let calls: Vec<Vec<&str>> = calls.collect();
+    let replies = store.pipeline(&calls.iter().map(Vec::as_slice).collect::<Vec<_>>());
+    (store, replies.matches(OOM).count())
+}
+
+#[test]
+fn a_pipeline_cannot_pass_the_limit() {
+    for policy in Eviction::names() {
+        let (store, rejected) = flood(policy);
+        assert_eq!(rejected, if policy == "noeviction" { 55 } else { 0 }, "{policy}");
+        assert_eq!(store.machine.keys_len(), 5, "{policy}");
+    }
+}
+
+#[test]
+fn a_machine_from_a_snapshot_has_the_same_weight_and_evicts_the_same_keys() {
+    let (mut store, _) = flood("allkeys-random");
+    store.pipeline(&[
+        &["SET", "text", "x"],
+        &["APPEND", "text", "changed in place"],
+        &["XADD", "stream", "1-1", "a", "b"],
+        &["XADD", "stream", "MAXLEN", "1", "2-1", "another", "shape"],
+        &["XGROUP", "CREATE", "stream", "group", "0"],
+        &["XREADGROUP", "GROUP", "group", "me", "STREAMS", "stream", ">"],
+        &[
+            "EVAL",
+            "for i = 1, 200 do redis.call('zadd', 'z', i, i) redis.call('sadd', 's', i) end",
+            "0",
+        ],
+        &["ZREMRANGEBYRANK", "z", "1", "-1"],
+    ]);
+    let mut restarted = Store { machine: store.machine.clone(), ..store };
+    restarted.restart();
+    assert_eq!(store.machine.weight_bytes(), restarted.machine.weight_bytes());
+    for store in [&mut store, &mut restarted] {
+        store.configure("maxmemory", "50k");
+        store.text(&["SET", "k", "v"]);
+    }
+    assert!(store.machine == restarted.machine);
+}
+
+// `PERSIST` answered 1 while the leader's choice was on its way, and the key was evicted.
+#[test]
+fn a_candidate_that_changed_since_it_was_chosen_is_spared() {
+    let mut store = Store::new();
+    let value = "x".repeat(1_000);
+    for key in ["persisted", "written", "idle", "spare"] {
+        store.text(&["SET", key, &value, "EX", "100"]);
+    }
+    let chosen_at = store.index.to_string();
+    store.pipeline(&[&["PERSIST", "persisted"], &["APPEND", "written", "x"]]);
+    store.text(&["SETTINGS", "maxmemory", "8000", "maxmemory-policy", "volatile-lru"]);
+    let candidates = ["CANDIDATES", &chosen_at, "0", "persisted", "written", "idle", "spare"];
+    assert_eq!(store.pipeline(&[&candidates, &["SET", "k", "v"]]), "+OK\r\n");
+    assert_eq!(store.text(&["EXISTS", "persisted", "written", "spare"]), ":3\r\n");
+    assert_eq!(store.text(&["EXISTS", "idle"]), ":0\r\n");
+}
+
+fn cluster(options: impl Fn(NodeConfig) -> NodeConfig + 'static) -> Cluster<Node> {
+    let config = move |id| options(NodeConfig::new(raft_core::Config::new(id, IDS).unwrap()));
+    let mut cluster = Cluster::<Node>::new(IDS, config).start().unwrap();
+    cluster.run(Duration::from_secs(2)).unwrap();
+    cluster
+}
+
+fn ask(cluster: &mut Cluster<Node>, call: &[&str]) -> String {
+    let request = Request { id: RequestId(7), calls: Calls::new([call]), is_read: false };
+    cluster.request(IDS[0], request).unwrap();
+    cluster.run(Duration::from_millis(20)).unwrap();
+    let replies = cluster.take_events(IDS[0]).into_iter().find_map(|event| match event {
+        Event::Done { replies, .. } => Some(replies.to_vec()),
+        _ => None,
+    });
+    String::from_utf8(replies.expect("a reply")).unwrap()
+}
+
+#[test]
+fn the_option_of_the_leader_applies_until_the_cluster_has_a_setting() {
+    let mut cluster = cluster(|config| config.memory_max(1_000));
+    let value = "x".repeat(1_000);
+    let set = ["SET", "k", &value];
+    assert_eq!([ask(&mut cluster, &set), ask(&mut cluster, &set)], ["+OK\r\n", OOM]);
+    let commit = |cluster: &Cluster<Node>| cluster.process(IDS[0]).unwrap().raft().commit();
+    let before = commit(&cluster);
+    assert_eq!(ask(&mut cluster, &set), OOM);
+    assert_eq!(commit(&cluster), before, "a rejected write takes no entry");
+    assert!(ask(&mut cluster, &["EVAL", "redis.call('set', 'k', 1)", "0"]).starts_with("-OOM"));
+    ask(&mut cluster, &["SETTINGS", "maxmemory", "0"]);
+    assert_eq!(ask(&mut cluster, &set), "+OK\r\n");
+}
+
+#[test]
+fn keys_that_scripts_read_stay_in_a_cache() {
+    let mut cluster = cluster(|config| config.memory_max(200_000).eviction(Eviction::AllLru));
+    let value = "x".repeat(1_000);
+    let count =
+        "local n = 0 for i = 1, 10 do n = n + redis.call('exists', 'key' .. i) end return n";
+    for key in 1..=300 {
+        assert_eq!(ask(&mut cluster, &["SET", &format!("key{key}"), &value]), "+OK\r\n");
+        if key % 10 == 0 {
+            assert_eq!(ask(&mut cluster, &["EVAL", count, "0"]), ":10\r\n", "after {key} keys");
+        }
+    }
+    let machines = IDS.map(|id| cluster.process(id).unwrap().machine());
+    assert!(machines.iter().all(|machine| (90..100).contains(&machine.keys_len())));
+}

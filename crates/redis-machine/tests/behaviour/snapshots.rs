@@ -1,7 +1,9 @@
 //! Snapshots of the machine.
 
 use raft_core::Index;
-use redis_machine::{Calls, Command, Machine};
+use redis_machine::{Calls, Command, Machine, VALUE_BYTES_MAX};
+
+use crate::store::Store;
 
 fn apply(machine: &mut Machine, index: u64, call: &[&str]) {
     let calls = Calls::new([call]);
@@ -77,4 +79,18 @@ fn a_scan_goes_on_at_another_node_while_keys_are_added() {
         machine = next;
     }
     assert_eq!(found.len(), 2_000);
+}
+
+// Such a key stopped all snapshots: Raft accepts no command of 16 MiB.
+#[test]
+fn a_key_and_a_value_of_the_greatest_length_are_written_in_pieces() {
+    let (key, last) = (vec![b'k'; VALUE_BYTES_MAX], (VALUE_BYTES_MAX - 1).to_string());
+    let longest = |store: &Store| store.machine.snapshot().map(|it| it.calls.bytes_len()).max();
+    for version in [4, 5] {
+        let mut store = Store::with_version(version);
+        store.call(&[b"SETRANGE", &key, last.as_bytes(), b"x"]);
+        assert_eq!(longest(&store) < Some(VALUE_BYTES_MAX), version == 5);
+        store.restart();
+        assert!(store.machine.snapshot().next_requests().unwrap().len() > 2 * VALUE_BYTES_MAX);
+    }
 }

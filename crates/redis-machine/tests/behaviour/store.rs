@@ -24,6 +24,18 @@ impl Store {
         store
     }
 
+    /// A store at an earlier cluster version.
+    pub(crate) fn with_version(version: u32) -> Self {
+        let mut store = Self { machine: Machine::default(), ..Self::new() };
+        store.text(&["RULES", &version.to_string(), "1"]);
+        store
+    }
+
+    /// The replies to the calls of one entry.
+    pub(crate) fn pipeline(&mut self, calls: &[&[&str]]) -> String {
+        String::from_utf8_lossy(&self.apply(Calls::new(calls.iter().copied()))).into_owned()
+    }
+
     /// `CONFIG SET` of a replicated setting.
     pub(crate) fn configure(&mut self, name: &str, value: &str) {
         assert_eq!(self.text(&["SETTINGS", name, value]), "+OK\r\n");

@@ -1,0 +1,86 @@
+//! Deadlines that follow the wall clock, beside those that count by log time.
+
+use std::time::Duration;
+
+use redis_machine::{Calls, Event, Node, NodeConfig, Request};
+use transport::cluster::Cluster;
+use transport::{NodeId, RequestId, Time};
+
+use crate::store::Store;
+
+/// A minute after the time of every entry of a [`Store`].
+const IN_A_MINUTE: &str = "1700000060";
+
+fn pttl(store: &mut Store, key: &str) -> String {
+    store.text(&["PTTL", key]).trim_end().to_owned()
+}
+
+#[test]
+fn a_unix_time_does_not_slip_by_an_outage_and_a_duration_does_not_shrink() {
+    let mut store = Store::new();
+    store.text(&["SET", "steady", "v", "EX", "60"]);
+    let dump = store.call(&[b"DUMP", b"steady"]);
+    let payload = &dump[5..dump.len() - 2];
+    store.call(&[b"RESTORE", b"restored", b"1700000060000", payload, b"ABSTTL"]);
+    store.pipeline(&[
+        &["SET", "first", "v", "EXAT", IN_A_MINUTE],
+        &["SET", "first", "w", "KEEPTTL"],
+        &["COPY", "first", "copied"],
+        &["RENAME", "first", "renamed"],
+        &["RPUSH", "list", "v"],
+        &["EXPIREAT", "list", IN_A_MINUTE],
+    ]);
+    store.restart();
+    store.text(&["CLOCK", "45000"]);
+    for key in ["restored", "copied", "renamed", "list"] {
+        assert_eq!(pttl(&mut store, key), ":15000", "{key}");
+        assert_eq!(store.text(&["EXPIRETIME", key]), format!(":{IN_A_MINUTE}\r\n"));
+    }
+    let backup = String::from_utf8(store.machine.snapshot().next_requests().unwrap()).unwrap();
+    assert_eq!(backup.matches("1700000060000").count(), 4, "{backup}");
+    assert_eq!(store.machine.next_expiry_ms(), Some(1_700_000_015_000));
+    assert!(!store.machine.expires_by(1_700_000_014_999));
+    assert!(store.machine.expires_by(1_700_000_015_000));
+    assert_eq!(store.text(&["EXPIRE", "list", "20", "LT"]), ":0\r\n");
+    store.text(&["CLOCK", "60000"]);
+    assert_eq!(store.text(&["KEYS", "*"]), "*1\r\n$6\r\nsteady\r\n");
+    assert_eq!((pttl(&mut store, "steady").as_str(), store.machine.keys_len()), (":60000", 1));
+}
+
+#[test]
+fn a_key_does_not_return_when_the_wall_clock_is_set_back() {
+    let mut store = Store::new();
+    store.text(&["SET", "k", "v", "EXAT", IN_A_MINUTE]);
+    store.pipeline(&[&["CLOCK", "60000"], &["CLOCK", "0"]]);
+    assert_eq!(pttl(&mut store, "k"), ":-2");
+}
+
+#[test]
+fn a_deadline_from_before_version_5_keeps_counting_by_log_time() {
+    let mut store = Store::with_version(4);
+    store.text(&["SET", "k", "v", "EXAT", IN_A_MINUTE]);
+    store.pipeline(&[&["RULES", "5", "1"], &["CLOCK", "45000"]]);
+    assert_eq!(pttl(&mut store, "k"), ":60000");
+}
+
+// `PTTL` was up to a second more than the distance of a `PXAT`.
+#[test]
+fn the_wall_clock_of_the_log_does_not_lag() {
+    let id = NodeId(1);
+    let config = move |id| NodeConfig::new(raft_core::Config::new(id, [id]).unwrap());
+    let mut cluster = Cluster::<Node>::new([id], config);
+    cluster.set_wall(id, Time::from_millis(1_700_000_000_000));
+    let mut cluster = cluster.start().unwrap();
+    cluster.run(Duration::from_secs(2)).unwrap();
+    cluster.set_wall(id, Time::from_millis(1_700_000_002_024));
+    cluster
+        .request(id, Request { id: RequestId(1), calls: Calls::new([]), is_read: false })
+        .unwrap();
+    cluster.run(Duration::from_millis(100)).unwrap();
+    cluster.take_events(id);
+    let calls = Calls::new([&["SET", "k", "v", "PXAT", "1700000012124"][..], &["PTTL", "k"]]);
+    cluster.request(id, Request { id: RequestId(2), calls, is_read: false }).unwrap();
+    cluster.run(Duration::from_millis(20)).unwrap();
+    let replies = "+OK\r\n:9999\r\n".into();
+    assert_eq!(cluster.take_events(id), [Event::Done { id: RequestId(2), replies }]);
+}
