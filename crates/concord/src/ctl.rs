@@ -4,13 +4,15 @@ mod backup;
 pub(crate) mod client;
 pub(crate) mod members;
 mod rescue;
+mod restore;
 mod status;
+mod stopped;
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use indicatif::ProgressBar;
+use raft_core::Index;
 
 use crate::exit::{BadInput, Ending};
 use crate::say::say;
@@ -76,6 +78,9 @@ enum Work {
         /// Take the keys from the folder of a stopped node instead, with all writes that it has.
         #[arg(long, value_name = "FOLDER")]
         folder: Option<PathBuf>,
+        /// Leave out this log entry and all later ones, such as one that no node can apply.
+        #[arg(long, value_name = "INDEX", requires = "folder")]
+        before: Option<u64>,
     },
     /// Checks that a backup is whole.
     Verify {
@@ -97,6 +102,9 @@ enum Work {
         /// earlier build alone: otherwise its folder names the members that it has met.
         #[arg(long, value_name = "NUMBER")]
         lost: Vec<u32>,
+        /// Also drop this log entry and all later ones, such as one that no node can apply.
+        #[arg(long, value_name = "INDEX")]
+        before: Option<u64>,
         /// Give up the other members, and all that only they have.
         #[arg(long)]
         accept_loss: bool,
@@ -105,20 +113,17 @@ enum Work {
 
 impl Ctl {
     pub(crate) fn run(&self) -> Result<Ending, BadInput> {
-        if let Work::Rescue { data, lost, accept_loss } = &self.work {
-            return rescue::run(data, lost, *accept_loss);
+        if let Work::Rescue { data, lost, before, accept_loss } = &self.work {
+            return rescue::run(data, lost, before.map(Index), *accept_loss);
         }
         if let Work::Verify { file } = &self.work {
-            let count = backup::verify(file);
-            let (count, _) = count.map_err(|error| BadInput::at(file.display(), error))?;
-            say!("{}: whole, {count} commands", file.display());
+            let verified = backup::verify(file, |_| {});
+            let verified = verified.map_err(|error| BadInput::at(file.display(), error))?;
+            say!("{}: whole, {} commands", file.display(), verified.commands);
             return Ok(Ending::Holds);
         }
-        if let Work::Backup { file, folder: Some(folder) } = &self.work {
-            let written = backup::write_stopped(folder, file);
-            let (len, last) = written.map_err(|error| BadInput::at(folder.display(), error))?;
-            say!("{}: {len} bytes, with all writes up to entry {}", file.display(), last.0);
-            return Ok(Ending::Holds);
+        if let Work::Backup { file, folder: Some(folder), before } = &self.work {
+            return stopped::backup(folder, before.map(Index), file);
         }
         let access = Access::read(self.password_file.as_deref(), self.tls_ca.as_deref())?;
         let here = |error: io::Error| BadInput::at(&self.server, error);
@@ -147,7 +152,7 @@ impl Ctl {
                 let len = len.map_err(|error| BadInput::at(file.display(), error))?;
                 say!("{}: {len} bytes", file.display());
             }
-            Work::Restore { file } => restore(&mut client, file)?,
+            Work::Restore { file } => restore::run(&mut client, file)?,
             Work::Verify { .. } | Work::Rescue { .. } => {}
         }
         Ok(Ending::Holds)
@@ -197,36 +202,6 @@ fn transfer(client: &mut Client, node: Option<u32>) -> io::Result<u32> {
         }
         std::thread::sleep(PAUSE);
     }
-}
-
-fn restore(client: &mut Client, file: &Path) -> Result<(), BadInput> {
-    let there = |error: io::Error| BadInput::at(file.display(), error);
-    let (count, end) = backup::verify(file).map_err(there)?;
-    let refuse = |error: String| Err(BadInput::at("restore", error));
-    match client.ask_text(&["GET", backup::MARK]).map_err(there)? {
-        mark if mark == end => {}
-        mark if !mark.is_empty() => {
-            return refuse(format!(
-                "the restore of another backup was interrupted: give that command again, or delete the keys first: \
-                 redis-cli flushall. The end of that file is: {mark}"
-            ));
-        }
-        _ => {
-            let keys = client.ask_text(&["DBSIZE"]).map_err(there)?;
-            if keys != "0" {
-                return refuse(format!(
-                    "the cluster has {keys} keys; delete them first: redis-cli flushall"
-                ));
-            }
-        }
-    }
-    let bar = ProgressBar::new(count);
-    let restored = backup::restore(client, file, &end, |done| bar.set_position(done));
-    bar.finish_and_clear();
-    restored.map_err(there)?;
-    let keys = client.ask_text(&["DBSIZE"]).map_err(there)?;
-    say!("{}: {keys} keys", file.display());
-    Ok(())
 }
 
 /// The password in a file.

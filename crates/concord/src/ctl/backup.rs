@@ -8,22 +8,15 @@
 //! ```
 //!
 //! Backups of earlier builds have no checksum, and the text begins with `end`.
-//!
-//! # Restores
-//!
-//! The key [`MARK`] exists as long as a restore is not whole. Its value is the text of the end. The same restore can run again: it
-//! deletes each list before it fills it.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, BufWriter, Error, Read, Write};
+use std::ops::Range;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use crc32fast::Hasher;
-use raft_core::{Config, Index};
-use redis_machine::{Machine, Node, NodeConfig};
-use runtime::StoppedLog;
-use transport::{Process, Recover};
+use redis_machine::Machine;
 
 use super::PAUSE;
 use super::client::{Access, Client};
@@ -33,10 +26,6 @@ use super::status::info;
 const END: &str = "end of backup after";
 /// How the last command begins, and no other.
 const ECHO: &[u8] = b"*2\r\n$4\r\nECHO\r\n";
-/// The name of the key that a restore keeps until it is whole.
-pub(super) const MARK: &str = "concord:restore";
-/// Commands on their way to the server.
-const UNDER_WAY_MAX: usize = 64;
 /// How long a backup waits for a leader.
 const ELECTION_MAX: Duration = Duration::from_secs(4);
 
@@ -63,6 +52,7 @@ fn keep(mut node: Client) -> io::Result<Option<Client>> {
     let Some(term) = term_as_leader(&mut node)? else {
         return Ok(None);
     };
+    node.allow_long_steps()?;
     node.ask(&["DBSIZE"])?;
     node.ask(&["BACKUP", "BEGIN"])?;
     Ok((term_as_leader(&mut node)? == Some(term)).then_some(node))
@@ -80,35 +70,10 @@ pub(super) fn write(leader: &mut Client, path: &Path) -> io::Result<u64> {
     write_parts(path, || leader.ask(&["BACKUP", "NEXT"]))
 }
 
-/// Writes the keys of a stopped node to a file, and returns its length and the last entry of the log.
-pub(super) fn write_stopped(folder: &Path, path: &Path) -> io::Result<(u64, Index)> {
-    let (log, records) =
-        StoppedLog::open::<<Node as Process>::Record>(folder).map_err(Error::other)?;
-    let config = Config::joining(log.node()).map_err(Error::other)?;
-    let node = Node::recover(&NodeConfig::new(config.members_change()), records);
-    let node = node.map_err(Error::other)?;
-    let machine = whole(&node);
+/// Writes the keys of a machine to a file, and returns its length.
+pub(super) fn write_machine(machine: &Machine, path: &Path) -> io::Result<u64> {
     let mut snapshot = machine.snapshot();
-    let len = write_parts(path, || Ok(snapshot.next_requests()))?;
-    Ok((len, machine.applied()))
-}
-
-/// The state after all entries of the log. Which of them are committed only a majority knows.
-fn whole(node: &Node) -> Machine {
-    let (raft, mut machine) = (node.raft(), Machine::default());
-    if let Some(snapshot) = raft.snapshot() {
-        let commands = snapshot.commands().batches().iter();
-        commands.flat_map(|batch| batch.entries()).for_each(|command| machine.load(command));
-        machine.loaded(snapshot.position().index);
-    }
-    for batch in raft.log().range(machine.applied().next(), raft.log().last().index) {
-        let mut index = batch.first();
-        for command in batch.entries() {
-            machine.apply(index, command, None);
-            index = index.next();
-        }
-    }
-    machine
+    write_parts(path, || Ok(snapshot.next_requests()))
 }
 
 fn write_parts(path: &Path, next: impl FnMut() -> io::Result<Option<Vec<u8>>>) -> io::Result<u64> {
@@ -151,76 +116,36 @@ fn end(text: &str) -> Vec<u8> {
     [ECHO, format!("${}\r\n{text}\r\n", text.len()).as_bytes()].concat()
 }
 
-/// Counts the commands of a whole file, and returns the text of its end.
-pub(super) fn verify(path: &Path) -> io::Result<(u64, String)> {
-    let mut count = 0;
-    let end = each_command(&mut open(path)?, |_| {
-        count += 1;
+/// A backup whose length and checksum are correct.
+pub(super) struct Verified {
+    pub(super) commands: u64,
+    /// The text of the last command.
+    pub(super) end: String,
+}
+
+/// Checks a backup, and passes each command to `visit`.
+pub(super) fn verify(path: &Path, mut visit: impl FnMut(&[&[u8]])) -> io::Result<Verified> {
+    let mut commands = 0;
+    let end = each_command(&mut open(path)?, |command| {
+        commands += 1;
+        visit(command);
         Ok(())
     })?;
-    Ok((count, end))
+    Ok(Verified { commands, end })
 }
 
-/// Sends the commands of a file that was verified, whose end has this text.
-pub(super) fn restore(
-    client: &mut Client,
-    path: &Path,
-    end: &str,
-    mut told: impl FnMut(u64),
-) -> io::Result<()> {
-    let (mut under_way, mut count) = (0, 0);
-    let mut last_list = Vec::new();
-    client.ask(&["SET", MARK, end])?;
-    let mut send = |client: &mut Client, command: &[u8]| {
-        client.send(command)?;
-        under_way += 1;
-        if under_way == UNDER_WAY_MAX {
-            client.reply()?;
-            under_way -= 1;
-        }
-        io::Result::Ok(())
-    };
-    each_command(&mut open(path)?, |command| {
-        // An earlier try may have filled the list. A long one comes in several commands.
-        if let Some(key) = list(command)
-            && key != last_list
-        {
-            send(client, &[b"*2\r\n$3\r\nDEL\r\n", key].concat())?;
-            last_list = key.to_vec();
-        }
-        send(client, command)?;
-        count += 1;
-        told(count);
-        Ok(())
-    })?;
-    for _ in 0..under_way {
-        client.reply()?;
-    }
-    client.ask(&["DEL", MARK])?;
-    Ok(())
-}
-
-/// The key that a `RPUSH` fills, with its length before it.
-fn list(command: &[u8]) -> Option<&[u8]> {
-    let start = command.iter().position(|&byte| byte == b'\n')? + 1;
-    let rest = command[start..].strip_prefix(b"$5\r\nRPUSH\r\n")?;
-    let head = rest.iter().position(|&byte| byte == b'\n')? + 1;
-    let len: usize = std::str::from_utf8(rest.get(1..head - 2)?).ok()?.parse().ok()?;
-    rest.get(..head + len + 2)
-}
-
-fn open(path: &Path) -> io::Result<BufReader<File>> {
+pub(super) fn open(path: &Path) -> io::Result<BufReader<File>> {
     File::open(path).map(BufReader::new)
 }
 
 /// Hands over every command but the last, which says that the file is whole. Returns its text.
-fn each_command(
+pub(super) fn each_command(
     file: &mut impl BufRead,
-    mut visit: impl FnMut(&[u8]) -> io::Result<()>,
+    mut visit: impl FnMut(&[&[u8]]) -> io::Result<()>,
 ) -> io::Result<String> {
     let (mut len, mut sum) = (0, Hasher::new());
     loop {
-        let Some(command) = next_command(file)? else {
+        let Some(Encoded { bytes: command, words }) = next_command(file)? else {
             return Err(Error::other("the file has no end: it was cut, or is no backup"));
         };
         if command.starts_with(ECHO) {
@@ -234,25 +159,32 @@ fn each_command(
         }
         len += command.len() as u64;
         sum.update(&command);
-        visit(&command)?;
+        visit(&words.into_iter().map(|word| &command[word]).collect::<Vec<_>>())?;
     }
 }
 
-/// The bytes of the next command; `None` at the end of the file.
-fn next_command(file: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
-    let mut command = Vec::new();
-    let Some(count) = number(file, b'*', &mut command)? else {
+/// A command as the file has it.
+struct Encoded {
+    bytes: Vec<u8>,
+    words: Vec<Range<usize>>,
+}
+
+/// The next command; `None` at the end of the file.
+fn next_command(file: &mut impl BufRead) -> io::Result<Option<Encoded>> {
+    let (mut bytes, mut words) = (Vec::new(), Vec::new());
+    let Some(count) = number(file, b'*', &mut bytes)? else {
         return Ok(None);
     };
     for _ in 0..count {
-        let len = number(file, b'$', &mut command)?.unwrap_or_default();
-        let whole = command.len() as u64 + len + 2;
-        file.take(len + 2).read_to_end(&mut command)?;
-        if command.len() as u64 != whole || !command.ends_with(b"\r\n") {
+        let len = number(file, b'$', &mut bytes)?.unwrap_or_default().saturating_add(2);
+        let start = bytes.len();
+        let read = file.take(len).read_to_end(&mut bytes)?;
+        if read as u64 != len || !bytes.ends_with(b"\r\n") {
             return Ok(None);
         }
+        words.push(start..bytes.len() - 2);
     }
-    Ok(Some(command))
+    Ok(Some(Encoded { bytes, words }))
 }
 
 fn number(file: &mut impl BufRead, kind: u8, out: &mut Vec<u8>) -> io::Result<Option<u64>> {
@@ -310,14 +242,5 @@ mod tests {
             file[bit / 8] ^= 1 << (bit % 8);
             assert!(read(&file).is_err(), "bit {bit}");
         }
-    }
-
-    #[test]
-    fn the_list_of_a_command_is_known_by_its_key() {
-        let mut file = COMMANDS;
-        let set = next_command(&mut file).expect("a command").expect("a command");
-        let push = next_command(&mut file).expect("a command").expect("a command");
-        assert_eq!(list(&set), None);
-        assert_eq!(list(&push), Some(&b"$4\r\nli\r\n\r\n"[..]));
     }
 }

@@ -9,8 +9,10 @@ use runtime::{Stream, TlsClient};
 
 use crate::exit::BadInput;
 
-/// A node answers every command within 4 s.
+/// How long a node may take to reply, unless a long step delays it.
 const PATIENCE: Duration = Duration::from_secs(10);
+/// The same for a backup or a restore, which waits out long steps.
+const LONG_PATIENCE: Duration = Duration::from_secs(120);
 const DIAL_MAX: Duration = Duration::from_secs(3);
 const LINE_BYTES_MAX: u64 = 1 << 16;
 const BULK_BYTES_MAX: u64 = 1 << 30;
@@ -71,11 +73,7 @@ impl Access {
 impl Client {
     /// The reply as bytes: a text, the digits of a number, or nothing for nil. An error reply is an error.
     pub(crate) fn ask(&mut self, words: &[&str]) -> io::Result<Option<Vec<u8>>> {
-        let mut request = format!("*{}\r\n", words.len());
-        for word in words {
-            request.push_str(&format!("${}\r\n{word}\r\n", word.len()));
-        }
-        self.send(request.as_bytes())?;
+        self.send(&words.iter().map(|word| word.as_bytes()).collect::<Vec<_>>())?;
         self.reply()
     }
 
@@ -85,17 +83,52 @@ impl Client {
         String::from_utf8(reply).map_err(Error::other)
     }
 
-    pub(crate) fn send(&mut self, request: &[u8]) -> io::Result<()> {
-        self.stream.write_all(request)?;
+    pub(crate) fn allow_long_steps(&self) -> io::Result<()> {
+        self.stream.socket().set_read_timeout(Some(LONG_PATIENCE))?;
+        self.stream.socket().set_write_timeout(Some(LONG_PATIENCE))
+    }
+
+    pub(crate) fn send(&mut self, words: &[&[u8]]) -> io::Result<()> {
+        let mut request = format!("*{}\r\n", words.len()).into_bytes();
+        for word in words {
+            write!(request, "${}\r\n", word.len())?;
+            request.extend_from_slice(word);
+            request.extend_from_slice(b"\r\n");
+        }
+        self.stream.write_all(&request)?;
         self.stream.flush()
     }
 
-    pub(crate) fn reply(&mut self) -> io::Result<Option<Vec<u8>>> {
+    /// Reads a reply of any type, and discards it. An error reply is an error.
+    pub(crate) fn skip_reply(&mut self) -> io::Result<()> {
+        let mut missing = 1_u64;
+        while missing > 0 {
+            missing -= 1;
+            let line = self.line()?;
+            if let Some(len) = line.strip_prefix(b"*") {
+                // A nil array has the length -1.
+                missing = missing.saturating_add(String::from_utf8_lossy(len).parse().unwrap_or(0));
+            } else {
+                self.value(&line)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn reply(&mut self) -> io::Result<Option<Vec<u8>>> {
+        let line = self.line()?;
+        self.value(&line)
+    }
+
+    fn line(&mut self) -> io::Result<Vec<u8>> {
         let mut line = Vec::new();
         self.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line)?;
-        let Some(line) = line.strip_suffix(b"\r\n") else {
-            return Err(Error::other("the server ended the connection"));
-        };
+        let line = line.strip_suffix(b"\r\n").map(<[u8]>::to_vec);
+        line.ok_or_else(|| Error::other("the server ended the connection"))
+    }
+
+    /// The reply that begins with this line.
+    fn value(&mut self, line: &[u8]) -> io::Result<Option<Vec<u8>>> {
         let text = String::from_utf8_lossy(line.get(1..).unwrap_or_default()).into_owned();
         match line.first() {
             Some(b'+' | b':') => Ok(Some(text.into_bytes())),

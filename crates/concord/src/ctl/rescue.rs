@@ -1,4 +1,4 @@
-//! `concord ctl rescue`: a node goes on alone when the majority of its cluster is lost for good.
+//! `concord ctl rescue`: a node goes on alone when the majority of its cluster is lost for good, or when no node can apply an entry.
 //!
 //! It works on the folder of a stopped node, because no leader can carry out an order. `raft_core::Rescue` has the rules.
 
@@ -6,17 +6,23 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use raft_core::{Config, Members, Rescue};
+use raft_core::{Config, Index, Members, Position, Rescue};
 use redis_machine::Node;
 use runtime::StoppedLog;
 use transport::{NodeId, Process, Stored};
 
+use super::stopped;
 use crate::exit::{BadInput, Ending};
 use crate::say::say;
 
 type Record = <Node as Process>::Record;
 
-pub(super) fn run(data: &Path, lost: &[u32], is_accepted: bool) -> Result<Ending, BadInput> {
+pub(super) fn run(
+    data: &Path,
+    lost: &[u32],
+    before: Option<Index>,
+    is_accepted: bool,
+) -> Result<Ending, BadInput> {
     let here = |error: &dyn std::fmt::Display| BadInput::at(data.display(), error);
     if let Some(node) = node_of_local(data) {
         let hint =
@@ -28,12 +34,25 @@ pub(super) fn run(data: &Path, lost: &[u32], is_accepted: bool) -> Result<Ending
     let node = log.node();
     let members = Members::majority([node]).map_err(|error| here(&error))?;
     let config = Config::joining(node).map_err(|error| here(&error))?;
+    let dropped = before.map(|before| {
+        let recovered = stopped::recover(node, records.clone())?;
+        stopped::describe_tail(recovered.raft().log(), before)
+    });
+    let dropped = dropped.transpose().map_err(|error| here(&error))?;
     let rescue = Rescue::plan(&config.members_change(), records, members);
-    let rescue = rescue.map_err(|error| here(&error))?;
-    explain(&log, &rescue);
+    let mut rescue = rescue.map_err(|error| here(&error))?;
+    let end = rescue.loss().last;
+    if let Some(before) = before {
+        rescue = rescue.before(before).ok_or_else(|| here(&"the log does not hold that entry"))?;
+    }
+    explain(&log, end, &rescue, dropped.as_deref());
     if !is_accepted {
+        let (condition, option) = match before {
+            Some(before) => ("To drop these entries", format!(" --before {}", before.0)),
+            None => ("If the others are lost for good", String::new()),
+        };
         let error = format_args!(
-            "nothing was changed. If the others are lost for good: concord ctl rescue {} --accept-loss",
+            "nothing was changed. {condition}: concord ctl rescue {}{option} --accept-loss",
             data.display()
         );
         return Err(BadInput::at("rescue", error));
@@ -60,10 +79,14 @@ fn node_of_local(data: &Path) -> Option<PathBuf> {
     (!data.join("identity").exists() && node.join("identity").exists()).then_some(node)
 }
 
-/// Prints the price.
-fn explain(log: &StoppedLog, rescue: &Rescue<redis_machine::Command>) {
-    let loss = rescue.loss();
-    let (node, last) = (log.node().0, loss.last);
+/// Prints what is lost. The log ends at `last`; `dropped` describes the entries that `--before` removes.
+fn explain(
+    log: &StoppedLog,
+    last: Position,
+    rescue: &Rescue<redis_machine::Command>,
+    dropped: Option<&str>,
+) {
+    let (node, loss) = (log.node().0, rescue.loss());
     let lost: Vec<String> = loss.lost_voters.iter().map(|id| id.0.to_string()).collect();
     let others = match &lost[..] {
         [] => "all other members".to_owned(),
@@ -77,7 +100,12 @@ fn explain(log: &StoppedLog, rescue: &Rescue<redis_machine::Command>) {
     );
     say!("");
     say!("After a rescue it goes on alone, without {others}:");
-    say!("- Writes after this entry are lost, acknowledged ones too.");
+    if let Some(dropped) = dropped {
+        say!("- It drops {dropped}.");
+        say!("- Writes after entry {} are lost, acknowledged ones too.", loss.last.index.0);
+    } else {
+        say!("- Writes after this entry are lost, acknowledged ones too.");
+    }
     say!(
         "- Writes after entry {} count from then on, even if their clients got an error.",
         loss.certain.0
@@ -97,8 +125,11 @@ fn copy(data: &Path) -> io::Result<PathBuf> {
     let mut name = data.canonicalize()?.into_os_string();
     name.push("-before-rescue");
     let target = PathBuf::from(name);
-    fs::create_dir(&target)
-        .map_err(|error| io::Error::other(format!("{}: {error}", target.display())))?;
+    fs::create_dir(&target).map_err(|error| {
+        let exists = error.kind() == io::ErrorKind::AlreadyExists;
+        let hint = if exists { "; move the copy of the earlier rescue away" } else { "" };
+        io::Error::other(format!("{}: {error}{hint}", target.display()))
+    })?;
     for entry in fs::read_dir(data)? {
         let entry = entry?;
         if entry.file_type()?.is_file() && entry.file_name() != "lock" {
@@ -106,6 +137,10 @@ fn copy(data: &Path) -> io::Result<PathBuf> {
             fs::copy(entry.path(), &file)?;
             File::open(file)?.sync_all()?;
         }
+    }
+    // The copy must survive a crash before the original changes.
+    for directory in target.ancestors().take(2) {
+        File::open(directory)?.sync_all()?;
     }
     Ok(target)
 }

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | it does not answer, its disk is full | itself |
 //! | it is behind | it lacks, [`LAG_MAX`] later, entries that the leader had applied |
-//! | its clock differs | the clocks of the leader and of this node, both asked at one moment of this machine's clock |
+//! | its clock differs | its clock and that of the majority, each measured against this machine's clock |
 //! | it has not finished its join | the leader counts it without a vote, and it does not answer |
 //! | it was removed | the log of the node that was asked has no place for it |
 
@@ -62,7 +62,8 @@ pub(super) fn run(client: &mut Client, access: &Access, is_json: bool) -> io::Re
     };
     let mut rows: Vec<Row> = entries.into_iter().map(look).collect();
     let has_leader = find_problems(&mut rows, access);
-    let is_partial = has_leader && matches!(client.ask(&["GET", super::backup::MARK]), Ok(Some(_)));
+    let is_partial =
+        has_leader && matches!(client.ask(&["GET", redis_machine::Restore::MARKER]), Ok(Some(_)));
     let mut is_well = has_leader && !is_removed && !is_partial;
     if !is_json {
         say!("node  clients at              role       votes  term  applied       keys");
@@ -108,7 +109,7 @@ fn find_problems(rows: &mut [Row], access: &Access) -> bool {
     let leader = leader.max_by_key(|look| number(&look.info, "raft_current_term"));
     let has_leader = leader.is_some();
     let applied = leader.and_then(|look| number(&look.info, "raft_applied_index"));
-    let clock = leader.and_then(|look| look.clock);
+    let reference = reference_clock(rows, leader.and_then(|look| look.clock));
     let learners = leader.and_then(|look| look.info.get("raft_learners"));
     let learners: Vec<String> =
         learners.map_or(Vec::new(), |all| all.split(',').map(str::to_owned).collect());
@@ -145,14 +146,27 @@ fn find_problems(rows: &mut [Row], access: &Access) -> bool {
         if row.behind > 0 && is(&look.info, "raft_is_voter", "1") {
             row.problems.push(format!("behind by {} entries", row.behind));
         }
-        if let (Some(clock), Some(own)) = (clock, look.clock)
+        if let (Some((clock, whose)), Some(own)) = (reference, look.clock)
             && (own - clock).abs() > CLOCK_DIFFERENCE_MAX
         {
             let (by, side) = ((own - clock).abs(), if own > clock { "ahead of" } else { "behind" });
-            row.problems.push(format!("its clock is {by:.1} s {side} that of the leader"));
+            row.problems.push(format!("its clock is {by:.1} s {side} that of the {whose}"));
         }
     }
     has_leader
+}
+
+/// The clock with which the others are compared, and whose it is: the leader's, unless a majority agrees on another one.
+fn reference_clock(rows: &[Row], leader: Option<f64>) -> Option<(f64, &'static str)> {
+    let clocks: Vec<f64> = rows.iter().filter_map(|row| row.look.as_ref().ok()?.clock).collect();
+    let has_majority = |clock: &f64| {
+        let near = clocks.iter().filter(|&other| (other - clock).abs() <= CLOCK_DIFFERENCE_MAX);
+        2 * near.count() > rows.len()
+    };
+    match clocks.iter().copied().find(has_majority) {
+        Some(clock) if !leader.as_ref().is_some_and(has_majority) => Some((clock, "majority")),
+        _ => leader.map(|clock| (clock, "leader")),
+    }
 }
 
 fn is(info: &BTreeMap<String, String>, name: &str, value: &str) -> bool {
@@ -277,6 +291,16 @@ mod tests {
         let clock = "its clock is 6.0 s behind that of the leader";
         assert_eq!(problems, ["", "its disk is full", "behind by 6 entries", clock, ""]);
         assert!(!find_problems(&mut [row(1, "candidate", "10", 0.0, ("disk_full", "0"))], &access));
+    }
+
+    #[test]
+    fn a_leader_with_a_wrong_clock_is_named_instead_of_its_followers() {
+        let access = Access::read(None, None).expect("no files");
+        let row = |node, role, clock| row(node, role, "10", clock, ("disk_full", "0"));
+        let mut rows = [row(1, "leader", 60.0), row(2, "follower", 0.0), row(3, "follower", 0.2)];
+        find_problems(&mut rows, &access);
+        let problems = rows.map(|row| row.problems.join("; "));
+        assert_eq!(problems, ["its clock is 60.0 s ahead of that of the majority", "", ""]);
     }
 
     #[test]

@@ -115,3 +115,63 @@ fn a_restore_that_was_interrupted_is_marked_and_runs_again() {
     check_keys(port);
     assert_eq!(ctl(port, &["status"]).1, 0);
 }
+
+#[test]
+fn streams_functions_and_large_values_are_restored_and_restored_again() {
+    let here = folder("serve-restore-types");
+    let port = free_ports();
+    let served = Served::start(&here, &["--port", &port.to_string()]);
+    served.line("connect with");
+    let ask = |words: &[&str]| {
+        let reply = super::lost::ask(port, words);
+        assert!(!reply[0].starts_with('-'), "{}: {reply:?}", words[0]);
+        reply.join(" ")
+    };
+    // The test's client reads no nested arrays.
+    let eval = |script: &str| ask(&["EVAL", script, "0"]);
+    eval(
+        "for n = 1, 3 do redis.call('XADD', 'jobs', n, 'job', n) end
+         redis.call('XGROUP', 'CREATE', 'jobs', 'workers', 0)
+         redis.call('XREADGROUP', 'GROUP', 'workers', 'one', 'STREAMS', 'jobs', '>')
+         redis.call('XTRIM', 'jobs', 'MAXLEN', 1)
+         redis.call('XGROUP', 'CREATE', 'empty', 'workers', '$', 'MKSTREAM')
+         redis.call('EXPIREAT', 'jobs', 4102444800)",
+    );
+    ask(&[
+        "FUNCTION",
+        "LOAD",
+        "#!lua name=a\nredis.register_function('f', function() return 7 end)",
+    ]);
+    // Together with its key, this value exceeds the size of a request.
+    let key = "k".repeat(70_000);
+    ask(&["SETRANGE", &key, "8388607", "x"]);
+    let state = || {
+        let streams = "return cjson.encode{redis.call('XPENDING', 'jobs', 'workers'),
+            redis.call('XINFO', 'STREAM', 'jobs'), redis.call('XINFO', 'GROUPS', 'empty')}";
+        let large = ask(&["GETRANGE", &key, "8388607", "-1"]);
+        [
+            eval(streams),
+            ask(&["EXPIRETIME", "jobs"]),
+            ask(&["FCALL", "f", "0"]),
+            large,
+            ask(&["DBSIZE"]),
+        ]
+    };
+    let expected = state();
+    let file = here.join("keys.resp");
+    let run = |action| {
+        let (text, code) = ctl(port, &[action, file.to_str().expect("a path")]);
+        assert_eq!(code, 0, "{text}");
+    };
+    run("backup");
+    ask(&["FLUSHALL"]);
+    ask(&["FUNCTION", "FLUSH"]);
+    run("restore");
+    assert_eq!(state(), expected);
+    // An interruption just before the marker is deleted.
+    let bytes = fs::read(&file).expect("the backup");
+    let end = String::from_utf8_lossy(&bytes[bytes.len() - 80..]).into_owned();
+    ask(&["SET", "concord:restore", end.lines().last().expect("an end")]);
+    run("restore");
+    assert_eq!(state(), expected);
+}
