@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
+use super::lost::ask;
 use super::{Served, free_ports, signal};
 use crate::common::tools::PYTHON;
 use crate::common::{concord, folder};
@@ -51,4 +52,26 @@ fn locks_have_one_holder_while_leaders_are_killed_and_stand_still() {
     assert!(taken > 50 && released + 20 > taken, "{taken} taken, {released} released\n{errors}");
     let checked = concord(&here, &["check", "locks.jsonl", "--model", "owned-mutex", "--explain"]);
     assert_eq!(checked.code, 0, "{checked:?}");
+}
+
+#[test]
+fn the_fencing_recipe_gives_a_former_holder_no_token() {
+    let page = include_str!("../../../recipes.md");
+    let (_, recipe) = page.split_once("$ redis-cli EVAL \"").expect("the recipe");
+    let (script, _) = recipe.split_once("\" 1 KEY OWNER").expect("its arguments");
+    let port = free_ports();
+    let served = Served::start(&folder("serve-fence"), &["--port", &port.to_string()]);
+    served.line("connect with");
+    let take = |owner| ask(port, &["SET", "lock", owner, "NX", "PX", "600000"]) == ["+OK"];
+    let token = |owner| {
+        let reply = ask(port, &["EVAL", script, "1", "lock", owner]).remove(0);
+        (reply != "$-1").then(|| reply[1..].parse::<u64>().expect(&reply))
+    };
+    assert!(take("first"));
+    let first = token("first").expect("the holder has a token");
+    // The first client is paused until its lock has expired and has another holder.
+    ask(port, &["PEXPIRE", "lock", "1"]);
+    while !take("second") {}
+    assert_eq!(token("first"), None);
+    assert!(token("second") > Some(first));
 }
