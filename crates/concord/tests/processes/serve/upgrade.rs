@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use super::clients::Stop;
 use super::hosts::Hosts;
+use super::lost::ask;
 use super::{CONCORD, Client, PATIENCE};
 use crate::common::folder;
 
@@ -150,6 +151,41 @@ fn rules(port: u16) -> u32 {
     lines.find_map(|line| line.strip_prefix("raft_rules:")?.trim().parse().ok()).unwrap_or(0)
 }
 
+/// The first cluster version in which a script may make [`LONG_SCRIPT`]'s calls.
+const METERED: u32 = 5;
+const LONG_SCRIPT: &str = "for i = 1, 10000 do redis.call('INCR', 'calls') end return 1";
+
+/// A client that is blocked on a list at the node with this port.
+fn block(port: u16, key: &str) -> Client {
+    let mut client = Client::connect(port).expect("a connection");
+    client.send(&["BLPOP", key, "0"]).expect("a server");
+    // Time for the log entry that registers it. The test passes without it, too.
+    std::thread::sleep(Duration::from_millis(50));
+    client
+}
+
+/// Serves a blocked client with a script at the node with this port.
+fn serve(port: u16, mut blocked: Client, key: &str) {
+    let push = ["EVAL", "return redis.call('RPUSH', KEYS[1], 'job')", "1", key];
+    assert_eq!(ask(port, &push), [":1"]);
+    let reply: Vec<String> = (0..5).map_while(|_| blocked.line()).collect();
+    assert_eq!([&reply[2], &reply[4]], [key, "job"], "{reply:?}");
+}
+
+/// Puts scripts and blocked clients at the end of the log, where the next restart replays them. Returns how many calls counted.
+fn run_scripts(port: u16, rules: u32) -> u64 {
+    // Scripts and blocking pops began with cluster version 4 at the latest.
+    if rules < METERED - 1 {
+        return 0;
+    }
+    for node in 0..NODES {
+        serve(port + (node + 1) % NODES, block(port + node, "jobs"), "jobs");
+    }
+    let reply = ask(port, &["EVAL", LONG_SCRIPT, "0"]);
+    assert_eq!(reply == [":1"], rules >= METERED, "{reply:?}");
+    if rules >= METERED { 10_000 } else { 0 }
+}
+
 /// In each order, with a snapshot between any two steps. The first node that was upgraded is put back, which its folder
 /// refuses, and upgraded again.
 #[test]
@@ -164,7 +200,14 @@ fn upgrades_from_an_earlier_binary_lose_nothing_in_any_order() {
         write(port, &mut keys);
         let first = port + order[0] as u16;
         let old_rules = rules(first);
+        let newest = <redis_machine::Node as transport::Process>::RULES;
+        let (mut calls, mut blocked) = (0, None);
         for (step, node) in order.into_iter().enumerate() {
+            calls += run_scripts(port, old_rules);
+            if step == 2 && old_rules >= METERED - 1 {
+                // This client is blocked while the new cluster version takes effect.
+                blocked = Some(block(first, "later"));
+            }
             assert_eq!(rules(first), old_rules, "{order:?}: node {node} is old");
             assert_eq!(hosts.nodes[node].terminate(), Some(0));
             hosts.nodes[node] = hosts.launch(CONCORD.as_ref(), node);
@@ -180,6 +223,18 @@ fn upgrades_from_an_earlier_binary_lose_nothing_in_any_order() {
                 hosts.nodes[back].line("connect with");
             }
         }
+        let begin = Instant::now();
+        while rules(first) < newest {
+            assert!(
+                begin.elapsed() < PATIENCE,
+                "{order:?}: the cluster version is still the old one"
+            );
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        if let Some(blocked) = blocked {
+            serve(port, blocked, "later");
+        }
+        calls += run_scripts(port, newest);
         let all: Vec<&str> = ["MGET"].into_iter().chain(keys.iter().map(String::as_str)).collect();
         for node in 0..hosts.nodes.len() {
             lead(&hosts, node);
@@ -187,7 +242,8 @@ fn upgrades_from_an_earlier_binary_lose_nothing_in_any_order() {
             let values = client.ask(&all).expect("a reply");
             let values = values.iter().skip(2).step_by(2);
             assert!(values.eq(&keys), "{order:?}: node {} has other keys", node + 1);
-            let newest = <redis_machine::Node as transport::Process>::RULES;
+            assert_eq!(client.ask(&["GET", "calls"]).expect("a reply")[1], calls.to_string());
+            assert_eq!(client.ask(&["EXISTS", "jobs", "later"]).expect("a reply"), [":0"]);
             assert_eq!(rules(port + node as u16), newest, "{order:?}: node {}", node + 1);
         }
         println!("{order:?}: {} keys", keys.len());
