@@ -7,9 +7,11 @@ mod hosts;
 mod identity;
 mod journal;
 mod locks;
+mod long_steps;
 mod lost;
 mod on_call;
 mod operators;
+mod recovery;
 mod size;
 mod stored;
 mod tls;
@@ -41,13 +43,17 @@ impl Client {
         Some(Self(BufReader::new(stream)))
     }
 
-    /// The lines of the reply; `None`: the connection broke.
-    fn ask(&mut self, words: &[&str]) -> Option<Vec<String>> {
+    fn send(&mut self, words: &[&str]) -> Option<()> {
         let mut request = format!("*{}\r\n", words.len());
         for word in words {
             request.push_str(&format!("${}\r\n{word}\r\n", word.len()));
         }
-        self.0.get_mut().write_all(request.as_bytes()).ok()?;
+        self.0.get_mut().write_all(request.as_bytes()).ok()
+    }
+
+    /// The lines of the reply; `None`: the connection broke.
+    fn ask(&mut self, words: &[&str]) -> Option<Vec<String>> {
+        self.send(words)?;
         let first = self.line()?;
         let count = match first.split_at(1) {
             ("*", count) => 2 * count.parse::<usize>().ok()?,

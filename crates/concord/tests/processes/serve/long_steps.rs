@@ -1,0 +1,65 @@
+//! A command that keeps all nodes busy for several election timeouts.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use super::clients::Stop;
+use super::lost::{ask, caught_up};
+use super::{Client, Served, free_ports};
+use crate::common::folder;
+
+/// Twice the longest election timeout.
+const LONG: Duration = Duration::from_secs(2);
+const MEMBERS: usize = 50_000;
+
+fn term(port: u16) -> String {
+    let info = Client::connect(port).and_then(|mut client| client.ask_bulk(&["INFO", "raft"]));
+    let info = info.expect("a reply");
+    info.lines().find(|line| line.starts_with("raft_current_term:")).expect("a term").to_owned()
+}
+
+#[test]
+fn a_long_command_causes_no_election_and_fails_no_other_request() {
+    let port = free_ports();
+    // The limit leaves room for a machine that slows down during the test.
+    let options = ["--local", "3", "--step-limit", "25", "--port", &port.to_string()];
+    let served = Served::start(&folder("serve-long-step"), &options);
+    served.line("stop all");
+    let fill = "for n = 1, ARGV[1] do redis.call('ZADD', 'set', n, n) end";
+    assert_eq!(ask(port, &["EVAL", fill, "0", &MEMBERS.to_string()]), ["$-1"]);
+    caught_up(port);
+    let (before, stop) = (term(port), AtomicBool::new(false));
+    std::thread::scope(|scope| {
+        let _stop = Stop(&stop);
+        for node in 0..3 {
+            let stop = &stop;
+            scope.spawn(move || {
+                let mut client = Client::connect(port + node).expect("a server");
+                let key = format!("counter:{node}");
+                for count in (1..).take_while(|_| !stop.load(Ordering::Relaxed)) {
+                    assert_eq!(client.ask(&["INCR", &key]), Some(vec![format!(":{count}")]));
+                    assert_eq!(client.ask(&["EXISTS", &key]), Some(vec![":1".to_owned()]));
+                    std::thread::sleep(Duration::from_millis(20));
+                }
+            });
+        }
+        // A transaction is one step. Its size doubles until it is long on this machine, allowing for a follower that applies it
+        // after the leader.
+        let mut client = Client::connect(port).expect("a server");
+        for count in (0..12).map(|doublings| 1 << doublings) {
+            client.ask(&["MULTI"]).expect("a reply");
+            for _ in 0..count {
+                client.ask(&["ZUNIONSTORE", "union", "2", "set", "set"]).expect("a reply");
+            }
+            let begin = Instant::now();
+            client.send(&["EXEC"]).expect("a server");
+            assert_eq!(client.line(), Some(format!("*{count}")));
+            (0..count).for_each(|_| assert_eq!(client.line(), Some(format!(":{MEMBERS}"))));
+            if begin.elapsed() > 2 * LONG {
+                return;
+            }
+        }
+        panic!("no transaction was long");
+    });
+    assert_eq!([0, 1, 2].map(|node| term(port + node)), [(); 3].map(|()| before.clone()));
+}

@@ -1,0 +1,67 @@
+//! The runbook's procedure for an entry that no node can apply. A `FLUSHALL` stands in for that entry.
+
+use std::path::Path;
+
+use super::lost::{ask, caught_up, start};
+use super::{Client, Served, ctl, free_ports};
+use crate::common::{Ran, concord, folder};
+
+/// Runs the commands of the runbook's section on the data directory of node 1.
+fn follow_runbook(here: &Path, index: &str) -> Vec<Ran> {
+    let page = include_str!("../../../operators.md");
+    let (_, section) = page.split_once("## An entry that no node can apply").expect("the section");
+    let commands = section.lines().filter_map(|line| line.trim().strip_prefix("$ concord "));
+    let run = |command: &str| {
+        let command = command.replace("/var/lib/concord", "1").replace("4711", index);
+        concord(here, &command.split(' ').collect::<Vec<_>>())
+    };
+    commands.map(run).collect()
+}
+
+#[test]
+fn the_runbook_recovers_the_state_before_an_entry() {
+    let here = folder("serve-before");
+    let port = free_ports();
+    let nodes: Vec<Served> = (1..=3).map(|node| start(&here, port, node)).collect();
+    assert_eq!(ask(port, &["RPUSH", "list", "kept"]), [":1"]);
+    // The revision of a key is the index of the entry that wrote it.
+    let script = "redis.call('FLUSHALL') redis.call('SET', 'k', 1) return redis.call('OBJECT', 'REVISION', 'k')";
+    let index = ask(port, &["EVAL", script, "0"]).remove(0).split_off(1);
+    assert_eq!(ask(port, &["RPUSH", "list", "dropped"]), [":1"]);
+    caught_up(port);
+    drop(nodes);
+
+    for ran in follow_runbook(&here, "1000000") {
+        assert!(ran.code == 2 && ran.err.contains("log ends with entry"), "{ran:?}");
+    }
+    assert!(!here.join("before.resp").exists() && !here.join("1-before-rescue").exists());
+    let [backup, review, rescue] = &follow_runbook(&here, &index)[..] else {
+        panic!("the runbook has three commands");
+    };
+    for (ran, code) in [(backup, 0), (review, 2), (rescue, 0)] {
+        let dropped = format!("entry {index} (EVAL) and all later ones");
+        assert!(ran.code == code && ran.out.contains(&dropped), "{ran:?}");
+    }
+    assert!(review.err.contains(&format!("--before {index} --accept-loss")), "{review:?}");
+    let copy = concord(&here, &["ctl", "rescue", "1-before-rescue", "--before", &index]);
+    assert_eq!(copy.out, review.out, "the copy has the whole log");
+
+    let has_earlier_state = |port| {
+        assert_eq!(ask(port, &["LRANGE", "list", "0", "-1"]), ["*1", "$4", "kept"]);
+        assert_eq!(ask(port, &["DBSIZE"]), [":1"]);
+    };
+    // The entry stays dropped after a restart.
+    drop(start(&here, port, 1));
+    let _first = start(&here, port, 1);
+    has_earlier_state(port);
+    let (contact, own) = (format!("127.0.0.1:{port}"), (port + 1).to_string());
+    let joined = Served::start(&here, &["--join", &contact, "--port", &own, "--data", "new"]);
+    joined.line("node 4 is a member");
+    has_earlier_state(port + 1);
+
+    let mut client = Client::connect(port).expect("a server");
+    assert_eq!(client.ask(&["FLUSHALL"]).expect("a reply"), ["+OK"]);
+    let (text, code) = ctl(port, &["restore", here.join("before.resp").to_str().expect("a path")]);
+    assert_eq!(code, 0, "{text}");
+    has_earlier_state(port);
+}
