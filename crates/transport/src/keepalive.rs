@@ -99,7 +99,11 @@ impl Marks {
 /// assert_eq!(keepalives.take_due(began, now, Token::NONE).count(), 0);
 /// ```
 #[derive(Clone, Debug)]
-pub struct Keepalives<T>(BTreeMap<(Owner, NodeId), Keepalive<T>>);
+pub struct Keepalives<T> {
+    marked: BTreeMap<(Owner, NodeId), Keepalive<T>>,
+    /// The shortest pause of all marks so far.
+    pause: Duration,
+}
 
 #[derive(Clone, Debug)]
 struct Keepalive<T> {
@@ -119,8 +123,11 @@ impl<T> Keepalives<T> {
         let Some(mut marks) = effects.take_marks() else {
             return;
         };
-        if !marks.withdrawn.is_empty() {
-            self.0.retain(|(owner, _), _| !marks.withdrawn.contains(owner));
+        for &owner in &marks.withdrawn {
+            let owned = (owner, NodeId(0))..=(owner, NodeId(u32::MAX));
+            while let Some((&key, _)) = self.marked.range(owned.clone()).next() {
+                self.marked.remove(&key);
+            }
         }
         let sends = effects.as_slice().iter().filter_map(|effect| match effect {
             Effect::Send { message, after, .. } => Some((message, *after)),
@@ -133,7 +140,8 @@ impl<T> Keepalives<T> {
             {
                 let pause = (mark.interval / 2).max(PAUSE_MIN);
                 let keepalive = Keepalive { message, after, pause, repeated: Time::ZERO };
-                self.0.insert((mark.owner, mark.to), keepalive);
+                self.marked.insert((mark.owner, mark.to), keepalive);
+                self.pause = self.pause.min(pause);
             }
         }
     }
@@ -146,7 +154,7 @@ impl<T> Keepalives<T> {
         now: Time,
         durable_to: Token,
     ) -> impl Iterator<Item = (NodeId, &T)> {
-        self.0.iter_mut().filter_map(move |(&(_, to), keepalive)| {
+        self.marked.iter_mut().filter_map(move |(&(_, to), keepalive)| {
             let is_due = keepalive.repeated.max(began) + keepalive.pause <= now;
             if !is_due || keepalive.after > durable_to {
                 return None;
@@ -159,12 +167,12 @@ impl<T> Keepalives<T> {
     /// How often [`take_due`](Self::take_due) must be called while the node is busy. `None`: nothing is marked.
     #[must_use]
     pub fn pause(&self) -> Option<Duration> {
-        self.0.values().map(|keepalive| keepalive.pause).min()
+        (!self.marked.is_empty()).then_some(self.pause)
     }
 }
 
 impl<T> Default for Keepalives<T> {
     fn default() -> Self {
-        Self(BTreeMap::new())
+        Self { marked: BTreeMap::new(), pause: Duration::MAX }
     }
 }
