@@ -4,6 +4,7 @@ mod allocations;
 mod clocks;
 mod common;
 mod hostile;
+mod long_steps;
 mod paper;
 mod quorums;
 mod recovery;
