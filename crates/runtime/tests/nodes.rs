@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 
-use runtime::{Config, Error, Runtime};
+use runtime::{Config, Error, Runtime, Unavailable};
 use transport::groups::{self, GroupId, Groups};
 use transport::{Bytes, Context, Input, NodeId, Process, Recover, Stored, Time};
 
@@ -404,4 +404,115 @@ fn a_record_that_is_too_long_ends_the_node_with_its_reason() {
     }
     wait("the end", || !node.runtime.is_running());
     assert!(matches!(node.runtime.stop(), Err(Error::Record { .. })));
+}
+
+/// Marks a keepalive for node 1 on request 0, and withdraws it on request 1. Other requests send so many bytes.
+struct Pinger;
+
+impl Process for Pinger {
+    type Message = Bytes;
+    type Request = usize;
+    type Event = usize;
+    type Record = ();
+
+    fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
+        let interval = Duration::from_millis(10);
+        match input {
+            Input::Message { message, .. } => cx.emit(message.len()),
+            Input::Request(0) => {
+                cx.keep_alive(NodeId(1), Bytes::default(), cx.last_token(), interval)
+            }
+            Input::Request(1) => cx.withdraw_keepalives(),
+            Input::Request(bytes) => cx.send(NodeId(1), vec![7; bytes].into()),
+            _ => {}
+        }
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        None
+    }
+}
+
+impl Recover for Pinger {
+    type Config = ();
+    type Error = Infallible;
+
+    fn recover((): &(), _: Vec<Stored<()>>) -> Result<Self, Infallible> {
+        Ok(Self)
+    }
+}
+
+/// Nodes 1 and 2, and the lengths of the messages that node 1 receives.
+fn pingers(
+    folder: &Path,
+    adjust: fn(u32, Config) -> Config,
+) -> ([Runtime<Pinger>; 2], Receiver<usize>) {
+    let listeners = [(1, listen()), (2, listen())];
+    let addresses = listeners.each_ref().map(|(_, listener)| listener.local_addr().unwrap());
+    let (sender, lengths) = mpsc::channel();
+    let nodes = listeners.map(|(id, listener)| {
+        let config = Config::new("test", NodeId(id), folder.join(id.to_string()), listener);
+        let config = config.peer(NodeId(1), addresses[0]).peer(NodeId(2), addresses[1]);
+        let sender = sender.clone();
+        let handler = move |length| _ = sender.send(length);
+        Runtime::start(adjust(id, config.segment_bytes(8_192)), &(), handler).unwrap()
+    });
+    wait("the link", || nodes[1].status().unwrap().links[0].down.is_none());
+    (nodes, lengths)
+}
+
+/// Keeps the loop of a node busy until the result is dropped.
+fn hold(node: &Runtime<Pinger>) -> mpsc::Sender<()> {
+    let ((release, released), (holds, is_held)) = (mpsc::channel(), mpsc::channel());
+    let _ = node
+        .inspect_within(Duration::ZERO, move |_| holds.send(()).is_ok() && released.recv().is_ok());
+    is_held.recv().unwrap();
+    release
+}
+
+#[test]
+fn keepalives_are_repeated_during_a_step_until_the_limit_or_their_withdrawal() {
+    let folder = tempfile::tempdir().unwrap();
+    let limit = |_, config: Config| config.step_limit(Duration::from_secs(2));
+    let ([_receiver, sender], lengths) = pingers(folder.path(), limit);
+    let next = || lengths.recv_timeout(Duration::from_secs(20)).unwrap();
+    let falls_silent =
+        || (0..2_000).any(|_| lengths.recv_timeout(Duration::from_millis(200)).is_err());
+    sender.request(0).unwrap();
+    assert_eq!(next(), 0);
+    let held = hold(&sender);
+    assert_eq!([next(), next(), next()], [0; 3]);
+    wait("the limit", || sender.status_within(Duration::ZERO) == Err(Unavailable::Stuck));
+    assert!(falls_silent());
+    drop(held);
+    [1, 2].into_iter().for_each(|request| sender.request(request).unwrap());
+    while next() != 2 {}
+    let _held = hold(&sender);
+    assert!(lengths.recv_timeout(Duration::from_millis(200)).is_err());
+}
+
+// Without reading, the sender's socket reported a silent network after 5 s, and the link lost its messages.
+#[test]
+fn a_busy_node_reads_its_sockets_within_a_bound() {
+    const MEGABYTE: usize = 1 << 20;
+    let folder = tempfile::tempdir().unwrap();
+    let bound = |id, config: Config| {
+        let bytes_max = if id == 1 { 48 * MEGABYTE } else { 128 * MEGABYTE };
+        config.link_bytes_max(bytes_max).step_limit(Duration::from_secs(60))
+    };
+    let ([receiver, sender], lengths) = pingers(folder.path(), bound);
+    let held = hold(&receiver);
+    let send = |count| {
+        (0..count).for_each(|_| sender.request(MEGABYTE).unwrap());
+        // A request waits for one round at most, or for the slow ones before it.
+        (0..=count).for_each(|_| drop(sender.status()));
+    };
+    let waiting = || sender.status().unwrap().links[0].waiting_bytes;
+    send(44);
+    wait("more than the buffers of the system is read", || waiting() == 0);
+    send(48);
+    std::thread::sleep(Duration::from_millis(200));
+    wait("the rest waits at the sender", || waiting() > 0);
+    drop(held);
+    (0..92).for_each(|_| assert_eq!(lengths.recv_timeout(Duration::from_secs(20)), Ok(MEGABYTE)));
 }
