@@ -1,1 +1,64 @@
-//! Tests.
+//! Long steps: clients of a node wait for a busy leader, and then for its followers.
+
+use std::time::Duration;
+
+use redis_machine::{Calls, Event, Node, NodeConfig, Request};
+use simulator::{Settings, SlowSteps, Tape, Workload, WorkloadContext};
+use transport::{Ends, NodeId, RequestId};
+
+const STEP: Duration = Duration::from_millis(9_900);
+
+#[derive(Default)]
+struct Clients {
+    leader: Option<NodeId>,
+    has_begun: bool,
+    /// Final events, and changes of the leader after the beginning.
+    heard: Vec<Event>,
+}
+
+impl Workload<Node> for Clients {
+    fn start(&mut self, cx: &mut WorkloadContext<'_, Node>) {
+        for (timer, ms) in (0..).zip([3_000, 3_500, 12_800]) {
+            cx.set_timer(Duration::from_millis(ms), timer);
+        }
+    }
+
+    fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, Node>) {
+        self.has_begun = true;
+        for node in cx.nodes() {
+            if timer == 1 {
+                let calls = Calls::new([&["INCR", "n"][..]]);
+                cx.request(node, Request { id: RequestId(1), calls, is_read: false });
+            } else if (timer == 0) == (Some(node) == self.leader) {
+                cx.slow_step(node, STEP);
+            }
+        }
+    }
+
+    fn on_event(&mut self, _: NodeId, event: Event, _: &mut WorkloadContext<'_, Node>) {
+        match event {
+            Event::Leader { leader } if !self.has_begun => self.leader = leader,
+            Event::Leader { .. } => self.heard.push(event),
+            _ => self.heard.extend(event.ends().map(|_| event)),
+        }
+    }
+
+    fn is_done(&self) -> bool {
+        true
+    }
+}
+
+#[test]
+fn a_step_of_ten_seconds_on_each_node_in_turn_fails_no_request() {
+    let ids = [0, 1, 2].map(NodeId);
+    let configs = ids.map(|id| NodeConfig::new(raft_core::Config::new(id, ids).unwrap()));
+    let settings = Settings { chaos_ns: 25_000_000_000, ..Settings::new(3) };
+    let (slow, mut clients) = (SlowSteps::new(Duration::from_secs(10)), Clients::default());
+    let outcome = slow.run(&settings, &configs, &mut clients, &mut (), Tape::seeded(1)).unwrap();
+    assert!(outcome.holds(), "{:?}", outcome.violation);
+    let heard = clients.heard;
+    assert!(
+        heard.len() == 3 && heard.iter().all(|it| matches!(it, Event::Done { .. })),
+        "{heard:?}"
+    );
+}
