@@ -21,7 +21,7 @@ const PASSED_ON_MAX: usize = (16 << 20) - 1_024;
 const PART_BYTES: usize = 4 << 20;
 /// The last reply is kept however long it is; those before it only if all have this size at most.
 const KEPT_BYTES_MAX: usize = 1 << 30;
-/// How long a reply waits for the node that has asked for it.
+/// How long a reply waits for the node that has asked for it, besides long steps of both nodes.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// How the error begins that stands for a reply too long for a link. The command was executed.
@@ -48,11 +48,11 @@ struct Kept {
 
 impl LongReplies {
     /// Forgets the replies that nobody fetches, whether the node still leads or not. `life`: the node begins.
-    pub(super) fn pass(&mut self, life: Option<Time>, now: Time) {
+    pub(super) fn pass(&mut self, life: Option<Time>, now: Time, step_limit: Duration) {
         self.life = life.unwrap_or(self.life);
         self.now = now;
         if !self.kept.is_empty() {
-            self.kept.retain(|kept| now < kept.asked + PATIENCE);
+            self.kept.retain(|kept| now < kept.asked + PATIENCE + 2 * step_limit);
         }
     }
 
@@ -209,9 +209,9 @@ mod tests {
     fn a_leader_forgets_replies_that_nobody_fetches() {
         let mut leader = LongReplies::default();
         let announced = leader.pass_on(reply(PASSED_ON_MAX + 1), 1, || 1);
-        leader.pass(None, Time::from_millis(9_999));
+        leader.pass(None, Time::from_millis(11_999), Duration::from_secs(1));
         assert_eq!(leader.kept.len(), 1);
-        leader.pass(None, Time::from_millis(10_000));
+        leader.pass(None, Time::from_millis(12_000), Duration::from_secs(1));
         assert_eq!(fetch(&mut leader, &announced), None);
         // They share their memory here.
         let long = reply(PASSED_ON_MAX + 1);

@@ -449,7 +449,8 @@ impl Process for Node {
             return;
         }
         let is_start = matches!(input, Input::Start);
-        self.routed.machine().long.borrow_mut().pass(is_start.then(|| cx.wall()), cx.now());
+        let life = is_start.then(|| cx.wall());
+        self.routed.machine().long.borrow_mut().pass(life, cx.now(), cx.step_limit());
         self.step_with_blocked(input, cx);
         self.statistics.collect(&self.routed.machine().machine, self.routed.raft().applied(), cx);
         if is_start || self.machine().members().count() > self.told {

@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 use transport::NodeId;
 
 use super::Warning;
+use super::pause::INSPECTION_MAX;
 use super::shared::Shared;
 use crate::{Member, Request};
 
@@ -87,8 +88,9 @@ impl Shared {
             self.addresses.in_vain.remove(&told.id);
             return;
         };
-        let links = self.runtime.status().map_or(Vec::new(), |status| status.links);
-        let link = links.iter().find(|link| link.peer == told.id);
+        // The next announcement finds a busy node free again.
+        let Ok(status) = self.runtime.status_within(INSPECTION_MAX) else { return };
+        let link = status.links.iter().find(|link| link.peer == told.id);
         let link = link.map(|link| (link.address, link.down.is_none()));
         let known = self.settings.members[at];
         let in_vain = self.addresses.in_vain.entry(told.id).or_default();

@@ -70,7 +70,10 @@ impl Front {
     pub(super) fn survey(&mut self, at: usize, call: &[&[u8]]) {
         if call[0].eq_ignore_ascii_case(b"INFO") {
             self.shared.rate.measure(self.shared.commands, Instant::now());
-            let blocked = self.connections.iter().flatten().filter(|it| is_blocked(it)).count();
+            // Without a pause, a held command only waits for a step of the node.
+            let counts =
+                |it: &&Connection| is_blocked(it) && (!it.is_held || self.shared.pause.is_some());
+            let blocked = self.connections.iter().flatten().filter(counts).count();
             let text = info::text(&self.shared, blocked, &call[1..]);
             return self.reply(at, |connection| connection.replies().bulk(text.as_bytes()));
         }
@@ -192,6 +195,10 @@ impl Front {
     /// Ends a pause.
     pub(super) fn resume(&mut self) {
         self.shared.pause = None;
+        self.retry_held();
+    }
+
+    pub(super) fn retry_held(&mut self) {
         let held = self.connections.iter().enumerate();
         let held = held.filter(|(_, it)| it.as_ref().is_some_and(|it| it.is_held));
         self.stirred.extend(held.map(|(place, _)| place));

@@ -44,7 +44,7 @@ pub(super) struct Connection {
     pub(super) is_known: bool,
     /// Its client has asked for a database that does not exist. No command reaches the keys until it asks for database 0.
     pub(super) is_astray: bool,
-    /// `CLIENT PAUSE` holds its next command.
+    /// Its next command is held: see `pause`.
     pub(super) is_held: bool,
     /// It has changed a subscription, and neither sends nor takes commands until the other nodes count that.
     pub(super) awaits_report: bool,

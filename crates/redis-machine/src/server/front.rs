@@ -136,7 +136,7 @@ impl Front {
             || self.shared.channels.reports.is_due();
         let early = is_retrying.then_some(EARLY_PAUSE);
         let due = self.shared.pause.map(|pause| pause.until).into_iter();
-        let due = due.chain(self.shared.next_announcement());
+        let due = due.chain(self.shared.next_announcement()).chain(self.shared.busy_until.get());
         let due = due.min().map(|due| due.saturating_duration_since(Instant::now()));
         early.into_iter().chain(due).min()
     }
@@ -147,6 +147,9 @@ impl Front {
         self.shared.announce(now);
         if self.shared.pause.is_some_and(|pause| pause.until <= now) {
             self.resume();
+        }
+        if self.shared.busy_until.get_mut().take_if(|until| *until <= now).is_some() {
+            self.retry_held();
         }
         self.send_unsent();
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant, SystemTime};
 
-use runtime::{LinkStatus, Runtime, Status, Tls};
+use runtime::{LinkStatus, Runtime, Status, Tls, Unavailable};
 use transport::NodeId;
 
 use super::Mailbox;
@@ -18,6 +18,8 @@ use crate::node::Totals;
 const PAUSE: Duration = Duration::from_millis(50);
 /// A slow reader delays the next one by so much at most.
 const PATIENCE: Duration = Duration::from_secs(1);
+/// How long a request waits for a node that is in a long step.
+const STEP_WAIT_MAX: Duration = Duration::from_millis(200);
 const REQUEST_BYTES_MAX: usize = 4_096;
 
 /// Answers one request after the other until the server ends.
@@ -27,11 +29,12 @@ pub(super) fn serve(
     mailbox: &Arc<Mailbox>,
     tls: Option<&Tls>,
 ) {
+    let mut view = None;
     while !mailbox.is_closed.load(Ordering::SeqCst) {
         match listener.accept() {
             Ok((stream, _)) => {
                 // A reader that goes away has no use for an error.
-                let _ = answer(&stream, runtime, &mailbox.counts, tls);
+                let _ = answer(&stream, runtime, &mailbox.counts, tls, &mut view);
             }
             Err(error) if error.kind() == ErrorKind::Interrupted => {}
             Err(_) => std::thread::sleep(PAUSE),
@@ -44,6 +47,7 @@ fn answer(
     runtime: &Runtime<Node>,
     counts: &Counts,
     tls: Option<&Tls>,
+    view: &mut Option<View>,
 ) -> io::Result<()> {
     let begin = Instant::now();
     stream.set_nonblocking(false)?;
@@ -64,8 +68,8 @@ fn answer(
     let path = line.split_whitespace().nth(1).unwrap_or_default();
     let (status, body) = match path {
         "/health" => health(runtime),
-        "/metrics" => match metrics(runtime, counts, tls) {
-            Some(text) => ("200 OK", text),
+        "/metrics" => match refresh(view, runtime) {
+            Some(view) => ("200 OK", metrics(view, counts, tls)),
             None => ("503 Service Unavailable", String::new()),
         },
         _ => ("404 Not Found", "try /health or /metrics\n".to_owned()),
@@ -78,14 +82,17 @@ fn answer(
     )
 }
 
-/// A node is healthy while it knows a leader and its disk has room.
+/// A node is healthy while it knows a leader and its disk has room, and during a step within the limit.
 fn health(runtime: &Runtime<Node>) -> (&'static str, String) {
-    let has_leader = runtime.inspect(|node| node.raft().leader().is_some());
+    let has_leader = runtime.inspect_within(STEP_WAIT_MAX, |node| node.raft().leader().is_some());
     let reason = match has_leader {
-        None => "the node has ended",
-        Some(false) => "no leader is known",
-        Some(true) if runtime.is_disk_full() => "the disk is full",
-        Some(true) => return ("200 OK", "{\"health\":\"true\"}\n".to_owned()),
+        Ok(true) | Err(Unavailable::Busy) if runtime.is_disk_full() => "the disk is full",
+        Ok(true) | Err(Unavailable::Busy) => {
+            return ("200 OK", "{\"health\":\"true\"}\n".to_owned());
+        }
+        Ok(false) => "no leader is known",
+        Err(Unavailable::Stuck) => "a step exceeds the limit",
+        Err(_) => "the node has ended",
     };
     let body = format!("{{\"health\":\"false\",\"reason\":\"{reason}\"}}\n");
     ("503 Service Unavailable", body)
@@ -123,16 +130,43 @@ impl Page {
     }
 }
 
-fn metrics(runtime: &Runtime<Node>, counts: &Counts, tls: Option<&Tls>) -> Option<String> {
-    let (raft, own, open, keys, weight, totals) = runtime.inspect(|node| {
-        let (raft, machine) = (node.raft(), node.machine());
-        let own = raft.config().id();
-        let totals = node.totals().clone();
-        (raft.status(), own, node.open_len(), machine.keys_len(), machine.weight_bytes(), totals)
-    })?;
-    let status = runtime.status()?;
+/// What `/metrics` needs of the node.
+struct View {
+    raft: raft_core::Status,
+    own: NodeId,
+    open: usize,
+    keys: usize,
+    weight: usize,
+    totals: Totals,
+    status: Status,
+}
+
+/// Looks at the node again. During a long step the previous view stands, if there is one.
+fn refresh<'a>(view: &'a mut Option<View>, runtime: &Runtime<Node>) -> Option<&'a View> {
+    let timeout = if view.is_some() { STEP_WAIT_MAX } else { PATIENCE };
+    let new = runtime.status_within(timeout).and_then(|status| {
+        runtime.inspect_within(timeout, |node| View {
+            raft: node.raft().status(),
+            own: node.raft().config().id(),
+            open: node.open_len(),
+            keys: node.machine().keys_len(),
+            weight: node.machine().weight_bytes(),
+            totals: node.totals().clone(),
+            status,
+        })
+    });
+    match new {
+        Ok(new) => *view = Some(new),
+        Err(Unavailable::Busy) => {}
+        Err(_) => *view = None,
+    }
+    view.as_ref()
+}
+
+fn metrics(view: &View, counts: &Counts, tls: Option<&Tls>) -> String {
+    let &View { ref raft, own, open, keys, weight, ref totals, ref status } = view;
     let mut page = Page::default();
-    node(&mut page, &raft, own);
+    node(&mut page, raft, own);
     let help = "Changes of the leader that this node has seen since its start.";
     let changes = counts.leader_changes() as f64;
     page.add("etcd_server_leader_changes_seen_total", "counter", help, changes);
@@ -158,10 +192,10 @@ fn metrics(runtime: &Runtime<Node>, counts: &Counts, tls: Option<&Tls>) -> Optio
         let help = "Time until the certificate of this node ends. A day has 86400 seconds.";
         page.add("concord_certificate_remaining_seconds", "gauge", help, left.floor());
     }
-    commands(&mut page, &totals);
-    links(&mut page, &status);
-    log(&mut page, &status);
-    Some(page.0)
+    commands(&mut page, totals);
+    links(&mut page, status);
+    log(&mut page, status);
+    page.0
 }
 
 fn node(page: &mut Page, raft: &raft_core::Status, own: NodeId) {

@@ -3,7 +3,7 @@
 //! Every node executes every script, so it shows the calls of all scripts of the cluster.
 
 use std::fmt::Write;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use super::connection::{Connection, Stage};
 use super::front::Front;
@@ -72,7 +72,8 @@ impl Shared {
     pub(super) fn trace_scripts(&mut self) {
         let is_wanted = !self.monitor.clients.is_empty();
         if std::mem::replace(&mut self.monitor.is_tracing, is_wanted) != is_wanted {
-            self.runtime.inspect(move |node| node.monitor(is_wanted));
+            let timeout = if is_wanted { Duration::MAX } else { Duration::ZERO };
+            let _ = self.runtime.inspect_within(timeout, move |node| node.monitor(is_wanted));
         }
     }
 }

@@ -1,16 +1,33 @@
-//! `CLIENT PAUSE`: which commands wait until a pause ends.
+//! Held commands: those that wait for the end of `CLIENT PAUSE`, or of a long step of the node.
 //!
 //! As in Redis, `PAUSE WRITE` holds the commands that may change data or publish a message, and an `EXEC` that contains one.
 //! A malformed command gets its error at once in any pause.
+//!
+//! A command that inspects the node, such as `INFO`, is held while the node is busy. Otherwise it would block the thread of all
+//! connections, and with it the `PING` of a liveness probe.
+
+use std::time::{Duration, Instant};
+
+use runtime::Unavailable;
 
 use super::connection::Connection;
 use super::shared::Shared;
 use super::subcommands;
 use crate::{Access, CallsBuilder, find_command};
 
+/// How long the thread of the connections waits for the node, and when it tries again.
+pub(super) const INSPECTION_MAX: Duration = Duration::from_millis(20);
+const RETRY_INTERVAL: Duration = Duration::from_millis(80);
+
+const INSPECTING: [&[u8]; 6] = [b"BACKUP", b"CONFIG", b"INFO", b"MEMORY", b"MONITOR", b"SENTINEL"];
+
 impl Shared {
-    /// Whether a pause holds this command of a connection.
+    /// Whether this command of a connection is held.
     pub(super) fn is_paused(&self, call: &[&[u8]], connection: &Connection) -> bool {
+        let is_named = |name: &&[u8]| INSPECTING.iter().any(|it| it.eq_ignore_ascii_case(name));
+        if call.first().is_some_and(is_named) && connection.is_known && self.is_node_busy() {
+            return true;
+        }
         let Some(pause) = &self.pause else {
             return false;
         };
@@ -28,6 +45,16 @@ impl Shared {
             }
             _ => self.may_write(call),
         }
+    }
+
+    fn is_node_busy(&self) -> bool {
+        if self.busy_until.get().is_none()
+            && let Err(Unavailable::Busy | Unavailable::Stuck) =
+                self.runtime.inspect_within(INSPECTION_MAX, |_| ())
+        {
+            self.busy_until.set(Some(Instant::now() + RETRY_INTERVAL));
+        }
+        self.busy_until.get().is_some()
     }
 
     fn may_write(&self, call: &[&[u8]]) -> bool {

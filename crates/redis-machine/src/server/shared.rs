@@ -1,5 +1,6 @@
 //! The context of commands besides their connection: the node, the settings, and what clients share.
 
+use std::cell::Cell;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -61,6 +62,8 @@ pub(super) struct Shared {
     /// What the node collects for subscribers: messages, and events of keys.
     interest: (bool, bool),
     pub(super) pause: Option<Pause>,
+    /// The node was found in a long step: when to look again.
+    pub(super) busy_until: Cell<Option<Instant>>,
     pub(super) monitor: Monitor,
     /// The members out of reach, for errors, and since when this is known.
     missing: Option<(Instant, String)>,
@@ -105,6 +108,7 @@ impl Shared {
             silence: Silence::default(),
             interest: (false, false),
             pause: None,
+            busy_until: Cell::new(None),
             monitor: Monitor::default(),
             missing: None,
             clients_warned: None,
@@ -127,8 +131,13 @@ impl Shared {
     pub(super) fn tell_interest(&mut self) {
         let interest = self.channels.interest();
         if self.interest != interest {
+            // Only a new subscriber must wait for the node.
+            let is_wider = interest.0 && !self.interest.0 || interest.1 && !self.interest.1;
+            let timeout = if is_wider { Duration::MAX } else { Duration::ZERO };
             self.interest = interest;
-            self.runtime.inspect(move |node| node.listen(interest.0, interest.1));
+            let _ = self
+                .runtime
+                .inspect_within(timeout, move |node| node.listen(interest.0, interest.1));
         }
     }
 

@@ -159,3 +159,25 @@ fn keys_leave_when_memory_is_full() {
     }
     assert!(refused);
 }
+
+#[test]
+fn probes_are_answered_during_a_long_step() {
+    let served = serve(None, 10);
+    served.wait_for_rules();
+    let listener = super::listen();
+    let address = listener.local_addr().unwrap();
+    served.server.observe(listener).unwrap();
+    super::eventually("metrics", || super::get(address, "/metrics").contains("concord_keys 0"));
+    // The node's thread is blocked until `end` is dropped.
+    let (end, ended) = std::sync::mpsc::channel::<()>();
+    let _ =
+        served.server.runtime().inspect_within(std::time::Duration::ZERO, move |_| ended.recv());
+    let mut observer = served.connect();
+    std::io::Write::write_all(&mut observer, b"PING\r\nINFO cluster\r\n").unwrap();
+    super::cluster::read(&mut observer, "+PONG\r\n");
+    served.talk(b"PING\r\n", "+PONG\r\n");
+    assert!(super::get(address, "/health").starts_with("HTTP/1.1 200"));
+    assert!(super::get(address, "/metrics").contains("concord_keys 0"));
+    drop(end);
+    super::cluster::read(&mut observer, "$30\r\n# Cluster");
+}
