@@ -75,7 +75,7 @@ fn events_of_keys_are_messages() {
     );
     read_events(
         &mut client,
-        "set k, set k, expire k, rpush l, rpop l, lpush l, lpop l, del l, del k, set e, expire e, expired e",
+        "set k, set k, expire k, rpush l, lpush l, rpop l, lpop l, del l, del k, set e, expire e, expired e",
     );
 }
 
