@@ -13,6 +13,7 @@ pub(crate) const PARALLEL: Tool = Tool("parallel", "GNU parallel");
 pub(crate) const PYTHON: Tool = Tool("python3", "Python 3");
 pub(crate) const REDIS_BENCHMARK: Tool = Tool("redis-benchmark", "redis-benchmark ");
 pub(crate) const REDIS_CLI: Tool = Tool("redis-cli", "redis-cli ");
+pub(crate) const REDIS_SERVER: Tool = Tool("redis-server", "Redis server v=7.0.");
 pub(crate) const SYSTEMD_ANALYZE: Tool = Tool("systemd-analyze", "systemd ");
 
 impl Tool {
