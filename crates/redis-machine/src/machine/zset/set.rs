@@ -139,8 +139,8 @@ impl SortedSet {
         }
         for (member, _) in self.by_score.iter_from(ranks.start).take(ranks.len()).map(split) {
             meter.element(CHANGE, member)?;
-            if let Some(index) = &mut self.by_member {
-                index.remove(member);
+            if let Some(by_member) = &mut self.by_member {
+                by_member.remove(member);
             }
         }
         self.by_score.remove_range(ranks.start, ranks.end);
