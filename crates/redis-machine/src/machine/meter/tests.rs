@@ -142,8 +142,8 @@ fn memory_is_charged_before_it_is_taken() {
 
 #[test]
 fn a_slow_pattern_stops_when_the_budget_ends() {
-    let line = format!("SSCAN long-set 0 MATCH *{}x", "7".repeat(1_000));
-    assert!((10_000..11_000).contains(&LARGE.run(&line, 10_000).steps));
+    let line = format!("SSCAN long-set 0 MATCH *{}x", "7".repeat(200));
+    assert!((10_000..11_000).contains(&SMALL.run(&line, 10_000).steps));
 }
 
 /// One machine keeps its history and has subscribers. The other one starts from a snapshot again and again.
