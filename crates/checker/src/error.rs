@@ -114,6 +114,22 @@ pub enum Error {
         /// Line of the invocation.
         opened_line: u64,
     },
+    /// The answer of a transaction has more or fewer steps than its call. It is a [`Error::PairDiffers`] unless the reader is
+    /// [`counting_steps`](crate::RecordedReader::counting_steps).
+    #[error(
+        "line {line}: the call in line {opened_line} has {called} step{}, and this answer has {answered}",
+        if *called == 1 { "" } else { "s" }
+    )]
+    StepsDiffer {
+        /// Line of the completion.
+        line: u64,
+        /// Line of the invocation.
+        opened_line: u64,
+        /// The number of steps of the invocation.
+        called: usize,
+        /// The number of steps of the completion.
+        answered: usize,
+    },
     /// The times of the events fall, so the file was put together from several logs, and an event without a time has no
     /// place among the others.
     #[error(

@@ -19,8 +19,8 @@ pub use objects::{
 
 mod history;
 pub use history::{
-    Event, EventKind, Function, History, KeyPlace, Lines, Operations, OperationsBuilder, Recorder,
-    Refused,
+    Event, EventKind, Function, History, KeyPlace, Lines, Operations, OperationsBuilder, Outcomes,
+    Recorder, Refused,
 };
 
 mod model;
@@ -45,7 +45,7 @@ mod staleness;
 pub use staleness::{STALENESS_STEPS_MAX, StaleEvidence, Staleness, staleness, verify_staleness};
 
 mod visibility;
-pub use visibility::{Element, ElementFate, Visibility, visibility};
+pub use visibility::{Element, ElementFate, Visibility, visibility, visibility_with_final_reads};
 
 mod workload;
 pub use workload::{Fault, Faults, Workload};
@@ -69,8 +69,8 @@ pub use online::{Online, Standing};
 
 mod map;
 pub use map::{
-    MapRow, ModelMap, PROBE_QUESTIONS, Proof, Source, check_all, check_all_beside,
-    check_all_of_object, check_all_transactions,
+    MapRow, ModelMap, PROBE_QUESTIONS, Proof, Source, Timeout, check_all, check_all_beside,
+    check_all_of_object, check_all_transactions, check_all_transactions_within, check_all_within,
 };
 
 mod object;

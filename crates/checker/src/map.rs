@@ -4,8 +4,11 @@
 //! The models imply one another ([`Consistency::weaker`]). So a model that holds settles all weaker ones, and a
 //! violated one settles all stronger ones. The strongest is checked first, so a correct system takes one check. The
 //! remaining models are checked in an order that places expensive searches after the polynomial checks that could
-//! refute them. Each check first gets [`PROBE_QUESTIONS`] calls of `keep_going`. A model that is still undecided after
-//! all others is checked again without that bound.
+//! refute them. Staleness and convergence, which are cheap, precede them all.
+//!
+//! The checks run in rounds. In the first, each gets [`PROBE_QUESTIONS`] calls of `keep_going` and a small share of the time,
+//! so the cheap questions are answered first. In the second, the undecided ones share the remaining time equally. In the
+//! third, they share what the others did not use.
 //!
 //! # Exceptions to the implications
 //! Linearizability and strict serializability depend on time, the other models on the order of each session. If a
@@ -13,8 +16,12 @@
 //! the order of their calls. Then these two imply nothing, and each model is checked by itself.
 
 mod show;
+mod timeout;
 
 use alloc::{boxed::Box, collections::BTreeMap, vec::Vec};
+
+pub use timeout::Timeout;
+use timeout::Undivided;
 
 use crate::order::Arrange;
 use crate::{
@@ -28,11 +35,14 @@ use crate::{
 /// The calls of `keep_going` that each check may make at first; see [`check_all`].
 pub const PROBE_QUESTIONS: u64 = 20_000;
 
+/// A share of the first round is this much smaller than an equal share.
+const PROBE_DIVISOR: usize = 8;
+
 /// Every model that applies to a history, with its result. Its display form is a table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct ModelMap {
-    /// A row for each model, in the order of [`Consistency::ALL`].
+    /// A row for each model, in the order of [`Consistency::ALL`]. A real-time form precedes the form with sessions.
     pub rows: Vec<MapRow>,
     /// The staleness of the reads of each key; `None` for transactions.
     pub staleness: Option<Judgement<Vec<Staleness>>>,
@@ -87,12 +97,13 @@ impl ModelMap {
     }
 
     /// The strongest models that the history was shown to keep: those that hold and that no other holding model
-    /// implies. There are several if they do not imply each other, and none when no model holds.
+    /// implies. There are several if they do not imply each other, and none when no model holds. The
+    /// [`Consistency::REAL_TIME_FORMS`] do not take part.
     #[must_use]
     pub fn strongest(&self) -> Vec<Consistency> {
         let holding = || {
             let rows = self.rows.iter().filter(|row| row.judgement.holds());
-            rows.map(|row| row.level)
+            rows.map(|row| row.level).filter(|level| !Consistency::REAL_TIME_FORMS.contains(level))
         };
         let is_implied = |level: Consistency| holding().any(|it| it != level && it.implies(level));
         holding().filter(|level| !is_implied(*level)).collect()
@@ -177,15 +188,28 @@ pub fn check_all_transactions(
     limits: &Limits,
     keep_going: &mut dyn FnMut() -> bool,
 ) -> ModelMap {
+    check_all_transactions_within(history, &[], limits, &mut Undivided::new(keep_going))
+}
+
+/// [`check_all_transactions`] with a share of the timeout for each level, and with rows for the levels in `more`, such as the
+/// [`Consistency::REAL_TIME_FORMS`]. [`Timeout`] has an example.
+pub fn check_all_transactions_within(
+    history: &Transactions,
+    more: &[Consistency],
+    limits: &Limits,
+    timeout: &mut dyn Timeout,
+) -> ModelMap {
     let headers = history.headers().iter();
     let moments = headers.filter(|it| it.ending != Ending::Aborted).map(|it| {
         let end = (it.ending == Ending::Committed).then_some(it.end_position);
         (history.process(it.session), it.call.position, end)
     });
-    let levels = Consistency::ALL.into_iter().filter(|it| it.is_transactional());
+    let is_asked = |it: &Consistency| Consistency::ALL.contains(it) || more.contains(it);
+    let levels = Consistency::every().filter(|it| it.is_transactional() && is_asked(it));
     let order: Vec<Consistency> = levels.collect();
     let mut survey = Survey::new(&order, is_apart(moments));
-    survey.run(keep_going, &mut |level, keep_going| {
+    // One share remains for the names of the anomalies.
+    survey.run(timeout, 1, &mut |level, keep_going| {
         transactions::check(history, level, limits, keep_going).map(Proof::Order)
     });
     let rows = survey.rows();
@@ -194,7 +218,10 @@ pub fn check_all_transactions(
         rows,
         staleness: None,
         convergence: None,
-        named: (!is_clean).then(|| transactions::anomalies(history, limits, keep_going)),
+        named: (!is_clean).then(|| {
+            timeout.share(1);
+            transactions::anomalies(history, limits, &mut || timeout.keep_going())
+        }),
     }
 }
 
@@ -222,13 +249,42 @@ pub fn check_all_beside<M: Model>(
     limits: &Limits,
     keep_going: &mut dyn FnMut() -> bool,
 ) -> ModelMap {
+    check_all_within(model, history, flat, limits, &mut Undivided::new(keep_going))
+}
+
+/// [`check_all_beside`] with a share of the timeout for each model. [`Timeout`] has an example.
+pub fn check_all_within<M: Model>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    flat: Result<Transactions, NotCheckable>,
+    limits: &Limits,
+    timeout: &mut dyn Timeout,
+) -> ModelMap {
     let moments = history.iter().filter_map(|it| match it.completion {
         Completion::Fail { .. } => None,
         Completion::Info { .. } => Some((it.process, it.call.position, None)),
         Completion::Ok { .. } => Some((it.process, it.call.position, Some(it.return_position()))),
     });
     let mut survey = Survey::new(&ASKED, is_apart(moments));
-    survey.run(keep_going, &mut |level, keep_going| match level {
+    let mut stale = Judgement::Unknown(UnknownReason::Interrupted);
+    let mut converged = Judgement::Unknown(UnknownReason::Interrupted);
+    // Checks those of the two that are undecided, each with one of `parts`, and returns how many still are.
+    let mut beside = |timeout: &mut dyn Timeout, parts: usize| {
+        let flat = flat.as_ref().map_err(NotCheckable::clone);
+        if is_interrupted(&stale) {
+            timeout.share(parts);
+            let check = |flat| staleness(flat, limits, &mut || timeout.keep_going());
+            stale = flat.clone().map_or_else(Judgement::NotCheckable, check);
+        }
+        if is_interrupted(&converged) {
+            timeout.share(parts.saturating_sub(1));
+            let check = |flat| convergence(flat, None, limits, &mut || timeout.keep_going());
+            converged = flat.map_or_else(Judgement::NotCheckable, check);
+        }
+        usize::from(is_interrupted(&stale)).saturating_add(is_interrupted(&converged).into())
+    };
+    let undecided = beside(timeout, ASKED.len().saturating_add(2));
+    survey.run(timeout, undecided, &mut |level, keep_going| match level {
         Consistency::Linearizable => linearizable(model, history, limits, keep_going),
         Consistency::Sequential => {
             check_sequential(model, history, limits, keep_going).map(Proof::Order)
@@ -238,20 +294,17 @@ pub fn check_all_beside<M: Model>(
             Err(reason) => Judgement::NotCheckable(reason.clone()),
         },
     });
-    let (staleness, convergence) = match &flat {
-        Ok(flat) => {
-            (staleness(flat, limits, keep_going), convergence(flat, None, limits, keep_going))
-        }
-        Err(reason) => {
-            (Judgement::NotCheckable(reason.clone()), Judgement::NotCheckable(reason.clone()))
-        }
-    };
+    beside(timeout, undecided);
     ModelMap {
         rows: survey.rows(),
-        staleness: Some(staleness),
-        convergence: Some(convergence),
+        staleness: Some(stale),
+        convergence: Some(converged),
         named: None,
     }
+}
+
+const fn is_interrupted<W>(judgement: &Judgement<W>) -> bool {
+    matches!(judgement, Judgement::Unknown(UnknownReason::Interrupted))
 }
 
 const LINEARIZABLE: Rule = Rule {
@@ -322,29 +375,23 @@ impl Survey {
         Self { rows: order.iter().map(|level| (*level, None)).collect(), is_apart }
     }
 
-    fn run(&mut self, keep_going: &mut dyn FnMut() -> bool, check: &mut Check<'_>) {
-        let mut is_stopped = false;
-        for questions_max in [PROBE_QUESTIONS, u64::MAX] {
+    /// Checks the rows in rounds. `reserved` shares of the time are left for the caller.
+    fn run(&mut self, timeout: &mut dyn Timeout, reserved: usize, check: &mut Check<'_>) {
+        let rounds = [(PROBE_QUESTIONS, PROBE_DIVISOR), (u64::MAX, 1), (u64::MAX, 1)];
+        for (questions_max, divisor) in rounds {
             for place in 0..self.rows.len() {
                 let Some((level, _)) = self.rows.get(place).filter(|it| it.1.is_none()) else {
                     continue;
                 };
                 let level = *level;
-                let mut questions_left = questions_max;
-                let mut probe = || {
-                    if is_stopped || questions_left == 0 {
-                        return false;
-                    }
-                    questions_left = questions_left.saturating_sub(1);
-                    is_stopped = !keep_going();
-                    !is_stopped
-                };
-                let judgement = check(level, &mut probe);
-                let is_cut = judgement == Judgement::Unknown(UnknownReason::Interrupted);
-                if is_cut && !is_stopped && questions_left == 0 {
-                    continue;
+                let waiting = self.rows.iter().skip(place).filter(|it| it.1.is_none()).count();
+                timeout.share(waiting.saturating_add(reserved).saturating_mul(divisor));
+                let mut questions = 0..questions_max;
+                let judgement =
+                    check(level, &mut || questions.next().is_some() && timeout.keep_going());
+                if !is_interrupted(&judgement) {
+                    self.settle(place, level, judgement);
                 }
-                self.settle(place, level, judgement);
             }
         }
     }
@@ -353,8 +400,7 @@ impl Survey {
     fn settle(&mut self, place: usize, level: Consistency, judgement: Judgement<Proof>) {
         let is_apart = self.is_apart;
         let implies = |stronger: Consistency, weaker: Consistency| {
-            let looks_at_time =
-                matches!(stronger, Consistency::Linearizable | Consistency::StrictSerializable);
+            let looks_at_time = stronger.keeps_real_time();
             (is_apart || !looks_at_time) && stronger != weaker && stronger.implies(weaker)
         };
         for (other, row) in &mut self.rows {
@@ -387,7 +433,13 @@ impl Survey {
                 MapRow { level, judgement, source }
             })
             .collect();
-        rows.arrange_by_key(|row| Consistency::ALL.iter().position(|level| *level == row.level));
+        rows.arrange_by_key(|row| match row.level {
+            Consistency::StrongSnapshotIsolation => {
+                (Consistency::StrongSessionSnapshotIsolation, false)
+            }
+            Consistency::StrongReadCommitted => (Consistency::StrongSessionReadCommitted, false),
+            level => (level, true),
+        });
         rows
     }
 }

@@ -13,8 +13,8 @@ pub use keys::HistoryKeys;
 use crate::{
     Bank, CasRegister, Checked, Counter, Error, FifoQueue, Judgement, KeyValue, Keys, Limits,
     ModelMap, MultiRegister, Mutex, Notation, Operation, OperationId, OwnedMutex, PriorityQueue,
-    Register, Set, Stack, UniqueIds, UnorderedQueue, Value, Verdict, check_all_beside,
-    check_linearizable, check_sequential,
+    Register, Set, Stack, Timeout, UniqueIds, UnorderedQueue, Value, Verdict, check_all_beside,
+    check_all_within, check_linearizable, check_sequential,
 };
 
 /// Its methods are the functions of the same names for this one type. They are compiled in this crate, where the
@@ -123,6 +123,16 @@ impl Object {
     ) -> ModelMap {
         let flat = self.reads_and_writes(history);
         check_all_beside(self, history, flat, limits, keep_going)
+    }
+
+    /// [`Object::check_all`] with a share of the timeout for each model. [`Timeout`] has an example.
+    pub fn check_all_within(
+        &self,
+        history: &[Operation<ObjectInput, ObjectOutput>],
+        limits: &Limits,
+        timeout: &mut dyn Timeout,
+    ) -> ModelMap {
+        check_all_within(self, history, self.reads_and_writes(history), limits, timeout)
     }
 }
 

@@ -8,6 +8,7 @@
 //! return. The bar of an operation that may take effect later, or never, fades out. The operations of the evidence are
 //! marked with letters.
 
+mod argument;
 mod convergence;
 mod cycle;
 mod data;
@@ -15,6 +16,8 @@ mod diagram;
 mod html;
 mod misread;
 mod object;
+mod staleness;
+mod steps;
 mod text;
 mod transactions;
 mod visibility;
@@ -242,7 +245,7 @@ impl Report {
         self.section("The order", [sentence], lines);
         self.orders.push(Order {
             label: String::new(),
-            is_timed: level == Consistency::StrictSerializable,
+            is_timed: level.is_transactional() && level.keeps_real_time(),
             ids: ids.to_vec(),
         });
     }

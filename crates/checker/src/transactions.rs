@@ -21,4 +21,5 @@ pub use check::check;
 pub use generate::{Plan, Planted, generate};
 pub use history::{Builder, Ending, MicroOperation, Transaction, Transactions};
 pub(crate) use history::{Header, Micro, MicroKind};
+pub(crate) use rules::{INTERNAL, NON_REPEATABLE};
 pub use verify::verify;

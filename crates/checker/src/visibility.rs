@@ -9,6 +9,9 @@
 //! - it is **lost** if a read without it was called after it was known, and none with it later;
 //! - otherwise no read tells, and it is **unread**.
 //!
+//! A *final* read is taken after the replicas had time to converge. An element is also lost if a final read lacks it although
+//! its add had returned before that read was called, whatever later reads of other replicas contain.
+//!
 //! A read of an element that no operation tried to add convicts too, and so does a read that has an element twice.
 //!
 //! Method. The reads are visited from the last call to the first. The first visit with an element gives the last read
@@ -17,7 +20,7 @@
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
-use crate::order::Arrange;
+use crate::order::{Arrange, set_of};
 use crate::{
     Completion, Moment, NotCheckable, Operation, OperationId, SetCall, SetInput, SetOutput, Value,
     intern::Interner,
@@ -61,7 +64,7 @@ pub enum ElementFate {
     },
     /// It was known, and the last reads do not contain it.
     Lost {
-        /// The last read without it.
+        /// The last final read without it, or else the last read without it.
         missed_by: OperationId,
     },
     /// No read was called after it was known.
@@ -131,6 +134,34 @@ impl Visibility {
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 pub fn visibility(history: &[Operation<SetInput, SetOutput>]) -> Result<Visibility, NotCheckable> {
+    visibility_with_final_reads(history, &[])
+}
+
+/// [`visibility`] of a history with final reads, such as its [`final_operations`](crate::History::final_operations). Each of
+/// them must contain every element that was acknowledged before its call.
+///
+/// # Errors
+/// As [`visibility`].
+///
+/// ```
+/// use checker::{OperationId, ProcessId, Recorder, SetInput, SetOutput, visibility_with_final_reads};
+///
+/// let mut recorder = Recorder::new();
+/// let add = recorder.invoke(ProcessId(0), SetInput::add(7), 0)?;
+/// recorder.ok(add, SetOutput::Done, 0)?;
+/// for (process, seen) in [(1, vec![]), (0, vec![7.into()])] {
+///     let read = recorder.invoke(ProcessId(process), SetInput::read(), 0)?;
+///     recorder.ok(read, SetOutput::Values(seen), 0)?;
+/// }
+/// let found = visibility_with_final_reads(recorder.operations(), &[OperationId(1), OperationId(2)])?;
+/// assert_eq!(found.holds(), Some(false)); // the replica of process 1 never received it
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+pub fn visibility_with_final_reads(
+    history: &[Operation<SetInput, SetOutput>],
+    final_reads: &[OperationId],
+) -> Result<Visibility, NotCheckable> {
+    let final_reads = set_of(final_reads.iter().copied());
     let mut keys: BTreeMap<&Option<Value>, Timelines<'_>> = BTreeMap::new();
     let mut reads = Vec::new();
     for (place, operation) in history.iter().enumerate() {
@@ -145,7 +176,7 @@ pub fn visibility(history: &[Operation<SetInput, SetOutput>]) -> Result<Visibili
                     && let SetOutput::Values(values) = output
                 {
                     let (call, end) = (operation.call, *at);
-                    let read = Read { id, call, end, values };
+                    let read = Read { id, call, end, values, is_final: final_reads.contains(&id) };
                     reads.push((&operation.input.key, read));
                 }
             }
@@ -177,6 +208,7 @@ struct Read<'a> {
     call: Moment,
     end: Moment,
     values: &'a [Value],
+    is_final: bool,
 }
 
 /// The elements of one set.
@@ -185,12 +217,18 @@ struct Timelines<'a> {
     elements: Vec<Timeline>,
     /// The elements that every read so far contained.
     never_missed: Option<Vec<u32>>,
+    /// The elements that every final read so far had to contain, and did.
+    owed: Option<Vec<u32>>,
     reads_count: u32,
 }
 
 struct Timeline {
     add: OperationId,
     known: Option<Moment>,
+    /// The first return of an add of it.
+    acknowledged: Option<u64>,
+    /// The last final read that had to contain it, and did not.
+    missed_finally: Option<OperationId>,
     /// The call of the last read that contains it.
     seen: Option<u64>,
     /// The last read without it, and its call.
@@ -201,7 +239,13 @@ struct Timeline {
 
 impl Default for Timelines<'_> {
     fn default() -> Self {
-        Self { numbers: Interner::new(), elements: Vec::new(), never_missed: None, reads_count: 0 }
+        Self {
+            numbers: Interner::new(),
+            elements: Vec::new(),
+            never_missed: None,
+            owed: None,
+            reads_count: 0,
+        }
     }
 }
 
@@ -214,12 +258,21 @@ impl<'a> Timelines<'a> {
     ) {
         let number = self.numbers.intern_bounded(value) as usize;
         if number == self.elements.len() {
-            self.elements.push(Timeline { add, known: None, seen: None, missed: None, read: 0 });
+            self.elements.push(Timeline {
+                add,
+                known: None,
+                acknowledged: None,
+                missed_finally: None,
+                seen: None,
+                missed: None,
+                read: 0,
+            });
         }
         if let (Completion::Ok { at, .. }, Some(element)) =
             (&operation.completion, self.elements.get_mut(number))
         {
             element.is_known(*at);
+            element.acknowledged = Some(at.position.min(element.acknowledged.unwrap_or(u64::MAX)));
         }
     }
 
@@ -251,7 +304,27 @@ impl<'a> Timelines<'a> {
             })
         });
         self.never_missed = Some(left);
+        if read.is_final {
+            self.read_finally(read);
+        }
         stranger
+    }
+
+    /// Finds the acknowledged elements that the last visited read lacks. An element that was acknowledged too late for this
+    /// read is too late for the remaining ones.
+    fn read_finally(&mut self, read: &Read<'a>) {
+        let all = 0..self.elements.len() as u32;
+        let mut owed = self.owed.take().unwrap_or_else(|| all.collect());
+        owed.retain(|number| {
+            let element = self.elements.get_mut(*number as usize);
+            let is_owed =
+                |it: &&mut Timeline| it.acknowledged.is_some_and(|at| at < read.call.position);
+            element.filter(is_owed).is_some_and(|element| {
+                element.missed_finally = (element.read != self.reads_count).then_some(read.id);
+                element.missed_finally.is_none()
+            })
+        });
+        self.owed = Some(owed);
     }
 
     fn finish(self) -> impl Iterator<Item = Element> {
@@ -273,6 +346,9 @@ impl Timeline {
     }
 
     fn fate(&self) -> ElementFate {
+        if let Some(missed_by) = self.missed_finally {
+            return ElementFate::Lost { missed_by };
+        }
         let Some(known) = self.known else {
             return ElementFate::Unread;
         };

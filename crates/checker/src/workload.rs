@@ -55,6 +55,8 @@ pub enum Workload {
 pub struct Faults {
     /// The number of answers that the rules could judge.
     pub judged: usize,
+    /// The number of possible faults that an operation without a recorded result may explain.
+    pub undecided: usize,
     /// The number of faults by name, as the tool calls them.
     pub counts: BTreeMap<&'static str, usize>,
     /// The first faults of each name.
@@ -99,23 +101,25 @@ impl Workload {
         let mut found = Faults::default();
         match self {
             Self::Echo => echo::check(&operations, &mut found),
-            Self::PnCounter => counter::last_reads(&operations, &mut found),
+            Self::PnCounter => {
+                counter::last_reads(&operations, &history.final_operations(), &mut found)
+            }
             Self::CounterBounds => counter::bounds(&operations, &mut found),
             Self::CausalReverse => causal_reverse::check(&operations, &mut found),
-            Self::Kafka => kafka::check(&operations, &mut found),
+            Self::Kafka => kafka::check(&operations, &history.unrecorded_operations(), &mut found),
         }
         Ok(found)
     }
 }
 
 impl Faults {
-    /// Whether there is no fault; `None` if no answer could be judged.
+    /// Whether there is no fault; `None` if no answer could be judged, or a possible fault is undecided.
     #[must_use]
     pub fn holds(&self) -> Option<bool> {
         match (self.counts.is_empty(), self.judged) {
             (false, _) => Some(false),
             (true, 0) => None,
-            (true, _) => Some(true),
+            (true, _) => (self.undecided == 0).then_some(true),
         }
     }
 

@@ -20,6 +20,9 @@
 //!
 //! Each level below strict serializable has a *strong session* form, which also keeps the order of the transactions of
 //! each session. It implies the plain form, and the strong session forms imply one another as the plain ones do.
+//!
+//! Snapshot isolation and read committed also have a *strong* form, which keeps real time besides. Strict serializable
+//! implies strong snapshot isolation, which implies strong read committed. Each implies its strong session form.
 
 use core::fmt;
 
@@ -106,10 +109,18 @@ pub enum Consistency {
     ReadCommitted,
     /// No transactions overwrite one another in a circle (Adya 1999: PL-1, without G0).
     ReadUncommitted,
+    /// Snapshot isolation, and a snapshot contains every transaction that had returned before (Daudjee and Salem 2006).
+    StrongSnapshotIsolation,
+    /// Read committed whose order of reads and writes keeps real time (Elle: no G1c-realtime). Reads may be stale.
+    StrongReadCommitted,
 }
 
 impl Consistency {
-    /// Every model, single objects before transactions, each before those it implies.
+    /// The forms of snapshot isolation and read committed that keep real time. They supplement [`Self::ALL`].
+    pub const REAL_TIME_FORMS: [Self; 2] =
+        [Self::StrongSnapshotIsolation, Self::StrongReadCommitted];
+
+    /// Every model except the [`Self::REAL_TIME_FORMS`]: single objects before transactions, each before those it implies.
     pub const ALL: [Self; 30] = [
         Self::Linearizable,
         Self::Sequential,
@@ -179,13 +190,32 @@ impl Consistency {
             Self::StrongSessionReadCommitted => "strong-session-read-committed",
             Self::ReadCommitted => "read-committed",
             Self::ReadUncommitted => "read-uncommitted",
+            Self::StrongSnapshotIsolation => "strong-snapshot-isolation",
+            Self::StrongReadCommitted => "strong-read-committed",
         }
+    }
+
+    /// Every model in the order of its declaration: [`Self::ALL`], then the [`Self::REAL_TIME_FORMS`].
+    pub fn every() -> impl Iterator<Item = Self> {
+        Self::ALL.into_iter().chain(Self::REAL_TIME_FORMS)
+    }
+
+    /// Whether an operation must follow those that had returned before it was called.
+    #[must_use]
+    pub const fn keeps_real_time(self) -> bool {
+        matches!(
+            self,
+            Self::Linearizable
+                | Self::StrictSerializable
+                | Self::StrongSnapshotIsolation
+                | Self::StrongReadCommitted
+        )
     }
 
     /// The model of this name.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|level| level.name() == name)
+        Self::every().find(|level| level.name() == name)
     }
 
     /// Whether this is a model of transactions; the others are models of single operations.
@@ -245,7 +275,13 @@ impl Consistency {
             | Self::MonotonicWrites
             | Self::WritesFollowReads
             | Self::ReadUncommitted => &[],
-            Self::StrictSerializable => &[Self::StrongSessionSerializable],
+            Self::StrictSerializable => {
+                &[Self::StrongSessionSerializable, Self::StrongSnapshotIsolation]
+            }
+            Self::StrongSnapshotIsolation => {
+                &[Self::StrongSessionSnapshotIsolation, Self::StrongReadCommitted]
+            }
+            Self::StrongReadCommitted => &[Self::StrongSessionReadCommitted],
             Self::StrongSessionSerializable => {
                 &[Self::Serializable, Self::StrongSessionSnapshotIsolation]
             }
@@ -284,10 +320,10 @@ impl Consistency {
     #[must_use]
     pub fn implies(self, other: Self) -> bool {
         // A bit for each model, in the order of their declaration. Each one is visited once, though many paths lead to it.
-        let bit = |level: Self| 1_u32 << level as u32;
+        let bit = |level: Self| 1_u64 << level as u32;
         let (mut known, mut open) = (bit(self), bit(self));
-        while let Some(level) = Self::ALL.get(open.trailing_zeros() as usize) {
-            open &= !bit(*level);
+        while let Some(level) = Self::every().nth(open.trailing_zeros() as usize) {
+            open &= !bit(level);
             let weaker = level.weaker().iter().fold(0, |all, it| all | bit(*it));
             open |= weaker & !known;
             known |= weaker;
@@ -311,9 +347,9 @@ mod tests {
         fn by_path(level: Consistency, other: Consistency) -> bool {
             level == other || level.weaker().iter().any(|it| by_path(*it, other))
         }
-        for (place, level) in Consistency::ALL.into_iter().enumerate() {
+        for (place, level) in Consistency::every().enumerate() {
             assert_eq!(level as usize, place);
-            for other in Consistency::ALL {
+            for other in Consistency::every() {
                 assert_eq!(level.implies(other), by_path(level, other), "{level} {other}");
             }
         }

@@ -3,7 +3,7 @@
 use alloc::{format, vec::Vec};
 
 use super::{
-    cursor::Cursor,
+    cursor::{self, Cursor},
     memory::Memory,
     node::{Node, Tree},
     taken::{Part, Taken},
@@ -24,6 +24,8 @@ pub(super) struct Fields<'a> {
     pub(super) error: Option<Node<'a>>,
     time: Option<Node<'a>>,
     index: Option<Node<'a>>,
+    /// Maelstrom's `final?`.
+    last: Option<Node<'a>>,
     /// In JSON another name for `process`.
     client: Option<Node<'a>>,
     /// In JSON the answer, if it is `false` or if the event is a whole operation.
@@ -51,6 +53,7 @@ impl<'a> Fields<'a> {
             error: None,
             time: None,
             index: None,
+            last: None,
             client: None,
             result: None,
             start: None,
@@ -77,6 +80,7 @@ impl<'a> Fields<'a> {
             "error" => &mut self.error,
             "time" => &mut self.time,
             "index" => &mut self.index,
+            "final?" => &mut self.last,
             "client" => &mut self.client,
             "result" => &mut self.result,
             "start" => &mut self.start,
@@ -100,6 +104,7 @@ impl<'a> Fields<'a> {
             (&self.start, "start"),
             (&self.end, "end"),
             (&self.index, "index"),
+            (&self.last, "final?"),
         ];
         let known = known.into_iter().filter_map(|(field, name)| field.as_ref().map(|_| name));
         known.chain(self.others.iter().rev().copied().filter(|name| !name.is_empty()))
@@ -134,6 +139,10 @@ impl<'a> Fields<'a> {
                 memory.note(&[name]);
             }
         }
+    }
+
+    pub(super) fn is_final(&self) -> bool {
+        self.last.as_ref().is_some_and(|node| matches!(node.tree, Tree::Bool(true)))
     }
 
     /// Whether the event says that the client was answered `false`.
@@ -221,25 +230,34 @@ pub(super) fn taken(
         error,
         time_ns: time(cursor, fields, memory)?,
     };
-    Ok(Taken::Event(line, event))
+    Ok(Taken::event(line, event, held.is_some(), fields.is_final()))
 }
 
 /// The number of a process. In JSON a client may have a name, if all of them have one.
 fn process_of(
-    cursor: &Cursor<'_>,
+    cursor: &mut Cursor<'_>,
     process: &Node<'_>,
     memory: &mut Memory,
 ) -> Result<ProcessId, Error> {
     let number = process.natural().or_else(|| process.name()?.parse().ok());
     match (number, process.name()) {
-        (Some(_), _) if !memory.clients.is_empty() => {
-            Err(cursor.error(process.offset, "the name of a client, as before"))
-        }
+        // A single name before the first number is the exception.
+        (Some(_), _) if !memory.clients.is_empty() => match memory.clients.as_slice() {
+            [name] => {
+                let expected =
+                    "a process number from 0, as in later events (or a name in each event)";
+                Err(cursor::error(memory.first_client, expected, format!("{name:?}")))
+            }
+            _ => Err(cursor.error(process.offset, "the name of a client, as before")),
+        },
         (Some(number), _) => {
             memory.has_numbers = true;
             Ok(ProcessId(number))
         }
         (None, Some(name)) if !memory.has_numbers && !name.is_empty() => {
+            if memory.clients.is_empty() {
+                memory.first_client = cursor.place(process.offset);
+            }
             Ok(ProcessId(memory.client(name)))
         }
         _ => Err(cursor.error(process.offset, "a process number from 0")),
@@ -268,16 +286,17 @@ pub(super) fn value_and_reason(
     }
 }
 
-/// The steps of a transaction's event. Those of a fail or an info are ignored, because the call contained them.
+/// The steps of a transaction's event. Those of a fail or an info are ignored, because the call contained them. An ok
+/// may omit them too.
 pub(super) fn steps(
     cursor: &Cursor<'_>,
     offset: usize,
     held: Option<&Node<'_>>,
     kind: EventKind,
     memory: &mut Memory,
-) -> Result<Vec<MicroOperation>, Error> {
-    if matches!(kind, EventKind::Fail | EventKind::Info) {
-        return Ok(Vec::new());
+) -> Result<Option<Vec<MicroOperation>>, Error> {
+    if matches!((kind, held), (EventKind::Fail | EventKind::Info, _) | (EventKind::Ok, None)) {
+        return Ok(None);
     }
     let Some(node) = held else {
         return Err(cursor.error(offset, "a transaction with a value"));
@@ -285,11 +304,12 @@ pub(super) fn steps(
     let Tree::List(nodes) = &node.tree else {
         return Err(cursor.error(node.offset, "a list of steps such as [:append x 1]"));
     };
+    memory.has_calls |= kind == EventKind::Invoke;
     let mut steps = Vec::with_capacity(nodes.len());
     for node in nodes {
         steps.push(step(cursor, node, kind == EventKind::Ok, memory)?);
     }
-    Ok(steps)
+    Ok(Some(steps))
 }
 
 fn step(
@@ -302,6 +322,16 @@ fn step(
     let Tree::List(words) = &node.tree else {
         return Err(cursor.error(node.offset, expected));
     };
+    // Only a file with calls can leave out a result. In any other, the step is incomplete.
+    if let [word, key] = words.as_slice()
+        && memory.has_calls
+        && matches!(word.name(), Some("r" | "read"))
+    {
+        return Ok(MicroOperation::Read {
+            key: key.value(cursor, &mut memory.texts)?,
+            value: None,
+        });
+    }
     let [word, key, value] = words.as_slice() else {
         return Err(cursor.error(node.offset, expected));
     };

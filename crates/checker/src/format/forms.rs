@@ -18,7 +18,7 @@ use super::{
     separator::Separator,
     taken::Sink,
 };
-use crate::{Error, EventKind, ProcessId};
+use crate::{Error, EventKind, ProcessId, history::has_result};
 
 /// The number of forms that are remembered: a call and its completion may differ, and so may functions.
 const FORMS_MAX: usize = 4;
@@ -164,8 +164,8 @@ fn form_of(event: &str, is_json: bool) -> Option<Form> {
             "value" => Field::Value,
             "time" => Field::Time,
             "index" => Field::Index,
-            // Their meaning depends on other fields.
-            "error" | "result" => return None,
+            // Their meaning depends on other fields, or few events have them.
+            "error" | "result" | "final?" => return None,
             _ => Field::Other,
         };
         form.push(Part::new(before, field));
@@ -214,7 +214,7 @@ impl Part {
 
 impl<'a> Found<'a> {
     /// Reads the event that begins at this place, and returns its end. `None` also if a value has a meaning of its own: a
-    /// nemesis, a reason in place of a value, a transaction.
+    /// nemesis, a reason in place of a value, a missing result, a transaction.
     #[inline]
     fn read(&mut self, form: &Form, text: &'a str, start: usize, is_json: bool) -> Option<usize> {
         *self = Self { line: self.line, ..Self::EMPTY };
@@ -228,7 +228,7 @@ impl<'a> Found<'a> {
                 Field::Kind => self.kind = scan.kind()?,
                 Field::Function => self.function = scan.word()?,
                 Field::Key => self.key = scan.simple()?,
-                Field::Value => self.value = scan.held()?,
+                Field::Value => (self.value, self.has_value) = (scan.held()?, true),
                 Field::Other => drop(scan.held()?),
                 Field::Time => {
                     let time = scan.number_or_nil()?;
@@ -242,7 +242,9 @@ impl<'a> Found<'a> {
         }
         let may_be_reason = matches!(self.kind, EventKind::Fail | EventKind::Info);
         let is_reason = may_be_reason && matches!(self.value, Held::One(Simple::Keyword(_)));
-        (!is_reason && self.function != "txn").then_some(scan.place.saturating_add(1))
+        let is_unrecorded = self.is_bare() && has_result(self.function);
+        (!is_reason && !is_unrecorded && self.function != "txn")
+            .then_some(scan.place.saturating_add(1))
     }
 }
 
@@ -322,7 +324,7 @@ mod tests {
         };
         let twice = format!("{text}\n{}\r\n", text.replace(":5", ":6"));
         let (events, last, offset, line) = read(&twice, Some(4));
-        let [Taken::Event(1, _), Taken::Event(2, event)] = events.as_slice() else {
+        let [Taken::Event(1, ..), Taken::Event(2, event, _)] = events.as_slice() else {
             panic!("{events:?}")
         };
         assert_eq!(event.value.to_string(), r#"[1,"x"]"#);

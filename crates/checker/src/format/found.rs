@@ -3,10 +3,14 @@
 use super::{
     memory::Memory,
     scan::{Held, Simple},
+    taken::Taken,
 };
 use crate::{
     Error, Event, EventKind, ProcessId, Value,
-    history::table::{Draft, EventTable},
+    history::{
+        Marks,
+        table::{Draft, EventTable},
+    },
 };
 
 /// An event of simple values.
@@ -18,6 +22,7 @@ pub(super) struct Found<'a> {
     pub(super) function: &'a str,
     pub(super) key: Simple<'a>,
     pub(super) value: Held<'a>,
+    pub(super) has_value: bool,
     pub(super) time_ns: Option<u64>,
     pub(super) index: Option<i64>,
 }
@@ -30,11 +35,21 @@ impl<'a> Found<'a> {
         function: "",
         key: Simple::Nil,
         value: Held::One(Simple::Nil),
+        has_value: false,
         time_ns: None,
         index: None,
     };
 
-    pub(super) fn event(&self, memory: &mut Memory) -> Event {
+    pub(super) fn taken(&self, memory: &mut Memory) -> Taken {
+        Taken::event(self.line, self.event(memory), self.has_value, false)
+    }
+
+    /// Whether it is an `ok` without a value.
+    pub(super) fn is_bare(&self) -> bool {
+        !self.has_value && self.kind == EventKind::Ok
+    }
+
+    fn event(&self, memory: &mut Memory) -> Event {
         Event {
             process: self.process,
             kind: self.kind,
@@ -72,6 +87,10 @@ impl<'a> Found<'a> {
             },
             time_ns: self.time_ns,
         };
-        table.push_draft(self.line, draft)
+        table.push_draft(self.line, draft)?;
+        if self.is_bare() {
+            table.mark_last(Marks::BARE);
+        }
+        Ok(())
     }
 }

@@ -30,6 +30,8 @@ struct Open {
 /// Collects transactions event by event.
 #[derive(Debug)]
 pub(super) struct Gatherer {
+    /// Whether a wrong number of steps is an [`Error::StepsDiffer`].
+    counts_steps: bool,
     builder: Builder,
     open: BTreeMap<ProcessId, Open>,
     unnamed: Option<Open>,
@@ -43,8 +45,9 @@ pub(super) struct Gatherer {
 }
 
 impl Gatherer {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(counts_steps: bool) -> Self {
         Self {
+            counts_steps,
             builder: Builder::new(),
             open: BTreeMap::new(),
             unnamed: None,
@@ -83,10 +86,19 @@ impl Gatherer {
         if ending != Ending::Committed {
             return self.builder.complete(open.id, ending, None, open.plan);
         }
-        if !is_same_plan(&open.plan, &part.steps) {
-            return Err(Error::PairDiffers { line: part.line, opened_line: open.line });
+        // Without the steps of the answer, the results of the reads stay unknown.
+        let Some(steps) = part.steps else {
+            return self.builder.complete(open.id, ending, Some(at), open.plan);
+        };
+        let (line, opened_line) = (part.line, open.line);
+        let (called, answered) = (open.plan.len(), steps.len());
+        if called != answered && self.counts_steps {
+            return Err(Error::StepsDiffer { line, opened_line, called, answered });
         }
-        self.builder.complete(open.id, ending, Some(at), part.steps)
+        if !is_same_plan(&open.plan, &steps) {
+            return Err(Error::PairDiffers { line, opened_line });
+        }
+        self.builder.complete(open.id, ending, Some(at), steps)
     }
 
     fn without_call(&mut self, part: Part, at: Moment) -> Result<(), Error> {
@@ -110,7 +122,7 @@ impl Gatherer {
             EventKind::Ok => Ending::Committed,
             _ => Ending::Indeterminate,
         };
-        self.builder.complete(id, ending, Some(at), part.steps)
+        self.builder.complete(id, ending, Some(at), part.steps.unwrap_or_default())
     }
 
     fn begin(&mut self, part: Part, at: Moment) -> Result<(), Error> {
@@ -133,7 +145,7 @@ impl Gatherer {
         let process = part.process.unwrap_or(ProcessId(self.unnamed_count));
         let id = self.builder.invoke(process, at);
         self.builder.stand_on_line(part.line);
-        let open = Open { id, line: part.line, process, plan: part.steps };
+        let open = Open { id, line: part.line, process, plan: part.steps.unwrap_or_default() };
         match part.process {
             Some(process) => drop(self.open.insert(process, open)),
             None => {

@@ -155,7 +155,7 @@ fn event(cursor: &mut Cursor<'_>, head: Head<'_>, memory: &mut Memory) -> Result
     let (value, error) =
         fields::value_and_reason(cursor, kind, held.as_ref(), error.as_ref(), memory)?;
     let event = Event { process, kind, function, key: None, value, error, time_ns: None };
-    Ok(Taken::Event(line, event))
+    Ok(Taken::event(line, event, held.is_some(), false))
 }
 
 /// The value that is next on this line.

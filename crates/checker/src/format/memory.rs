@@ -2,7 +2,7 @@
 
 use alloc::{collections::BTreeMap, string::String, vec::Vec};
 
-use super::node::Texts;
+use super::{cursor::Place, node::Texts};
 use crate::Function;
 
 /// The number of names of unknown fields that are kept.
@@ -18,10 +18,14 @@ pub(super) struct Memory {
     pub(super) other_fields: Vec<String>,
     /// The names of the clients, in the order of their first events.
     pub(super) clients: Vec<String>,
+    /// The place of the first name.
+    pub(super) first_client: Place,
     /// The numbers of the clients with names.
     numbers: BTreeMap<String, u64>,
     /// Whether a client had a number.
     pub(super) has_numbers: bool,
+    /// Whether a transaction was called.
+    pub(super) has_calls: bool,
     /// Whether each line is a whole operation. The first event decides.
     pub(super) are_whole: Option<bool>,
     /// Whether times are seconds with a decimal point. The first one decides.
@@ -35,8 +39,10 @@ impl Default for Memory {
             other: Function::Txn,
             other_fields: Vec::new(),
             clients: Vec::new(),
+            first_client: Place::START,
             numbers: BTreeMap::new(),
             has_numbers: false,
+            has_calls: false,
             are_whole: None,
             is_in_seconds: None,
         }

@@ -83,9 +83,10 @@ impl Node<'_> {
                 }
                 _ => map(cursor, texts, entries.iter().map(|(key, value)| (key, value)))?,
             },
-            Tree::Natural(_) | Tree::Opaque => {
-                return Err(cursor.error(self.offset, expected));
-            }
+            Tree::Natural(_) | Tree::Opaque => match integral(cursor.word_at(self.offset)) {
+                Some(number) => Value::Int(number),
+                None => return Err(cursor.error(self.offset, expected)),
+            },
         })
     }
 
@@ -252,6 +253,13 @@ pub(super) fn number(digits: &str) -> Tree<'static> {
         return Tree::Int(number);
     }
     digits.parse().map_or(Tree::Opaque, Tree::Natural)
+}
+
+/// The integer that a float such as `1.0` stands for, if no other integer rounds to the same float.
+fn integral(word: &str) -> Option<i64> {
+    let (whole, fraction) = word.split_once('.')?;
+    let is_zero = !fraction.is_empty() && fraction.bytes().all(|digit| digit == b'0');
+    whole.parse().ok().filter(|number: &i64| is_zero && number.unsigned_abs() < 1 << 53)
 }
 
 /// Reads four hex digits of a `\u` escape.

@@ -219,6 +219,25 @@ impl RecordedReader {
         self
     }
 
+    /// Reports an answer with more or fewer steps than its call as [`Error::StepsDiffer`], with both numbers. Call it before
+    /// the first bytes.
+    ///
+    /// ```
+    /// use checker::{Format, RecordedReader};
+    ///
+    /// let mut reader = RecordedReader::new(Format::JepsenEdn).counting_steps();
+    /// let text = b"{:type :invoke, :value [[:r 1 nil] [:w 1 5]]}\n{:type :ok, :value [[:w 1 5]]}\n";
+    /// let error = reader.feed(text).and_then(|()| reader.finish()).unwrap_err();
+    /// assert_eq!(error.to_string(), "line 2: the call in line 1 has 2 steps, and this answer has 1");
+    /// ```
+    #[must_use]
+    pub fn counting_steps(mut self) -> Self {
+        if let Gathering::Nothing { counts_steps } = &mut self.gathering {
+            *counts_steps = true;
+        }
+        self
+    }
+
     /// Ends the input.
     ///
     /// # Errors

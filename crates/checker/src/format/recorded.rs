@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     Error, Event, EventKind, Function, History, ProcessId, Value,
-    history::{Lines, in_time::Clock, table::EventTable},
+    history::{Lines, Marks, in_time::Clock, table::EventTable},
     transactions::Transactions,
 };
 
@@ -29,7 +29,10 @@ pub enum Recorded {
 /// The content read so far.
 #[derive(Debug)]
 pub(super) enum Gathering {
-    Nothing,
+    /// `counts_steps` is passed on to a gatherer of transactions.
+    Nothing {
+        counts_steps: bool,
+    },
     Operations(Events),
     Transactions(gather::Gatherer),
     Timeless(timeless::Gatherer),
@@ -78,8 +81,9 @@ impl Selection {
 }
 
 impl Events {
-    fn push(&mut self, line: u64, event: Event) -> Result<(), Error> {
+    fn push(&mut self, line: u64, event: Event, marks: Marks) -> Result<(), Error> {
         self.table.push(line, event)?;
+        self.table.mark_last(marks);
         self.lines.push(line);
         Ok(())
     }
@@ -96,7 +100,8 @@ impl Events {
 
 impl Sink for Events {
     fn take(&mut self, taken: Taken) -> Result<(), Error> {
-        only_events(taken, &mut |line, event| self.push(line, event))
+        let marks = taken.marks();
+        only_events(taken, &mut |line, event| self.push(line, event, marks))
     }
 
     #[inline]
@@ -115,7 +120,7 @@ impl Sink for Gathering {
     fn take_found(&mut self, found: &Found<'_>, memory: &mut Memory) -> Result<(), Error> {
         match self {
             Self::Operations(events) => events.take_found(found, memory),
-            _ => self.gather(Taken::Event(found.line, found.event(memory))),
+            _ => self.gather(found.taken(memory)),
         }
     }
 }
@@ -124,7 +129,7 @@ impl Gathering {
     /// The memory of the content so far.
     pub(super) fn bytes(&self) -> usize {
         match self {
-            Self::Nothing => 0,
+            Self::Nothing { .. } => 0,
             Self::Operations(events) => events.table.bytes(),
             Self::Transactions(gatherer) => gatherer.bytes(),
             Self::Timeless(gatherer) => gatherer.bytes(),
@@ -133,31 +138,37 @@ impl Gathering {
 
     pub(super) fn new(format: Format) -> Self {
         if format.has_times() {
-            Self::Nothing
+            Self::Nothing { counts_steps: false }
         } else {
             Self::Timeless(timeless::Gatherer::new(format))
         }
     }
 
     fn gather(&mut self, taken: Taken) -> Result<(), Error> {
-        if matches!(self, Self::Nothing) {
+        if let Self::Nothing { counts_steps } = *self {
             match taken {
                 Taken::Event(..) => *self = Self::Operations(Events::default()),
-                Taken::Part(_) => *self = Self::Transactions(gather::Gatherer::new()),
+                Taken::Part(_) => *self = Self::Transactions(gather::Gatherer::new(counts_steps)),
                 _ => return Ok(()),
             }
         }
         match (self, taken) {
-            (Self::Operations(events), Taken::Event(line, event)) => events.push(line, event),
+            (Self::Operations(events), Taken::Event(line, event, marks)) => {
+                events.push(line, event, marks)
+            }
             (Self::Transactions(gatherer), Taken::Part(part)) => gatherer.take(part),
-            (Self::Transactions(gatherer), Taken::Event(line, event)) => {
-                gatherer.take(without_steps(line, &event)?)
+            (Self::Transactions(gatherer), Taken::Event(line, event, marks)) => {
+                gatherer.take(without_steps(line, &event, marks)?)
             }
             // The end of a transaction of messages may leave out its steps.
             (Self::Operations(events), Taken::Part(part))
-                if part.steps.is_empty() && part.kind != EventKind::Invoke =>
+                if part.steps.as_ref().is_none_or(Vec::is_empty)
+                    && part.kind != EventKind::Invoke =>
             {
-                events.push(part.line, end_of(&part))
+                let is_bare = part.kind == EventKind::Ok && part.steps.is_none();
+                let kind = if is_bare { EventKind::Info } else { part.kind };
+                let marks = if is_bare { Marks::BARE } else { Marks::NONE };
+                events.push(part.line, Event { kind, ..end_of(&part) }, marks)
             }
             (Self::Operations(..), Taken::Part(part)) => {
                 Err(Error::Transaction { line: part.line })
@@ -173,16 +184,17 @@ impl Gathering {
         taken: Taken,
         is_wanted: &mut dyn FnMut(&Event) -> bool,
     ) -> Result<(), Error> {
-        if matches!(self, Self::Nothing) {
+        if matches!(self, Self::Nothing { .. }) {
             *self = Self::Operations(Events::default());
         }
         let Self::Operations(events) = self else {
             return only_events(taken, &mut |_, _| Ok(()));
         };
+        let marks = taken.marks();
         only_events(taken, &mut |line, event| {
             let selection = events.selection.get_or_insert_default();
             if selection.keeps(line, &event, is_wanted)? {
-                events.push(line, event)?;
+                events.push(line, event, marks)?;
             }
             Ok(())
         })
@@ -190,7 +202,7 @@ impl Gathering {
 
     pub(super) fn finish(self, read: Read) -> Result<Recorded, Error> {
         match self {
-            Self::Nothing => Events::default().finish(read).map(Recorded::Operations),
+            Self::Nothing { .. } => Events::default().finish(read).map(Recorded::Operations),
             Self::Operations(events) => events.finish(read).map(Recorded::Operations),
             Self::Transactions(gatherer) => {
                 gatherer.finish(read.is_indexed).map(Recorded::Transactions)
@@ -213,16 +225,17 @@ fn end_of(part: &Part) -> Event {
 }
 
 /// The event of a transaction that does not show its steps: a completion without them, or a transaction that has none.
-fn without_steps(line: u64, event: &Event) -> Result<Part, Error> {
+fn without_steps(line: u64, event: &Event, marks: Marks) -> Result<Part, Error> {
     let is_empty = event.value == Value::list([]);
-    if !is_empty && !matches!(event.kind, EventKind::Fail | EventKind::Info) {
+    let is_bare = marks.contain(Marks::BARE);
+    if !is_empty && !is_bare && !matches!(event.kind, EventKind::Fail | EventKind::Info) {
         return Err(Error::NotTransaction { line });
     }
     Ok(Part {
         line,
         process: Some(event.process),
-        kind: event.kind,
-        steps: Vec::new(),
+        kind: if is_bare { EventKind::Ok } else { event.kind },
+        steps: is_empty.then(Vec::new),
         time_ns: event.time_ns,
     })
 }

@@ -5,6 +5,7 @@ use alloc::{boxed::Box, vec::Vec};
 use super::{found::Found, memory::Memory};
 use crate::{
     Error, Event, EventKind, ProcessId,
+    history::Marks,
     transactions::{Ending, MicroOperation},
 };
 
@@ -17,8 +18,8 @@ pub(super) enum Taken {
     Nothing,
     /// An event or a line that is skipped and counted.
     Skipped,
-    /// An event of a single operation, and its line.
-    Event(u64, Event),
+    /// An event of a single operation, with its line and its marks.
+    Event(u64, Event, Marks),
     /// An event of a transaction.
     Part(Part),
     /// The call and the completion of an operation that stands on one line.
@@ -35,14 +36,29 @@ pub(super) enum Taken {
     Numbered(Numbered),
 }
 
+impl Taken {
+    /// An event of a single operation. `has_value` tells a value of nil from a missing one.
+    pub(super) fn event(line: u64, mut event: Event, has_value: bool, is_final: bool) -> Self {
+        let marks = Marks::settle(&mut event, has_value, is_final);
+        Self::Event(line, event, marks)
+    }
+
+    pub(super) const fn marks(&self) -> Marks {
+        match self {
+            Self::Event(.., marks) => *marks,
+            _ => Marks::NONE,
+        }
+    }
+}
+
 /// An event of a transaction.
 #[derive(Debug)]
 pub(super) struct Part {
     pub(super) line: u64,
     pub(super) process: Option<ProcessId>,
     pub(super) kind: EventKind,
-    /// Empty for a fail or an info.
-    pub(super) steps: Vec<MicroOperation>,
+    /// `None` for a fail, an info, and an ok without a value.
+    pub(super) steps: Option<Vec<MicroOperation>>,
     pub(super) time_ns: Option<u64>,
 }
 
@@ -72,7 +88,7 @@ pub(super) trait Sink {
 
     /// Takes an event of simple values.
     fn take_found(&mut self, found: &Found<'_>, memory: &mut Memory) -> Result<(), Error> {
-        self.take(Taken::Event(found.line, found.event(memory)))
+        self.take(found.taken(memory))
     }
 }
 
@@ -88,7 +104,7 @@ pub(super) fn only_events(
     take: &mut dyn FnMut(u64, Event) -> Result<(), Error>,
 ) -> Result<(), Error> {
     match taken {
-        Taken::Event(line, event) => take(line, event),
+        Taken::Event(line, event, _) => take(line, event),
         Taken::Part(part) => Err(Error::Transaction { line: part.line }),
         Taken::Whole(line, ..) | Taken::Step(line, _) => Err(Error::Transaction { line }),
         Taken::Numbered(step) => Err(Error::Transaction { line: step.line }),

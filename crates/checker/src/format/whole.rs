@@ -101,10 +101,13 @@ pub(super) fn taken(
         time_ns: Some(called),
     };
     let end = Event { kind, value: answer, error, time_ns: Some(ended), ..call.clone() };
-    Ok(Taken::Both(Box::new([Taken::Event(line, call), Taken::Event(line, end)])))
+    let has_value = fields.result.is_some() || fields.value.is_some();
+    let end = Taken::event(line, end, has_value, fields.is_final());
+    Ok(Taken::Both(Box::new([Taken::event(line, call, true, false), end])))
 }
 
-/// A time in nanoseconds: a whole number of them, or seconds with a decimal point. A file has one of the two.
+/// A time in nanoseconds: a whole number of them, or seconds with a decimal point. A file has one of the two. Either may be
+/// text, as JavaScript writes numbers of 64 bits.
 pub(super) fn time_ns(
     cursor: &Cursor<'_>,
     node: &Node<'_>,
@@ -118,6 +121,10 @@ pub(super) fn time_ns(
     let (time_ns, is_in_seconds) = match (node.natural(), &node.tree) {
         (Some(nanoseconds), _) => (nanoseconds, false),
         (None, Tree::Opaque) => (seconds(cursor.word_at(node.offset)).ok_or_else(refuse)?, true),
+        (None, Tree::Text(text)) => match text.parse() {
+            Ok(nanoseconds) => (nanoseconds, false),
+            Err(_) => (seconds(text).ok_or_else(refuse)?, true),
+        },
         _ => return Err(refuse()),
     };
     match memory.is_in_seconds {

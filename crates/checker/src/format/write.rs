@@ -145,6 +145,7 @@ fn write_steps(out: &mut String, transaction: &Transaction, kind: EventKind) -> 
         match step {
             MicroOperation::Append { key, value } => write!(out, "[\"append\",{key},{value}]")?,
             MicroOperation::Write { key, value } => write!(out, "[\"w\",{key},{value}]")?,
+            read if is_heard && read.is_unrecorded() => write!(out, "[\"r\",{}]", read.key())?,
             MicroOperation::Read { key, value: Some(value) } if is_heard => {
                 write!(out, "[\"r\",{key},{value}]")?
             }

@@ -34,7 +34,12 @@ pub(super) fn with_calls(table: EventTable, lines: Lines) -> Result<(EventTable,
         placed.push((before.saturating_add(1), line, call_of(&event)));
         placed.push((place, line, event));
     }
-    gathered(placed)
+    let (mut whole, lines) = gathered(placed)?;
+    let ends = (0..whole.len()).filter(|place| whole.kind(*place) != Some(EventKind::Invoke));
+    for (number, place) in ends.collect::<Vec<usize>>().into_iter().enumerate() {
+        whole.mark(place, table.marks(number));
+    }
+    Ok((whole, lines))
 }
 
 fn call_of(end: &Event) -> Event {

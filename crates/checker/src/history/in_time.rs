@@ -100,8 +100,11 @@ impl History {
             (table.time_ns(*place).unwrap_or(0), is_end, number)
         });
         let positions = Positions::new(&timed.collect::<Vec<Timed>>());
-        let table = EventTable::of(places.iter().filter_map(|place| table.event(*place)))?;
-        let mut history = Self::from_lines(table, lines, skipped)?;
+        let mut sorted = EventTable::of(places.iter().filter_map(|place| table.event(*place)))?;
+        for (number, place) in places.iter().enumerate() {
+            sorted.mark(number, table.marks(*place));
+        }
+        let mut history = Self::from_lines(sorted, lines, skipped)?;
         history.sorted = Some(positions);
         Ok(history)
     }

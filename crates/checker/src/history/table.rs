@@ -6,7 +6,10 @@
 
 use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
-use super::values::{Code, Digest, Values};
+use super::{
+    Marks,
+    values::{Code, Digest, Values},
+};
 use crate::order::Arrange;
 use crate::{Error, Event, EventKind, Function, ProcessId, Value};
 
@@ -14,7 +17,8 @@ use crate::{Error, Event, EventKind, Function, ProcessId, Value};
 struct Row {
     /// [`WIDE`] for a number that needs more bits.
     process: u32,
-    /// From the lowest bit: the kind (2), whether it has a time (1), whether it has an error (1), the function (28).
+    /// From the lowest bit: the kind (2), whether it has a time (1), whether it has an error (1), the marks (2), the
+    /// function (26).
     head: u32,
     key: Code,
     value: Code,
@@ -23,8 +27,9 @@ struct Row {
 const WIDE: u32 = u32::MAX;
 const HAS_TIME: u32 = 1 << 2;
 const HAS_ERROR: u32 = 1 << 3;
-const FUNCTION_SHIFT: u32 = 4;
-const FUNCTIONS_MAX: usize = 1 << 28;
+const MARKS_SHIFT: u32 = 4;
+const FUNCTION_SHIFT: u32 = 6;
+const FUNCTIONS_MAX: usize = 1 << 26;
 /// Places are numbers of 32 bits, and the last one means none.
 const ROWS_MAX: usize = u32::MAX as usize;
 /// This many functions are found without a map.
@@ -274,6 +279,31 @@ impl EventTable {
         let [one, other] = functions;
         let is_same = one == other || self.functions.get(one) == self.functions.get(other);
         is_same && (end.key == Code::NIL || self.values.are_equal(call.key, end.key))
+    }
+
+    pub(crate) fn marks(&self, place: usize) -> Marks {
+        self.rows
+            .get(place)
+            .map_or(Marks::NONE, |row| Marks(row.head >> MARKS_SHIFT & Marks::ALL.0))
+    }
+
+    /// Adds these marks to the event at this place.
+    pub(crate) fn mark(&mut self, place: usize, marks: Marks) {
+        if let Some(row) = self.rows.get_mut(place) {
+            row.head |= marks.0 << MARKS_SHIFT;
+        }
+    }
+
+    /// Adds these marks to the last event.
+    pub(crate) fn mark_last(&mut self, marks: Marks) {
+        self.mark(self.rows.len().saturating_sub(1), marks);
+    }
+
+    /// Makes the event at this place an `info`.
+    pub(crate) fn leave_open(&mut self, place: usize) {
+        if let Some(row) = self.rows.get_mut(place) {
+            row.head = row.head & !0b11 | EventKind::Info as u32;
+        }
     }
 
     /// Makes each event at these places, which ascend, a failure with this error.

@@ -24,7 +24,7 @@ pub(crate) struct Code(u32);
 impl Code {
     pub(crate) const NIL: Self = Self(0);
     pub(crate) const FALSE: Self = Self(1 << 2);
-    const TRUE: Self = Self(2 << 2);
+    pub(crate) const TRUE: Self = Self(2 << 2);
     /// The codes before that of the first value in the table.
     const FIXED: usize = 3;
     const PAIR: u32 = 0b10;

@@ -43,6 +43,9 @@ pub(super) fn found<M: Notation>(
         let members = members();
         return lock::found(view, &members).or_else(|| counter::found(view, violation, &members));
     };
+    if shape == Shape::Distinct {
+        return generated_twice(view, violation);
+    }
     if let Some(found) = never_put(view, violation, shape, members) {
         return Some(found);
     }
@@ -67,6 +70,23 @@ pub(super) fn found<M: Notation>(
         violation.operations.len() > SHORT_MAX || violation.operations.contains(&id)
     };
     overwritten(view, &steps, &is_initial, &is_wanted)
+}
+
+/// Two operations of the evidence that returned one identifier.
+fn generated_twice<M: Notation>(
+    view: &View<'_, M>,
+    violation: &Violation<M::Key>,
+) -> Option<Misread> {
+    let mut given: BTreeMap<Value, OperationId> = BTreeMap::new();
+    violation.operations.iter().find_map(|id| {
+        let operation = view.history.operation(id.0)?;
+        let value = view.model.write_output(&operation.input, operation.completion.output()?).1;
+        let first = given.insert(value.clone(), *id)?;
+        let (one, other) = (view.place(first), view.place(*id));
+        let sentence =
+            format!("{} was generated twice: by {one} and by {other}.", in_words(&value));
+        Some(Misread { sentence, operations: [first, *id].into() })
+    })
 }
 
 /// The state of a value that an operation of the evidence saw.
@@ -183,7 +203,7 @@ const fn gives_value(function: &Function) -> bool {
     )
 }
 
-const fn kind(value: &Value) -> &'static str {
+pub(super) const fn kind(value: &Value) -> &'static str {
     match value {
         Value::Int(_) => "a number",
         Value::Text(_) => "text",

@@ -17,7 +17,7 @@ use super::{
 use crate::history::source::Source;
 use crate::order::set_of;
 use crate::{
-    Completion, Consistency, Judgement, Notation, Operation, OperationId, Value, Verdict,
+    Completion, Consistency, Judgement, Notation, Operation, OperationId, Shape, Value, Verdict,
     Violation, value::in_words,
 };
 
@@ -239,7 +239,10 @@ impl Report {
                 report
             }
             Verdict::Violated(violation) => {
-                let headline = not_linearizable(history.count());
+                let headline = match model.shape() {
+                    Some(Shape::Distinct) => NOT_UNIQUE.into(),
+                    _ => not_linearizable(history.count()),
+                };
                 let mut report = Self::new(title, Finding::Violated, headline);
                 let core = view.violated(&mut report, violation, &|| members(&violation.key));
                 // Where a sentence tells the contradiction, only its operations are marked.
@@ -264,7 +267,7 @@ impl Report {
     /// whole history, which a violated key refutes.
     #[must_use]
     pub fn within(mut self, count: usize) -> Self {
-        if self.finding == Finding::Violated {
+        if self.finding == Finding::Violated && self.headline != NOT_UNIQUE {
             self.headline = not_linearizable(count);
         }
         self
@@ -322,6 +325,8 @@ impl Report {
     }
 }
 
+const NOT_UNIQUE: &str = "The identifiers are not unique.";
+
 fn not_linearizable(count: usize) -> String {
     match count {
         1 => "Not linearizable: the operation cannot have its answer.".into(),
@@ -359,7 +364,7 @@ impl<M: Notation> View<'_, M> {
         if let Some(misread) = misread::found(self, violation, members) {
             report.because = Some(misread.sentence.clone());
             sentences.push(misread.sentence);
-            if core.len() > misread::SHORT_MAX {
+            if core.len() > misread::SHORT_MAX || self.model.shape() == Some(Shape::Distinct) {
                 core.clear();
             } else {
                 sentences.push(set);

@@ -1,25 +1,19 @@
 //! Reports on transactions.
 
-use alloc::{
-    collections::BTreeMap,
-    format,
-    string::{String, ToString},
-    vec::Vec,
-};
+use alloc::{collections::BTreeMap, format, vec::Vec};
 
 use super::{
     Finding, Report,
+    argument::retold,
     diagram::{Bar, Fate, Mark, shown},
+    steps::{ending, line, name, steps, used_steps},
     text::those,
 };
 use crate::order::set_of;
 use crate::{
-    Consistency, Edge, Judgement, OperationId, Value,
-    transactions::{Ending, MicroOperation, Transaction, Transactions},
+    Consistency, Judgement, OperationId,
+    transactions::{Ending, MicroOperation, Transactions},
 };
-
-/// The most elements of a list in one line.
-const ELEMENTS_MAX: usize = 12;
 
 impl Report {
     /// A report on a judgement of transactions, with the commit order as its witness.
@@ -61,16 +55,15 @@ impl Report {
         };
         let mut report = Self::new(title, finding, headline);
         let mut marks = BTreeMap::new();
-        let line = |id: OperationId| line_of(history, id);
-        match judgement {
-            Judgement::Violated(anomaly) => {
-                for id in &anomaly.operations {
-                    marks.insert(id.0, Mark::Core(name(*id)));
-                }
-                report.anomaly(anomaly, &name, &line);
+        let anomaly = judgement.anomaly().map(|anomaly| retold(history, anomaly));
+        if let Some(anomaly) = &anomaly {
+            for id in &anomaly.operations {
+                marks.insert(id.0, Mark::Core(name(*id)));
             }
-            Judgement::Holds(order) => report.order(level, order, &line),
-            _ => {}
+            report.anomaly(anomaly, &name, &|id| line(history, id, &anomaly.edges));
+        }
+        if let Judgement::Holds(order) = judgement {
+            report.order(level, order, &|id| line(history, id, &[]));
         }
         let marked = set_of(marks.keys().copied());
         let mark = |id: &usize| marks.get(id).cloned().unwrap_or(Mark::None);
@@ -80,10 +73,10 @@ impl Report {
             .iter()
             .filter_map(|id| bar(history, *id, mark(id)))
             .collect();
-        if let Some(anomaly) = judgement.anomaly() {
+        if let Some(anomaly) = &anomaly {
             let is_marked = |bar: &&mut Bar| bar.mark != Mark::None;
             for bar in report.bars.iter_mut().filter(is_marked) {
-                bar.short = telling(history, OperationId(bar.id), &anomaly.edges);
+                bar.short = used_steps(history, OperationId(bar.id), &anomaly.edges);
             }
         }
         report.is_timed = has_times(&report.bars);
@@ -113,27 +106,9 @@ fn place_in_sessions(bars: &mut [Bar]) {
     }
 }
 
-fn name(id: OperationId) -> String {
-    format!("T{id}")
-}
-
-fn line_of(history: &Transactions, id: OperationId) -> String {
-    let Some(transaction) = history.get(id) else {
-        return name(id);
-    };
-    let line = history.line(id);
-    let place = line.map_or_else(String::new, |line| format!("line {line:<5} "));
-    let process = transaction.process;
-    let (steps, end) = (steps(&transaction), ending(transaction.ending));
-    format!("{:<5}{place}process {process} {steps} -> {end}", name(id))
-}
-
 fn bar(history: &Transactions, id: usize, mark: Mark) -> Option<Bar> {
-    let transaction = history.get(OperationId(id))?;
-    let is_update = transaction
-        .steps
-        .iter()
-        .any(|step| matches!(step, MicroOperation::Append { .. } | MicroOperation::Write { .. }));
+    let transaction = history.as_recorded(OperationId(id))?;
+    let is_update = transaction.steps.iter().any(MicroOperation::is_write);
     Some(Bar {
         id,
         process: transaction.process.0,
@@ -153,56 +128,4 @@ fn bar(history: &Transactions, id: usize, mark: Mark) -> Option<Bar> {
         end_line: None,
         mark,
     })
-}
-
-/// The steps on the keys that the argument about this transaction names.
-fn telling(history: &Transactions, id: OperationId, edges: &[Edge]) -> Option<String> {
-    let is_about =
-        |edge: &&Edge| edge.source == id || edge.target == id || edge.reason.reader() == Some(id);
-    let keys = edges.iter().filter(is_about).filter_map(|edge| edge.reason.key());
-    let keys: Vec<&Value> = keys.collect();
-    let transaction = history.get(id)?;
-    let all = transaction.steps.len();
-    let telling = transaction.steps.iter().filter(|step| keys.contains(&step.key()));
-    let mut telling: Vec<String> = telling.map(step).collect();
-    if telling.is_empty() {
-        return None;
-    }
-    if telling.len() < all {
-        telling.push("…".into());
-    }
-    Some(telling.join(", "))
-}
-
-const fn ending(ending: Ending) -> &'static str {
-    match ending {
-        Ending::Committed => "committed",
-        Ending::Aborted => "aborted",
-        Ending::Indeterminate => "unknown, may commit at any later time",
-    }
-}
-
-fn steps(transaction: &Transaction) -> String {
-    let steps: Vec<String> = transaction.steps.iter().map(step).collect();
-    steps.join(", ")
-}
-
-fn step(step: &MicroOperation) -> String {
-    match step {
-        MicroOperation::Append { key, value } => format!("append {key} {value}"),
-        MicroOperation::Write { key, value } => format!("write {key} {value}"),
-        MicroOperation::ReadList { key, values: None }
-        | MicroOperation::Read { key, value: None } => {
-            format!("read {key} = ?")
-        }
-        MicroOperation::Read { key, value: Some(value) } => format!("read {key} = {value}"),
-        MicroOperation::ReadList { key, values: Some(values) } => {
-            // The end of a list is more informative than its beginning.
-            let hidden = values.len().saturating_sub(ELEMENTS_MAX);
-            let tail = values.get(hidden..).unwrap_or_default();
-            let tail: Vec<String> = tail.iter().map(ToString::to_string).collect();
-            let dots = if hidden > 0 { "… " } else { "" };
-            format!("read {key} = [{dots}{}]", tail.join(" "))
-        }
-    }
 }

@@ -1,7 +1,7 @@
 //! Reports on sets that may be late.
 
 use alloc::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     format,
     string::{String, ToString},
     vec::Vec,
@@ -10,9 +10,11 @@ use alloc::{
 use super::{
     EVIDENCE, Finding, Report,
     diagram::Mark,
+    misread,
     object::View,
     text::{grouped, letter},
 };
+use crate::order::set_of;
 use crate::{ElementFate, Operation, Set, SetInput, SetOutput, Visibility};
 
 /// The most lost elements whose operations are shown.
@@ -78,8 +80,14 @@ impl Report {
             let repeats = found.repeated.iter().map(|(_, value)| value.to_string());
             let sentences = [
                 named("Lost, though added or seen before the last reads", lost),
+                found.lost().next().and_then(|(element, read)| {
+                    let (process, place) = (history.get(read.0)?.process, view.place(read));
+                    Some(format!("Process {process} lacks {} in {place}.", element.value))
+                }),
                 named("Read, though no operation tried to add them", strangers),
+                in_another_type(found),
                 named("Twice in one read", repeats),
+                (!found.repeated.is_empty()).then(|| REPEATS_PASS.into()),
             ];
             report.section(EVIDENCE, sentences.into_iter().flatten(), evidence);
         }
@@ -105,9 +113,23 @@ fn of(part: usize, all: usize) -> String {
     format!("{} of {}", grouped(part), grouped(all))
 }
 
-/// The first of these values after a heading; `None` without values.
+const REPEATS_PASS: &str =
+    "A set has each element once. Maelstrom and Jepsen's set-full let this pass.";
+
+/// The sentence about an element that was added in one type and read in another.
+fn in_another_type(found: &Visibility) -> Option<String> {
+    let added = set_of(found.elements.iter().map(|element| &element.value));
+    found.unexpected.iter().find_map(|(_, read)| {
+        let twin = read.in_another_type().filter(|twin| added.contains(twin))?;
+        let (added_as, read_as) = (misread::kind(&twin), misread::kind(read));
+        Some(format!("{twin} was added as {added_as} and read as {read_as}, {read}."))
+    })
+}
+
+/// The first of these values after a heading, each once; `None` without values.
 fn named(heading: &str, values: impl Iterator<Item = String>) -> Option<String> {
-    let values: Vec<String> = values.collect();
+    let mut known = BTreeSet::new();
+    let values: Vec<String> = values.filter(|value| known.insert(value.clone())).collect();
     let more = values.len().saturating_sub(2 * SHOWN_MAX);
     let shown = values.get(..2 * SHOWN_MAX).unwrap_or(&values).join(", ");
     match (values.len(), more) {

@@ -21,6 +21,13 @@ impl Report {
                 let headline = format!("No fault in {} answers.", grouped(found.judged));
                 (Finding::Holds, headline)
             }
+            None if found.undecided > 0 => {
+                let headline = format!(
+                    "Polls without a recorded result may have returned the acknowledged messages that no other poll did: {}.",
+                    grouped(found.undecided)
+                );
+                (Finding::Unknown, headline)
+            }
             None => {
                 let headline = "No answer shows whether the rules were kept.".into();
                 (Finding::Unknown, headline)

@@ -186,6 +186,8 @@ pub(super) fn decide(
         Consistency::StrongSessionPrefix
         | Consistency::StrongSessionSnapshotIsolation
         | Consistency::StrongSessionSerializable
+        | Consistency::StrongSnapshotIsolation
+        | Consistency::StrongReadCommitted
         | Consistency::StrictSerializable => strong::decide(history, level, limits, keep_going),
         Consistency::ReadUncommitted => {
             uncommitted::decide(history, &mut Budget::new(limits, keep_going)?)

@@ -74,9 +74,12 @@ impl Transactions {
     pub fn as_operations(&self) -> Result<History, Error> {
         let mut events: Vec<(u64, bool, u64, Event)> = Vec::new();
         for id in (0..self.len()).map(OperationId) {
-            let (Some(transaction), line) = (self.get(id), self.line(id).unwrap_or(0)) else {
+            let (Some(mut transaction), line) = (self.get(id), self.line(id).unwrap_or(0)) else {
                 continue;
             };
+            // The notation has no word for a read without its result, which constrains nothing.
+            let is_committed = transaction.ending == Ending::Committed;
+            transaction.steps.retain(|step| !is_committed || !step.is_unrecorded());
             let call = transaction.call;
             let end = transaction.end.unwrap_or(call);
             let event = |kind, time_ns| Event {

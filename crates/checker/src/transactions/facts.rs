@@ -40,7 +40,9 @@ pub(super) enum View {
 impl View {
     pub(super) const fn of(level: Consistency) -> Self {
         match level {
-            Consistency::StrongSessionReadCommitted => Self::Committed,
+            Consistency::StrongSessionReadCommitted | Consistency::StrongReadCommitted => {
+                Self::Committed
+            }
             Consistency::StrongSessionMonotonicAtomicView
             | Consistency::StrongSessionReadAtomic
             | Consistency::StrongSessionCausalTransactions

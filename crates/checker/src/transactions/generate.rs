@@ -167,6 +167,9 @@ impl<'a> Generator<'a> {
             Consistency::StrongSessionParallelSnapshotIsolation => {
                 Consistency::StrongSessionSnapshotIsolation
             }
+            level if level.is_transactional() && level.keeps_real_time() => {
+                Consistency::StrictSerializable
+            }
             Consistency::StrongSessionReadCommitted | Consistency::ReadUncommitted => {
                 Consistency::StrongSessionMonotonicAtomicView
             }

@@ -5,6 +5,7 @@
 //! read (an incompatible order) is stored whole.
 
 mod loaded;
+mod recorded;
 
 use alloc::{collections::BTreeMap, string::ToString, vec::Vec};
 
@@ -75,6 +76,18 @@ impl MicroOperation {
             | Self::Write { key, .. }
             | Self::Read { key, .. } => key,
         }
+    }
+
+    /// Whether it is a write or an append.
+    #[must_use]
+    pub const fn is_write(&self) -> bool {
+        matches!(self, Self::Append { .. } | Self::Write { .. })
+    }
+
+    /// Whether it is a read whose result is unknown.
+    #[must_use]
+    pub const fn is_unrecorded(&self) -> bool {
+        matches!(self, Self::Read { value: None, .. } | Self::ReadList { values: None, .. })
     }
 }
 
@@ -165,6 +178,7 @@ pub struct Transactions {
     is_sorted_by_time: bool,
     /// By key, of a history with an unknown beginning: whether no read shows for certain how it began.
     open_beginnings: Vec<bool>,
+    originals: recorded::Originals,
 }
 
 /// One transaction with owned values, for display.
@@ -325,12 +339,14 @@ impl Transactions {
                 *known = true;
             }
         }
-        for micro in &mut self.micros {
+        for (place, micro) in self.micros.iter_mut().enumerate() {
             let is_written = is_written.get(micro.key as usize) == Some(&true);
             if micro.kind == MicroKind::Read && micro.value == initial && !is_written {
+                self.originals.keep_value(place, micro.value);
                 micro.value = Self::NIL;
             }
         }
+        self.originals.sort();
         self.settle_empty_lists();
     }
 
@@ -451,6 +467,7 @@ impl Builder {
                 lines: Lines::new(),
                 is_sorted_by_time: false,
                 open_beginnings: Vec::new(),
+                originals: recorded::Originals::default(),
             },
             numbers: BTreeMap::new(),
             scratch: Vec::new(),

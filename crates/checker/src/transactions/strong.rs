@@ -1,4 +1,4 @@
-//! Prefix consistency, snapshot isolation, serializability and strict serializability, for lists and registers.
+//! Prefix consistency, snapshot isolation, serializability and the levels that keep real time, for lists and registers.
 //!
 //! Definition. There is one order of the committed transactions, and of those indeterminate ones whose writes were
 //! read, that keeps each session's order (and for strict serializability real time). Each transaction reads from a
@@ -7,6 +7,9 @@
 //! * prefix: the earlier transactions of its session, and those it reads from;
 //! * snapshot isolation: also every earlier transaction in the order that writes a key that it writes;
 //! * serializable: every earlier transaction in the order (Biswas and Enea 2019, with the axioms read as snapshots).
+//!
+//! Under strong snapshot isolation the order keeps real time, and a snapshot also contains every transaction that had returned.
+//! Strong read committed has no snapshots: its order keeps real time, reads-from and the order of versions.
 //!
 //! An indeterminate transaction follows those of its session that committed before it. Session and time place it before
 //! no other transaction, because it may take effect late. Its own reads are unknown and constrain nothing.

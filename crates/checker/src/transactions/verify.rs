@@ -11,7 +11,8 @@
 //!   its session and those it reads from. Snapshot isolation: also the places of earlier writers of a key that it
 //!   writes. Serializable: the place before its own.
 //!
-//! Strict serializability also requires that no transaction precedes one that had returned before it was called.
+//! The levels that keep real time also require that no transaction precedes one that had returned before it was called. Under
+//! strong snapshot isolation these are within the horizon.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -78,7 +79,7 @@ pub fn verify(
         let Some(header) = history.headers().get(operation.0) else {
             continue;
         };
-        if level == Consistency::StrictSerializable && header.end_position < latest_call {
+        if level.keeps_real_time() && header.end_position < latest_call {
             return Err(Error::WitnessOrder { operation });
         }
         latest_call = latest_call.max(header.call.position);
@@ -92,14 +93,15 @@ pub fn verify(
             }
         }
     }
-    let is_lenient = level == Consistency::StrongSessionReadCommitted;
+    let is_lenient =
+        matches!(level, Consistency::StrongSessionReadCommitted | Consistency::StrongReadCommitted);
     let case =
         Case { history, order, reads: reads(history, order, &lines, is_lenient)?, lines, follows };
     let wrong = match level {
         Consistency::StrongSessionMonotonicAtomicView | Consistency::StrongSessionReadAtomic => {
             case.unseen(level)
         }
-        Consistency::StrongSessionReadCommitted => None,
+        Consistency::StrongSessionReadCommitted | Consistency::StrongReadCommitted => None,
         Consistency::StrongSessionCausalTransactions => case.outside_its_past(),
         Consistency::StrongSessionParallelSnapshotIsolation => case.misses_a_dependency(),
         _ => case.beyond_the_horizon(level),
@@ -432,6 +434,25 @@ impl Case<'_> {
         None
     }
 
+    /// Raises each horizon to the last place of a transaction that had returned before the call.
+    fn include_returned(&self, horizons: &mut [u32]) {
+        let places = 1..=self.order.len() as u32;
+        let ends = places.filter_map(|place| Some((self.header(place)?.end_position, place)));
+        let mut ends: Vec<(u64, u32)> = ends.collect();
+        ends.sort_unstable();
+        let mut latest = 0;
+        for (_, place) in &mut ends {
+            latest = latest.max(*place);
+            *place = latest;
+        }
+        for (place, horizon) in (0_u32..).zip(horizons) {
+            let call = self.header(place).map_or(0, |header| header.call.position);
+            let returned = ends.get(..ends.partition_point(|(end, _)| *end < call));
+            let last = returned.and_then(<[_]>::last).map_or(0, |(_, place)| *place);
+            *horizon = last.max(*horizon);
+        }
+    }
+
     /// Prefix, snapshot isolation and serializability.
     fn beyond_the_horizon(&self, level: Consistency) -> Option<u32> {
         let mut horizons = self.follows.clone();
@@ -440,10 +461,14 @@ impl Case<'_> {
                 *horizon = (*horizon).max(read.source);
             }
         }
+        if level == Consistency::StrongSnapshotIsolation {
+            self.include_returned(&mut horizons);
+        }
         for (place, horizon) in (0_u32..).zip(&mut horizons) {
             match level {
                 Consistency::StrongSessionPrefix => {}
-                Consistency::StrongSessionSnapshotIsolation => {
+                Consistency::StrongSessionSnapshotIsolation
+                | Consistency::StrongSnapshotIsolation => {
                     let micros = self.micros(place).iter();
                     for write in micros.filter(|micro| micro.is_write()) {
                         let line = self.lines.get(write.key as usize)?;

@@ -34,9 +34,13 @@ struct Adds {
 
 /// The last read of each process has the sum of all adds, if it was called when no add was going on.
 ///
-/// The rule of Maelstrom's `pn-counter` and `g-counter` (`workload/pn_counter.clj`). Maelstrom marks these reads as final;
-/// they are the last operations of its processes.
-pub(super) fn last_reads(operations: &[PlainOperation], found: &mut Faults) {
+/// The rule of Maelstrom's `pn-counter` and `g-counter` (`workload/pn_counter.clj`). Maelstrom marks these reads as final.
+/// Without such marks, the last operation of each process counts.
+pub(super) fn last_reads(
+    operations: &[PlainOperation],
+    finals: &[OperationId],
+    found: &mut Faults,
+) {
     let mut counters: BTreeMap<&Option<Value>, Adds> = BTreeMap::new();
     let mut last: BTreeMap<ProcessId, usize> = BTreeMap::new();
     for (place, operation) in operations.iter().enumerate() {
@@ -60,7 +64,10 @@ pub(super) fn last_reads(operations: &[PlainOperation], found: &mut Faults) {
         adds.last_end = adds.last_end.max(end);
     }
     let mut sums: BTreeMap<&Option<Value>, Sums> = BTreeMap::new();
-    for place in last.into_values() {
+    if !finals.is_empty() {
+        last.clear();
+    }
+    for place in last.into_values().chain(finals.iter().map(|id| id.0)) {
         let Some(operation) = operations.get(place) else {
             continue;
         };

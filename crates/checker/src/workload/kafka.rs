@@ -18,6 +18,9 @@
 //!
 //! An `assign` lets a consumer begin anywhere in the keys that it had not been assigned before. A `subscribe` lets the
 //! brokers move a consumer at any time, so such a history has no rules on the order of polls. Offsets may have gaps.
+//!
+//! A poll without a recorded result may have returned any message whose send had been called. So such a message is neither
+//! `unseen` nor lost, but undecided, and the next poll of that consumer may continue anywhere further on.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -163,7 +166,8 @@ impl<'a> Log<'a> {
     }
 }
 
-pub(super) fn check(operations: &[PlainOperation], found: &mut Faults) {
+/// `unrecorded` are the operations without a recorded result, ascending.
+pub(super) fn check(operations: &[PlainOperation], unrecorded: &[OperationId], found: &mut Faults) {
     let mut logs: BTreeMap<Value, Log<'_>> = BTreeMap::new();
     let mut has_subscribed = false;
     for (place, operation) in operations.iter().enumerate() {
@@ -193,14 +197,27 @@ pub(super) fn check(operations: &[PlainOperation], found: &mut Faults) {
     }
     // Without a poll only the offsets of the sends are known.
     let is_polled = logs.values().any(|log| !log.polls.is_empty());
+    let blind = unrecorded.iter().filter_map(|id| operations.get(id.0)).filter(|it| has_poll(it));
+    let blind_until = blind.filter_map(end_position).max();
     for (key, log) in &mut logs {
         log.number();
         offsets(key, log, found);
         if is_polled {
-            messages(key, log, operations, found);
+            messages(key, log, operations, blind_until, found);
         }
     }
-    order(operations, &logs, has_subscribed, found);
+    order(operations, &logs, has_subscribed, unrecorded, found);
+}
+
+fn has_poll(operation: &PlainOperation) -> bool {
+    steps(&operation.input.value).unwrap_or_default().iter().any(|step| is_step(step, "poll"))
+}
+
+fn end_position(operation: &PlainOperation) -> Option<u64> {
+    match &operation.completion {
+        Completion::Ok { at, .. } | Completion::Fail { at } => Some(at.position),
+        Completion::Info { at } => at.map(|at| at.position),
+    }
 }
 
 fn has_failed(operations: &[PlainOperation], id: OperationId) -> bool {
@@ -243,8 +260,15 @@ fn offsets(key: &Value, log: &Log<'_>, found: &mut Faults) {
     }
 }
 
-/// Nothing acknowledged is lost, and nothing else is polled.
-fn messages(key: &Value, log: &Log<'_>, operations: &[PlainOperation], found: &mut Faults) {
+/// Nothing acknowledged is lost, and nothing else is polled. `blind_until` is the last return of a poll without a recorded
+/// result.
+fn messages(
+    key: &Value,
+    log: &Log<'_>,
+    operations: &[PlainOperation],
+    blind_until: Option<u64>,
+    found: &mut Faults,
+) {
     let furthest = log.polls.iter().filter_map(|(message, (_, poll))| {
         let (first, _) = log.places.get(message)?;
         Some((*first, *poll))
@@ -256,6 +280,10 @@ fn messages(key: &Value, log: &Log<'_>, operations: &[PlainOperation], found: &m
         };
         let is_acknowledged = matches!(operation.completion, Completion::Ok { .. });
         if !is_acknowledged || log.polls.contains_key(message) {
+            continue;
+        }
+        if blind_until.is_some_and(|end| operation.call.position <= end) {
+            found.undecided = found.undecided.saturating_add(1);
             continue;
         }
         let place = log.places.get(message).map(|(_, last)| *last);
@@ -300,11 +328,18 @@ fn order(
     operations: &[PlainOperation],
     logs: &BTreeMap<Value, Log<'_>>,
     has_subscribed: bool,
+    unrecorded: &[OperationId],
     found: &mut Faults,
 ) {
     let mut processes: BTreeMap<ProcessId, Last<'_>> = BTreeMap::new();
+    // The last poll without a recorded result of each process.
+    let mut blind: BTreeMap<ProcessId, OperationId> = BTreeMap::new();
     for (place, operation) in operations.iter().enumerate() {
         let id = OperationId(place);
+        if unrecorded.binary_search(&id).is_ok() && has_poll(operation) {
+            blind.insert(operation.process, id);
+        }
+        let blind = blind.get(&operation.process);
         let last = processes.entry(operation.process).or_default();
         let has_ended = !matches!(operation.completion, Completion::Fail { .. });
         if matches!(operation.input.function.name(), "assign" | "subscribe") && has_ended {
@@ -326,6 +361,7 @@ fn order(
                 if let Some((from, earlier, distance)) = step.filter(|_| is_judged) {
                     let is_within = earlier == id;
                     let name = match (is_poll, distance, is_within) {
+                        (true, 2.., _) if blind.is_some_and(|blind| earlier <= *blind) => None,
                         (true, 2.., false) => Some("poll-skip"),
                         (true, 2.., true) => Some("int-poll-skip"),
                         (true, ..=0, false) => Some("nonmonotonic-poll"),

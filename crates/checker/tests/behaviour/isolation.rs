@@ -5,3 +5,4 @@ mod anomalies;
 pub(crate) mod histories;
 mod lists;
 mod names;
+mod real_time;

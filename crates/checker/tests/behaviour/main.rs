@@ -14,6 +14,7 @@ mod online;
 mod readings;
 mod real_histories;
 mod report;
+mod results;
 mod sequential;
 mod space_time;
 mod traps;

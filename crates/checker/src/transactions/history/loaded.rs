@@ -127,15 +127,16 @@ impl Transactions {
                 _ => {}
             }
         }
-        let Self { headers, micros, spines, .. } = &mut self;
+        let Self { headers, micros, spines, originals, .. } = &mut self;
         for header in headers.iter() {
             let first = header.first as usize;
             let steps = micros.get_mut(first..first.saturating_add(header.count as usize));
-            for micro in steps.unwrap_or_default().iter_mut() {
+            for (place, micro) in (first..).zip(steps.unwrap_or_default()) {
                 if micro.kind == MicroKind::Read
                     && before.get(micro.key as usize) == Some(&Some(micro.value))
                     && writes.are_after(*micro, header.end_position)
                 {
+                    originals.keep_value(place, micro.value);
                     micro.value = Self::NIL;
                 }
             }
@@ -269,8 +270,8 @@ impl Transactions {
     /// Takes the head of each key off the front of its list.
     fn take_heads(&mut self, heads: &[Vec<u32>]) {
         let head_of = |key: u32| heads.get(key as usize).filter(|head| !head.is_empty());
-        let Self { micros, spines, strange, .. } = self;
-        for micro in micros.iter_mut() {
+        let Self { micros, spines, strange, originals, .. } = self;
+        for (place, micro) in micros.iter_mut().enumerate() {
             let Some(head) = head_of(micro.key) else { continue };
             let (index, count) = (micro.value as usize, head.len() as u32);
             match micro.kind {
@@ -280,6 +281,7 @@ impl Transactions {
                         continue;
                     };
                     if micro.value >= count {
+                        originals.keep_head(place, micro.key, head);
                         micro.value = micro.value.saturating_sub(count);
                     } else {
                         let part = spine.get(..index).unwrap_or_default().to_vec();
@@ -290,12 +292,14 @@ impl Transactions {
                 }
                 MicroKind::ReadStrange => {
                     if let Some(list) = strange.get_mut(index).filter(|it| it.starts_with(head)) {
+                        originals.keep_head(place, micro.key, head);
                         list.drain(..head.len());
                     }
                 }
                 _ => {}
             }
         }
+        originals.sort();
         for (spine, key) in spines.iter_mut().zip(0..) {
             if let Some(head) = head_of(key).filter(|head| spine.starts_with(head)) {
                 spine.drain(..head.len());

@@ -22,8 +22,10 @@ pub(crate) fn order_registers(facts: &mut Facts<'_>, level: Consistency) {
         }
         if count == 1 {
             put(&mut facts.ordered, key, 1);
-        } else if level != Consistency::StrongSessionPrefix
-            && let Some(order) = chain(facts, key)
+        } else if !matches!(
+            level,
+            Consistency::StrongSessionPrefix | Consistency::StrongReadCommitted
+        ) && let Some(order) = chain(facts, key)
         {
             reorder(facts, key, &order);
         }

@@ -5,11 +5,14 @@
 //! of each key's versions given, a history is
 //!
 //! * serializable iff so ∪ wr ∪ ww ∪ rw has no cycle, and strictly so iff it has none with rt either (Adya 1999);
-//! * snapshot isolated iff (so ∪ wr ∪ ww) ; rw? has none (Cerone and Gotsman 2018);
+//! * snapshot isolated iff (so ∪ wr ∪ ww) ; rw? has none (Cerone and Gotsman 2018), and strongly so iff rt may be
+//!   among the dependencies;
 //! * prefix consistent iff ww ∪ (so ∪ wr) ; rw? has none. The snapshot of a transaction is the prefix of the commit
 //!   order up to the last transaction it depends on, and no version that it missed may precede that one.
 //!
-//! These are the axioms of Biswas and Enea (2019) as an order. For the last two levels each transaction is a *start*
+//! Strong read committed needs only that so ∪ rt ∪ wr ∪ ww has no cycle.
+//!
+//! These are the axioms of Biswas and Enea (2019) as an order. For snapshot isolation and prefix each transaction is a *start*
 //! (its snapshot) and a *commit*. A dependency leads from commit to start, an rw from start to commit, and each start
 //! to its own commit. For snapshot isolation ww leads to the start, because two writers of a key never overlap. For
 //! prefix it leads to the commit. A path commit → start → commit is then a dependency, or a dependency followed by an
@@ -31,6 +34,14 @@ use crate::{
     },
 };
 
+/// Whether the level is a form of snapshot isolation, under which two writers of a key never overlap.
+pub(crate) const fn is_snapshot_isolation(level: Consistency) -> bool {
+    matches!(
+        level,
+        Consistency::StrongSessionSnapshotIsolation | Consistency::StrongSnapshotIsolation
+    )
+}
+
 /// The mapping from transactions to nodes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Nodes {
@@ -49,10 +60,7 @@ impl Nodes {
     }
 
     pub(crate) const fn is_split(self) -> bool {
-        matches!(
-            self.level,
-            Consistency::StrongSessionPrefix | Consistency::StrongSessionSnapshotIsolation
-        )
+        matches!(self.level, Consistency::StrongSessionPrefix) || is_snapshot_isolation(self.level)
     }
 
     pub(crate) const fn start(self, transaction: u32) -> u32 {
@@ -120,7 +128,7 @@ impl<'f, 'a> Constraints<'f, 'a> {
         };
         constraints.own();
         constraints.sessions();
-        if level == Consistency::StrictSerializable {
+        if level.keeps_real_time() {
             constraints.real_time();
         }
         for key in facts.keys().filter(|key| !facts.is_passed_over(*key)) {
@@ -137,7 +145,8 @@ impl<'f, 'a> Constraints<'f, 'a> {
 
     fn arcs_expected(facts: &Facts<'_>, nodes: Nodes) -> usize {
         let each = match nodes.level {
-            Consistency::StrictSerializable => 4,
+            Consistency::StrictSerializable | Consistency::StrongReadCommitted => 4,
+            Consistency::StrongSnapshotIsolation => 5,
             Consistency::StrongSessionSerializable => 1,
             _ => 2,
         };
@@ -314,6 +323,7 @@ impl<'f, 'a> Constraints<'f, 'a> {
             self.arc(source, target, Kind::Overwrites, key);
         }
         let writers = facts.writers(key);
+        let may_miss = self.nodes.level == Consistency::StrongReadCommitted;
         for read in facts.reads.row(key) {
             if let Some(writer) = writers.get(read.version as usize) {
                 let (source, target) = (self.nodes.commit(*writer), self.nodes.start(read.reader));
@@ -321,12 +331,17 @@ impl<'f, 'a> Constraints<'f, 'a> {
             }
             if let Some(next) = ordered.get(read.version.wrapping_add(1) as usize)
                 && *next != read.reader
+                && !may_miss
             {
                 let (source, target) = (self.nodes.start(read.reader), self.nodes.commit(*next));
                 self.arc(source, target, Kind::Misses, key);
             }
         }
-        if !loose.is_empty() {
+        if may_miss {
+            if let Some(last) = ordered.last() {
+                loose.iter().for_each(|later| self.arc(*last, *later, Kind::Overwrites, key));
+            }
+        } else if !loose.is_empty() {
             if self.nodes.is_split() {
                 self.loose_split(key);
             } else {
@@ -353,7 +368,7 @@ impl<'f, 'a> Constraints<'f, 'a> {
         for writer in facts.loose(key) {
             self.arc(missed, self.nodes.commit(*writer), Kind::Misses, key);
         }
-        if self.nodes.level == Consistency::StrongSessionSnapshotIsolation {
+        if is_snapshot_isolation(self.nodes.level) {
             self.loose_readers_first(key);
         }
         if let Some(last) = facts.ordered(key).last() {

@@ -26,7 +26,7 @@ pub(crate) fn decide(
     limits: &Limits,
     keep_going: &mut dyn FnMut() -> bool,
 ) -> Result<Vec<OperationId>, Stop> {
-    let mut facts = Facts::without_faults(history, View::Snapshot, keep_going)?;
+    let mut facts = Facts::without_faults(history, View::of(level), keep_going)?;
     chain::order_registers(&mut facts, level);
     let facts = facts;
     let bytes = Constraints::bytes_expected(&facts, level).saturating_add(facts.bytes());

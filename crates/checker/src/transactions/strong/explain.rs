@@ -3,12 +3,12 @@
 use alloc::{collections::BTreeSet, vec::Vec};
 
 use super::{
-    constraints::Constraints,
-    name::name,
+    constraints::{Constraints, is_snapshot_isolation},
+    name::{name, name_with_snapshots},
     step::{Besides, Forced, Kind, Step, key_of},
 };
 use crate::{
-    Anomaly, Consistency, Edge, OperationId, Reason, Rule, Value,
+    Anomaly, Edge, OperationId, Reason, Rule, Value,
     transactions::{
         Micro, MicroKind,
         facts::{Facts, NONE, at},
@@ -57,9 +57,14 @@ pub(crate) fn of_cycle(
     let (lemmas, known) = (Vec::new(), BTreeSet::new());
     let mut explainer = Explainer { facts, constraints, graph, lemmas, known };
     let edges: Vec<Edge> = steps.iter().map(|step| explainer.edge(*step)).collect();
+    let rule = if constraints.nodes.is_split() {
+        name_with_snapshots(&steps, steps.iter().filter(|step| explainer.replaces(**step)).count())
+    } else {
+        name(&steps)
+    };
     let mut argument = explainer.lemmas;
     argument.extend(edges);
-    Anomaly::of(name(&steps), argument)
+    Anomaly::of(rule, argument)
 }
 
 /// The steps between transactions along a cycle of nodes. A path through hubs is one step, of the first arc's kind.
@@ -163,7 +168,7 @@ impl Explainer<'_, '_, '_> {
     /// Whether the source missed a write to a key that it writes itself, and the level lets no two such writers overlap.
     fn replaces(&self, step: Step) -> bool {
         step.kind == Kind::Misses
-            && self.constraints.nodes.level() == Consistency::StrongSessionSnapshotIsolation
+            && is_snapshot_isolation(self.constraints.nodes.level())
             && self.facts.writers(step.key).contains(&step.source)
     }
 
@@ -194,7 +199,8 @@ impl Explainer<'_, '_, '_> {
         Reason::MissesLater { key: key(), read, newer, writer, through: self.path(forced) }
     }
 
-    /// The transactions between the two of which a forced arc orders the commits. Forced steps are explained first.
+    /// The transactions between the two of which a forced arc orders the commits. Forced steps are explained first, and
+    /// so are the steps that the sentence about the arc does not imply.
     fn path(&mut self, forced: Forced) -> Vec<OperationId> {
         let constraints = self.constraints;
         let way = self.graph.shortest_path(forced.from, forced.to, |arc| {
@@ -209,6 +215,20 @@ impl Explainer<'_, '_, '_> {
             {
                 let lemma = self.edge(*step);
                 self.lemmas.push(lemma);
+            }
+            // That the reader had seen a transaction says that it read from it, unless another reason is given.
+            let is_seen =
+                forced.reader != NONE && forced.to == constraints.nodes.start(forced.reader);
+            let is_told = match step.kind {
+                Kind::Session | Kind::RealTime => true,
+                Kind::ReadsFrom | Kind::Overwrites => !is_seen,
+                _ => false,
+            };
+            if is_told && step.forced.is_none() && self.lemmas.len() < LEMMAS_MAX {
+                let lemma = self.edge(*step);
+                if !self.lemmas.contains(&lemma) {
+                    self.lemmas.push(lemma);
+                }
             }
         }
         steps.iter().skip(1).map(|step| OperationId(step.source as usize)).collect()

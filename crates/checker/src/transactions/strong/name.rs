@@ -22,6 +22,24 @@ pub(crate) fn name(steps: &[Step]) -> Rule {
     phenomenon(steps).rule(besides(steps))
 }
 
+/// The name of a cycle that excludes snapshot isolation or prefix consistency. Both allow a G2-item. In such a cycle two missed
+/// writes are adjacent only if one of them is an order of versions: its reader writes the key too. `replacing` counts these.
+pub(crate) fn name_with_snapshots(steps: &[Step], replacing: usize) -> Rule {
+    let missed = steps.iter().filter(|step| step.kind == Kind::Misses).count();
+    let rests_on_missed = steps.iter().any(|step| step.forced.is_some_and(|it| it.needs_missed));
+    match phenomenon(steps) {
+        Phenomenon::WriteSkew | Phenomenon::Antidependencies => {
+            if missed.saturating_sub(replacing) > 1 || rests_on_missed {
+                Phenomenon::NonadjacentAntidependencies
+            } else {
+                Phenomenon::SingleAntidependency
+            }
+        }
+        other => other,
+    }
+    .rule(besides(steps))
+}
+
 pub(crate) fn besides(steps: &[Step]) -> Besides {
     let each = steps.iter().map(|step| match step.kind {
         Kind::RealTime => Besides::RealTime,

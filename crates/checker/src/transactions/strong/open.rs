@@ -2,6 +2,7 @@
 
 use alloc::{vec, vec::Vec};
 
+use super::constraints::is_snapshot_isolation;
 use crate::{
     Consistency,
     transactions::{
@@ -11,12 +12,13 @@ use crate::{
 };
 
 /// Whether the order of this key's loose writers matters. The order of unread appends does not, unless two writers of a
-/// key must not overlap.
+/// key must not overlap. Under read committed any order will do.
 pub(crate) fn is_open(facts: &Facts<'_>, level: Consistency, key: u32) -> bool {
     let is_list = facts.is_list.get(key as usize) == Some(&true);
-    !facts.is_passed_over(key)
+    level != Consistency::StrongReadCommitted
+        && !facts.is_passed_over(key)
         && facts.loose(key).len() > 1
-        && (!is_list || level == Consistency::StrongSessionSnapshotIsolation)
+        && (!is_list || is_snapshot_isolation(level))
 }
 
 /// The open keys, and for each transaction those that it writes.

@@ -15,17 +15,14 @@
 use alloc::{vec, vec::Vec};
 
 use super::{
-    constraints::Constraints,
+    constraints::{Constraints, is_snapshot_isolation},
     open::{Chains, OpenKeys},
     step::{Besides, Forced, Kind},
 };
-use crate::{
-    Consistency,
-    transactions::{
-        budget::{STRIDE, Stop, ask},
-        facts::{Facts, NONE},
-        graph::Graph,
-    },
+use crate::transactions::{
+    budget::{STRIDE, Stop, ask},
+    facts::{Facts, NONE},
+    graph::Graph,
 };
 
 /// The result of saturation.
@@ -184,7 +181,7 @@ impl Saturation<'_, '_> {
         let nodes = constraints.nodes;
         let writers = facts.writers(key);
         let is_list = facts.is_list.get(key as usize) == Some(&true);
-        if nodes.level() == Consistency::StrongSessionSnapshotIsolation {
+        if is_snapshot_isolation(nodes.level()) {
             for writer in facts.loose(key) {
                 self.spend(keep_going)?;
                 // The one that began before the other committed commits before the other begins.
@@ -283,12 +280,11 @@ impl Saturation<'_, '_> {
             return;
         }
         let writes = self.facts.loose(key).binary_search(&reader).is_ok();
-        let (source, target) =
-            if writes && nodes.level() == Consistency::StrongSessionSnapshotIsolation {
-                (nodes.commit(reader), nodes.start(writer))
-            } else {
-                (nodes.start(reader), nodes.commit(writer))
-            };
+        let (source, target) = if writes && is_snapshot_isolation(nodes.level()) {
+            (nodes.commit(reader), nodes.start(writer))
+        } else {
+            (nodes.start(reader), nodes.commit(writer))
+        };
         let is_known = if nodes.is_commit(source) {
             self.is_before(reader, target)
         } else {

@@ -15,7 +15,7 @@
 use alloc::{collections::BTreeSet, vec, vec::Vec};
 
 use super::{
-    constraints::Nodes,
+    constraints::{Nodes, is_snapshot_isolation},
     open::{Chains, OpenKeys},
 };
 use crate::order::Arrange;
@@ -231,8 +231,7 @@ impl<'s, 'a> Search<'s, 'a> {
                     let own = !self.nodes.is_split() && self.reads_newest(transaction, *key);
                     others == u32::from(own)
                 } else {
-                    self.nodes.level() != Consistency::StrongSessionSnapshotIsolation
-                        || at(&self.under_way, *key) == NONE
+                    !is_snapshot_isolation(self.nodes.level()) || at(&self.under_way, *key) == NONE
                 }
             })
     }
@@ -251,8 +250,7 @@ impl<'s, 'a> Search<'s, 'a> {
         let is_commit = self.nodes.is_commit(node);
         let is_harmless = match level {
             Consistency::StrongSessionPrefix => !is_commit,
-            Consistency::StrongSessionSnapshotIsolation => is_commit,
-            _ => false,
+            level => is_snapshot_isolation(level) && is_commit,
         };
         is_harmless
             || self.open.written_by.row(transaction).iter().all(|(key, _)| {

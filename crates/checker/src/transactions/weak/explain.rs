@@ -314,6 +314,13 @@ impl<'a> Explainer<'a> {
             return Ok(self.misses(reader, arc.target, key, read_from));
         }
         let path = self.path((read_from, arc.target), arc, budget)?;
+        // The reasons why the write is later than the version read.
+        for step in path.iter().filter(|step| step.label % KINDS != FORCED) {
+            if self.known.len() < LEMMAS_MAX && self.known.insert(*step) {
+                let lemma = self.edge(*step, budget)?;
+                self.lemmas.push(lemma);
+            }
+        }
         Ok(Edge {
             source: id(reader),
             target: id(arc.target),

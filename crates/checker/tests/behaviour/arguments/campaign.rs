@@ -11,7 +11,7 @@ use super::proof;
 use crate::isolation::histories::{Plan, Random, Shape, built, random};
 
 fn levels() -> impl Iterator<Item = Consistency> {
-    Consistency::ALL.into_iter().filter(|level| level.is_transactional())
+    Consistency::every().filter(|level| level.is_transactional())
 }
 
 fn judge(history: &Transactions, level: Consistency) -> Judgement<Vec<OperationId>> {

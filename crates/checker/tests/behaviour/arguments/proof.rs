@@ -40,6 +40,7 @@ pub(crate) struct Proof {
     all: Vec<Transaction>,
     level: Consistency,
     keeps_sessions: bool,
+    keeps_time: bool,
     /// The links of the steps before the cycle.
     lemmas: BTreeSet<(usize, usize, Link)>,
 }
@@ -56,12 +57,19 @@ pub(crate) fn check(history: &Transactions, level: Consistency, anomaly: &Anomal
     let of_sessions = level.with_sessions();
     let mut proof = Proof {
         all: (0..history.len()).map(get).collect(),
-        level: of_sessions,
+        level: match of_sessions {
+            Consistency::StrongSnapshotIsolation => Consistency::StrongSessionSnapshotIsolation,
+            Consistency::StrongReadCommitted => Consistency::StrongSessionReadCommitted,
+            level => level,
+        },
+        keeps_time: level.keeps_real_time(),
         keeps_sessions: of_sessions == level && level != Consistency::ReadUncommitted,
         lemmas: BTreeSet::new(),
     };
     let is_named = |name: &str| name.ends_with("-process") || name == "stale-session-read";
     ensure(proof.keeps_sessions || !is_named(anomaly.rule.name), "a name that speaks of sessions")?;
+    let is_skew = anomaly.rule.name.starts_with("G2") || anomaly.rule.name == "write-skew";
+    ensure(!is_skew || level.implies(Consistency::RepeatableRead), "a name that the level allows")?;
     let cycle = anomaly.cycle();
     let before = anomaly.edges.len() - cycle.len();
     if cycle.is_empty() {
@@ -450,8 +458,7 @@ impl Proof {
 
     fn is_earlier(&self, one: usize, other: usize) -> bool {
         let end = self.all[one].end.filter(|_| self.all[one].ending == Ending::Committed);
-        self.level == Consistency::StrictSerializable
-            && end.is_some_and(|end| end.position < self.all[other].call.position)
+        self.keeps_time && end.is_some_and(|end| end.position < self.all[other].call.position)
     }
 
     fn takes_part(&self, number: usize) -> bool {

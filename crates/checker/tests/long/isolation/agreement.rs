@@ -13,7 +13,8 @@ use super::{
 };
 use crate::times::times;
 
-const LEVELS: [Consistency; 4] = [
+const LEVELS: [Consistency; 5] = [
+    Consistency::StrongSnapshotIsolation,
     Consistency::StrongSessionPrefix,
     Consistency::StrongSessionSnapshotIsolation,
     Consistency::StrongSessionSerializable,

@@ -82,7 +82,7 @@ fn may_follow(
 ) -> bool {
     let waits = chosen.iter().any(|other| {
         let is_before = is_session(all, *other, next)
-            || (level == Consistency::StrictSerializable && is_earlier(all, *other, next));
+            || (level.keeps_real_time() && is_earlier(all, *other, next));
         is_before && *other != next && !order.contains(other)
     });
     !waits
@@ -92,6 +92,11 @@ fn may_follow(
                 Consistency::StrongSessionPrefix => !is_session(all, *other, next),
                 Consistency::StrongSessionSnapshotIsolation => {
                     !is_session(all, *other, next) && !write_one_key(&all[*other], &all[next])
+                }
+                Consistency::StrongSnapshotIsolation => {
+                    !is_session(all, *other, next)
+                        && !is_earlier(all, *other, next)
+                        && !write_one_key(&all[*other], &all[next])
                 }
                 _ => false,
             });

@@ -1,0 +1,80 @@
+//! The argument against a history of transactions, in the terms of its file.
+//!
+//! The checkers argue with edges of a graph, and with "never written" for every initial value. A report shows the recorded
+//! values, and tells an anomaly within one transaction in one step.
+
+use alloc::{collections::BTreeMap, format, string::String, vec};
+
+use super::steps::{name, result};
+use crate::{
+    Anomaly, Edge, OperationId, Reason, Value,
+    transactions::{Ending, INTERNAL, MicroOperation, NON_REPEATABLE, Transactions},
+};
+
+/// The same anomaly with the argument that a report shows.
+pub(super) fn retold(history: &Transactions, anomaly: &Anomaly) -> Anomaly {
+    let mut anomaly = anomaly.clone();
+    let in_one_step = match anomaly.rule {
+        NON_REPEATABLE => read_twice,
+        INTERNAL => own_write_missed,
+        _ => |_, _: &[MicroOperation]| None,
+    };
+    let step = anomaly.operations.iter().find_map(|id| {
+        let transaction = history.as_recorded(*id).filter(|it| it.ending == Ending::Committed)?;
+        let reason = Reason::Because(in_one_step(*id, &transaction.steps)?);
+        Some(Edge { source: *id, target: *id, reason })
+    });
+    if let Some(step) = step {
+        anomaly.edges = vec![step];
+    }
+    for edge in &mut anomaly.edges {
+        if let Reason::Misses { key, read: read @ Value::Nil, .. } = &mut edge.reason {
+            *read = initial_read(history, edge.source, key).unwrap_or_default();
+        }
+    }
+    anomaly
+}
+
+/// The sentence about two reads of one key with different results, and with no write of the transaction between them.
+fn read_twice(id: OperationId, steps: &[MicroOperation]) -> Option<String> {
+    let mut last: BTreeMap<&Value, &MicroOperation> = BTreeMap::new();
+    steps.iter().filter(|step| !step.is_unrecorded()).find_map(|step| {
+        let before = last.insert(step.key(), step)?;
+        (!before.is_write() && !step.is_write() && before != step).then(|| {
+            let found =
+                if matches!(step, MicroOperation::ReadList { .. }) { "lists" } else { "values" };
+            let [first, second] = [before, step].map(|read| result(read, &|_| false));
+            format!(
+                "{} read {} twice and found two {found}: {first}, then {second}",
+                name(id),
+                step.key()
+            )
+        })
+    })
+}
+
+/// The sentence about a read of a register that does not return the transaction's own last write.
+fn own_write_missed(id: OperationId, steps: &[MicroOperation]) -> Option<String> {
+    let mut written: BTreeMap<&Value, &Value> = BTreeMap::new();
+    steps.iter().find_map(|step| match step {
+        MicroOperation::Write { key, value } => written.insert(key, value).and(None),
+        MicroOperation::Read { key, value: Some(read) } => {
+            let own = written.get(key).filter(|own| **own != read)?;
+            Some(format!(
+                "{} wrote {own} to {key} and then read {read} there, not its own write",
+                name(id)
+            ))
+        }
+        _ => None,
+    })
+}
+
+/// The recorded result of this transaction's read of the initial value of a register.
+fn initial_read(history: &Transactions, id: OperationId, key: &Value) -> Option<Value> {
+    let initial = MicroOperation::Read { key: key.clone(), value: Some(Value::Nil) };
+    let place = history.get(id)?.steps.iter().position(|step| *step == initial)?;
+    match history.as_recorded(id)?.steps.into_iter().nth(place)? {
+        MicroOperation::Read { value, .. } => value,
+        _ => None,
+    }
+}

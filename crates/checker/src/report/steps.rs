@@ -1,0 +1,149 @@
+//! Transactions in words: one line each, reduced to the steps and list elements that an argument uses.
+
+use alloc::{
+    collections::BTreeSet,
+    format,
+    string::{String, ToString},
+    vec::Vec,
+};
+
+use crate::{
+    Edge, OperationId, Reason, Value,
+    transactions::{Ending, MicroOperation, Transaction, Transactions},
+};
+
+/// The number of last elements of a list that are shown. The end of a list tells its version.
+const TAIL_MAX: usize = 3;
+
+pub(super) fn name(id: OperationId) -> String {
+    format!("T{id}")
+}
+
+pub(super) const fn ending(ending: Ending) -> &'static str {
+    match ending {
+        Ending::Committed => "committed",
+        Ending::Aborted => "aborted",
+        Ending::Indeterminate => "unknown, may commit at any later time",
+    }
+}
+
+/// A transaction in one line, with the steps that this argument uses. Without an argument it has all of them.
+pub(super) fn line(history: &Transactions, id: OperationId, argument: &[Edge]) -> String {
+    let Some(transaction) = history.as_recorded(id) else {
+        return name(id);
+    };
+    let place = history.line(id).map_or_else(String::new, |line| format!("line {line:<5} "));
+    let width = name(OperationId(history.len().saturating_sub(1))).len().max(4);
+    let steps = used_steps(history, id, argument).unwrap_or_else(|| steps(&transaction));
+    let (process, end) = (transaction.process, ending(transaction.ending));
+    format!("{:<width$} {place}process {process} {steps} -> {end}", name(id))
+}
+
+pub(super) fn steps(transaction: &Transaction) -> String {
+    let steps: Vec<String> = transaction.steps.iter().map(|it| step(it, &|_| false)).collect();
+    steps.join(", ")
+}
+
+/// The steps that the argument uses, and `…` for the others; `None` if it uses none.
+pub(super) fn used_steps(
+    history: &Transactions,
+    id: OperationId,
+    argument: &[Edge],
+) -> Option<String> {
+    let mut uses = Uses::default();
+    argument.iter().for_each(|edge| uses.add(history, id, edge));
+    let all = history.as_recorded(id)?.steps;
+    let used = all.iter().filter(|step| uses.has_key(step.key()));
+    let mut used: Vec<String> = used.map(|it| step(it, &|value| uses.names(value))).collect();
+    if used.is_empty() {
+        return None;
+    }
+    if used.len() < all.len() {
+        used.push("…".into());
+    }
+    Some(used.join(", "))
+}
+
+/// The parts of one transaction that an argument refers to.
+#[derive(Default)]
+struct Uses {
+    keys: BTreeSet<Value>,
+    /// The sentences about the transaction, with a space before and after each word.
+    sentences: Vec<String>,
+    /// Whether one of them has its key only in its text.
+    has_clause: bool,
+}
+
+impl Uses {
+    fn add(&mut self, history: &Transactions, id: OperationId, edge: &Edge) {
+        if [Some(edge.source), Some(edge.target), edge.reason.reader()].contains(&Some(id)) {
+            self.keys.extend(edge.reason.key().cloned());
+            self.has_clause |= matches!(edge.reason, Reason::Because(_));
+            let sentence = edge.in_words(&name).replace(", ", " ");
+            self.sentences.push(format!(" {} ", sentence.trim_end_matches('.')));
+        }
+        // The sentence does not name the keys along its path.
+        for pair in path(edge).windows(2).filter(|pair| pair.contains(&id)) {
+            let [one, other] =
+                [pair.first(), pair.last()].map(|it| it.and_then(|id| history.get(*id)));
+            if let (Some(one), Some(other)) = (one, other) {
+                self.keys.extend(conflicts(&one, &other).chain(conflicts(&other, &one)));
+            }
+        }
+    }
+
+    fn has_key(&self, key: &Value) -> bool {
+        self.keys.contains(key) || self.has_clause && self.names(key)
+    }
+
+    fn names(&self, value: &Value) -> bool {
+        let word = format!(" {value} ");
+        self.sentences.iter().any(|sentence| sentence.contains(&word))
+    }
+}
+
+/// The transactions along the path on which this step rests, with both ends.
+fn path(edge: &Edge) -> Vec<OperationId> {
+    let (first, through, last) = match &edge.reason {
+        Reason::Outdated { reader, through, .. } => (edge.source, through, *reader),
+        Reason::MissesLater { writer, through, .. } => (*writer, through, edge.target),
+        Reason::NoOverlap { through, .. } => (edge.source, through, edge.target),
+        _ => return Vec::new(),
+    };
+    [first].into_iter().chain(through.iter().copied()).chain([last]).collect()
+}
+
+/// The keys that one transaction writes and the other touches.
+fn conflicts(writer: &Transaction, other: &Transaction) -> impl Iterator<Item = Value> {
+    let mut touched = BTreeSet::new();
+    touched.extend(other.steps.iter().map(MicroOperation::key));
+    let writes = writer.steps.iter().filter(|step| step.is_write());
+    writes.map(MicroOperation::key).filter(move |key| touched.contains(key)).cloned()
+}
+
+fn step(step: &MicroOperation, is_named: &dyn Fn(&Value) -> bool) -> String {
+    match step {
+        MicroOperation::Append { key, value } => format!("append {key} {value}"),
+        MicroOperation::Write { key, value } => format!("write {key} {value}"),
+        read => format!("read {} = {}", read.key(), result(read, is_named)),
+    }
+}
+
+/// The result of a read. A list shows its last elements, and those that `is_named`.
+pub(super) fn result(read: &MicroOperation, is_named: &dyn Fn(&Value) -> bool) -> String {
+    let values = match read {
+        MicroOperation::Read { value: Some(value), .. } => return value.to_string(),
+        MicroOperation::ReadList { values: Some(values), .. } => values,
+        _ => return "?".into(),
+    };
+    let tail = values.len().saturating_sub(TAIL_MAX);
+    let mut words: Vec<String> = Vec::new();
+    for (place, value) in values.iter().enumerate() {
+        if place >= tail || is_named(value) {
+            words.push(value.to_string());
+        } else if words.last().is_none_or(|last| last != "…") {
+            words.push("…".into());
+        }
+    }
+    format!("[{}]", words.join(" "))
+}
