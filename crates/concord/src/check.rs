@@ -9,7 +9,8 @@
 //! | `reading`, `rows` | what a notation leaves open, and how it was read: of one object, of transactions |
 //! | `file`, `objects` | the check of one file; of single operations |
 //! | `set_full`, `workload` | a set that may be late; workloads with rules of their own |
-//! | `map`, `convergence` | the check against every consistency model; whether replicas agree in the end |
+//! | `map` | the check against every consistency model |
+//! | `convergence`, `staleness` | whether replicas agree in the end; how far reads are behind |
 //! | `part`, `shard` | the keys of one shard; shards put together |
 //! | `finding`, `worth` | the verdict on one file, and what it is worth |
 //! | `show`, `page` | text and JSON; the page of `--report` |
@@ -34,6 +35,7 @@ mod rows;
 mod set_full;
 mod shard;
 mod show;
+mod staleness;
 mod workload;
 mod worth;
 
@@ -101,6 +103,9 @@ impl Check {
             input::read(&candidate.path, self.format, self.order, memory.bytes_max, part)
         };
         let mut input = read(part.as_deref_mut())?;
+        if let (Some(log), Some(first), None) = (&candidate.log, &mut input, &part) {
+            input::prefer_log(first, log, self.order, memory.bytes_max);
+        }
         if let Some(part) = &mut part
             && part.begin_again(&candidate.path)?
         {

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use checker::{Consistency, Format};
 
 use super::choices::{Keys, NilReads, Order};
-use super::convergence;
 use super::models::ModelName;
+use super::{convergence, staleness};
 use crate::share::Share;
 
 /// Checks whether recorded histories keep a consistency model.
@@ -27,7 +27,8 @@ A history has two lines for each call, in the order in which they happened:
 
   invoke  a client called the operation
   ok      it returned; value is the answer of a read, and false means that a
-          compare-and-set, a lock or a transfer had no effect
+          compare-and-set, a lock or a transfer had no effect. Without the field
+          value the answer is not known; null is an answer
   fail    it certainly had no effect
   info    its outcome is unknown: a timeout, a lost connection. It may still
           happen later. The client goes on as another process, or as the same
@@ -41,9 +42,9 @@ One line for a whole call will do, with \"start\" and \"end\" in place of the ty
 examples/record.py of this project records such a history of a Redis server.
 
 Each file gets a verdict: holds, violated or unknown. Unknown means that time or
-memory ran out, or that the model is not defined for such a history. A violation
-comes with a smallest set of operations that no order explains. Separate code
-replays the order behind each holds.")]
+memory ran out, that the model is not defined for such a history, or that every
+write failed. A violation comes with a smallest set of operations that no order
+explains. Separate code replays the order behind each holds.")]
 #[command(after_help = "\
 Examples:
   concord check store/ --consistency all --timeout 60
@@ -57,7 +58,8 @@ Examples:
   concord merge shard-*.json
 
 A folder stands for its files in the order of their names, without hidden ones;
-a run of Jepsen, and the folders above it, for its history. - is standard input.
+a run of Jepsen, and the folders above it, for its history: history.edn, or
+history.txt if that has results which the former lacks. - is standard input.
 
 Consistency models of single operations (--consistency), strongest first:
   linearizable         one order of all, within real time (default)
@@ -70,10 +72,12 @@ Consistency models of single operations (--consistency), strongest first:
   monotonic-reads      a process never goes back to an older version
   monotonic-writes     a write is seen after the earlier ones of its process
   writes-follow-reads  a write is seen after the versions its process had read
-A question of its own:
+Questions of their own:
   convergence          the replicas agree in the end: after the last write, all
                        processes read one value of each key. If each process
                        reads at one replica, the answer names those that differ
+  staleness            the smallest k for which each read returned one of the k
+                       latest writes; violated if no k suffices
 
 Consistency models of transactions:
   strict-serializable          one order of all, within real time (default)
@@ -90,7 +94,8 @@ Consistency models of transactions:
   read-committed               nothing aborted or half done is read
   read-uncommitted             writes of transactions do not interleave
 strong-session-NAME also keeps the order of each session, from serializable to
-read-committed.
+read-committed. strong-snapshot-isolation and strong-read-committed also keep
+real time.
 
 Formats (detected unless --format names one):
   json-lines     {\"process\":0,\"type\":\"invoke\",\"f\":\"write\",\"value\":3}
@@ -116,7 +121,9 @@ JSON, one object per line:
   reason       if unknown: the cause
   models       with --consistency all: {\"causal\": \"holds\"}, or violated,
                unknown, not checkable
-  strongest    with --consistency all: the strongest models that hold
+  strongest    with --consistency all: the strongest models that hold, apart
+               from strong-snapshot-isolation and strong-read-committed
+  staleness    with --consistency staleness, k: {\"lower\": 3, \"upper\": 3}
   methods      keys by the way they were decided: {\"search\": 3}
   explanation  with --explain: the text
   shard        with --shard: the part of the result that concord merge needs
@@ -125,7 +132,7 @@ JSON, one object per line:
   faults       with a model of a workload: {\"lost-write\": 2, \"unseen\": 3}
 
 With --consistency all, a file holds if some model holds and every model is
-decided.
+decided. Cheap questions come first, and each model has a share of --timeout.
 
 Exit codes: 0 all hold, 1 some file is violated, 2 bad usage or input,
 3 some file is unknown and none is violated.")]
@@ -193,6 +200,8 @@ pub(super) enum Promise {
     One(Consistency),
     /// Whether replicas agree in the end.
     Convergence,
+    /// How many versions the reads are behind.
+    Staleness,
     All,
 }
 
@@ -201,21 +210,23 @@ impl Promise {
         match self {
             Self::One(level) => level.name(),
             Self::Convergence => convergence::NAME,
+            Self::Staleness => staleness::NAME,
             Self::All => "all",
         }
     }
 }
 
 fn promise_named(name: &str) -> Result<Promise, String> {
-    for other in [Promise::All, Promise::Convergence] {
+    for other in [Promise::All, Promise::Convergence, Promise::Staleness] {
         if name == other.name() {
             return Ok(other);
         }
     }
     let level = Consistency::from_name(name).map(Promise::One);
     level.ok_or_else(|| {
-        let names = Consistency::ALL.map(Consistency::name);
-        format!("the consistency models are all, {}, {}", names.join(", "), convergence::NAME)
+        let names = Consistency::every().map(Consistency::name);
+        let names: Vec<&str> = names.chain([convergence::NAME, staleness::NAME]).collect();
+        format!("the consistency models are all, {}", names.join(", "))
     })
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use checker::{Checked, HistoryKeys, Judgement, Limits, UnknownReason, Value, Verdict};
+use checker::{Checked, HistoryKeys, Judgement, Limits, Timeout, UnknownReason, Value, Verdict};
 use indicatif::{ProgressBar, ProgressStyle};
 use rayon::prelude::*;
 
@@ -78,6 +78,12 @@ impl Budget {
         }
     }
 
+    /// The same budget, with no more than this time from now on.
+    pub(super) fn at_most(&self, seconds: f64) -> Self {
+        let shorter = self.again(seconds);
+        Self { deadline: shorter.deadline.min(self.deadline), ..shorter }
+    }
+
     /// Whether there is time left.
     fn has_time(&self) -> bool {
         Instant::now() < self.deadline
@@ -100,6 +106,12 @@ impl Budget {
         let result = check(&limits, &mut || self.has_time());
         spinner.finish_and_clear();
         result
+    }
+
+    /// Runs checks that take one core, and share the time.
+    pub(super) fn shared<T>(&self, checks: impl FnOnce(&Limits, &mut dyn Timeout) -> T) -> T {
+        let mut shares = Shares { deadline: self.deadline, end_of_share: self.deadline };
+        self.alone(|limits, _| checks(limits, &mut shares))
     }
 
     /// Why a judgement is neither holds nor violated.
@@ -198,6 +210,24 @@ impl Budget {
             checked
         };
         self.workers.install(|| open.par_iter().map(check).collect())
+    }
+}
+
+/// The time until a deadline, divided among several checks.
+struct Shares {
+    deadline: Instant,
+    end_of_share: Instant,
+}
+
+impl Timeout for Shares {
+    fn share(&mut self, parts: usize) {
+        let now = Instant::now();
+        let parts = u32::try_from(parts.max(1)).unwrap_or(u32::MAX);
+        self.end_of_share = now + self.deadline.saturating_duration_since(now) / parts;
+    }
+
+    fn keep_going(&mut self) -> bool {
+        Instant::now() < self.end_of_share
     }
 }
 

@@ -47,7 +47,7 @@ pub(super) fn decide(
     match job.promise {
         Promise::One(level) => decide_one(job, level, model),
         Promise::All if model.has_reads_and_writes() => decide_all(job, model),
-        Promise::All | Promise::Convergence => {
+        Promise::All | Promise::Convergence | Promise::Staleness => {
             let finding = job.decide(&model)?;
             Ok((model, finding))
         }

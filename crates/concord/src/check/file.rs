@@ -5,8 +5,8 @@ use std::time::Instant;
 use checker::report::Report;
 use checker::transactions::{self, Transactions};
 use checker::{
-    Consistency, EventKind, Format, History, Judgement, Object, ObjectInput, ObjectOutput,
-    Operation, Recorded, UnknownReason, check_all_transactions,
+    Consistency, EventKind, Format, Function, History, Judgement, Object, ObjectInput,
+    ObjectOutput, Operation, Recorded, UnknownReason, check_all_transactions_within,
 };
 
 use super::arguments::{Check, Promise};
@@ -18,6 +18,7 @@ use super::memory::Memory;
 use super::models::{self, ModelName};
 use super::objects::Job;
 use super::part::Part;
+use super::worth::Functions;
 use super::{earlier, reading, rows, set_full, workload, worth};
 use crate::exit::{BadInput, Ending};
 
@@ -78,8 +79,11 @@ fn decide_content(
         }
         Recorded::Transactions(history) => {
             if check.model == Some(ModelName::MultiRegister) && input.format.has_times() {
-                let history = history.as_operations().map_err(BadInput::new)?;
-                return of_operations(check, title, history, input.format, &budget, None);
+                let operations = history.as_operations().map_err(BadInput::new)?;
+                let mut finding =
+                    of_operations(check, title, operations, input.format, &budget, None)?;
+                worth::of_steps(&mut finding, &history);
+                return Ok(finding);
             }
             of_all_transactions(check, title, history, input.format, &budget)
         }
@@ -120,12 +124,13 @@ fn of_all_transactions(
             if finding.verdict == Ending::Violated && check.initial.is_none() {
                 finding.hint = rows::hint(&history, level, budget, &finding);
             }
+            finding.notes.extend(rows::postgresql(&history, level, budget, &finding));
             finding.notes.extend(rows::sessions(&history, level, format, budget, &finding));
             finding
         }
-        Promise::Convergence => {
-            let message = "convergence is about single operations, and these are transactions";
-            return Err(BadInput::new(message));
+        question @ (Promise::Convergence | Promise::Staleness) => {
+            let message = "is about single operations, and these are transactions";
+            return Err(BadInput::new(format!("{} {message}", question.name())));
         }
         Promise::One(level) => {
             let message = "is a promise of single operations, and these are transactions";
@@ -150,7 +155,7 @@ fn unchecked(check: &Check, title: &str, reason: &str) -> Finding {
 fn of_operations(
     check: &Check,
     title: &str,
-    history: History,
+    mut history: History,
     format: Format,
     budget: &Budget,
     part: Option<&Part>,
@@ -170,12 +175,20 @@ fn of_operations(
             name
         }
     };
+    history.require_results(|function| name == ModelName::Map && *function != Function::Cas);
+    let functions = Functions::of(&history);
     let found = of_object(check, title, name, promise, history, format, budget, part);
     let mut finding = found.map_err(|error| match &suggested {
         Some(suggested) => BadInput::new(format!("{error}; {suggested}")),
         None => error,
     })?;
     finding.assumed.splice(0..0, suggested);
+    if part.is_some() {
+        // Other parts may have succeeded.
+        finding.functions = Some(functions);
+    } else {
+        functions.qualify(&mut finding);
+    }
     Ok(finding)
 }
 
@@ -316,15 +329,19 @@ fn all_of_transactions(
     budget: &Budget,
 ) -> Finding {
     let start = Instant::now();
-    let mut map =
-        budget.alone(|limits, keep_going| check_all_transactions(history, limits, keep_going));
+    let more = if format.has_times() { &Consistency::REAL_TIME_FORMS[..] } else { &[] };
+    let mut map = budget
+        .shared(|limits, timeout| check_all_transactions_within(history, more, limits, timeout));
     if !format.has_times() {
         // Without times, strict says no more than the order of sessions does.
         map.rows.retain(|row| row.level != Consistency::StrictSerializable);
     }
     let seconds = start.elapsed().as_secs_f64();
     let line = |id| history.line(id);
-    map::finding(&map, None, history.len(), seconds, &line, |level, judgement| {
-        Report::transactions(title, history, level, judgement)
-    })
+    let mut finding =
+        map::finding(&map, None, history.len(), seconds, &line, |level, judgement| {
+            Report::transactions(title, history, level, judgement)
+        });
+    finding.notes.extend(rows::beside_strongest(&map));
+    finding
 }

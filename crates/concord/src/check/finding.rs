@@ -6,7 +6,7 @@ use checker::OperationId;
 use checker::report::{Finding as Verdict, Report};
 
 use super::shard::KeyOutcome;
-use super::worth::Shown;
+use super::worth::{Functions, Shown};
 use crate::exit::Ending;
 
 /// The verdict on one file, and what is printed of it.
@@ -17,12 +17,18 @@ pub(super) struct Finding {
     /// `None` for transactions.
     pub(super) model: Option<String>,
     pub(super) consistency: &'static str,
+    /// The question in the text, if `consistency` would read as a verdict.
+    pub(super) question: Option<&'static str>,
     pub(super) operations: usize,
     pub(super) seconds: f64,
     /// What the notation left open, and how it was read.
     pub(super) assumed: Vec<String>,
     /// The evidence that its operations can give.
     pub(super) shown: Shown,
+    /// Of a shard: the outcomes of its functions.
+    pub(super) functions: Option<Functions>,
+    /// The lower and the upper bound of k-atomicity.
+    pub(super) staleness: Option<[usize; 2]>,
     /// Further facts for a reader of the verdict.
     pub(super) notes: Vec<String>,
     /// The operations or transactions of the evidence.
@@ -73,10 +79,13 @@ impl Finding {
             word: None,
             model: model.map(str::to_owned),
             consistency,
+            question: None,
             operations,
             seconds,
             assumed: Vec::new(),
             shown: Shown::default(),
+            functions: None,
+            staleness: None,
             notes: Vec::new(),
             core: Vec::new(),
             order: Vec::new(),
@@ -101,6 +110,7 @@ impl Finding {
     pub(super) fn becomes_unknown(&mut self, reason: &str, heading: &str) {
         self.verdict = Ending::Unknown;
         self.word = None;
+        self.staleness = None;
         self.order.clear();
         self.core.clear();
         self.reason = Some(reason.to_owned());

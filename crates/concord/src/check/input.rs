@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{Cursor, ErrorKind, IsTerminal as _, Read};
 use std::path::{Path, PathBuf};
 
-use checker::{Format, Recorded, RecordedReader};
+use checker::{EventKind, Format, Recorded, RecordedReader, Value};
 use flate2::read::MultiGzDecoder;
 use indicatif::{ProgressBar, ProgressStyle};
 
@@ -23,11 +23,16 @@ const PIECE_BYTES: usize = 1 << 18;
 const DEPTH_MAX: usize = 3;
 
 /// The histories that a run of Jepsen writes, the best first.
-const HISTORIES: [&str; 3] = ["history.edn", "history.edn.gz", "history.txt"];
+const HISTORIES: [&str; 3] = ["history.edn", "history.edn.gz", LOG];
+
+/// The history as a log. It has no times and no `final?`, but Maelstrom writes the results of its last polls only there.
+const LOG: &str = "history.txt";
 
 /// A file to be checked.
 pub(super) struct Candidate {
     pub(super) path: PathBuf,
+    /// The same run as a log, if a folder was named that has both.
+    pub(super) log: Option<PathBuf>,
 }
 
 /// The content of a file.
@@ -52,7 +57,7 @@ pub(super) fn candidates(files: &[PathBuf]) -> Result<Vec<Candidate>, BadInput> 
             candidates.extend(of_folder(path)?);
         } else {
             let path = path.clone();
-            candidates.push(Candidate { path });
+            candidates.push(Candidate { path, log: None });
         }
     }
     Ok(candidates)
@@ -82,7 +87,59 @@ fn of_folder(folder: &Path) -> Result<Vec<Candidate>, BadInput> {
         return Err(BadInput::at(folder.display(), "the folder holds no file"));
     }
     paths.sort();
-    Ok(paths.into_iter().map(|path| Candidate { path }).collect())
+    let candidate = |path: PathBuf| {
+        let is_of_run = HISTORIES.iter().any(|name| path.ends_with(name));
+        let log =
+            Some(path.with_file_name(LOG)).filter(|log| is_of_run && *log != path && log.is_file());
+        Candidate { path, log }
+    };
+    Ok(paths.into_iter().map(candidate).collect())
+}
+
+/// Replaces a history that lacks results by the log of its run, if that has all operations and more results.
+pub(super) fn prefer_log(input: &mut Input, log: &Path, order: Order, bytes_max: usize) {
+    let (operations, unrecorded) = counts(&input.recorded);
+    if unrecorded == 0 {
+        return;
+    }
+    let has_more = |other: &Input| {
+        let (its_operations, its_unrecorded) = counts(&other.recorded);
+        its_operations >= operations
+            && its_unrecorded < unrecorded
+            && !has_nil_for_missing(&input.recorded, &other.recorded)
+    };
+    match read(log, None, order, bytes_max.saturating_sub(input.bytes), None) {
+        Ok(Some(other)) if has_more(&other) => {
+            *input = other;
+            input.assumed.push(format!(
+                "the lines are those of {}, which has results that this file lacks",
+                log.display()
+            ));
+        }
+        Ok(_) => {}
+        Err(error) => input.assumed.push(format!("the log of the run is not usable: {error}")),
+    }
+}
+
+/// Whether the log has nil for a result that the history lacks. A log prints every missing value as nil.
+fn has_nil_for_missing(history: &Recorded, log: &Recorded) -> bool {
+    let (Recorded::Operations(history), Recorded::Operations(log)) = (history, log) else {
+        return false;
+    };
+    let mut ends =
+        history.unrecorded_operations().into_iter().filter_map(|id| log.call_and_end(id)?.1);
+    ends.any(|end| end.kind == EventKind::Ok && end.value == Value::Nil)
+}
+
+/// The number of operations, and of those without a recorded result.
+fn counts(recorded: &Recorded) -> (usize, usize) {
+    match recorded {
+        Recorded::Operations(history) => {
+            (history.operations_count(), history.unrecorded_operations().len())
+        }
+        Recorded::Transactions(history) => (history.len(), history.unrecorded_transactions().len()),
+        _ => (0, 0),
+    }
 }
 
 fn history_of_run(folder: &Path) -> Option<PathBuf> {
@@ -138,10 +195,13 @@ pub(super) fn read(
         encoding::end_lines(&mut piece[..read]);
     }
     let head = &piece[..read];
+    if let Some(cause) = preamble(head, format) {
+        return Err(BadInput::at(&place, cause));
+    }
     let format = format
         .or_else(|| Format::detect(head))
         .ok_or_else(|| BadInput::at(&place, unknown(head)))?;
-    let mut reader = RecordedReader::new(format);
+    let mut reader = RecordedReader::new(format).counting_steps();
     if order == Order::Lines {
         reader = reader.in_order_of_lines();
     }
@@ -239,6 +299,32 @@ fn fill(source: &mut impl Read, piece: &mut [u8]) -> std::io::Result<usize> {
         }
     }
     Ok(filled)
+}
+
+/// The error for a history that follows a Markdown fence, or a comment that its format does not have.
+fn preamble(head: &[u8], named: Option<Format>) -> Option<String> {
+    const FENCES: [&str; 2] = ["```", "~~~"];
+    const COMMENTS: [&str; 6] = ["#", "//", "/*", "--", ";", "<!--"];
+    let starts = |line: &[u8], marks: &[&str]| {
+        marks.iter().any(|mark| line.trim_ascii_start().starts_with(mark.as_bytes()))
+    };
+    let head = head.strip_prefix("\u{feff}".as_bytes()).unwrap_or(head);
+    let lines = || head.split_inclusive(|byte| *byte == b'\n');
+    let is_blank = |line: &[u8]| line.trim_ascii().is_empty();
+    let skipped = lines()
+        .take_while(|line| is_blank(line) || starts(line, &FENCES) || starts(line, &COMMENTS));
+    let (first, number) = skipped.clone().zip(1_usize..).find(|(line, _)| !is_blank(line))?;
+    let behind = Format::detect(head.get(skipped.map(<[u8]>::len).sum()..)?)?;
+    // EDN has comments and tags, a log may have any line, and dashes are part of the format `sessions`.
+    let read_as = named.or_else(|| Format::detect(head));
+    if behind != Format::JsonLines && read_as.is_some() || named.is_some_and(|it| it != behind) {
+        return None;
+    }
+    let what = if starts(first, &FENCES) { "a Markdown fence" } else { "a comment" };
+    Some(format!(
+        "line {number} is {what}, which the format {} does not have; remove such lines",
+        behind.name()
+    ))
 }
 
 /// The error for content in none of the formats.

@@ -197,6 +197,18 @@ pub(super) fn suggested(history: &History) -> Result<(ModelName, String), BadInp
     } else if fitting.len() > 1 {
         fitting.retain(|model| model.reads(history));
     }
+    // Maelstrom's counters and sets are eventually consistent, and their runs end with marked reads.
+    let eventual =
+        [ModelName::PnCounter, ModelName::SetFull].into_iter().find(|it| fitting.contains(it));
+    if let Some(model) =
+        eventual.filter(|_| fitting.len() > 1 && !history.final_operations().is_empty())
+    {
+        let name = model.name();
+        let sentence = format!(
+            "the object is a {name}, since its functions are {names} and reads are marked final? (--model)"
+        );
+        return Ok((model, sentence));
+    }
     let named = |models: &[ModelName]| {
         let names: Vec<String> = models.iter().map(|model| model.name()).collect();
         names.join(", ")
@@ -210,14 +222,16 @@ pub(super) fn suggested(history: &History) -> Result<(ModelName, String), BadInp
             ))
         }
         fitting => {
-            let several = match fitting {
-                [] if has_more => ", and reads answer with lists of what was written".to_owned(),
-                [] => meant(&used).unwrap_or_default(),
-                several => format!(", which fit {}", named(several)),
+            let any = format!("Name it with --model: {}", named(all));
+            let advice = match fitting {
+                [] if has_more => {
+                    format!(", and reads answer with lists of what was written. {any}")
+                }
+                [] => format!("{}. {any}", meant(&used).unwrap_or_default()),
+                several => format!(", which fit {}. Name it with --model", named(several)),
             };
             Err(BadInput::new(format!(
-                "which object is this history about? Its functions are {names}{several}. Name it with --model: {}",
-                named(all)
+                "which object is this history about? Its functions are {names}{advice}"
             )))
         }
     }

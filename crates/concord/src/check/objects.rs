@@ -15,7 +15,7 @@ use super::arguments::Promise;
 use super::budget::Budget;
 use super::finding::{Finding, witness_fault};
 use super::part::Part;
-use super::{convergence, map, shard};
+use super::{convergence, map, shard, staleness};
 use crate::exit::BadInput;
 
 /// A history to be held to a promise.
@@ -54,6 +54,12 @@ impl Job<'_> {
                 Err(BadInput::new(format!("{level} {message}")))
             }
             Promise::All => Ok(self.all(model, &operations, |_| {})),
+            Promise::Staleness if model.has_reads_and_writes() => {
+                Ok(staleness::decide(self, model, &operations, model.reads_and_writes(&operations)))
+            }
+            Promise::Staleness => Err(BadInput::new(
+                "staleness is about reads and writes; of a set that may be late, ask --model set-full",
+            )),
             Promise::Convergence => {
                 let flat = model.reads_and_writes(&operations).map_err(|_| {
                     BadInput::new("convergence is about reads and writes; of a set that may be late, ask --model set-full")
@@ -89,8 +95,9 @@ impl Job<'_> {
         settle: impl FnOnce(&mut ModelMap),
     ) -> Finding {
         let start = Instant::now();
-        let mut map =
-            self.budget.alone(|limits, keep_going| model.check_all(operations, limits, keep_going));
+        let mut map = self
+            .budget
+            .shared(|limits, timeout| model.check_all_within(operations, limits, timeout));
         settle(&mut map);
         let seconds = start.elapsed().as_secs_f64();
         let lines = |position| self.history.line(position);

@@ -1,7 +1,7 @@
-//! What the notation of transactions leaves open: rows that were there before, and the order of sessions.
+//! What the notation of transactions leaves open: rows that were there before, and levels that other tools name differently.
 
 use checker::transactions::{Ending as End, MicroOperation, Transactions, check};
-use checker::{Consistency, Format, OperationId, Value};
+use checker::{Consistency, Format, ModelMap, OperationId, Value};
 
 use super::budget::Budget;
 use super::finding::Finding;
@@ -144,4 +144,43 @@ pub(super) fn sessions(
     Some(format!(
         "Plume, DBCop and IsoVista also keep the order of sessions by this name, and that {verdict}: {meant}"
     ))
+}
+
+/// Said where snapshot isolation holds and repeatable read does not.
+const POSTGRESQL: &str = "snapshot-isolation holds, and that is what PostgreSQL means by REPEATABLE READ; repeatable-read here is Adya's";
+
+/// The longest time for the check behind that note, in seconds, unless the verdict took longer.
+const POSTGRESQL_SECONDS: f64 = 10.0;
+
+/// The note on a violation of repeatable read that PostgreSQL's level of this name allows.
+pub(super) fn postgresql(
+    history: &Transactions,
+    level: Consistency,
+    budget: &Budget,
+    finding: &Finding,
+) -> Option<String> {
+    if level != Consistency::RepeatableRead || finding.verdict != Ending::Violated {
+        return None;
+    }
+    let budget = budget.at_most(POSTGRESQL_SECONDS.max(2.0 * finding.seconds));
+    let meant = Consistency::SnapshotIsolation;
+    let found = budget.alone(|limits, keep_going| check(history, meant, limits, keep_going));
+    found.holds().then(|| POSTGRESQL.to_owned())
+}
+
+/// The notes on a map of levels: what PostgreSQL means, and a real-time form that the strongest levels do not imply.
+pub(super) fn beside_strongest(map: &ModelMap) -> Vec<String> {
+    let holds = |level| map.row(level).is_some_and(|row| row.judgement.holds());
+    let mut notes = Vec::new();
+    let repeatable = map.row(Consistency::RepeatableRead);
+    if holds(Consistency::SnapshotIsolation)
+        && repeatable.is_some_and(|row| row.judgement.anomaly().is_some())
+    {
+        notes.push(POSTGRESQL.to_owned());
+    }
+    if !holds(Consistency::StrictSerializable) {
+        let timed = Consistency::REAL_TIME_FORMS.into_iter().find(|level| holds(*level));
+        notes.extend(timed.map(|level| format!("the strongest level within real time is {level}")));
+    }
+    notes
 }

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use checker::report::Report;
-use checker::{History, Set, visibility};
+use checker::{History, Set, visibility_with_final_reads};
 
 use super::finding::Finding;
 use super::models::ModelName;
@@ -15,7 +15,8 @@ const PROMISE: &str = "nothing lost";
 pub(super) fn decide(title: &str, history: &History) -> Result<Finding, BadInput> {
     let start = Instant::now();
     let operations = history.operations(&Set).map_err(BadInput::new)?;
-    let found = visibility(&operations).map_err(BadInput::new)?;
+    let found = visibility_with_final_reads(&operations, &history.final_operations())
+        .map_err(BadInput::new)?;
     let seconds = start.elapsed().as_secs_f64();
     let lines = |position| history.line(position);
     let report = Report::visibility(title, &operations, &found, &lines);
@@ -27,6 +28,7 @@ pub(super) fn decide(title: &str, history: &History) -> Result<Finding, BadInput
     let name = ModelName::SetFull.name();
     Ok(Finding {
         reason,
+        question: Some("eventual visibility"),
         delays_ms: delays_ms.unwrap_or_default(),
         ..Finding::new(Some(&name), PROMISE, operations.len(), seconds, report)
     })

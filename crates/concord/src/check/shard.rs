@@ -14,7 +14,7 @@ use super::arguments::Check;
 use super::budget::{Tried, is_violated};
 use super::finding::Finding;
 use super::part::Part;
-use super::worth::{self, Shown};
+use super::worth::{self, Functions, Shown};
 use crate::exit::{Ending, name_of};
 use crate::share::{self, Share};
 
@@ -55,6 +55,9 @@ pub(super) struct Field {
     keys: Vec<KeyOutcome>,
     #[serde(default)]
     shown: Shown,
+    /// `None` if an earlier version wrote the shard.
+    #[serde(default)]
+    functions: Option<Functions>,
 }
 
 impl Field {
@@ -68,6 +71,7 @@ impl Field {
             options: part.options(check),
             keys: finding.keys.clone(),
             shown: finding.shown,
+            functions: finding.functions.clone(),
         }
     }
 }
@@ -137,7 +141,7 @@ impl Shards {
     ///
     /// Another version of this program wrote the shard.
     pub(crate) fn of(shard: Shard) -> Result<Self, String> {
-        let first = Field { keys: Vec::new(), ..shard.shard.clone() };
+        let first = Field { keys: Vec::new(), functions: None, ..shard.shard.clone() };
         let mut shards = Self { parts: BTreeMap::new(), first };
         shards.add(shard)?;
         Ok(shards)
@@ -206,16 +210,7 @@ impl Shards {
             let reason = format!("missing shards: {}", missing.join(", "));
             others.insert("reason".to_owned(), reason.into());
         }
-        let shown = parts().map(|part| part.shard.shown).max();
-        if let Some(shown) = shown.filter(|_| ending == Ending::Holds) {
-            if shown == Shown::Nothing {
-                ending = Ending::Unknown;
-                others.insert("reason".to_owned(), worth::NOTHING.into());
-            }
-            if let Some(note) = shown.note() {
-                others.insert("notes".to_owned(), json!([note]));
-            }
-        }
+        ending = self.qualify(ending, missing.is_empty(), &mut others);
         let last = deciding.filter(|_| worst == Ending::Violated);
         others.insert("methods".to_owned(), json!(self.methods(last.and_then(Shard::deciding))));
         if ending == Ending::Holds {
@@ -231,6 +226,35 @@ impl Shards {
         object["seconds"] = json!(parts().map(|part| part.seconds).sum::<f64>());
         object["missing_shards"] = json!(missing);
         Whole { ending, object, missing, decided_by: last.map(|part| part.shard.share) }
+    }
+
+    /// The ending in view of what succeeded in all shards. Adds the reason and the notes to `object`.
+    fn qualify(
+        &self,
+        mut ending: Ending,
+        is_complete: bool,
+        object: &mut Map<String, serde_json::Value>,
+    ) -> Ending {
+        let fields = || self.parts.values().map(|part| &part.shard);
+        let shown = fields().map(|field| field.shown).max().filter(|_| ending == Ending::Holds);
+        let functions = fields()
+            .try_fold(Functions::default(), |all, field| Some(all.and(field.functions.as_ref()?)));
+        let functions = functions.filter(|_| is_complete).unwrap_or_default();
+        let reason = match shown {
+            Some(Shown::Nothing) => Some(worth::NOTHING),
+            Some(_) => functions.have_all_writes_failed().then_some(worth::NO_WRITE),
+            None => None,
+        };
+        if let Some(reason) = reason {
+            ending = Ending::Unknown;
+            object.insert("reason".to_owned(), reason.into());
+        }
+        let notes = shown.and_then(Shown::note).map(str::to_owned).into_iter();
+        let notes: Vec<String> = notes.chain(functions.notes(ending)).collect();
+        if !notes.is_empty() {
+            object.insert("notes".to_owned(), json!(notes));
+        }
+        ending
     }
 
     /// How many keys were decided in which way, up to the violated one.

@@ -24,9 +24,10 @@ pub(super) fn finding(
     let word = finding.word.as_deref();
     let verdict = format!("{:<8}", word.unwrap_or(name_of(finding.verdict)));
     let plural = if finding.operations == 1 { "" } else { "s" };
+    let question = finding.question.unwrap_or(finding.consistency);
     let of_model = match &finding.model {
-        Some(model) => format!("operation{plural}, model {model}, {}", finding.consistency),
-        None => format!("transaction{plural}, {}", finding.consistency),
+        Some(model) => format!("operation{plural}, model {model}, {question}"),
+        None => format!("transaction{plural}, {question}"),
     };
     say!(
         "{}  {}  ({} {of_model}, {:.3} s)",
@@ -62,6 +63,9 @@ pub(super) fn finding(
             say!("  {line}");
         }
         return;
+    }
+    if finding.staleness.is_some() {
+        say!("  {}", finding.report.headline());
     }
     if finding.verdict == Ending::Violated {
         say!("  {}", finding.report.headline());
@@ -154,6 +158,9 @@ fn as_json(check: &Check, candidate: &Candidate, finding: &Finding, part: Option
     }
     if !finding.delays_ms.is_empty() {
         object["visible_after_ms"] = json!(finding.delays_ms);
+    }
+    if let Some([lower, upper]) = finding.staleness {
+        object["staleness"] = json!({ "lower": lower, "upper": upper });
     }
     if !finding.faults.is_empty() {
         object["faults"] = json!(finding.faults);

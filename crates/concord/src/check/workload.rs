@@ -45,7 +45,9 @@ pub(super) fn of_operations(
     let seconds = start.elapsed().as_secs_f64();
     let report = Report::workload(title, &history, workload, &found);
     let assumption = match workload {
-        Workload::PnCounter => Some("the last read of each process is final, as Maelstrom's are"),
+        Workload::PnCounter if history.final_operations().is_empty() => {
+            Some("the last read of each process is final, as Maelstrom's are")
+        }
         Workload::Kafka if found.counts.contains_key("unseen") => {
             Some("the polls went on until the end of each log, as Maelstrom's do")
         }
@@ -60,6 +62,7 @@ pub(super) fn of_operations(
     Ok(Finding {
         assumed,
         reason,
+        question: Some("rules of the workload"),
         faults: found.counts,
         ..Finding::new(Some(&name.name()), PROMISE, operations, seconds, report)
     })

@@ -1,7 +1,11 @@
-//! What a history that holds can show: nothing if no operation succeeded, and little if no read did.
+//! What a history that holds can show: nothing if no operation succeeded or every write failed, and little if no read succeeded.
+//!
+//! A write that timed out has not failed: it may have taken effect.
 
-use checker::transactions::{Ending as End, MicroOperation, Transactions};
-use checker::{Function, History, OperationId};
+use std::collections::BTreeMap;
+
+use checker::transactions::{Ending as End, MicroOperation, Transaction, Transactions};
+use checker::{Function, History, OperationId, Outcomes};
 
 use serde::{Deserialize, Serialize};
 
@@ -14,6 +18,90 @@ const NO_READ: &str = "no read succeeded, so this says little";
 
 /// The reason of an unknown verdict if every operation failed.
 pub(super) const NOTHING: &str = "No operation succeeded, so this run shows nothing.";
+
+/// The reason of an unknown verdict if every write failed.
+pub(super) const NO_WRITE: &str = "No write succeeded, so the reads show only the initial state.";
+
+/// The functions that change an object, or begin to.
+const WRITES: [&str; 15] = [
+    "write",
+    "put",
+    "append",
+    "cas",
+    "delete",
+    "add",
+    "remove",
+    "enqueue",
+    "push",
+    "insert",
+    "transfer",
+    "acquire",
+    "lock",
+    "broadcast",
+    "send",
+];
+
+/// The outcomes of the functions of a history, by name.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+pub(super) struct Functions(BTreeMap<String, Outcomes>);
+
+impl Functions {
+    pub(super) fn of(history: &History) -> Self {
+        Self(history.outcomes())
+    }
+
+    /// Adds the outcomes of another shard.
+    pub(super) fn and(mut self, other: &Self) -> Self {
+        for (name, outcomes) in &other.0 {
+            self.0.entry(name.clone()).or_default().add(outcomes);
+        }
+        self
+    }
+
+    /// Makes *holds* unknown if every write failed, and adds the notes.
+    pub(super) fn qualify(&self, finding: &mut Finding) {
+        if finding.verdict == Ending::Holds && self.have_all_writes_failed() {
+            finding.shows_nothing(NO_WRITE);
+        }
+        finding.notes.extend(self.notes(finding.verdict));
+    }
+
+    /// Whether writes were attempted, and each of them failed. A `txn` that may have taken effect may have written.
+    pub(super) fn have_all_writes_failed(&self) -> bool {
+        let is_write = |name: &String| WRITES.contains(&name.as_str());
+        let mut writes = self.0.iter().filter(|(name, _)| is_write(name) || *name == "txn");
+        self.0.keys().any(is_write) && writes.all(|(_, all)| all.failed == all.calls)
+    }
+
+    /// The operations without a recorded result; unless the history is violated, also the functions that never succeeded.
+    pub(super) fn notes(&self, verdict: Ending) -> Vec<String> {
+        let mut notes = Vec::new();
+        for (name, all) in &self.0 {
+            notes.extend(unrecorded(name, all.unrecorded, all.first_unrecorded_line));
+            // Jepsen's `crash` of a Kafka client always ends in `info`.
+            if verdict != Ending::Violated && all.succeeded == 0 && name != "crash" {
+                let (failed, open) = (all.failed, all.calls.saturating_sub(all.failed));
+                let open =
+                    if open > 0 { format!(", {open} of unknown outcome") } else { String::new() };
+                notes.push(format!("no {name} succeeded: {failed} failed{open}"));
+            }
+        }
+        notes
+    }
+}
+
+/// The note on `count` operations without a recorded result, if there are any.
+fn unrecorded(name: &str, count: u64, first_line: Option<u64>) -> Option<String> {
+    let line = first_line.filter(|_| count > 0)?;
+    Some(match count - 1 {
+        0 => format!(
+            "the {name} in line {line} has no recorded answer, so its result constrains nothing"
+        ),
+        more => format!(
+            "the {name} in line {line} has no recorded answer, nor have {more} more, so their results constrain nothing"
+        ),
+    })
+}
 
 /// What the operations of a history can show.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
@@ -68,16 +156,34 @@ pub(super) fn of_operations(finding: &mut Finding, history: &History, nil_reads:
 
 /// The same for transactions.
 pub(super) fn of_transactions(finding: &mut Finding, history: &Transactions) {
-    if finding.verdict != Ending::Holds {
-        return;
+    if finding.verdict == Ending::Holds {
+        let mut committed = all(history).filter(|it| it.ending == End::Committed).peekable();
+        if committed.peek().is_none() {
+            finding.shows_nothing("No transaction committed, so this run shows nothing.");
+        } else if !committed.any(|it| it.steps.iter().any(has_read)) {
+            finding.notes.push(NO_READ.to_owned());
+        }
     }
-    let all = (0..history.len()).filter_map(|place| history.get(OperationId(place)));
-    let mut committed = all.filter(|it| it.ending == End::Committed).peekable();
-    if committed.peek().is_none() {
-        finding.shows_nothing("No transaction committed, so this run shows nothing.");
-    } else if !committed.any(|it| it.steps.iter().any(has_read)) {
-        finding.notes.push(NO_READ.to_owned());
+    of_steps(finding, history);
+}
+
+/// Makes *holds* unknown if every transaction that writes aborted, and notes reads without a recorded result.
+pub(super) fn of_steps(finding: &mut Finding, history: &Transactions) {
+    if finding.verdict == Ending::Holds {
+        let mut writers =
+            all(history).filter(|it| it.steps.iter().any(MicroOperation::is_write)).peekable();
+        if writers.peek().is_some() && writers.all(|it| it.ending == End::Aborted) {
+            finding.shows_nothing(NO_WRITE);
+            finding.notes.push("every transaction with a write or an append aborted".to_owned());
+        }
     }
+    let ids = history.unrecorded_transactions();
+    let line = ids.first().and_then(|id| history.line(*id));
+    finding.notes.extend(unrecorded("read of the transaction", ids.len() as u64, line));
+}
+
+fn all(history: &Transactions) -> impl Iterator<Item = Transaction> {
+    (0..history.len()).filter_map(|place| history.get(OperationId(place)))
 }
 
 const fn has_read(step: &MicroOperation) -> bool {

@@ -15,3 +15,4 @@ mod shards;
 mod snapshots;
 mod trace;
 mod traced;
+mod verdicts;

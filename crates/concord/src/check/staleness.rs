@@ -1,0 +1,62 @@
+//! Measures how many versions the reads are behind: `--consistency staleness`.
+//!
+//! The verdict is *holds* with the smallest k for which the history is k-atomic, and *violated* if no k suffices.
+
+use std::time::Instant;
+
+use checker::report::Report;
+use checker::transactions::Transactions;
+use checker::{
+    Judgement, NotCheckable, Notation as _, Object, Operations, UnknownReason, staleness,
+    verify_staleness,
+};
+
+use super::finding::{Finding, witness_fault};
+use super::objects::Job;
+
+/// The name of this question in the place of a consistency model.
+pub(super) const NAME: &str = "staleness";
+
+/// Checks these operations, which `flat` has as reads and writes.
+pub(super) fn decide(
+    job: &Job<'_>,
+    model: &Object,
+    operations: &Operations<Object>,
+    flat: Result<Transactions, NotCheckable>,
+) -> Finding {
+    let start = Instant::now();
+    let (judgement, fault) = match flat {
+        Ok(flat) => {
+            let judgement =
+                job.budget.alone(|limits, keep_going| staleness(&flat, limits, keep_going));
+            // The verifier reads the whole history for each key, so it checks the key that decides.
+            let error = match &judgement {
+                Judgement::Holds(keys) => keys.iter().max_by_key(|key| key.upper),
+                _ => None,
+            }
+            .and_then(|key| verify_staleness(&flat, &key.key, key.upper, &key.order).err());
+            match error {
+                Some(error) => {
+                    (Judgement::Unknown(UnknownReason::Interrupted), Some(witness_fault(&error)))
+                }
+                None => (judgement, None),
+            }
+        }
+        Err(reason) => (Judgement::NotCheckable(reason), None),
+    };
+    let seconds = start.elapsed().as_secs_f64();
+    let lines = |position| job.history.line(position);
+    let report = Report::staleness(job.title, model, operations, &judgement, &lines);
+    let mut finding = Finding {
+        is_minimal: judgement.anomaly().is_some_and(|anomaly| anomaly.is_minimal),
+        core: judgement.anomaly().map_or_else(Vec::new, |anomaly| anomaly.operations.clone()),
+        reason: fault.or_else(|| job.budget.why_not(&judgement)),
+        ..Finding::new(Some(model.name()), NAME, operations.len(), seconds, report)
+    };
+    if let Judgement::Holds(keys) = &judgement {
+        let lower = keys.iter().map(|key| key.lower).max().unwrap_or(1);
+        let upper = keys.iter().map(|key| key.upper).max().unwrap_or(1);
+        finding.staleness = Some([lower, upper]);
+    }
+    finding
+}

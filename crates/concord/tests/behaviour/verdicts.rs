@@ -1,0 +1,227 @@
+//! `concord check` on runs of Maelstrom and databases: missing results, final reads, failed writes, and the explanations.
+
+use crate::common::{Ran, concord, folder};
+
+/// A call and its completion as JSON lines. `call` and `end` are further fields.
+fn operation(process: u8, function: &str, call: &str, kind: &str, end: &str) -> String {
+    let event = |kind: &str, rest: &str| {
+        let comma = if rest.is_empty() { "" } else { "," };
+        format!("{{\"process\":{process},\"type\":\"{kind}\",\"f\":\"{function}\"{comma}{rest}}}\n")
+    };
+    event("invoke", call) + &event(kind, end)
+}
+
+fn update(function: &str, value: &str, kind: &str) -> String {
+    let value = format!("\"value\":{value}");
+    operation(0, function, &value, kind, &value)
+}
+
+fn answer(process: u8, function: &str, value: &str) -> String {
+    operation(process, function, "", "ok", &format!("\"value\":{value}"))
+}
+
+fn final_read(process: u8, value: &str) -> String {
+    answer(process, "read", &format!("{value},\"final?\":true"))
+}
+
+/// A transaction whose call already has the results, which are ignored there.
+fn transaction(process: u8, steps: &str) -> String {
+    let value = format!("\"value\":[{steps}]").replace('\'', "\"");
+    operation(process, "txn", &value, "ok", &value)
+}
+
+fn check(operations: &[String], flags: &[&str]) -> Ran {
+    let here = folder("verdicts");
+    std::fs::write(here.join("h.jsonl"), operations.concat()).expect("a file for the test");
+    concord(&here, &[&["check", "h.jsonl"][..], flags].concat())
+}
+
+#[track_caller]
+fn expect(ran: &Ran, code: i32, words: &[&str]) {
+    let has = |word: &&str| ran.out.contains(word) || ran.err.contains(word);
+    assert!(ran.code == code && words.iter().all(has), "{words:?}: {ran:#?}");
+}
+
+#[test]
+fn an_operation_without_its_result_constrains_nothing() {
+    for (write, read) in [("write", "read"), ("enqueue", "dequeue"), ("push", "pop")] {
+        let model = if write == "enqueue" { &["--model", "queue"][..] } else { &[] };
+        let run =
+            |end| check(&[update(write, "1", "ok"), operation(1, read, "", "ok", end)], model);
+        expect(&run(""), 0, &["in line 4 has no recorded answer"]);
+        expect(&run("\"value\":null"), 1, &[]);
+    }
+    let put = operation(1, "put", "\"key\":1,\"value\":2", "ok", "");
+    expect(&check(&[put.clone(), put], &["--model", "map"]), 3, &["the put in line 2"]);
+    let read = |end| operation(1, "txn", "\"value\":[[\"r\",1,null]]", "ok", end);
+    for end in ["", "\"value\":[[\"r\",1]]"] {
+        for model in [&[][..], &["--model", "multi-register"]] {
+            expect(
+                &check(&[transaction(0, "['w',1,5]"), read(end)], model),
+                0,
+                &["no recorded answer"],
+            );
+        }
+    }
+}
+
+#[test]
+fn the_log_of_a_run_supplies_the_results_of_its_last_polls() {
+    let events = |last| {
+        let sent = |n| {
+            [
+                (0, "invoke", "send", format!("[[:send 0 {n}]]")),
+                (0, "ok", "send", format!("[[:send 0 [{n} {n}]]]")),
+            ]
+        };
+        let polled = |seen| {
+            [
+                (1, "invoke", "poll", "[[:poll]]".to_owned()),
+                (1, "ok", "poll", format!("[[:poll {seen}]]")),
+            ]
+        };
+        [sent(0), polled("{0 [[0 0]]}"), sent(1), polled(last)].concat()
+    };
+    let here = folder("verdicts-run");
+    let maps = events("").into_iter().map(|(process, kind, f, value)| {
+        format!("{{:process {process}, :type :{kind}, :f :{f}, :value {value}}}\n")
+    });
+    std::fs::write(here.join("history.edn"), maps.collect::<String>())
+        .expect("a file for the test");
+    expect(&concord(&here, &["check", "."]), 3, &["the poll in line 8 has no recorded answer"]);
+    for (last, code) in [("{0 [[1 1]]}", 0), ("{}", 1)] {
+        let lines = events(last)
+            .into_iter()
+            .map(|(process, kind, f, value)| format!("{process}\t:{kind}\t:{f}\t{value}\n"));
+        std::fs::write(here.join("history.txt"), lines.collect::<String>())
+            .expect("a file for the test");
+        expect(&concord(&here, &["check", "."]), code, &["history.txt"]);
+    }
+    expect(&concord(&here, &["check", "history.edn"]), 3, &[]);
+}
+
+#[test]
+fn final_reads_tell_the_workload_and_must_be_complete() {
+    let lagging = [update("broadcast", "7", "ok"), final_read(1, "[]"), final_read(0, "[7]")];
+    expect(&check(&lagging, &[]), 1, &["Process 1 lacks 7", "eventual visibility"]);
+    let counted = [update("add", "2", "ok"), answer(2, "read", "0"), final_read(1, "2")];
+    expect(&check(&counted, &[]), 0, &["assumed: the object is a pn-counter"]);
+    let as_text = [update("broadcast", "1", "ok"), final_read(1, "[\"1\"]")];
+    expect(&check(&as_text, &[]), 1, &["1 was added as a number and read as text"]);
+}
+
+#[test]
+fn a_run_in_which_every_write_failed_is_unknown() {
+    let nil = || answer(1, "read", "null");
+    expect(&check(&[update("write", "1", "fail"), nil()], &[]), 3, &["no write succeeded"]);
+    expect(&check(&[update("write", "1", "info"), nil()], &[]), 0, &["no write succeeded"]);
+    expect(&check(&[update("write", "1", "fail"), answer(1, "read", "1")], &[]), 1, &[]);
+    expect(&check(&[nil()], &["--model", "register"]), 0, &[]);
+    let swaps =
+        [update("write", "1", "ok"), update("cas", "[2,3]", "fail"), answer(1, "read", "1")];
+    expect(&check(&swaps, &[]), 0, &["no cas succeeded"]);
+    let aborted = [update("txn", "[[\"w\",1,1]]", "fail"), transaction(1, "['r',1,null]")];
+    expect(&check(&aborted, &[]), 3, &["No write succeeded"]);
+}
+
+#[test]
+fn shards_show_together_that_every_write_failed() {
+    let here = folder("verdicts-shards");
+    let history = [update("write", "1", "fail"), answer(1, "read", "null")].concat();
+    std::fs::write(here.join("h.jsonl"), history).expect("a file for the test");
+    for (share, file) in [("1/2", "1.json"), ("2/2", "2.json")] {
+        let ran = concord(
+            &here,
+            &["check", "h.jsonl", "--model", "register", "--json", "--shard", share],
+        );
+        std::fs::write(here.join(file), ran.out).expect("a file for the test");
+    }
+    expect(&concord(&here, &["merge", "1.json", "2.json"]), 3, &["no write succeeded"]);
+}
+
+#[test]
+fn staleness_is_a_question_of_its_own() {
+    let run = |read| {
+        let history =
+            [update("write", "1", "ok"), update("write", "2", "ok"), answer(1, "read", read)];
+        check(&history, &["--consistency", "staleness"])
+    };
+    expect(&run("1"), 0, &["k = 2"]);
+    expect(&run("9"), 1, &["No staleness explains the reads"]);
+}
+
+#[test]
+fn a_stale_snapshot_violates_only_the_strong_form_of_snapshot_isolation() {
+    let history = [transaction(0, "['append','x',1]"), transaction(1, "['r','x',[]]")];
+    let run = |level| check(&history, &["--consistency", level]);
+    expect(&run("strong-snapshot-isolation"), 1, &["G-single-realtime"]);
+    expect(&run("strong-session-snapshot-isolation"), 0, &[]);
+    expect(&run("all"), 0, &["within real time is strong-read-committed"]);
+}
+
+#[test]
+fn write_skew_shows_the_recorded_values_and_what_postgresql_means() {
+    let skew = [
+        transaction(0, "['r','x',0],['w','y',1],['w','idle',1]"),
+        transaction(1, "['r','y',0],['w','x',1]"),
+    ];
+    for initial in ["0", "unknown"] {
+        let ran = check(&skew, &["--initial", initial, "--consistency", "all", "--explain"]);
+        assert!(!ran.out.contains("null"), "{ran:#?}");
+    }
+    let ran = check(&skew, &["--initial", "0", "--consistency", "repeatable-read", "--explain"]);
+    expect(&ran, 1, &["read \"x\" = 0, write \"y\" 1, … ->", "T0 read 0 from \"x\"", "PostgreSQL"]);
+    expect(&check(&skew, &["--initial", "0", "--consistency", "all"]), 0, &["PostgreSQL"]);
+}
+
+#[test]
+fn explanations_name_the_contradiction() {
+    let appends = transaction(0, "['append','x',1],['append','x',2],['append','x',3]");
+    let twice = [
+        appends,
+        transaction(1, "['append','x',4]"),
+        transaction(2, "['r','x',[1,2,3]],['r','x',[1,2,3,4]]"),
+    ];
+    let ran = check(&twice, &["--consistency", "snapshot-isolation", "--explain"]);
+    expect(&ran, 1, &["1. T2 read \"x\" twice and found two lists: [1 2 3], then [… 2 3 4]."]);
+    assert!(!ran.out.contains("comes before"), "{ran:#?}");
+    let writes = [
+        transaction(0, "['w','x',1]"),
+        transaction(1, "['w','x',2]"),
+        transaction(2, "['r','x',1]"),
+    ];
+    expect(
+        &check(&writes, &["--explain"]),
+        1,
+        &["T0 had returned before T1", "T1 had returned before T2"],
+    );
+    let ids = [answer(0, "generate", "1"), answer(1, "generate", "1")];
+    expect(&check(&ids, &[]), 1, &["not unique", "1 was generated twice"]);
+}
+
+#[test]
+fn odd_spellings_are_read_or_rejected_with_their_cause() {
+    let read = || answer(1, "read", "1");
+    let timed = operation(
+        0,
+        "write",
+        "\"value\":1.0,\"time\":\"100\"",
+        "ok",
+        "\"value\":1,\"time\":\"200\"",
+    );
+    expect(&check(&[timed, read()], &[]), 0, &[]);
+    for (first, cause) in
+        [("# run 7\n", "a comment"), ("// run 7\n", "a comment"), ("```json\n", "a Markdown fence")]
+    {
+        expect(&check(&[first.to_owned(), read()], &[]), 2, &["line 1 is", cause]);
+    }
+    expect(&check(&[read().replacen(":1,", ":\"a\",", 1)], &[]), 2, &["line 1", "\"a\""]);
+    let short = operation(
+        0,
+        "txn",
+        "\"value\":[[\"r\",1,null],[\"w\",1,5]]",
+        "ok",
+        "\"value\":[[\"w\",1,5]]",
+    );
+    expect(&check(&[short], &[]), 2, &["has 2 steps, and this answer has 1"]);
+}
