@@ -222,14 +222,14 @@ impl NodeConfig {
         self.1
     }
 
-    /// How much memory the keys may need: see [`Machine::weight_bytes`]. Beyond it, this node as the leader refuses commands that
-    /// could need more, before they reach the log. Zero, the default: any.
+    /// How much memory the keys may need: see [`Machine::weight_bytes`]. Beyond it, commands that could need more
+    /// are rejected. It applies while this node leads, until `CONFIG SET maxmemory` gives the cluster a limit. Zero, the default: any.
     #[must_use]
     pub fn memory_max(self, bytes: usize) -> Self {
         Self(self.0, Memory { bytes_max: bytes, ..self.1 })
     }
 
-    /// Which keys leave when memory is full, so that commands go on. By default, none does.
+    /// Which keys leave when memory is full, so that commands go on. By default, none does. `CONFIG SET maxmemory-policy` overrides it.
     ///
     /// ```
     /// use redis_machine::{Eviction, NodeConfig};

@@ -67,10 +67,12 @@ pub(super) struct Service {
     replies: Vec<u8>,
     /// The memory options of this node. They apply while it leads, unless the cluster has settings of its own.
     pub(super) memory: Cell<Memory>,
-    /// The times at which keys were used, for that choice.
+    /// The times at which keys were used, for LRU eviction.
     uses: RefCell<Uses>,
     /// Since when an `EVICT` is in the log: other commands need not evict more.
     evicting: Cell<Option<Time>>,
+    /// How long one step of a node may take.
+    step_limit: Duration,
     /// Whether clients of this node want messages, and events of keys.
     pub(super) listening: Cell<(bool, bool)>,
     /// What the wait queues need to know about this node.
@@ -92,7 +94,7 @@ pub(super) struct Heard {
     pub(super) has_missed: bool,
 }
 
-/// How long keys that were chosen to leave may take. Their entry can be lost with its leader.
+/// How long an `EVICT` may take, besides long steps. Its entry can be lost with its leader.
 const EVICTION_MAX: Duration = Duration::from_secs(1);
 
 /// More than the weight of a key besides its bytes.
@@ -194,7 +196,7 @@ impl Service {
         }
         let knows_how = self.machine.rules().0 >= STREAMS;
         if knows_how && eviction != Eviction::None {
-            let is_under_way = |since: Time| now < since + EVICTION_MAX;
+            let is_under_way = |since: Time| now < since + EVICTION_MAX + 2 * self.step_limit;
             if self.evicting.get().is_some_and(is_under_way) {
                 return Some(first);
             }
@@ -314,6 +316,10 @@ impl replica::Machine for Service {
             let calls = Calls::new([&["CLOCK", &ahead_ms.to_string()][..]]);
             Command { time_ms, calls }
         })
+    }
+
+    fn set_step_limit(&mut self, limit: Duration) {
+        self.step_limit = limit;
     }
 
     fn due(&self) -> Option<Time> {

@@ -78,7 +78,8 @@ fn a_machine_from_a_snapshot_has_the_same_weight_and_evicts_the_same_keys() {
     ]);
     let mut restarted = Store { machine: store.machine.clone(), ..store };
     restarted.restart();
-    assert_eq!(store.machine.weight_bytes(), restarted.machine.weight_bytes());
+    // The weight decides results, so a change of it needs a new cluster version.
+    assert_eq!([store.machine.weight_bytes(), restarted.machine.weight_bytes()], [91_021; 2]);
     for store in [&mut store, &mut restarted] {
         store.configure("maxmemory", "50k");
         store.text(&["SET", "k", "v"]);
@@ -127,10 +128,10 @@ fn the_option_of_the_leader_applies_until_the_cluster_has_a_setting() {
     let value = "x".repeat(1_000);
     let set = ["SET", "k", &value];
     assert_eq!([ask(&mut cluster, &set), ask(&mut cluster, &set)], ["+OK\r\n", OOM]);
-    let commit = |cluster: &Cluster<Node>| cluster.process(IDS[0]).unwrap().raft().commit();
-    let before = commit(&cluster);
+    let last = |cluster: &Cluster<Node>| cluster.process(IDS[0]).unwrap().raft().log().last().index;
+    let before = last(&cluster);
     assert_eq!(ask(&mut cluster, &set), OOM);
-    assert_eq!(commit(&cluster), before, "a rejected write takes no entry");
+    assert_eq!(last(&cluster), before, "a rejected write takes no entry");
     assert!(ask(&mut cluster, &["EVAL", "redis.call('set', 'k', 1)", "0"]).starts_with("-OOM"));
     ask(&mut cluster, &["SETTINGS", "maxmemory", "0"]);
     assert_eq!(ask(&mut cluster, &set), "+OK\r\n");

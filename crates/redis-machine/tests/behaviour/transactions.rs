@@ -115,6 +115,13 @@ fn nested_rollbacks_restore_the_state_exactly() {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         WRITES[(state >> 33) as usize % WRITES.len()]
     };
+    let overlapping: [&[&str]; 3] = [
+        &["APPEND", "a", "more"],
+        &["EVAL", "redis.call('setrange', 'a', 0, 'other')", "0"],
+        &["EVAL", ENDLESS, "0"],
+    ];
+    store.text(WRITES[0]);
+    assert!(changes_nothing(&mut store, |store| exec(store, &overlapping)));
     let lua = |call: &[&str]| format!("redis.pcall('{}') ", call.join("', '"));
     for round in 0..60 {
         store.pipeline(&[write(), write(), write()]);
