@@ -1,6 +1,6 @@
 //! What the library of a host needs of values.
 
-use super::heap::{Id, Value};
+use super::heap::{Id, SLOT_BYTES, Value};
 use super::number;
 use super::table::Table;
 use super::vm::{Run, Vm};
@@ -17,7 +17,39 @@ impl Vm<'_> {
     /// The keys of a table with their values.
     pub(crate) fn entries(&mut self, table: Id) -> Run<Vec<(Value, Value)>> {
         self.spend(self.heap.tables[table as usize].size())?;
+        self.allocate(self.entries_bytes(table))?;
         Ok(self.heap.tables[table as usize].iter().collect())
+    }
+
+    /// Calls `act` with the keys and values that a table has now.
+    pub(super) fn with_entries<T>(
+        &mut self,
+        table: Id,
+        act: impl FnOnce(&mut Self, Vec<(Value, Value)>) -> Run<T>,
+    ) -> Run<T> {
+        let bytes = self.entries_bytes(table);
+        let entries = self.hold_entries(table)?;
+        let outcome = act(self, entries);
+        self.heap.meter.release(bytes);
+        outcome
+    }
+
+    /// The keys and values of a table. Their memory is counted until [`Self::release_entries`].
+    pub(super) fn hold_entries(&mut self, table: Id) -> Run<Vec<(Value, Value)>> {
+        self.surcharge(2 + self.heap.tables[table as usize].size() / 4)?;
+        self.allocate(self.entries_bytes(table))?;
+        let entries: Vec<_> = self.heap.tables[table as usize].iter().collect();
+        self.spend(entries.len())?;
+        Ok(entries)
+    }
+
+    /// The table must not have changed since its entries were collected.
+    pub(super) fn release_entries(&mut self, table: Id) {
+        self.heap.meter.release(self.entries_bytes(table));
+    }
+
+    fn entries_bytes(&self, table: Id) -> usize {
+        2 * SLOT_BYTES * self.heap.tables[table as usize].size()
     }
 
     /// The values of 1, 2 and so on, up to the first that is nil.
@@ -25,6 +57,7 @@ impl Vm<'_> {
         let mut values = Vec::new();
         loop {
             self.spend(1)?;
+            self.allocate(SLOT_BYTES)?;
             match self.heap.tables[table as usize].get_number(values.len() + 1) {
                 Value::Nil => return Ok(values),
                 value => values.push(value),
@@ -35,7 +68,8 @@ impl Vm<'_> {
     /// A table with the values of 1, 2 and so on.
     pub(crate) fn table_of(&mut self, values: Vec<Value>) -> Run<Value> {
         self.spend(2)?;
-        Ok(self.heap.table(Table::from_array(values)))
+        self.surcharge(3)?;
+        Ok(Value::Table(self.heap.table(Table::from_array(values))))
     }
 
     /// A value as `tostring` shows it.

@@ -86,8 +86,15 @@ pub(super) enum Instruction {
         value: Source,
         name: Source,
     },
+    /// The table `arg` of a vararg function.
+    Arguments {
+        to: u8,
+    },
+    /// A new table, with the numbers of fields without and with a key in its constructor.
     Table {
         to: u8,
+        values: u16,
+        keys: u16,
     },
     /// Puts registers into a table, from the number `at` on.
     Append {

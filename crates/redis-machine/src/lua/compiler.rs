@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use super::ast::{Block, Expression, Function, Node, Statement};
 use super::code::{CONSTANTS, Code, Constant, Instruction, Operator, Source};
-use super::parser;
+use super::shape::Shape;
+use super::{Dialect, parser};
 
 /// Compiles a chunk. Errors begin with its name and the line.
-pub(super) fn compile(name: &str, text: &[u8]) -> Result<Arc<Code>, String> {
-    let main = parser::parse(name, text)?;
+pub(super) fn compile(name: &str, text: &[u8], dialect: Dialect) -> Result<Arc<Code>, String> {
+    let main = parser::parse(name, text, dialect)?;
     let code = function(&main).map_err(|(line, fault)| format!("{name}:{line}: {fault}"))?;
     Ok(Arc::new(code))
 }
@@ -47,6 +48,14 @@ fn function(function: &Function) -> Result<Code, Fault> {
     for local in 0..function.parameters {
         let at = compiler.take(1)?;
         compiler.settle(local, at);
+    }
+    if function.has_arg {
+        let at = compiler.take(1)?;
+        compiler.emit(match function.uses_dots {
+            true => Instruction::Nil { from: at, count: 1 },
+            false => Instruction::Arguments { to: at },
+        });
+        compiler.settle(function.parameters, at);
     }
     compiler.statements(&function.body)?;
     compiler.line = function.end_line;
@@ -611,7 +620,10 @@ impl Compiler<'_> {
     }
 
     fn table(&mut self, fields: &[(Option<Node>, Node)], table: u8) -> Done {
-        self.emit(Instruction::Table { to: table });
+        let keys = fields.iter().filter(|(key, _)| key.is_some()).count();
+        let ends_open = fields.last().is_some_and(|(key, value)| key.is_none() && is_open(value));
+        let values = Shape::rounded(fields.len() - keys - usize::from(ends_open));
+        self.emit(Instruction::Table { to: table, values, keys: Shape::rounded(keys) });
         let first = self.free;
         let from = first as u8;
         let (mut done, mut waiting) = (0_u32, 0_u8);

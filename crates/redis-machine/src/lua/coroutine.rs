@@ -1,8 +1,11 @@
 //! Coroutines: a stack and frames of their own, which take the place of those that run.
 
-use super::heap::{Id, Value};
+use super::heap::{Id, SLOT_BYTES, Value};
 use super::lib::Native;
 use super::vm::{Arguments, Frame, Run, Stop, Vm};
+
+/// The memory of a coroutine besides the values in its stack.
+const COROUTINE_BYTES: usize = 512;
 
 #[derive(Debug)]
 pub(super) struct Coroutine {
@@ -11,6 +14,8 @@ pub(super) struct Coroutine {
     state: State,
     /// How many calls from libraries were under way when it went on. It can only stop at that depth.
     nesting: u32,
+    /// The memory that is counted for its stack.
+    bytes: usize,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -87,7 +92,7 @@ fn resume_wrapped(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let values = match vm.resume(id, &given) {
         Err(Stop::Error(error @ Value::Text(_))) => {
             let text = vm.text_of(error);
-            return Err(vm.fail(&String::from_utf8_lossy(&text)));
+            return Err(vm.fail_with(&text));
         }
         outcome => outcome?,
     };
@@ -107,8 +112,9 @@ fn pause(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
 impl Vm<'_> {
     fn new_coroutine(&mut self, function: Value) -> Run<Id> {
         self.spend(8)?;
+        self.allocate(COROUTINE_BYTES)?;
         let (stack, frames) = (vec![function], Vec::new());
-        self.coroutines.push(Coroutine { stack, frames, state: State::New, nesting: 0 });
+        self.coroutines.push(Coroutine { stack, frames, state: State::New, nesting: 0, bytes: 0 });
         Ok((self.coroutines.len() - 1) as Id)
     }
 
@@ -118,11 +124,13 @@ impl Vm<'_> {
         let state = self.coroutines[at].state;
         if !matches!(state, State::New | State::Suspended) {
             let kind = if state == State::Dead { "dead" } else { "non-suspended" };
-            return Err(self.raise(&format!("cannot resume {kind} coroutine")));
+            return Err(self.raise(format!("cannot resume {kind} coroutine")));
         }
-        if self.nesting >= super::operations::NESTING_MAX {
-            return Err(self.fail("stack overflow"));
-        }
+        self.check_nesting()?;
+        self.surcharge(4)?;
+        // A stack counts as memory while it waits. The one that runs has a fixed bound.
+        let waiting = self.trim_stack();
+        self.heap.meter.allocate(waiting);
         self.nesting += 1;
         let outside = (self.running.replace(id), self.at, self.is_called_inside);
         self.is_called_inside = false;
@@ -135,6 +143,12 @@ impl Vm<'_> {
             Err(Stop::Yield) => std::mem::take(&mut self.passed),
             Err(_) => Vec::new(),
         };
+        if !matches!(outcome, Err(Stop::Yield)) {
+            (self.stack, self.frames) = (Vec::new(), Vec::new());
+        }
+        let bytes = self.trim_stack();
+        self.heap.meter.release(waiting + std::mem::replace(&mut self.coroutines[at].bytes, bytes));
+        self.heap.meter.allocate(bytes);
         self.swap(at);
         self.nesting -= 1;
         (self.running, self.at, self.is_called_inside) = outside;
@@ -149,6 +163,18 @@ impl Vm<'_> {
             }
             Err(stop) => Err(stop),
         }
+    }
+
+    /// Gives back the spare capacity of the running stack, and returns its memory.
+    fn trim_stack(&mut self) -> usize {
+        let (values, frames) = (self.stack.len(), self.frames.len());
+        if self.stack.capacity() > 4 * values + 64 {
+            self.stack.shrink_to(2 * values);
+        }
+        if self.frames.capacity() > 4 * frames + 8 {
+            self.frames.shrink_to(2 * frames);
+        }
+        SLOT_BYTES * (values + 4 * frames)
     }
 
     fn swap(&mut self, at: usize) {

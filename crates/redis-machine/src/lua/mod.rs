@@ -7,13 +7,12 @@
 //! - `tostring` shows no addresses; `libm` computes; numbers are written alike on all processors.
 //! - Time and random numbers come from the caller.
 //!
-//! # Steps
+//! # Limits
 //!
-//! A run has a number of steps. An instruction takes one, and so do 32 bytes that are read or written, and each attempt of a
-//! pattern. More than that ends the run, and nothing catches it. Since nothing is freed during a run, its steps bound its memory
-//! too.
+//! A run has an [`Allowance`] of steps and memory. An instruction takes one step, and other work takes steps in proportion to its time.
+//! Nothing is freed during a run. Exceeding either limit ends the run, and `pcall` does not catch that.
 //!
-//! The number of steps that a script takes is a result like any other: a change of it needs new rules of the log.
+//! The steps and the memory of a script are replicated results: changing them needs a new cluster version, and a new [`Dialect`].
 
 mod access;
 mod ast;
@@ -21,30 +20,51 @@ mod code;
 mod compiler;
 mod coroutine;
 mod heap;
+mod image;
 mod lexer;
 mod lib;
+mod meter;
 mod number;
 mod operations;
 mod parser;
 mod setup;
+mod shape;
 mod table;
+mod texts;
 mod vm;
 
-use crate::machine::Registered;
+use crate::machine::Registry;
 pub(crate) use access::exact;
 pub(crate) use heap::Value;
+pub(crate) use meter::Allowance;
 pub(crate) use number::whole;
 pub(crate) use setup::Chunk;
+pub(crate) use texts::Text;
 pub(crate) use vm::{Arguments, Run, Stop, Vm};
 
 /// What errors call a script.
-const CHUNK: &str = "user_script";
+pub(crate) const CHUNK: &str = "user_script";
 
 /// So many bytes cost a step.
 pub(crate) const STEP_BYTES: usize = 32;
 
-/// What it costs to compile a byte.
-pub(crate) const COMPILE_STEPS: usize = 2;
+/// The language and the costs of a run.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Dialect {
+    /// Before cluster version 5. Old log entries replay with it, so its bugs and its gaps in the costs stay.
+    Legacy,
+    Current,
+}
+
+impl Dialect {
+    /// The cost of compiling a text.
+    pub(crate) const fn compile_steps(self, text: &[u8]) -> usize {
+        match self {
+            Self::Legacy => 2 * text.len(),
+            Self::Current => 100 + 4 * text.len(),
+        }
+    }
+}
 
 /// What the functions of the program's own libraries use.
 pub(crate) trait Host {

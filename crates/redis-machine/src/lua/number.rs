@@ -1,5 +1,7 @@
 //! Numbers as texts, the same on every machine.
 
+use std::io::Write;
+
 /// The number that a text is, as C reads it; spaces around it are ignored.
 pub(crate) fn parse(text: &[u8]) -> Option<f64> {
     let text = std::str::from_utf8(text).ok()?;
@@ -19,6 +21,17 @@ pub(crate) fn parse(text: &[u8]) -> Option<f64> {
     Some(if is_negative { -number } else { number })
 }
 
+/// The cost of parsing so many bytes. Beyond 19 digits, rounding can need long arithmetic.
+pub(super) const fn parse_steps(len: usize) -> usize {
+    if len < 20 {
+        1
+    } else if len < 800 {
+        2 * len
+    } else {
+        1_600 + len / 8
+    }
+}
+
 fn parse_hexadecimal(digits: &str) -> Option<f64> {
     let is_hexadecimal = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
     // More digits than a number can keep change its last place only.
@@ -33,8 +46,17 @@ pub(crate) fn whole(number: f64) -> i64 {
 }
 
 /// What it costs to write a number: with a fraction, much more than without one.
-pub(super) fn steps(number: f64) -> usize {
+pub(crate) fn steps(number: f64) -> usize {
     if is_short(number) { 1 } else { 60 }
+}
+
+/// The further cost of a number with an extreme exponent, whose digits need long arithmetic.
+pub(crate) fn extreme_steps(number: f64) -> usize {
+    if number.is_finite() {
+        libm::frexp(number).1.unsigned_abs().saturating_sub(64) as usize / 2
+    } else {
+        0
+    }
 }
 
 /// Whether a number is whole, and short enough for all forms.
@@ -45,7 +67,8 @@ pub(super) fn is_short(number: f64) -> bool {
 /// Writes a number with 14 digits, as Lua does.
 pub(crate) fn write(number: f64, out: &mut Vec<u8>) {
     if is_short(number) {
-        out.extend_from_slice((number as i64).to_string().as_bytes());
+        // Writing to a vector does not fail.
+        let _ = write!(out, "{}", number as i64);
     } else {
         out.extend_from_slice(general(number, 14, false).as_bytes());
     }

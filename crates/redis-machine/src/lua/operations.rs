@@ -1,23 +1,55 @@
 //! What operators do, with their metamethods and errors.
 
+use std::borrow::Cow;
 use std::cmp::Ordering;
 
 use super::code::{Operator, Source};
-use super::heap::{Id, Value};
+use super::heap::{Id, SLOT_BYTES, Value};
 use super::number;
 use super::vm::{Run, Stop, Vm};
 
 /// So many tables are asked for a key, one by the `__index` of the other.
 const CHAIN_MAX: usize = 100;
 
-/// So deep may libraries call scripts that call libraries.
-pub(super) const NESTING_MAX: u32 = 100;
+/// So deep may libraries call scripts that call libraries: as in Redis, and in the legacy dialect.
+const NESTING_MAX: u32 = 200;
+const LEGACY_NESTING_MAX: u32 = 100;
+
+/// From this length on, the left operand of `..` is extended in place.
+const APPEND_BYTES_MIN: usize = 128;
 
 impl Vm<'_> {
     /// An error with the place of the script that called.
     pub(crate) fn fail(&mut self, text: &str) -> Stop {
+        self.fail_with(text.as_bytes())
+    }
+
+    /// The same with bytes of the script.
+    pub(super) fn fail_with(&mut self, text: &[u8]) -> Stop {
+        // The message may have needed a search for the name of a variable.
+        let names = self.frames.last().map_or(0, |frame| frame.function.code.names.len());
+        self.heap.meter.surcharge(names / 16);
         let place = if self.is_called_inside { None } else { self.place(1) };
-        self.raise(&format!("{}{text}", place.unwrap_or_default()))
+        self.raise([place.unwrap_or_default().as_bytes(), &self.message(text)].concat())
+    }
+
+    /// The bytes of a message as a script or client gets them. The legacy dialect replaces those that are not UTF-8.
+    pub(crate) fn message<'t>(&self, text: &'t [u8]) -> Cow<'t, [u8]> {
+        if self.is_legacy()
+            && let Cow::Owned(replaced) = String::from_utf8_lossy(text)
+        {
+            return replaced.into_bytes().into();
+        }
+        text.into()
+    }
+
+    /// Fails if libraries and scripts call each other too deeply for the stack of the thread.
+    pub(super) fn check_nesting(&mut self) -> Run<()> {
+        match self.is_legacy() {
+            true if self.nesting >= LEGACY_NESTING_MAX => Err(self.fail("stack overflow")),
+            false if self.nesting >= NESTING_MAX => Err(self.raise("C stack overflow")),
+            _ => Ok(()),
+        }
     }
 
     /// Does what Lua does in a function of C, whose errors have no place.
@@ -28,8 +60,9 @@ impl Vm<'_> {
         result
     }
 
-    pub(crate) fn raise(&mut self, text: &str) -> Stop {
-        Stop::Error(self.heap.text(text.as_bytes()))
+    pub(crate) fn raise(&mut self, text: impl AsRef<[u8]>) -> Stop {
+        self.heap.meter.surcharge(20 + text.as_ref().len() / 8);
+        Stop::Error(self.heap.text(text.as_ref()))
     }
 
     /// The place of a function that runs, as errors begin: 1 is the last one.
@@ -66,9 +99,21 @@ impl Vm<'_> {
 
     /// Calls a function from a library or an operator, and returns its results.
     pub(crate) fn call_value(&mut self, function: Value, arguments: &[Value]) -> Run<Vec<Value>> {
-        if self.nesting >= NESTING_MAX {
-            return Err(self.fail("stack overflow"));
-        }
+        self.call_with(function, arguments, <[Value]>::to_vec)
+    }
+
+    /// The same for its first result.
+    pub(crate) fn call_first(&mut self, function: Value, arguments: &[Value]) -> Run<Value> {
+        self.call_with(function, arguments, |results| results.first().copied().unwrap_or_default())
+    }
+
+    fn call_with<T>(
+        &mut self,
+        function: Value,
+        arguments: &[Value],
+        take: impl FnOnce(&[Value]) -> T,
+    ) -> Run<T> {
+        self.check_nesting()?;
         self.spend(6)?;
         let (len, at, frames) = (self.stack.len(), self.at, self.frames.len());
         self.stack.push(function);
@@ -81,15 +126,10 @@ impl Vm<'_> {
         self.nesting -= 1;
         self.is_called_inside = was_inside;
         outcome?;
-        let results = self.stack[len..self.top].to_vec();
+        let results = take(&self.stack[len..self.top]);
         self.stack.truncate(len);
         self.at = at;
         Ok(results)
-    }
-
-    fn call_handler(&mut self, function: Value, arguments: &[Value]) -> Run<Value> {
-        let results = self.call_value(function, arguments)?;
-        Ok(results.first().copied().unwrap_or_default())
     }
 
     /// The value of a key. `source` is where the instruction has the table.
@@ -107,7 +147,7 @@ impl Vm<'_> {
                 (Value::Nil, Value::Table(_)) => return Ok(Value::Nil),
                 (Value::Nil, _) => return Err(self.wrong_operand("index", source, owner)),
                 (handler, _) if handler.is_function() => {
-                    return self.call_handler(handler, &[owner, key]);
+                    return self.call_first(handler, &[owner, key]);
                 }
                 _ => owner = handler,
             }
@@ -140,7 +180,7 @@ impl Vm<'_> {
             match handler {
                 Value::Nil => return Err(self.wrong_operand("index", source, owner)),
                 handler if handler.is_function() => {
-                    return self.call_value(handler, &[owner, key, new]).map(drop);
+                    return self.call_first(handler, &[owner, key, new]).map(drop);
                 }
                 _ => owner = handler,
             }
@@ -191,14 +231,17 @@ impl Vm<'_> {
         right: Value,
         sources: (Source, Source),
     ) -> Run<Value> {
-        if let (Some(first), Some(second)) = (self.number(left), self.number(right)) {
+        if let (Some(first), Some(second)) = (self.number(left)?, self.number(right)?) {
             return Ok(Value::Number(match operator {
                 Operator::Add => first + second,
                 Operator::Subtract => first - second,
                 Operator::Multiply => first * second,
                 Operator::Divide => first / second,
                 Operator::Modulo => first - (first / second).floor() * second,
-                _ => libm::pow(first, second),
+                _ => {
+                    self.surcharge(3)?;
+                    libm::pow(first, second)
+                }
             }));
         }
         let name = match operator {
@@ -211,47 +254,57 @@ impl Vm<'_> {
         };
         let handler = self.handler(left, right, name);
         if !handler.is_nil() {
-            return self.call_handler(handler, &[left, right]);
+            return self.call_first(handler, &[left, right]);
         }
-        let is_left = self.number(left).is_none();
+        let is_left = self.number(left)?.is_none();
         let (source, value) = if is_left { (sources.0, left) } else { (sources.1, right) };
         Err(self.wrong_operand("perform arithmetic on", source, value))
     }
 
     /// The metamethod of the first operand that has it.
-    fn handler(&mut self, left: Value, right: Value, name: &str) -> Value {
+    fn handler(&self, left: Value, right: Value, name: &str) -> Value {
         let own = self.heap.metafield(left, self.strings, name);
         if own.is_nil() { self.heap.metafield(right, self.strings, name) } else { own }
     }
 
     pub(super) fn minus(&mut self, value: Value, source: Source) -> Run<Value> {
-        if let Some(number) = self.number(value) {
+        if let Some(number) = self.number(value)? {
             return Ok(Value::Number(-number));
         }
         let handler = self.heap.metafield(value, self.strings, "__unm");
         if handler.is_nil() {
             return Err(self.wrong_operand("perform arithmetic on", source, value));
         }
-        self.call_handler(handler, &[value, value])
+        self.call_first(handler, &[value, value])
     }
 
     pub(super) fn length(&mut self, value: Value, source: Source) -> Run<Value> {
         Ok(Value::Number(match value {
             Value::Text(text) => self.heap.bytes(text).len() as f64,
-            Value::Table(table) => self.heap.tables[table as usize].len() as f64,
+            Value::Table(table) => self.heap.len(table) as f64,
             _ => return Err(self.wrong_operand("get length of", source, value)),
         }))
     }
 
     /// Joins values that lie in the stack.
     pub(super) fn concat(&mut self, first: usize, count: usize, source: Source) -> Run<Value> {
-        let mut joined = Vec::new();
+        let mut joined = Vec::with_capacity(64);
         let is_plain = |value: &Value| matches!(value, Value::Text(_) | Value::Number(_));
         if self.stack[first..first + count].iter().all(is_plain) {
-            for at in first..first + count {
+            self.surcharge(count / 2)?;
+            let head = match self.stack[first] {
+                Value::Text(head) if !self.is_legacy() => Some(head),
+                _ => None,
+            };
+            let head = head.filter(|&head| self.heap.bytes(head).len() >= APPEND_BYTES_MIN);
+            for at in first + usize::from(head.is_some())..first + count {
                 self.write(self.stack[at], &mut joined)?;
             }
-            return self.new_text(joined);
+            let Some(head) = head else {
+                return self.new_text(joined);
+            };
+            self.spend(2 + joined.len() / super::STEP_BYTES)?;
+            return self.heap.append(head, &joined).ok_or(Stop::Limit);
         }
         // From the right, as the operator binds.
         let mut right = self.stack[first + count - 1];
@@ -271,7 +324,7 @@ impl Vm<'_> {
                 let wrong = if is_left { left } else { right };
                 return Err(self.wrong_operand("concatenate", source + place as Source, wrong));
             }
-            right = self.call_handler(handler, &[left, right])?;
+            right = self.call_first(handler, &[left, right])?;
         }
         Ok(right)
     }
@@ -282,15 +335,28 @@ impl Vm<'_> {
             Value::Text(text) => {
                 let len = self.heap.bytes(text).len();
                 self.spend_bytes(len)?;
+                self.reserve(out.len() + len)?;
                 out.extend_from_slice(self.heap.bytes(text));
             }
             Value::Number(number) => {
-                self.spend(number::steps(number))?;
+                self.spend_number(number)?;
+                self.reserve(out.len())?;
                 number::write(number, out);
             }
             _ => {}
         }
         Ok(())
+    }
+
+    /// Charges for writing a number.
+    pub(super) fn spend_number(&mut self, number: f64) -> Run<()> {
+        self.spend(number::steps(number))?;
+        self.surcharge(1 + number::extreme_steps(number))
+    }
+
+    /// The same where the legacy dialect charges nothing.
+    pub(crate) fn surcharge_number(&mut self, number: f64) -> Run<()> {
+        if self.is_legacy() { Ok(()) } else { self.spend_number(number) }
     }
 
     pub(crate) fn equal(&mut self, left: Value, right: Value) -> Run<bool> {
@@ -305,7 +371,7 @@ impl Vm<'_> {
                 if handler.is_nil() || !self.heap.equal(handler, other) {
                     return Ok(false);
                 }
-                return Ok(self.call_handler(handler, &[left, right])?.is_true());
+                return Ok(self.call_first(handler, &[left, right])?.is_true());
             }
             _ => {}
         }
@@ -334,10 +400,10 @@ impl Vm<'_> {
             Some(own).filter(|own| !own.is_nil() && vm.heap.equal(*own, other))
         };
         if let Some(handler) = common(self, if or_equal { "__le" } else { "__lt" }) {
-            return Ok(self.call_handler(handler, &[left, right])?.is_true());
+            return Ok(self.call_first(handler, &[left, right])?.is_true());
         }
         if or_equal && let Some(handler) = common(self, "__lt") {
-            return Ok(!self.call_handler(handler, &[right, left])?.is_true());
+            return Ok(!self.call_first(handler, &[right, left])?.is_true());
         }
         let (first, second) = (left.type_name(), right.type_name());
         Err(self.fail(&match first == second {
@@ -350,7 +416,7 @@ impl Vm<'_> {
     pub(super) fn count_from(&mut self, place: usize) -> Run<()> {
         let mut range = [0.0; 3];
         for (at, name) in ["initial value", "limit", "step"].iter().enumerate() {
-            let Some(number) = self.number(self.stack[place + at]) else {
+            let Some(number) = self.number(self.stack[place + at])? else {
                 return Err(self.fail(&format!("'for' {name} must be a number")));
             };
             range[at] = number;
@@ -363,17 +429,20 @@ impl Vm<'_> {
     }
 
     /// A number, or a text that is one.
-    pub(crate) fn number(&self, value: Value) -> Option<f64> {
-        match value {
+    pub(crate) fn number(&mut self, value: Value) -> Run<Option<f64>> {
+        Ok(match value {
             Value::Number(number) => Some(number),
-            Value::Text(text) => number::parse(self.heap.bytes(text)),
+            Value::Text(text) => {
+                self.surcharge(number::parse_steps(self.heap.bytes(text).len()))?;
+                number::parse(self.heap.bytes(text))
+            }
             _ => None,
-        }
+        })
     }
 
     /// A value as `tostring` shows it, without metatables. Tables and functions have the numbers in which they were shown.
     pub(super) fn shown(&mut self, value: Value) -> Vec<u8> {
-        let known = match value {
+        let key = match value {
             Value::Nil => return b"nil".to_vec(),
             Value::Bool(is) => return is.to_string().into_bytes(),
             Value::Null => return b"userdata: (nil)".to_vec(),
@@ -386,12 +455,12 @@ impl Vm<'_> {
                 }
                 return out;
             }
-            _ => self.shown.iter().position(|shown| self.heap.equal(*shown, value)),
+            _ => self.heap.key(value),
         };
-        let number = known.unwrap_or(self.shown.len());
-        if known.is_none() {
-            self.shown.push(value);
-        }
+        self.heap.meter.surcharge(12);
+        self.heap.meter.allocate(2 * SLOT_BYTES);
+        let count = self.state.shown.len();
+        let number = *self.state.shown.entry(key).or_insert(count);
         format!("{}: {:#010x}", value.type_name(), number + 1).into_bytes()
     }
 }

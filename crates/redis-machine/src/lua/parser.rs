@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::Dialect;
 use super::ast::{Block, Expression, Function, Local, Node, Statement, Upvalue};
 use super::code::Operator;
 use super::lexer::{Fault, Lexer, Token};
@@ -14,13 +15,14 @@ const LOCALS_MAX: usize = 200;
 const UPVALUES_MAX: usize = 60;
 
 /// Reads a chunk. Errors begin with its name and the line.
-pub(super) fn parse(name: &str, text: &[u8]) -> Result<Function, String> {
+pub(super) fn parse(name: &str, text: &[u8], dialect: Dialect) -> Result<Function, String> {
     let mut parser = Parser {
         lexer: Lexer::new(text),
         token: Token::End,
         line: 1,
         functions: Vec::new(),
         depth: 0,
+        dialect,
     };
     let parsed = parser.chunk();
     parsed.map_err(|fault| format!("{name}:{}: {fault}", parser.lexer.line))
@@ -33,6 +35,7 @@ struct Parser<'a> {
     line: u32,
     functions: Vec<Open>,
     depth: u32,
+    dialect: Dialect,
 }
 
 /// A function that is being read.
@@ -349,11 +352,16 @@ impl Parser<'_> {
             }
         }
         self.expect(")")?;
+        let parameters = names.len();
+        let has_arg = is_vararg && self.dialect != Dialect::Legacy;
+        if has_arg {
+            names.push(b"arg"[..].into());
+        }
         let names = names.into_iter().map(|name| self.declare(name));
         let names = names.collect::<Parsed<Vec<usize>>>()?;
         self.show(&names)?;
         let open = self.open()?;
-        open.function.parameters = names.len();
+        (open.function.parameters, open.function.has_arg) = (parameters, has_arg);
         open.function.is_vararg = is_vararg;
         let body = self.deeper(Self::block)?;
         let end_line = self.line;
@@ -455,6 +463,7 @@ impl Parser<'_> {
                 if !self.open()?.function.is_vararg {
                     return Err(self.near("cannot use '...' outside a vararg function"));
                 }
+                self.open()?.function.uses_dots = true;
                 Expression::Vararg
             }
             Token::Sign("{") => return self.table(),

@@ -6,8 +6,8 @@ use super::code::Code;
 use super::heap::{Heap, Id, Value};
 use super::lib::{base, bits, json, math, msgpack, strings, structs, tables};
 use super::table::Table;
-use super::vm::{Run, Vm};
-use super::{CHUNK, Constant, Host, Library, compiler, coroutine};
+use super::vm::Vm;
+use super::{Constant, Dialect, Library, compiler, coroutine};
 
 /// Those of Lua, and the usual ones of Redis. The library of the host follows.
 const LIBRARIES: &[Library] = &[
@@ -17,15 +17,7 @@ const LIBRARIES: &[Library] = &[
         constants: &[("_VERSION", Constant::Text("Lua 5.1"))],
     },
     Library { name: "bit", functions: bits::FUNCTIONS, constants: &[] },
-    Library {
-        name: "cjson",
-        functions: json::FUNCTIONS,
-        constants: &[
-            ("_NAME", Constant::Text("cjson")),
-            ("_VERSION", Constant::Text("2.1.0")),
-            ("null", Constant::Null),
-        ],
-    },
+    Library { name: "cjson", functions: json::FUNCTIONS, constants: json::CONSTANTS },
     Library { name: "cmsgpack", functions: msgpack::FUNCTIONS, constants: &[] },
     Library { name: "coroutine", functions: coroutine::FUNCTIONS, constants: &[] },
     Library {
@@ -41,97 +33,92 @@ const LIBRARIES: &[Library] = &[
     Library { name: "table", functions: tables::FUNCTIONS, constants: &[] },
 ];
 
+/// Strings that most runs need. They are interned once.
+const COMMON: &[&str] =
+    &["ARGV", "KEYS", "OK", "boolean", "err", "function", "nil", "number", "ok"];
+
 /// A compiled script.
 #[derive(Clone, Debug)]
-pub(crate) struct Chunk(Arc<Code>);
+pub(crate) struct Chunk {
+    pub(super) code: Arc<Code>,
+    pub(super) dialect: Dialect,
+    /// How many constants and functions it has.
+    pub(super) constants: usize,
+    text_len: usize,
+}
 
 impl Chunk {
-    /// Compiles a script. An error names its place.
-    pub(crate) fn compile(text: &[u8]) -> Result<Self, String> {
-        Self::compile_as(CHUNK, text)
+    /// Compiles a script. An error begins with `name` and the line.
+    pub(crate) fn compile(name: &str, text: &[u8], dialect: Dialect) -> Result<Self, String> {
+        let code = compiler::compile(name, text, dialect)?;
+        Ok(Self { constants: count_constants(&code), code, dialect, text_len: text.len() })
     }
 
-    /// The same, with another name for the script in errors.
-    pub(crate) fn compile_as(name: &str, text: &[u8]) -> Result<Self, String> {
-        compiler::compile(name, text).map(Self)
+    /// An estimate of its memory.
+    pub(super) const fn bytes(&self) -> u64 {
+        16 * self.text_len as u64
+    }
+
+    pub(super) fn address(&self) -> usize {
+        Arc::as_ptr(&self.code).addr()
     }
 }
 
-thread_local! {
-    /// The heap with which each run begins. Nothing changes this copy.
-    static BEGINNING: std::cell::OnceCell<(&'static Library, Beginning)> = const { std::cell::OnceCell::new() };
+fn count_constants(code: &Code) -> usize {
+    1 + code.constants.len()
+        + code.functions.iter().map(|inner| count_constants(inner)).sum::<usize>()
 }
 
-#[derive(Clone, Debug)]
-struct Beginning {
-    heap: Heap,
-    globals: Id,
-    strings: Id,
-}
-
-impl Beginning {
-    fn new(extra: &'static Library) -> Self {
-        let mut heap = Heap::default();
-        let globals = new_table(&mut heap);
-        let mut strings = globals;
-        for (library, number) in LIBRARIES.iter().chain([extra]).zip(0..) {
-            let table = if library.name.is_empty() { globals } else { new_table(&mut heap) };
-            for (&(name, _), at) in library.functions.iter().zip(0..) {
-                if !name.starts_with(' ') {
-                    heap.set_named(table, name, Value::Native(number, at));
-                }
-            }
-            for &(name, constant) in library.constants {
-                let value = match constant {
-                    Constant::Number(number) => Value::Number(number),
-                    Constant::Text(text) => heap.text(text.as_bytes()),
-                    Constant::Null => Value::Null,
-                };
-                heap.set_named(table, name, value);
-            }
-            if table != globals {
-                heap.set_named(globals, library.name, Value::Table(table));
-            }
-            if library.name == "string" {
-                strings = new_table(&mut heap);
-                heap.set_named(strings, "__index", Value::Table(table));
+/// Fills an empty heap with the libraries. Returns the table of globals, and the metatable of strings.
+pub(super) fn install(heap: &mut Heap, extra: &'static Library) -> (Id, Id) {
+    let globals = heap.table(Table::default());
+    let mut strings = globals;
+    for (library, number) in LIBRARIES.iter().chain([extra]).zip(0..) {
+        let table = if library.name.is_empty() { globals } else { heap.table(Table::default()) };
+        for (&(name, _), at) in library.functions.iter().zip(0..) {
+            if !name.starts_with(' ') {
+                heap.set_named(table, name, Value::Native(number, at));
             }
         }
-        heap.set_named(globals, "_G", Value::Table(globals));
-        let protection = new_table(&mut heap);
-        heap.set_named(protection, "__index", base::MISSING_GLOBAL);
-        heap.tables[globals as usize].metatable = Some(protection);
-        heap.tables.iter_mut().for_each(|table| table.is_readonly = true);
-        Self { heap, globals, strings }
+        add_constants(heap, table, library.constants);
+        if table != globals {
+            heap.set_named(globals, library.name, Value::Table(table));
+        }
+        if library.name == "string" {
+            strings = heap.table(Table::default());
+            heap.set_named(strings, "__index", Value::Table(table));
+            if !heap.meter.is_legacy() {
+                let gmatch = heap.get_named(table, "gmatch");
+                heap.set_named(table, "gfind", gmatch);
+            }
+        }
+    }
+    heap.set_named(globals, "_G", Value::Table(globals));
+    let protection = heap.table(Table::default());
+    heap.set_named(protection, "__index", base::MISSING_GLOBAL);
+    heap.table_mut(globals).metatable = Some(protection);
+    (globals..=protection).for_each(|table| heap.table_mut(table).is_readonly = true);
+    for text in COMMON {
+        heap.interned(text.as_bytes());
+    }
+    (globals, strings)
+}
+
+pub(super) fn add_constants(heap: &mut Heap, table: Id, constants: &[(&str, Constant)]) {
+    for &(name, constant) in constants {
+        let value = match constant {
+            Constant::Number(number) => Value::Number(number),
+            Constant::Text(text) => heap.text(text.as_bytes()),
+            Constant::Null => Value::Null,
+        };
+        heap.set_named(table, name, value);
     }
 }
 
-fn new_table(heap: &mut Heap) -> Id {
-    heap.tables.push(Table::default());
-    (heap.tables.len() - 1) as Id
-}
-
-impl<'a> Vm<'a> {
-    /// A machine with fresh globals.
-    pub(crate) fn begin(
-        extra: &'static Library,
-        host: &'a mut dyn Host,
-        steps: u64,
-        seed: u32,
-    ) -> Self {
-        let beginning = BEGINNING.with(|known| {
-            let (library, beginning) = known.get_or_init(|| (extra, Beginning::new(extra)));
-            if std::ptr::eq(*library, extra) { beginning.clone() } else { Beginning::new(extra) }
-        });
-        let mut vm = Self::new(beginning.heap, extra, host, steps);
-        (vm.globals, vm.strings) = (beginning.globals, Some(beginning.strings));
-        vm.seed(seed);
-        vm
-    }
-
+impl Vm<'_> {
     /// Sets a global variable, which scripts only read.
     pub(crate) fn set_global(&mut self, name: &str, value: Value) {
-        self.heap.set_named(self.globals, name, value);
+        self.heap.set_named(self.image.globals, name, value);
     }
 
     /// Gives a hidden function of the host's library a name there.
@@ -147,17 +134,9 @@ impl<'a> Vm<'a> {
     }
 
     fn name_in_library(&mut self, name: &str, value: Value) {
-        if let Value::Table(table) = self.heap.get_named(self.globals, self.extra.name) {
+        if let Value::Table(table) = self.heap.get_named(self.image.globals, self.extra.name) {
             self.heap.set_named(table, name, value);
         }
-    }
-
-    /// Runs a script, and returns its first result.
-    pub(crate) fn run(&mut self, chunk: &Chunk) -> Run<Value> {
-        let loaded = self.heap.load(&chunk.0);
-        let function = self.heap.function(loaded, [][..].into());
-        let results = self.call_value(function, &[])?;
-        Ok(results.first().copied().unwrap_or_default())
     }
 
     pub(super) fn library(&self, at: usize) -> &'static Library {

@@ -2,9 +2,10 @@
 //!
 //! Lua's own tables are in the order of hashes, and those of tables and functions are addresses.
 
-use std::collections::HashMap;
+use foldhash::HashMap;
 
 use super::heap::{Id, Value};
+use super::shape::Shape;
 
 /// A key that can be compared and hashed: what it is, and its number.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -14,11 +15,20 @@ pub(super) struct Key(pub(super) u8, pub(super) u64);
 pub(crate) struct Table {
     /// The values of 1, 2, 3 and so on. Some may be nil.
     array: Vec<Value>,
+    /// How many of them are nil.
+    holes: usize,
     entries: Vec<Entry>,
+    /// With so many entries, the table is tidied before it gets another one.
+    room: usize,
     /// The places of many entries.
-    index: Option<HashMap<Key, u32>>,
+    index: Option<Box<HashMap<Key, u32>>>,
     /// How many entries have a number as their key.
     numbers: usize,
+    shape: Shape,
+    /// The memory that the meter has counted.
+    counted_bytes: usize,
+    /// Whether the heap must save it before it changes.
+    pub(super) is_sealed: bool,
     pub(super) metatable: Option<Id>,
     pub(super) is_readonly: bool,
 }
@@ -34,9 +44,35 @@ struct Entry {
 /// So many entries are looked through.
 const FEW: usize = 8;
 
+/// With more entries than this, a search misses the processor's caches.
+const LARGE: usize = 1 << 14;
+
+/// The memory of an empty table, of a value in its array, and of an entry with its share of the index.
+const TABLE_BYTES: usize = 160;
+const VALUE_BYTES: usize = 16;
+const ENTRY_BYTES: usize = 80;
+
 impl Table {
+    pub(super) fn with_shape(shape: Shape) -> Self {
+        Self { shape, ..Self::default() }
+    }
+
+    /// A table whose values were set one after the other.
     pub(super) fn from_array(array: Vec<Value>) -> Self {
-        Self { array, ..Self::default() }
+        let shape =
+            Shape::new(if array.is_empty() { 0 } else { array.len().next_power_of_two() }, 0);
+        Self { holes: count_nils(&array), array, shape, ..Self::default() }
+    }
+
+    /// The memory that it has gained since the last call.
+    pub(super) fn new_bytes(&mut self) -> usize {
+        let values = self.array.len().next_power_of_two();
+        let bytes = TABLE_BYTES + VALUE_BYTES * values + ENTRY_BYTES * self.room;
+        bytes - std::mem::replace(&mut self.counted_bytes, bytes)
+    }
+
+    pub(super) const fn is_large(&self) -> bool {
+        self.entries.len() > LARGE
     }
 
     fn find(&self, key: Key) -> Option<usize> {
@@ -74,12 +110,13 @@ impl Table {
     pub(super) fn set(&mut self, key: Key, name: Value, value: Value) -> bool {
         if let Some(place) = Self::place(name) {
             if let Some(old) = self.array.get_mut(place) {
+                self.holes = self.holes + usize::from(value.is_nil()) - usize::from(old.is_nil());
                 *old = value;
                 return false;
             }
             if place == self.array.len() && !value.is_nil() {
-                if self.numbers > 0 {
-                    self.forget(key);
+                if self.numbers == 0 || !self.forget(key) {
+                    self.admit(name);
                 }
                 self.array.push(value);
                 self.gather();
@@ -90,11 +127,16 @@ impl Table {
             self.entries[at].value = value;
             return false;
         }
+        // Lua makes room for a key even if its value is nil.
+        self.admit(name);
         if value.is_nil() {
             return false;
         }
-        if self.entries.len() == self.entries.capacity() {
+        if self.entries.len() == self.room {
             self.tidy();
+        }
+        if self.entries.len() == self.room {
+            self.room = (2 * self.room).max(4);
         }
         let at = self.entries.len();
         self.entries.push(Entry { key, name, value });
@@ -113,7 +155,9 @@ impl Table {
 
     /// Adds values after a number as a constructor does: also nil has its place.
     pub(super) fn append(&mut self, at: usize, values: &[Value]) {
+        self.shape.cover(at - 1 + values.len());
         if at == self.array.len() + 1 && self.numbers == 0 {
+            self.holes += count_nils(values);
             self.array.extend_from_slice(values);
             return;
         }
@@ -122,10 +166,24 @@ impl Table {
         }
     }
 
-    fn forget(&mut self, key: Key) {
-        if let Some(at) = self.find(key) {
-            self.entries[at].value = Value::Nil;
+    /// The values of these indices, if all are in the array. The caller may reorder them.
+    pub(super) fn range_mut(&mut self, first: usize, last: usize) -> Option<&mut [Value]> {
+        self.array.get_mut(first - 1..last)
+    }
+
+    /// Updates the shape for a key that is about to be added.
+    fn admit(&mut self, name: Value) {
+        let index = |name| Self::place(name).map(|place| place + 1);
+        if !self.shape.admit(index(name)) {
+            let mut shape = self.shape;
+            shape.resize(self.iter().map(|(name, _)| name).chain([name]).map(index), self.size());
+            self.shape = shape;
         }
+    }
+
+    /// Removes the value of an entry. Returns whether there was an entry.
+    fn forget(&mut self, key: Key) -> bool {
+        self.find(key).map(|at| self.entries[at].value = Value::Nil).is_some()
     }
 
     /// Moves entries into the array whose turn has come.
@@ -157,11 +215,24 @@ impl Table {
 
     fn renew_index(&mut self) {
         let places = self.entries.iter().zip(0..).map(|(entry, at)| (entry.key, at));
-        self.index = Some(places.collect());
+        self.index = Some(Box::new(places.collect()));
     }
 
-    /// A number with a value whose successor has none, as Lua finds it.
-    pub(super) fn len(&self) -> usize {
+    /// The border that Lua finds, and the steps of the search.
+    pub(super) fn len(&self) -> (usize, usize) {
+        if self.holes == 0 && self.numbers == 0 {
+            return (self.array.len(), 0);
+        }
+        let mut probes = 0;
+        let border = self.shape.border(|index| {
+            probes += 1;
+            !self.get_number(index).is_nil()
+        });
+        (border, if self.numbers == 0 { probes / 8 } else { probes })
+    }
+
+    /// The border of the legacy dialect, which searches the array alone.
+    pub(super) fn legacy_len(&self) -> usize {
         let Some(last) = self.array.last() else {
             return 0;
         };
@@ -180,8 +251,13 @@ impl Table {
         low
     }
 
-    /// The entry after the one with this key; `None`: there is no such key.
-    pub(super) fn next(&self, key: Key, name: Value) -> Option<Option<(Value, Value)>> {
+    /// The entry after the one with this key; `None`: there is no such key. Counts the empty slots that it passes.
+    pub(super) fn next(
+        &self,
+        key: Key,
+        name: Value,
+        passed: &mut usize,
+    ) -> Option<Option<(Value, Value)>> {
         let after = match Self::place(name).filter(|&place| place < self.array.len()) {
             _ if name.is_nil() => 0,
             Some(place) => place + 1,
@@ -191,7 +267,10 @@ impl Table {
         let numbers = rest.map(|(at, value)| (Value::Number((at + 1) as f64), *value));
         let skipped = after.saturating_sub(self.array.len());
         let entries = self.entries.iter().skip(skipped).map(|entry| (entry.name, entry.value));
-        Some(numbers.chain(entries).find(|(_, value)| !value.is_nil()))
+        Some(numbers.chain(entries).find(|(_, value)| {
+            *passed += usize::from(value.is_nil());
+            !value.is_nil()
+        }))
     }
 
     /// All keys with their values.
@@ -205,6 +284,10 @@ impl Table {
     pub(super) const fn size(&self) -> usize {
         self.array.len() + self.entries.len()
     }
+}
+
+fn count_nils(values: &[Value]) -> usize {
+    values.iter().filter(|value| value.is_nil()).count()
 }
 
 pub(super) fn number_key(number: f64) -> Key {

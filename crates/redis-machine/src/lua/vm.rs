@@ -5,19 +5,23 @@
 
 use std::rc::Rc;
 
+use foldhash::HashMap;
+
 use super::code::{CONSTANTS, Instruction, Operator, Source};
 use super::coroutine::Coroutine;
 use super::heap::{Closure, Heap, Id, Loaded, Value};
-use super::lib::json::Options;
-use super::table::Table;
-use super::{CHUNK, Host, Library, Registered};
+use super::image::Image;
+use super::lib::json_options::Options;
+use super::shape::Shape;
+use super::table::{Key, Table};
+use super::{CHUNK, Host, Library, Registry};
 
 /// Why a run does not go on.
 #[derive(Debug)]
 pub(crate) enum Stop {
     /// An error, which `pcall` catches.
     Error(Value),
-    /// All steps are used. Nothing catches that.
+    /// The steps or the memory are exhausted. Nothing catches that.
     Limit,
     /// A coroutine hands over the values in [`Vm::passed`].
     Yield,
@@ -36,27 +40,38 @@ pub(crate) struct Vm<'a> {
     pub(super) top: usize,
     /// The instruction that the last frame executes.
     pub(super) at: usize,
-    left: u64,
+    /// The memory limit of the run.
+    pub(super) granted_bytes: u64,
     /// How many calls from libraries are under way.
     pub(super) nesting: u32,
     /// Whether a library and no script calls the present native function.
     pub(super) is_called_inside: bool,
-    pub(super) globals: Id,
+    pub(super) image: Image,
     pub(super) strings: Option<Id>,
     pub(super) coroutines: Vec<Coroutine>,
     pub(super) running: Option<Id>,
     pub(super) passed: Vec<Value>,
+    pub(crate) state: State,
+    /// The name of the script in errors.
+    pub(crate) place: &'static str,
+    /// The functions of a library, while it is loaded.
+    pub(crate) registry: Option<Registry>,
+    /// A buffer for the replies of commands.
+    pub(crate) reply: Vec<u8>,
+}
+
+/// What the libraries keep outside the heap.
+#[derive(Clone, Debug)]
+pub(crate) struct State {
     /// The state of the random numbers.
     pub(super) random: u64,
     pub(super) json: Options,
+    /// The options of each result of `cjson.new`.
+    pub(super) json_instances: Vec<Options>,
     /// The version of the Redis protocol in which the script wants replies.
     pub(crate) protocol: u8,
-    /// Values whose identity the script has seen as a text.
-    pub(super) shown: Vec<Value>,
-    /// The name of the script in errors.
-    pub(crate) place: &'static str,
-    /// The functions of a library that is loaded.
-    pub(crate) registered: Option<Vec<Registered>>,
+    /// The numbers that `tostring` has shown in place of addresses.
+    pub(super) shown: HashMap<Key, usize>,
 }
 
 #[derive(Debug)]
@@ -72,73 +87,84 @@ pub(super) struct Frame {
     extra: usize,
 }
 
+/// Why the instruction loop has left its frame. A function lies in the stack before its `count` arguments.
+enum Exit {
+    Call { at: usize, count: usize, results: u8 },
+    TailCall { at: usize, count: usize },
+    Return,
+}
+
 const STACK_MAX: usize = 1 << 18;
 const FRAMES_MAX: usize = 16_000;
+
+/// So many values are moved in one step.
+pub(super) const MOVED_VALUES: usize = 32;
 
 impl<'a> Vm<'a> {
     pub(super) fn new(
         heap: Heap,
+        image: Image,
         extra: &'static Library,
         host: &'a mut dyn Host,
-        steps: u64,
     ) -> Self {
         Self {
+            granted_bytes: heap.meter.left.bytes,
             heap,
             host,
             extra,
-            stack: Vec::with_capacity(256),
+            stack: Vec::with_capacity(60),
             frames: Vec::with_capacity(8),
             top: 0,
             at: 0,
-            left: steps,
             nesting: 0,
             is_called_inside: false,
-            globals: 0,
-            strings: None,
+            strings: Some(image.strings),
+            image,
             coroutines: Vec::new(),
             running: None,
             passed: Vec::new(),
-            random: 0,
-            json: Options::default(),
-            protocol: 2,
-            shown: Vec::new(),
+            state: State {
+                random: 0,
+                json: Options::default(),
+                json_instances: Vec::new(),
+                protocol: 2,
+                shown: HashMap::default(),
+            },
             place: CHUNK,
-            registered: None,
+            registry: None,
+            reply: Vec::new(),
         }
     }
 
-    pub(crate) const fn steps_left(&self) -> u64 {
-        self.left
-    }
-
-    /// Pays for work that takes longer than an instruction.
-    pub(crate) fn spend(&mut self, steps: usize) -> Run<()> {
-        match self.left.checked_sub(steps as u64) {
-            Some(left) => {
-                self.left = left;
-                Ok(())
-            }
-            None => {
-                self.left = 0;
-                Err(Stop::Limit)
-            }
-        }
-    }
-
-    /// Pays for bytes that are read or written.
-    pub(crate) fn spend_bytes(&mut self, bytes: usize) -> Run<()> {
-        self.spend(bytes / super::STEP_BYTES)
-    }
-
-    pub(crate) fn new_text(&mut self, bytes: impl Into<Vec<u8>>) -> Run<Value> {
-        let bytes = bytes.into();
+    pub(crate) fn new_text(&mut self, bytes: impl AsRef<[u8]>) -> Run<Value> {
+        let bytes = bytes.as_ref();
         self.spend(2 + bytes.len() / super::STEP_BYTES)?;
+        self.reserve(bytes.len())?;
         Ok(self.heap.text(bytes))
     }
 
-    pub(crate) fn new_table(&mut self) -> Run<Value> {
+    /// The same for a string that many calls return, such as the name of a type. It is stored once.
+    pub(crate) fn common_text(&mut self, bytes: &[u8]) -> Run<Value> {
+        self.spend(2 + bytes.len() / super::STEP_BYTES)?;
+        Ok(self.heap.interned(bytes))
+    }
+
+    pub(crate) fn new_table(&mut self) -> Run<Id> {
+        self.shaped_table(Shape::default())
+    }
+
+    fn shaped_table(&mut self, shape: Shape) -> Run<Id> {
         self.spend(5)?;
-        Ok(self.heap.table(Table::default()))
+        Ok(self.heap.table(Table::with_shape(shape)))
+    }
+
+    /// The table `arg` of a vararg function, whose `count` values end at `end`.
+    fn argument_table(&mut self, end: usize, count: usize) -> Run<Value> {
+        self.spend(4 + count)?;
+        let table = self.shaped_table(Shape::new(count, 1))?;
+        self.heap.append_values(table, 1, &self.stack[end - count..end]);
+        self.heap.set_named(table, "n", Value::Number(count as f64));
+        Ok(Value::Table(table))
     }
 
     /// Begins a call. A native function ends at once; `true`: there is a new frame.
@@ -151,6 +177,7 @@ impl<'a> Vm<'a> {
                 let source = source.and_then(|source| Source::try_from(source).ok());
                 return Err(self.wrong_operand("call", source.unwrap_or(CONSTANTS), function));
             }
+            self.surcharge((self.stack.len() - at) / MOVED_VALUES)?;
             self.stack.insert(at, handler);
             (function, count) = (handler, count + 1);
         }
@@ -170,6 +197,7 @@ impl<'a> Vm<'a> {
         };
         let native = self.library(library.into()).functions[usize::from(place)].1;
         let len = self.stack.len();
+        self.surcharge(count / 4)?;
         let given = native(self, arguments)?;
         let first = self.stack.len() - given;
         self.deliver(first, given, at, results);
@@ -217,6 +245,9 @@ impl<'a> Vm<'a> {
             self.stack.resize(to + wanted, Value::Nil);
         }
         let given = count.min(wanted);
+        if wanted > 4 {
+            self.heap.meter.surcharge(wanted / 8);
+        }
         self.stack.copy_within(first..first + given, to);
         self.stack[to + given..to + wanted].fill(Value::Nil);
         self.top = to + wanted;
@@ -245,15 +276,20 @@ impl<'a> Vm<'a> {
     /// Executes until no more than `floor` frames are left.
     pub(super) fn execute(&mut self, floor: usize) -> Run<()> {
         while self.frames.len() > floor {
-            self.execute_frame()?;
+            // Calls begin here, because libraries can recurse, and the native frame of the instruction loop is large.
+            match self.execute_frame()? {
+                Exit::Call { at, count, results } => _ = self.call(at, count, results)?,
+                Exit::TailCall { at, count } => self.tail_call(at, count)?,
+                Exit::Return => {}
+            }
         }
         Ok(())
     }
 
-    /// Executes the last frame until it ends or calls another one.
-    fn execute_frame(&mut self) -> Run<()> {
+    /// Executes the last frame until it ends or calls a function.
+    fn execute_frame(&mut self) -> Run<Exit> {
         let Some(frame) = self.frames.last() else {
-            return Ok(());
+            return Ok(Exit::Return);
         };
         let (function, cells) = (Rc::clone(&frame.function), Rc::clone(&frame.cells));
         let (base, extra, mut at) = (frame.base, frame.extra, frame.at);
@@ -276,20 +312,18 @@ impl<'a> Vm<'a> {
             self.at = at;
             let instruction = instructions[at];
             at += 1;
-            match self.left.checked_sub(1) {
-                Some(left) => self.left = left,
+            match self.heap.meter.left.steps.checked_sub(1) {
+                Some(left) => self.heap.meter.left.steps = left,
                 None => return Err(Stop::Limit),
             }
             match instruction {
                 Instruction::Move { to, from } => register!(to) = value!(from),
                 Instruction::Constant { to, at } => register!(to) = constants[at as usize],
                 Instruction::Nil { from, count } => {
+                    self.heap.meter.surcharge(usize::from(count) / MOVED_VALUES);
                     self.stack[base + usize::from(from)..][..usize::from(count)].fill(Value::Nil);
                 }
-                Instruction::Enclose { at } => {
-                    self.heap.cells.push(register!(at));
-                    register!(at) = Value::Cell((self.heap.cells.len() - 1) as Id);
-                }
+                Instruction::Enclose { at } => register!(at) = self.heap.cell(register!(at)),
                 Instruction::GetCell { to, cell } => {
                     if let Value::Cell(cell) = register!(cell) {
                         register!(to) = self.heap.cells[cell as usize];
@@ -297,21 +331,21 @@ impl<'a> Vm<'a> {
                 }
                 Instruction::SetCell { cell, from } => {
                     if let Value::Cell(cell) = register!(cell) {
-                        self.heap.cells[cell as usize] = value!(from);
+                        self.heap.set_cell(cell, value!(from));
                     }
                 }
                 Instruction::GetUpvalue { to, at } => {
                     register!(to) = self.heap.cells[cells[usize::from(at)] as usize];
                 }
                 Instruction::SetUpvalue { at, from } => {
-                    self.heap.cells[cells[usize::from(at)] as usize] = value!(from);
+                    self.heap.set_cell(cells[usize::from(at)], value!(from));
                 }
                 Instruction::GetGlobal { to, name } => {
-                    let globals = Value::Table(self.globals);
+                    let globals = Value::Table(self.image.globals);
                     register!(to) = self.index(globals, constants[name as usize], CONSTANTS)?;
                 }
                 Instruction::SetGlobal { from, name } => {
-                    let globals = Value::Table(self.globals);
+                    let globals = Value::Table(self.image.globals);
                     self.set_index(globals, constants[name as usize], value!(from), CONSTANTS)?;
                 }
                 Instruction::Index { to, value, key } => {
@@ -326,14 +360,19 @@ impl<'a> Vm<'a> {
                     register!(to) = method;
                     register!(to + 1) = object;
                 }
-                Instruction::Table { to } => register!(to) = self.new_table()?,
+                Instruction::Table { to, values, keys } => {
+                    let shape = Shape::new(values.into(), keys.into());
+                    register!(to) = Value::Table(self.shaped_table(shape)?);
+                }
+                Instruction::Arguments { to } => {
+                    register!(to) = self.argument_table(base, extra)?
+                }
                 Instruction::Append { table, from, count, at } => {
                     let first = base + usize::from(from);
                     let end = if count == 0 { self.top } else { first + usize::from(count) - 1 };
                     self.spend(end - first)?;
                     if let Value::Table(table) = register!(table) {
-                        let table = &mut self.heap.tables[table as usize];
-                        table.append(at as usize, &self.stack[first..end]);
+                        self.heap.append_values(table, at as usize, &self.stack[first..end]);
                     }
                 }
                 Instruction::Binary { to, operator, left, right } => {
@@ -380,22 +419,20 @@ impl<'a> Vm<'a> {
                     let end =
                         if arguments == 0 { self.top } else { first + usize::from(arguments) };
                     self.wait_at(at);
-                    if self.call(first, end - first - 1, results)? {
-                        return Ok(());
-                    }
+                    return Ok(Exit::Call { at: first, count: end - first - 1, results });
                 }
                 Instruction::TailCall { at: place, arguments } => {
                     let first = base + usize::from(place);
                     let end =
                         if arguments == 0 { self.top } else { first + usize::from(arguments) };
                     self.wait_at(at);
-                    return self.tail_call(first, end - first - 1);
+                    return Ok(Exit::TailCall { at: first, count: end - first - 1 });
                 }
                 Instruction::Return { from, count } => {
                     let first = base + usize::from(from);
                     let end = if count == 0 { self.top } else { first + usize::from(count) - 1 };
                     self.leave(first, end - first);
-                    return Ok(());
+                    return Ok(Exit::Return);
                 }
                 Instruction::Vararg { to, count } => {
                     self.spend(extra)?;
@@ -403,8 +440,7 @@ impl<'a> Vm<'a> {
                 }
                 Instruction::Closure { to, at } => {
                     let code = &function.code.functions[at as usize];
-                    let inner = &function.inner[at as usize];
-                    let inner = Rc::clone(inner.get_or_init(|| self.heap.load(code)));
+                    let inner = Rc::clone(&function.inner[at as usize]);
                     let place = |&(is_local, at): &(bool, u8)| match register!(at) {
                         Value::Cell(cell) if is_local => cell,
                         _ => cells[usize::from(at)],

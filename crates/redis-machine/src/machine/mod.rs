@@ -65,7 +65,7 @@ use keyspace::Keyspace;
 pub(crate) use news::EVENT_CHANNELS;
 pub use news::News;
 pub(crate) use receipts::{RECEIPTS_MAX, VALID_MS};
-pub(crate) use script::Registered;
+pub(crate) use script::Registry;
 pub(crate) use settings::{SETTINGS, Settings};
 pub use snapshot::Snapshot;
 use table::Run;

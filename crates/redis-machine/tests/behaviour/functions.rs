@@ -2,6 +2,8 @@
 
 use redis_machine::{Calls, Command, Machine};
 
+use crate::store::{REFUSED, Store};
+
 /// Executes a call, and returns the reply.
 fn ask(machine: &mut Machine, call: &[&str]) -> String {
     let mut replies = Vec::new();
@@ -157,4 +159,125 @@ fn libraries_move_in_a_dump() {
         bytes(&mut machine, vec![b"FUNCTION", b"RESTORE", &damaged]),
         b"-ERR DUMP payload version or checksum are wrong\r\n"
     );
+}
+
+fn load(store: &mut Store, name: &str, body: &str) -> String {
+    store.text(&["FUNCTION", "LOAD", &format!("#!lua name={name}\n{body}")])
+}
+
+#[test]
+fn names_of_functions_ignore_case_from_version_5_on() {
+    let register =
+        |name: &str| format!("redis.register_function('{name}', function() return '{name}' end)");
+    let mut store = Store::with_version(4);
+    load(&mut store, "a", &register("getUser"));
+    assert_eq!(load(&mut store, "b", &register("GETUSER")), "$1\r\nb\r\n");
+    assert!(load(&mut store, "\"c\"", &register("c")).starts_with("-ERR Library names"));
+    assert_eq!(store.text(&["FCALL", "getuser", "0"]), "-ERR Function not found\r\n");
+
+    store.text(&["RULES", "5", "1"]);
+    assert_eq!(store.text(&["FCALL", "getuser", "0"]), "$7\r\ngetUser\r\n");
+    assert_eq!(store.text(&["FCALL", "GETUSER", "0"]), "$7\r\nGETUSER\r\n");
+    assert_eq!(
+        load(&mut store, "c", &register("Getuser")),
+        "-ERR Function Getuser already exists\r\n"
+    );
+    assert_eq!(load(&mut store, "\"c\"", &register("c")), "$1\r\nc\r\n");
+    assert_eq!(load(&mut store, "\"d", &register("d")), "-ERR Invalid library metadata\r\n");
+    store.text(&["FUNCTION", "DELETE", "a"]);
+    store.restart();
+    assert_eq!(store.text(&["FCALL", "getuser", "0"]), "$7\r\nGETUSER\r\n");
+}
+
+#[test]
+fn flags_are_the_same_after_a_restart() {
+    let mut store = Store::new();
+    let flags = "{'allow-oom', 'no-writes', 'ALLOW-OOM'}";
+    load(
+        &mut store,
+        "a",
+        &format!("redis.register_function{{function_name='f', callback=type, flags={flags}}}"),
+    );
+    store.restart();
+    assert!(store.text(&["FUNCTION", "LIST"]).ends_with("*2\r\n+no-writes\r\n+allow-oom\r\n"));
+}
+
+/// Libraries whose function changes everything that it can reach.
+fn stateful_libraries() -> impl Iterator<Item = String> {
+    let parts = [
+        ("local n = 0", "n = n + 1 return n"),
+        ("local n = 0", "for i = 1, 5000 do n = n + 1 end return n"),
+        ("local t = {1}", "t[#t + 1] = 1 t.x = (t.x or 0) + 1 return #t + t.x"),
+        ("local t = {1, 2, 3}", "return table.remove(t, 1)"),
+        ("local t = {}", "local old = t.x setmetatable(t, {__index = {x = 1}}) return old"),
+        ("local s = ('x'):rep(200) .. 'y'", "s = s .. 'z' return s"),
+        (
+            "local s, t = 'a' .. 'b', {}",
+            "t['a' .. 'b'] = 1 local u = {[s] = 2} return t[s] + u['a' .. 'b']",
+        ),
+        ("local next = ('a b c'):gmatch('%a')", "return next()"),
+        (
+            "local next = coroutine.wrap(function() for i = 1, 9 do coroutine.yield(i) end end) next()",
+            "return next()",
+        ),
+        (
+            "local j = cjson.new() j.encode_number_precision(5)",
+            "local old = j.encode(1 / 3) j.encode_number_precision(2) return old",
+        ),
+        ("local first = tostring({})", "return first .. tostring({})"),
+        ("local n = math.random(1e9)", "return n"),
+    ];
+    parts
+        .into_iter()
+        .map(|(top, body)| format!("{top} redis.register_function('f', function() {body} end)"))
+}
+
+#[test]
+fn a_call_leaves_nothing_for_the_next_one() {
+    for library in stateful_libraries() {
+        let mut store = Store::new();
+        assert_eq!(load(&mut store, "a", &library), "$1\r\na\r\n");
+        let replies = [(); 3].map(|()| store.text(&["FCALL", "f", "0"]));
+        store.restart();
+        let fresh = store.text(&["FCALL", "f", "0"]);
+        assert!(!fresh.starts_with('-'), "{library}: {fresh}");
+        assert_eq!(replies, [(); 3].map(|()| fresh.clone()), "{library}");
+    }
+}
+
+#[test]
+fn a_call_costs_the_same_with_and_without_a_cached_library() {
+    for library in stateful_libraries() {
+        let mut store = Store::new();
+        load(&mut store, "a", &format!("for i = 1, 1000 do end {library}"));
+        let fits = |store: &mut Store, steps: u64| {
+            store.configure("script-max-steps", &steps.to_string());
+            !store.text(&["FCALL", "f", "0"]).starts_with(REFUSED)
+        };
+        let (mut rejected, mut enough) = (1_000, 50_000);
+        while enough - rejected > 1 {
+            assert!(fits(&mut store, enough), "{library}");
+            let middle = u64::midpoint(rejected, enough);
+            if fits(&mut store, middle) { enough = middle } else { rejected = middle }
+        }
+        for (steps, expected) in [(rejected, false), (enough, true)] {
+            store.restart();
+            assert_eq!(fits(&mut store, steps), expected, "{library}");
+        }
+    }
+}
+
+#[test]
+fn a_restore_that_fails_changes_no_library() {
+    let mut store = Store::new();
+    load(&mut store, "a", "redis.register_function('f', type)");
+    load(&mut store, "b", "redis.register_function('g', type)");
+    let dump = store.call(&[b"FUNCTION", b"DUMP"]);
+    let begin = dump.iter().position(|&byte| byte == b'\n').unwrap() + 1;
+    store.text(&["FUNCTION", "DELETE", "a"]);
+    let before = store.text(&["FUNCTION", "LIST"]);
+    let reply = store.call(&[b"FUNCTION", b"RESTORE", &dump[begin..dump.len() - 2]]);
+    assert_eq!(reply, b"-ERR Library b already exists\r\n");
+    assert_eq!(store.text(&["FUNCTION", "LIST"]), before);
+    store.restart();
 }

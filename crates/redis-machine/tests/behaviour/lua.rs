@@ -1,1 +1,150 @@
-//! Tests.
+//! The Lua dialects: the current one beside Redis 7.0.15, and the legacy one beside release b2d9a5f.
+
+use crate::scripts::{RECORDED, escaped};
+use crate::store::{REFUSED, Store};
+
+/// Scripts whose result or cost differs between the dialects, with the replies of Redis.
+const CORNERS: &str = include_str!("../data/redis-7.0.15-lua.txt");
+
+/// A line for each script of `CORNERS` and `RECORDED`: the greatest argument with which `BURNER` still ran behind it in one entry of
+/// release b2d9a5f. Lines of `CORNERS` also have that release's reply.
+const VERSION_4: &str = include_str!("../data/version-4-scripts.txt");
+
+/// Before cluster version 5, this takes a constant plus `ARGV[1]` steps, and no time.
+const BURNER: &str = "redis.call('setrange','k',ARGV[1]*16,'')";
+
+fn scripts(recording: &str) -> impl Iterator<Item = &str> {
+    let lines = recording.lines().take_while(|line| *line != "# protocol 3");
+    lines.filter_map(|line| line.strip_prefix("> "))
+}
+
+fn call(script: &str) -> [&str; 8] {
+    ["EVAL", script, "2", "key1", "key2", "a", "b c", "3"]
+}
+
+fn reply(store: &mut Store, script: &str) -> String {
+    store.text(&["DEL", "k", "s"]);
+    escaped(&store.call(&call(script).map(str::as_bytes)))
+}
+
+#[test]
+fn corners_of_the_language_are_as_in_redis() {
+    let mut store = Store::new();
+    let mut differences = Vec::new();
+    for (script, expected) in scripts(CORNERS).zip(CORNERS.lines().skip(1).step_by(2)) {
+        // The second run begins with the cached heap of the first.
+        for _ in 0..2 {
+            let found = reply(&mut store, script);
+            if found != expected {
+                differences.push(format!("{script}\n  redis   {expected}\n  machine {found}"));
+            }
+        }
+    }
+    assert!(differences.is_empty(), "{}", differences.join("\n"));
+}
+
+#[test]
+fn old_entries_keep_their_results_and_their_exact_costs() {
+    let mut store = Store::with_version(4);
+    let all: Vec<&str> = scripts(CORNERS).chain(scripts(RECORDED)).collect();
+    assert_eq!(all.len(), VERSION_4.lines().count());
+    let mut differences = Vec::new();
+    for (script, line) in all.into_iter().zip(VERSION_4.lines()) {
+        let (left, expected) = line.split_once(' ').unwrap_or((line, ""));
+        let left: u64 = left.parse().unwrap();
+        let fits = [left, left + 1].map(|steps| {
+            if store.machine.keys_len() > 0 {
+                store.text(&["FLUSHALL"]);
+            }
+            let burn = ["EVAL", BURNER, "0", &steps.to_string()];
+            !store
+                .pipeline(&[&["SCRIPT", "FLUSH"], &call(script), &burn])
+                .ends_with("share them\r\n")
+        });
+        if fits != [left > 0, false]
+            || !expected.is_empty() && reply(&mut store, script) != expected
+        {
+            differences.push(format!("{script}: {fits:?}"));
+        }
+    }
+    assert!(differences.is_empty(), "{}", differences.join("\n"));
+}
+
+#[test]
+fn a_cached_script_follows_the_cluster_version() {
+    let mut store = Store::with_version(4);
+    let script = "local function f(...) return arg.n end return f(1, 2)";
+    let library = format!("#!lua name=a\nredis.register_function('f', function() {script} end)");
+    store.text(&["FUNCTION", "LOAD", &library]);
+    let calls: [&[&str]; 2] = [&["EVAL", script, "0"], &["FCALL", "f", "0"]];
+    assert_eq!(store.pipeline(&calls).matches("nonexistent global variable 'arg'").count(), 2);
+    store.text(&["RULES", "5", "1"]);
+    assert_eq!(store.pipeline(&calls), ":2\r\n:2\r\n");
+}
+
+/// Each would take more than the budget if it paid for the whole string or table in each round.
+#[test]
+fn common_idioms_cost_what_they_touch() {
+    let mut store = Store::with_budget(500_000);
+    let ids = "local s, n = (('a'):rep(36) .. ','):rep(5000), 0";
+    for script in [
+        "local s = '' for i = 1, 5000 do s = s .. ('x'):rep(19) .. ',' end return #s / 20".to_owned(),
+        "local t, n = {}, 0 for i = 1, 2500 do table.insert(t, 1, i) end while table.remove(t, 1) do n = n + 2 end return n".to_owned(),
+        format!("{ids} for id in s:gmatch('[^,]+') do n = n + 1 end return n"),
+        format!("{ids} local at = 0 while true do at = s:find(',', at + 1, true) if not at then return n end n = n + 1 end"),
+        "local s, n, at = cmsgpack.pack(('x'):rep(99)):rep(5000), 0, 0 while at >= 0 do at = cmsgpack.unpack_one(s, at) n = n + 1 end return n".to_owned(),
+    ] {
+        assert_eq!(store.eval(&script), ":5000\r\n", "{script}");
+    }
+}
+
+/// Each takes few instructions, and much time in them.
+#[test]
+fn work_inside_an_instruction_is_charged() {
+    let mut store = Store::with_budget(100_000);
+    for script in [
+        "local s = ('1'):rep(1e5) for i = 1, 100 do tonumber(s) end",
+        "local s = ('1'):rep(1e5) for i = 1, 100 do local n = s + 0 end",
+        "local s = ('1'):rep(1e5) for i = 1, 100 do tonumber(s, 16) end",
+        "local s, t = ('x'):rep(1e5), ('x'):rep(1e5) for i = 1, 100 do rawequal(s, t) end",
+        "local s = ('x'):rep(1e5) for i = 1, 100 do s:find('y', 1, true) end",
+        "local s = '[' .. ('x'):rep(1e4) .. ']' for i = 1, 100 do ('y'):find(s) end",
+        "local t = {} for i = 1, 5000 do t[i] = i end for i = 1, 5000 do t[next(t)] = nil end",
+        "local s = ('x'):rep(1e5) for i = 1, 100 do pcall(assert, false, s) end",
+        "for i = 1, 1000 do math.fmod(1e308, 1e-300) end",
+        "local s = ('x'):rep(1e5) return {s, s, s, s, s}",
+    ] {
+        assert!(store.eval(script).starts_with(REFUSED), "{script}");
+    }
+}
+
+/// The budget suffices for each of these, and its 16 MiB of memory do not.
+#[test]
+fn the_memory_of_a_script_is_bounded() {
+    let mut store = Store::with_budget(3_000_000);
+    let expected = format!(
+        "{REFUSED}: it needs more than 16777216 bytes of memory. CONFIG SET script-max-steps raises the limit\r\n"
+    );
+    for script in [
+        "return #('x'):rep(2e7)",
+        "for i = 1, 20 do pcall(string.upper, s) end",
+        "for i = 1, 20 do s = 'x' .. s end",
+        "local t = s for i = 1, 20 do t = t .. s end",
+        "local t = {} for i = 1, 20 do s = s .. 'x' t[s] = true end",
+        "for i = 1, 1e5 do local t = {x = i} end",
+        "local t = {} for i = 1, 20 do t[i] = s end table.concat(t)",
+        "('x'):rep(20):gsub('x', function() return s end)",
+        "local function f() coroutine.yield() end local function g(n) if n > 0 then g(n - 1) else f() end end \
+         for i = 1, 200 do coroutine.wrap(g)(1000) end",
+    ] {
+        let script = format!("redis.call('SET', 'k', 1) local s = ('x'):rep(1e6); {script}");
+        assert_eq!(store.eval(&script), expected, "{script}");
+        assert_eq!(store.machine.keys_len(), 0);
+    }
+}
+
+/// The long tests add deep values at the innermost level, which only an optimized build has stack for.
+#[test]
+fn the_deepest_nesting_fits_the_stack() {
+    crate::random_scripts::nest(198, "");
+}

@@ -1,14 +1,6 @@
-//! Random scripts and commands for two nodes, of which one restarts from snapshots.
+//! Random scripts and commands for two nodes, of which one restarts from snapshots; deep recursions.
 
 use crate::store::Store;
-
-/// A store at cluster version 4, where the scripts of an entry share 500,000 steps.
-pub(crate) fn legacy_store() -> Store {
-    let mut store = Store::new();
-    store.machine = redis_machine::Machine::default();
-    store.text(&["RULES", "4", "1"]);
-    store
-}
 
 /// Numbers that depend on a seed alone.
 struct Random(u64);
@@ -92,7 +84,7 @@ fn script(random: &mut Random) -> String {
 /// Sends the same calls to both nodes. Returns how often the one restarted.
 pub(crate) fn compare(seed: u64, calls: usize) -> usize {
     let mut random = Random(seed);
-    let (mut steady, mut restarting) = (legacy_store(), legacy_store());
+    let (mut steady, mut restarting) = (Store::with_budget(100_000), Store::with_budget(100_000));
     let (mut known, mut restarts) = (Vec::<String>::new(), 0);
     for _ in 0..calls {
         let text = script(&mut random);
@@ -118,4 +110,24 @@ pub(crate) fn compare(seed: u64, calls: usize) -> usize {
     }
     assert_eq!(steady.machine, restarting.machine);
     restarts
+}
+
+/// Runs `innermost` below so many levels of each kind of recursion that uses the stack of the thread.
+pub(crate) fn nest(levels: usize, innermost: &str) {
+    for recursion in [
+        "pcall(f)",
+        "xpcall(error, f)",
+        "('x'):gsub('x', f)",
+        "table.sort({1, 2}, f)",
+        "table.foreach({1}, f)",
+        "coroutine.wrap(f)()",
+        "local x = setmetatable({}, {__index = f}).x",
+        "local x = setmetatable({}, {__concat = f}) .. 'x'",
+    ] {
+        let script = format!(
+            "local depth = 0 local function f() depth = depth + 1 if depth == {levels} then {innermost} else {recursion} end return 'x' end \
+             f() return depth"
+        );
+        assert_eq!(Store::new().eval(&script), format!(":{levels}\r\n"), "{recursion}");
+    }
 }

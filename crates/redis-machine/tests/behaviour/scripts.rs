@@ -2,13 +2,12 @@
 
 use redis_machine::Machine;
 
-use crate::random_scripts::legacy_store;
 use crate::store::{REFUSED, Store};
 
-const RECORDED: &str = include_str!("../data/redis-7.0.15-scripts.txt");
+pub(crate) const RECORDED: &str = include_str!("../data/redis-7.0.15-scripts.txt");
 
 /// As the recording shows bytes.
-fn escaped(bytes: &[u8]) -> String {
+pub(crate) fn escaped(bytes: &[u8]) -> String {
     let text = bytes.escape_ascii().to_string();
     text.replace("\\\"", "\"").replace("\\'", "'")
 }
@@ -52,7 +51,11 @@ fn keys(machine: &Machine) -> Vec<u8> {
 
 #[test]
 fn a_script_with_too_many_steps_has_changed_nothing() {
-    let mut store = legacy_store();
+    rejected_scripts_change_nothing(Store::with_budget(20_000));
+    rejected_scripts_change_nothing(Store::with_version(4));
+}
+
+fn rejected_scripts_change_nothing(mut store: Store) {
     for call in [
         &["SET", "text", "old", "PX", "50000"][..],
         &["APPEND", "long", "one"],
@@ -82,7 +85,7 @@ fn a_script_with_too_many_steps_has_changed_nothing() {
 
 #[test]
 fn nothing_catches_the_end_of_the_steps() {
-    let mut store = legacy_store();
+    let mut store = Store::with_budget(20_000);
     for script in [
         "while true do pcall(function() while true do end end) end",
         "while true do xpcall(function() while true do end end, function() end) end",
@@ -91,6 +94,9 @@ fn nothing_catches_the_end_of_the_steps() {
         "string.gsub('a', 'a', function() while true do end end)",
         "local t = setmetatable({}, {__index = function() while true do end end}) return t.x",
         "local function f() return f() end return f()",
+        "xpcall(error, function() while true do end end) return 1",
+        "redis.pcall('SETBIT', 'k', 60000000, 1) return 1",
+        "pcall(redis.call, 'SETBIT', 'k', 60000000, 1) return 1",
     ] {
         assert!(store.eval(script).starts_with(REFUSED), "{script}");
     }
@@ -99,7 +105,11 @@ fn nothing_catches_the_end_of_the_steps() {
 /// Bad input must not overflow the stack of the thread.
 #[test]
 fn deep_nesting_is_an_error() {
-    let mut store = legacy_store();
+    nest_deeply(Store::with_budget(1_000_000));
+    nest_deeply(Store::with_version(4));
+}
+
+fn nest_deeply(mut store: Store) {
     let deep = |open: &str, middle: &str, close: &str| {
         format!("return {}{middle}{}", open.repeat(50_000), close.repeat(50_000))
     };
@@ -229,8 +239,8 @@ fn scripts_that_are_not_used_make_room() {
 }
 
 #[test]
-fn scripts_run_in_transactions_and_share_the_steps_of_their_entry() {
-    let mut store = legacy_store();
+fn before_version_5_scripts_share_the_steps_of_their_entry() {
+    let mut store = Store::with_version(4);
     let mut calls = redis_machine::CallsBuilder::default();
     let long = "for i = 1, 300000 do end return redis.call('INCR', 'n')";
     calls.push([&b"EXEC"[..], b"3"]);
@@ -285,4 +295,104 @@ fn the_recipes_do_what_their_page_says() {
     assert_eq!(run(change, "0", "new"), ":11\r\n");
     assert_eq!(run(change, "0", "other"), "$-1\r\n");
     assert_eq!(run(read, "", ""), "*2\r\n:11\r\n$3\r\nnew\r\n");
+}
+
+#[test]
+fn each_script_of_an_entry_has_its_own_budget() {
+    let mut store = Store::with_budget(10_000);
+    let eval = ["EVAL", "for i = 1, 6000 do end return redis.call('INCR', 'n')", "0"];
+    let endless = ["EVAL", "while true do end", "0"];
+    let rejected = format!(
+        "{REFUSED}: it takes more than 10000 steps. CONFIG SET script-max-steps raises the limit"
+    );
+    assert_eq!(store.pipeline(&[&eval, &endless, &eval]), format!(":1\r\n{rejected}\r\n:2\r\n"));
+}
+
+#[test]
+fn a_rejected_script_is_not_cached() {
+    let script = "while true do end";
+    for (mut store, is_cached) in [(Store::with_budget(2_000), 0), (Store::with_version(4), 1)] {
+        let sha1 = store.text(&["EVAL", "return redis.sha1hex(ARGV[1])", "0", script]);
+        assert!(store.eval(script).starts_with(REFUSED));
+        let exists = store.text(&["SCRIPT", "EXISTS", sha1.lines().nth(1).unwrap()]);
+        assert_eq!(exists, format!("*1\r\n:{is_cached}\r\n"));
+    }
+}
+
+#[test]
+fn loaded_scripts_are_dropped_last() {
+    for (mut store, expected) in [(Store::new(), ":0\r\n"), (Store::with_version(4), "-NOSCRIPT")] {
+        let sha1 = store.text(&["SCRIPT", "LOAD", "return 0"]);
+        store.eval("return 0");
+        store.restart();
+        (1..=1_001).for_each(|number| drop(store.eval(&format!("return {number}"))));
+        assert!(store.text(&["EVALSHA", sha1.lines().nth(1).unwrap(), "0"]).starts_with(expected));
+    }
+}
+
+#[test]
+fn a_cache_full_of_loaded_scripts_keeps_the_one_just_evaluated() {
+    let mut store = Store::new();
+    (0..1_000)
+        .for_each(|number| drop(store.text(&["SCRIPT", "LOAD", &format!("return {number}")])));
+    store.eval("return ARGV[1]");
+    let reply = store.text(&["EVALSHA", "098e0f0d1448c0a81dafe820f66d460eb09263da", "0", "x"]);
+    assert_eq!(reply, "$1\r\nx\r\n");
+}
+
+#[test]
+fn full_memory_stops_no_script_halfway() {
+    const OOM: &str = "-OOM command not allowed when used memory > 'maxmemory'.";
+    let moves = "return redis.call('RPUSH', 'to', redis.call('LPOP', 'from'))";
+    let grows = "return redis.call('RPUSH', 'to', 'x')";
+    let function = |flags: &str| {
+        format!(
+            "#!lua name=a\nredis.register_function{{function_name='f', flags={{{flags}}}, callback=function() {moves} end}}"
+        )
+    };
+    for (script, expected, is_moved) in [
+        (moves.to_owned(), ":1", true),
+        (grows.to_owned(), OOM, false),
+        (format!("redis.call('PUBLISH', 'c', 'm') {grows}"), OOM, false),
+        (format!("#!lua\n{moves}"), OOM, false),
+        (format!("#!lua flags=allow-oom\n{grows}"), ":1", false),
+        ("#!lua flags=no-writes\nreturn redis.call('LLEN', 'from')".to_owned(), ":1", false),
+        (function(""), OOM, false),
+        (function("'allow-oom'"), ":1", true),
+    ] {
+        let mut store = Store::new();
+        store.text(&["RPUSH", "from", "job"]);
+        let is_function = !store.text(&["FUNCTION", "LOAD", &script]).starts_with('-');
+        store.configure("maxmemory", "1");
+        let reply =
+            if is_function { store.text(&["FCALL", "f", "0"]) } else { store.eval(&script) };
+        assert!(reply.starts_with(expected), "{script}: {reply}");
+        assert_eq!(store.text(&["EXISTS", "from"]) == ":0\r\n", is_moved, "{script}");
+    }
+    let mut store = Store::with_version(4);
+    store.text(&["RPUSH", "from", "job"]);
+    assert!(store.pipeline(&[&["FULL"], &["EVAL", moves, "0"]]).starts_with(OOM));
+}
+
+#[test]
+fn a_shebang_declares_that_a_script_may_write() {
+    let calls: [&[&str]; 2] =
+        [&["EVAL_RO", "#!lua\nreturn 1", "0"], &["EVAL", "#!lua flags=\nreturn 2", "0"]];
+    assert_eq!(
+        Store::new().pipeline(&calls),
+        "-ERR Can not execute a script with write flag using *_ro command.\r\n:2\r\n"
+    );
+    assert_eq!(
+        Store::with_version(4).pipeline(&calls),
+        ":1\r\n-ERR Unexpected flag in script shebang: \r\n"
+    );
+}
+
+#[test]
+fn commands_whose_replies_differ_between_nodes_are_rejected() {
+    let mut store = Store::new();
+    for call in ["'INFO'", "'PUBSUB', 'NUMSUB'", "'COMMAND', 'COUNT'", "'LASTSAVE'"] {
+        let reply = store.eval(&format!("return redis.call({call})"));
+        assert!(reply.starts_with("-ERR This Redis command is not allowed from script"), "{reply}");
+    }
 }

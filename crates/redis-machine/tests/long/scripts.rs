@@ -2,7 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use crate::random_scripts::legacy_store;
 use crate::store::{REFUSED, Store};
 use crate::times::times;
 
@@ -33,7 +32,7 @@ fn time_to_rejection(store: &mut Store, script: &str, enough: Duration) -> Durat
 /// `BITCOUNT`, `BITOP`, `LCS` and `RANDOMKEY` are missing: they are charged far less than they cost.
 #[test]
 fn no_single_call_is_longer_than_a_script_may_be() {
-    let mut store = legacy_store();
+    let mut store = Store::with_version(4);
     store.text(&["SET", "text", &"x".repeat(1 << 20)]);
     for number in (0..5_000).map(|number| number.to_string()) {
         store.text(&["RPUSH", "list", &number]);
@@ -81,7 +80,7 @@ fn no_single_call_is_longer_than_a_script_may_be() {
 /// The steps of a script are a result: all nodes must refuse the same ones, whatever build they run.
 #[test]
 fn the_number_of_steps_never_changes() {
-    let mut store = legacy_store();
+    let mut store = Store::with_version(4);
     for (script, most) in [
         ("for i = 1, N do end", 499_929),
         ("return #('x'):rep(N)", 7_998_751),
@@ -98,4 +97,12 @@ fn the_number_of_steps_never_changes() {
         }
         assert_eq!(fits, most, "{script}");
     }
+}
+
+/// The recursions of the libraries, the compiler and `cjson` together fit the 2 MiB of a thread's stack.
+#[test]
+fn deep_values_fit_the_stack_below_the_deepest_nesting() {
+    let innermost = "pcall(cjson.decode, ('['):rep(2000)) pcall(cmsgpack.unpack, ('\\145'):rep(2000)) \
+                     local t = {} t.x = t pcall(cjson.encode, t) loadstring('return ' .. ('{'):rep(198) .. ('}'):rep(198))";
+    crate::random_scripts::nest(198, innermost);
 }

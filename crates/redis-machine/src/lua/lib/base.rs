@@ -2,9 +2,8 @@
 
 use super::{Native, RESULTS_MAX};
 use crate::lua::heap::Value;
-use crate::lua::number;
 use crate::lua::vm::{Arguments, Run, Stop, Vm};
-use crate::lua::{CHUNK, COMPILE_STEPS, compiler};
+use crate::lua::{CHUNK, compiler};
 
 /// The first two are those that `pairs` and `ipairs` return.
 pub(in crate::lua) const FUNCTIONS: &[(&str, Native)] = &[
@@ -42,7 +41,11 @@ fn next(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let table = vm.table_argument(arguments, 0)?;
     let name = vm.argument(arguments, 1);
     let key = vm.heap.key(name);
-    match vm.heap.tables[table as usize].next(key, name) {
+    let (table, mut passed) = (&vm.heap.tables[table as usize], 0);
+    let (found, search) =
+        (table.next(key, name, &mut passed), if table.is_large() { 8 } else { 1 });
+    vm.surcharge(search + passed / 8)?;
+    match found {
         None => Err(vm.raise("invalid key to 'next'")),
         Some(None) => vm.give(Value::Nil),
         Some(Some((name, value))) => {
@@ -76,7 +79,7 @@ fn assert(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
             return Err(vm.fail("assertion failed!"));
         }
         let text = vm.text_argument(arguments, 1)?;
-        return Err(vm.fail(&String::from_utf8_lossy(&text)));
+        return Err(vm.fail_with(&text));
     }
     let all = vm.rest(arguments, 0).to_vec();
     vm.stack.extend_from_slice(&all);
@@ -127,11 +130,14 @@ fn pairs(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
 
 /// Gives the function that a text is, or nil and an error.
 fn give_compiled(vm: &mut Vm<'_>, text: &[u8]) -> Run<usize> {
-    vm.spend(COMPILE_STEPS * text.len())?;
-    match compiler::compile(CHUNK, text) {
+    let dialect = vm.heap.meter.dialect;
+    vm.spend(dialect.compile_steps(text))?;
+    // The instructions stay, and the syntax tree does not.
+    vm.allocate(512 + 32 * text.len())?;
+    vm.reserve(128 * text.len())?;
+    match compiler::compile(CHUNK, text, dialect) {
         Ok(code) => {
-            let loaded = vm.heap.load(&code);
-            let function = vm.heap.function(loaded, [][..].into());
+            let function = vm.heap.load(&code);
             vm.give(function)
         }
         Err(fault) => {
@@ -151,7 +157,7 @@ fn load(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let function = vm.function_argument(arguments, 0)?;
     let mut text = Vec::new();
     loop {
-        let piece = vm.call_value(function, &[])?.first().copied().unwrap_or_default();
+        let piece = vm.holding(text.len(), |vm| vm.call_first(function, &[]))?;
         match piece {
             Value::Nil => break,
             Value::Text(piece) if vm.heap.bytes(piece).is_empty() => break,
@@ -183,6 +189,11 @@ fn xpcall(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let handler = vm.any_argument(arguments, 1)?;
     match protected(vm, arguments, 2)? {
         Ok(count) => Ok(count),
+        Err(error) if !vm.is_legacy() => {
+            let result = handle(vm, handler, error)?;
+            vm.stack.extend_from_slice(&[Value::Bool(false), result]);
+            Ok(2)
+        }
         Err(error) => {
             let results = vm.call_value(handler, &[error])?;
             vm.stack.push(Value::Bool(false));
@@ -192,17 +203,35 @@ fn xpcall(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     }
 }
 
+/// The first result of an error handler. An error in the handler is handled by it as well.
+fn handle(vm: &mut Vm<'_>, handler: Value, mut error: Value) -> Run<Value> {
+    const ATTEMPTS: usize = 200;
+    for _ in 0..if handler.is_function() { ATTEMPTS } else { 0 } {
+        match catch(vm, |vm| vm.call_first(handler, &[error]))? {
+            Ok(result) => return Ok(result),
+            Err(next) => error = next,
+        }
+    }
+    vm.new_text("error in error handling")
+}
+
 /// Calls the first argument with those from `from` on.
 fn protected(vm: &mut Vm<'_>, arguments: Arguments, from: usize) -> Run<Result<usize, Value>> {
     let function = vm.argument(arguments, 0);
     let given = vm.rest(arguments, from).to_vec();
+    let outcome = catch(vm, |vm| vm.call_value(function, &given))?;
+    Ok(outcome.map(|results| {
+        vm.stack.push(Value::Bool(true));
+        vm.stack.extend_from_slice(&results);
+        1 + results.len()
+    }))
+}
+
+/// Turns the error of a call into a value, and unwinds its frames.
+fn catch<T>(vm: &mut Vm<'_>, call: impl FnOnce(&mut Vm<'_>) -> Run<T>) -> Run<Result<T, Value>> {
     let before = (vm.stack.len(), vm.frames.len(), vm.at);
-    match vm.call_value(function, &given) {
-        Ok(results) => {
-            vm.stack.push(Value::Bool(true));
-            vm.stack.extend_from_slice(&results);
-            Ok(Ok(1 + results.len()))
-        }
+    match call(vm) {
+        Ok(result) => Ok(Ok(result)),
         Err(Stop::Error(error)) => {
             vm.stack.truncate(before.0);
             vm.frames.truncate(before.1);
@@ -215,6 +244,9 @@ fn protected(vm: &mut Vm<'_>, arguments: Arguments, from: usize) -> Run<Result<u
 
 fn rawequal(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let (left, right) = (vm.any_argument(arguments, 0)?, vm.any_argument(arguments, 1)?);
+    if let Value::Text(text) = left {
+        vm.surcharge(vm.heap.bytes(text).len() / crate::lua::STEP_BYTES)?;
+    }
     let is_equal = vm.heap.equal(left, right);
     vm.give(Value::Bool(is_equal))
 }
@@ -262,7 +294,7 @@ fn setmetatable(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     if vm.heap.tables[table as usize].is_readonly {
         return Err(vm.raise("Attempt to modify a readonly table"));
     }
-    vm.heap.tables[table as usize].metatable = metatable;
+    vm.heap.table_mut(table).metatable = metatable;
     vm.give(Value::Table(table))
 }
 
@@ -270,19 +302,27 @@ fn tonumber(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let base = vm.optional_integer(arguments, 1, 10)?;
     let value = vm.any_argument(arguments, 0)?;
     let number = if base == 10 {
-        vm.number(value)
+        vm.number(value)?
     } else {
         let Some(base) = u32::try_from(base).ok().filter(|base| (2..=36).contains(base)) else {
             return Err(vm.wrong_argument(1, "base out of range"));
         };
         let text = vm.text_argument(arguments, 0)?;
+        vm.surcharge(4 + text.len() / 2)?;
         let text = String::from_utf8_lossy(&text).trim().to_lowercase();
         let text = if base == 16 { text.trim_start_matches("0x") } else { &*text };
         // As in C, a negative number is counted from the end of the range.
         let (is_negative, digits) =
             text.strip_prefix('-').map_or((false, text), |rest| (true, rest));
-        let number = u64::from_str_radix(digits, base).ok();
-        number.map(|number| if is_negative { number.wrapping_neg() } else { number } as f64)
+        match u64::from_str_radix(digits, base) {
+            Ok(number) => Some(if is_negative { number.wrapping_neg() } else { number } as f64),
+            // C gives the greatest number for one that is too long.
+            Err(_) => {
+                let is_number =
+                    !digits.is_empty() && digits.chars().all(|digit| digit.is_digit(base));
+                (is_number && !vm.is_legacy()).then_some(u64::MAX as f64)
+            }
+        }
     };
     vm.give(number.map_or(Value::Nil, Value::Number))
 }
@@ -291,14 +331,14 @@ fn tostring(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let value = vm.any_argument(arguments, 0)?;
     let handler = vm.heap.metafield(value, None, "__tostring");
     if !handler.is_nil() {
-        let text = vm.call_value(handler, &[value])?;
-        return vm.give(text.first().copied().unwrap_or_default());
+        let text = vm.call_first(handler, &[value])?;
+        return vm.give(text);
     }
     if let Value::Text(_) = value {
         return vm.give(value);
     }
     if let Value::Number(number) = value {
-        vm.spend(number::steps(number))?;
+        vm.spend_number(number)?;
     }
     let text = vm.shown(value);
     vm.give_text(text)
@@ -306,12 +346,13 @@ fn tostring(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
 
 fn type_of(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let name = vm.any_argument(arguments, 0)?.type_name();
-    vm.give_text(name)
+    let name = vm.common_text(name.as_bytes())?;
+    vm.give(name)
 }
 
 fn unpack(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let table = vm.table_argument(arguments, 0)?;
-    let len = vm.heap.tables[table as usize].len() as i64;
+    let len = vm.heap.len(table) as i64;
     let first = vm.optional_integer(arguments, 1, 1)?;
     let last = vm.optional_integer(arguments, 2, len)?;
     let count = last.saturating_sub(first).saturating_add(1).max(0) as usize;

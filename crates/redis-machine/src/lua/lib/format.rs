@@ -13,11 +13,15 @@ struct Options {
     has_zeros: bool,
     width: usize,
     digits: Option<usize>,
+    /// The length of a prefix such as `0x`, which stands before zeros that fill the width.
+    mark_len: usize,
 }
 
 pub(super) fn format(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let template = vm.text_argument(arguments, 0)?;
     vm.spend_bytes(template.len())?;
+    vm.surcharge(template.len() / 8)?;
+    let is_legacy = vm.is_legacy();
     let (mut rest, mut at, mut out) = (&template[..], 0, Vec::new());
     while let [first, after @ ..] = rest {
         rest = after;
@@ -31,7 +35,12 @@ pub(super) fn format(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
             continue;
         }
         at += 1;
-        let Some(options) = options(&mut rest) else {
+        vm.surcharge(8)?;
+        vm.reserve(out.len())?;
+        if !is_legacy && rest.iter().take(6).filter(|flag| b"-+ #0".contains(flag)).count() == 6 {
+            return Err(vm.fail("invalid format (repeated flags)"));
+        }
+        let Some(mut options) = options(&mut rest) else {
             return Err(vm.fail("invalid format (width or precision too long)"));
         };
         let letter = rest.first().copied().unwrap_or(0);
@@ -41,14 +50,25 @@ pub(super) fn format(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
         }
         let text = match letter {
             b'q' => {
-                quote(&vm.text_argument(arguments, at)?, &mut out);
+                let text = vm.text_argument(arguments, at)?;
+                vm.surcharge(text.len() / 4)?;
+                vm.reserve(out.len() + 4 * text.len())?;
+                quote(&text, &mut out);
                 continue;
             }
             b's' => {
                 let text = vm.text_argument(arguments, at)?;
                 vm.spend_bytes(text.len())?;
                 let len = options.digits.unwrap_or(usize::MAX).min(text.len());
-                pad(&text[..len], &Options { has_zeros: false, ..options }, &mut out);
+                // A string that goes through C ends at its first zero byte. Lua copies a long one itself.
+                let is_whole = is_legacy || options.digits.is_none() && len >= 100;
+                let end =
+                    if is_whole { None } else { text[..len].iter().position(|&byte| byte == 0) };
+                pad(
+                    &text[..end.unwrap_or(len)],
+                    &Options { has_zeros: false, ..options },
+                    &mut out,
+                );
                 continue;
             }
             b'c' => {
@@ -58,19 +78,27 @@ pub(super) fn format(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
             }
             b'd' | b'i' => {
                 let number = vm.integer_argument(arguments, at)?;
-                signed(whole(number.unsigned_abs().to_string(), &options), number < 0, &options)
+                let digits = whole(number.unsigned_abs().to_string(), &mut options, is_legacy);
+                signed(digits, number < 0, &options)
             }
             b'u' | b'o' | b'x' | b'X' => {
-                let number = vm.integer_argument(arguments, at)?;
-                let is_marked = options.is_alternate && number != 0;
+                let number = vm.number_argument(arguments, at)?;
+                let is_unsigned = !is_legacy && (0.0..u64::MAX as f64).contains(&number);
+                let number = if is_unsigned { number as u64 } else { number::whole(number) as u64 };
                 let (mark, digits) = match letter {
-                    b'u' => ("", (number as u64).to_string()),
+                    b'u' => ("", number.to_string()),
                     b'o' => ("0", format!("{number:o}")),
                     b'x' => ("0x", format!("{number:x}")),
                     _ => ("0X", format!("{number:X}")),
                 };
-                let digits = whole(digits, &options);
-                if is_marked { format!("{mark}{digits}") } else { digits }
+                let digits = whole(digits, &mut options, is_legacy);
+                let has_mark = !is_legacy && letter == b'o' && digits.starts_with('0');
+                if !options.is_alternate || number == 0 || has_mark {
+                    digits
+                } else {
+                    options.mark_len = if is_legacy { 0 } else { mark.len() };
+                    format!("{mark}{digits}")
+                }
             }
             b'e' | b'E' | b'f' | b'g' | b'G' => {
                 let number = vm.number_argument(arguments, at)?;
@@ -80,11 +108,17 @@ pub(super) fn format(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
                 vm.spend(if is_long { 4_000 } else { 60 })?;
                 let is_negative = number.is_sign_negative() && !number.is_nan();
                 let size = if is_negative { -number } else { number };
-                let text = match letter.to_ascii_lowercase() {
+                vm.surcharge(number::extreme_steps(number))?;
+                let mut text = match letter.to_ascii_lowercase() {
                     b'e' => number::scientific(size, digits),
                     b'f' => number::fixed(size, digits),
                     _ => number::general(size, digits, options.is_alternate),
                 };
+                if !is_legacy && !number.is_finite() {
+                    options.has_zeros = false;
+                } else if !is_legacy && options.is_alternate && !text.contains('.') {
+                    text.insert(text.find('e').unwrap_or(text.len()), '.');
+                }
                 let text = signed(text, is_negative, &options);
                 if letter.is_ascii_uppercase() { text.to_uppercase() } else { text }
             }
@@ -123,12 +157,18 @@ fn two_digits(rest: &mut &[u8]) -> Option<Option<usize>> {
     let count = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
     let (digits, after) = rest.split_at(count);
     *rest = after;
-    let value = digits.iter().fold(0, |sum, digit| sum * 10 + usize::from(digit - b'0'));
+    let value = digits.iter().take(2).fold(0, |sum, digit| sum * 10 + usize::from(digit - b'0'));
     (count <= 2).then_some((count > 0).then_some(value))
 }
 
 /// A whole number with at least as many digits as its precision says.
-fn whole(digits: String, options: &Options) -> String {
+fn whole(digits: String, options: &mut Options, is_legacy: bool) -> String {
+    if !is_legacy && let Some(precision) = options.digits {
+        options.has_zeros = false;
+        if precision == 0 && digits == "0" {
+            return String::new();
+        }
+    }
     let missing = options.digits.unwrap_or(0).saturating_sub(digits.len());
     "0".repeat(missing) + &digits
 }
@@ -148,8 +188,10 @@ fn pad(text: &[u8], options: &Options, out: &mut Vec<u8>) {
     if options.is_left {
         out.extend_from_slice(text);
         fill(b' ', out);
-    } else if options.has_zeros && text.last().is_some_and(u8::is_ascii_hexdigit) {
-        let sign = usize::from(matches!(text.first(), Some(b'-' | b'+' | b' ')));
+    } else if options.has_zeros
+        && text.last().is_some_and(|last| last.is_ascii_hexdigit() || *last == b'.')
+    {
+        let sign = options.mark_len + usize::from(matches!(text.first(), Some(b'-' | b'+' | b' ')));
         out.extend_from_slice(&text[..sign]);
         fill(b'0', out);
         out.extend_from_slice(&text[sign..]);

@@ -1,76 +1,30 @@
 //! The library `cjson`, with the errors of the one in Redis.
 
 use super::Native;
-use crate::lua::heap::{Id, Value};
-use crate::lua::number;
-use crate::lua::table::Table;
-use crate::lua::vm::{Arguments, Run, Vm};
+use super::json_options::{self as options, Switch};
+use crate::lua::heap::{Id, SLOT_BYTES, Value};
+use crate::lua::vm::{Arguments, Run, Stop, Vm};
+use crate::lua::{Constant, number};
 
 pub(in crate::lua) const FUNCTIONS: &[(&str, Native)] = &[
     ("decode", decode),
-    ("decode_invalid_numbers", |vm, arguments| kept(vm, arguments, Value::Bool(true))),
-    ("decode_max_depth", |vm, arguments| kept(vm, arguments, Value::Number(DEPTH_MAX as f64))),
+    ("decode_invalid_numbers", options::decode_invalid_numbers),
+    ("decode_max_depth", options::decode_max_depth),
     ("encode", encode),
-    ("encode_invalid_numbers", |vm, arguments| kept(vm, arguments, Value::Bool(false))),
-    ("encode_keep_buffer", |vm, arguments| kept(vm, arguments, Value::Bool(true))),
-    ("encode_max_depth", |vm, arguments| kept(vm, arguments, Value::Number(DEPTH_MAX as f64))),
-    ("encode_number_precision", encode_number_precision),
-    ("encode_sparse_array", encode_sparse_array),
-    ("new", new),
+    ("encode_invalid_numbers", options::encode_invalid_numbers),
+    ("encode_keep_buffer", options::encode_keep_buffer),
+    ("encode_max_depth", options::encode_max_depth),
+    ("encode_number_precision", options::encode_number_precision),
+    ("encode_sparse_array", options::encode_sparse_array),
+    ("new", options::new),
+    (" instance", options::call_instance),
 ];
 
-/// So deep are values nested at most, as in Redis.
-const DEPTH_MAX: usize = 1_000;
-
-/// What scripts can set.
-#[derive(Clone, Copy, Debug)]
-pub(in crate::lua) struct Options {
-    digits: usize,
-    /// An array with many gaps becomes an object instead of an error.
-    converts_sparse: bool,
-    sparse_ratio: f64,
-    sparse_safe: f64,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self { digits: 14, converts_sparse: false, sparse_ratio: 2.0, sparse_safe: 10.0 }
-    }
-}
-
-/// An option that has one value.
-fn kept(vm: &mut Vm<'_>, _: Arguments, value: Value) -> Run<usize> {
-    vm.give(value)
-}
-
-fn encode_number_precision(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
-    let digits = vm.optional_integer(arguments, 0, vm.json.digits as i64)?;
-    if !(1..=14).contains(&digits) {
-        return Err(vm.wrong_argument(0, "expected integer between 1 and 14"));
-    }
-    vm.json.digits = digits as usize;
-    vm.give(Value::Number(digits as f64))
-}
-
-fn encode_sparse_array(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
-    let mut options = vm.json;
-    if arguments.count > 0 {
-        options.converts_sparse = vm.argument(arguments, 0).is_true();
-    }
-    options.sparse_ratio = vm.optional_integer(arguments, 1, options.sparse_ratio as i64)? as f64;
-    options.sparse_safe = vm.optional_integer(arguments, 2, options.sparse_safe as i64)? as f64;
-    vm.json = options;
-    let numbers = [options.sparse_ratio, options.sparse_safe].map(Value::Number);
-    vm.stack.push(Value::Bool(options.converts_sparse));
-    vm.stack.extend_from_slice(&numbers);
-    Ok(3)
-}
-
-/// The library itself: the options of a run are one set.
-fn new(vm: &mut Vm<'_>, _: Arguments) -> Run<usize> {
-    let library = vm.heap.get_named(vm.globals, "cjson");
-    vm.give(library)
-}
+pub(in crate::lua) const CONSTANTS: &[(&str, Constant)] = &[
+    ("_NAME", Constant::Text("cjson")),
+    ("_VERSION", Constant::Text("2.1.0")),
+    ("null", Constant::Null),
+];
 
 fn encode(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     if arguments.count != 1 {
@@ -81,8 +35,24 @@ fn encode(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     vm.give_text(out)
 }
 
+/// The functions that recurse are kept small: a thousand levels must fit the stack of a debug build.
 fn write(vm: &mut Vm<'_>, value: Value, depth: usize, out: &mut Vec<u8>) -> Run<()> {
+    let Value::Table(table) = value else {
+        return write_scalar(vm, value, out);
+    };
+    let mut entries = Vec::new();
+    let outcome = match open(vm, table, depth + 1, &mut entries) {
+        Ok(Some(len)) => write_array(vm, table, len, depth + 1, out),
+        Ok(None) => write_object(vm, &entries, depth + 1, out),
+        Err(stop) => return Err(stop),
+    };
+    vm.release_entries(table);
+    outcome
+}
+
+fn write_scalar(vm: &mut Vm<'_>, value: Value, out: &mut Vec<u8>) -> Run<()> {
     vm.spend(1)?;
+    vm.reserve(out.len())?;
     match value {
         Value::Nil | Value::Null => out.extend_from_slice(b"null"),
         Value::Bool(is) => out.extend_from_slice(is.to_string().as_bytes()),
@@ -90,9 +60,11 @@ fn write(vm: &mut Vm<'_>, value: Value, depth: usize, out: &mut Vec<u8>) -> Run<
         Value::Text(text) => {
             let text = vm.heap.shared(text);
             vm.spend_bytes(4 * text.len())?;
+            let escaped = text.iter().filter(|byte| byte.is_ascii_control()).count();
+            vm.surcharge(escaped)?;
+            vm.reserve(out.len() + text.len() + 5 * escaped)?;
             write_text(&text, out);
         }
-        Value::Table(table) => return write_table(vm, table, depth + 1, out),
         _ => {
             let kind = value.type_name();
             return Err(vm.fail(&format!("Cannot serialise {kind}: type not supported")));
@@ -102,14 +74,21 @@ fn write(vm: &mut Vm<'_>, value: Value, depth: usize, out: &mut Vec<u8>) -> Run<
 }
 
 fn write_number(vm: &mut Vm<'_>, number: f64, out: &mut Vec<u8>) -> Run<()> {
-    if !number.is_finite() {
-        return Err(vm.fail("Cannot serialise number: must not be NaN or Inf"));
+    match vm.state.json.encode_invalid {
+        _ if number.is_finite() => {}
+        Switch::Off => return Err(vm.fail("Cannot serialise number: must not be NaN or Inf")),
+        Switch::On => {}
+        Switch::Null => {
+            out.extend_from_slice(b"null");
+            return Ok(());
+        }
     }
-    vm.spend(number::steps(number))?;
-    if vm.json.digits == 14 {
+    vm.spend_number(number)?;
+    if vm.state.json.digits == 14 {
         number::write(number, out);
     } else {
-        out.extend_from_slice(number::general(number, vm.json.digits, false).as_bytes());
+        vm.surcharge(30)?;
+        out.extend_from_slice(number::general(number, vm.state.json.digits, false).as_bytes());
     }
     Ok(())
 }
@@ -125,7 +104,10 @@ fn write_text(text: &[u8], out: &mut Vec<u8>) {
             12 => b'f',
             b'\r' => b'r',
             0..32 | 127 => {
-                out.extend_from_slice(format!("\\u{byte:04x}").as_bytes());
+                let digits =
+                    [byte >> 4, byte & 15].map(|digit| b"0123456789abcdef"[usize::from(digit)]);
+                out.extend_from_slice(b"\\u00");
+                out.extend_from_slice(&digits);
                 continue;
             }
             _ => {
@@ -138,44 +120,63 @@ fn write_text(text: &[u8], out: &mut Vec<u8>) {
     out.push(b'"');
 }
 
-fn write_table(vm: &mut Vm<'_>, table: Id, depth: usize, out: &mut Vec<u8>) -> Run<()> {
-    if depth > DEPTH_MAX {
-        return Err(vm.fail(&format!("Cannot serialise, excessive depth ({depth})")));
+/// Collects the entries of a table, and returns its length if it is an array.
+fn open(
+    vm: &mut Vm<'_>,
+    table: Id,
+    depth: usize,
+    entries: &mut Vec<(Value, Value)>,
+) -> Run<Option<usize>> {
+    vm.spend(1)?;
+    if depth > vm.state.json.encode_depth_max() {
+        let what = if vm.is_legacy() { "depth" } else { "nesting" };
+        return Err(vm.fail(&format!("Cannot serialise, excessive {what} ({depth})")));
     }
-    let entries: Vec<(Value, Value)> = vm.heap.tables[table as usize].iter().collect();
-    vm.spend(entries.len())?;
-    if let Some(len) = array_len(vm, &entries)? {
-        out.push(b'[');
-        for number in 1..=len {
-            if number > 1 {
-                out.push(b',');
-            }
-            let value = vm.heap.tables[table as usize].get_number(number);
-            write(vm, value, depth, out)?;
+    *entries = vm.hold_entries(table)?;
+    array_len(vm, entries)
+}
+
+fn write_array(vm: &mut Vm<'_>, table: Id, len: usize, depth: usize, out: &mut Vec<u8>) -> Run<()> {
+    out.push(b'[');
+    for number in 1..=len {
+        if number > 1 {
+            out.push(b',');
         }
-        out.push(b']');
-        return Ok(());
+        write(vm, vm.heap.tables[table as usize].get_number(number), depth, out)?;
     }
+    out.push(b']');
+    Ok(())
+}
+
+fn write_object(
+    vm: &mut Vm<'_>,
+    entries: &[(Value, Value)],
+    depth: usize,
+    out: &mut Vec<u8>,
+) -> Run<()> {
     out.push(b'{');
-    for (at, (key, value)) in entries.into_iter().enumerate() {
+    for (at, &(key, value)) in entries.iter().enumerate() {
         if at > 0 {
             out.push(b',');
         }
-        match key {
-            Value::Text(_) => write(vm, key, depth, out)?,
-            Value::Number(number) => {
-                out.push(b'"');
-                write_number(vm, number, out)?;
-                out.push(b'"');
-            }
-            _ => {
-                return Err(vm.fail("Cannot serialise table: table key must be a number or string"));
-            }
-        }
-        out.push(b':');
+        write_key(vm, key, out)?;
         write(vm, value, depth, out)?;
     }
     out.push(b'}');
+    Ok(())
+}
+
+fn write_key(vm: &mut Vm<'_>, key: Value, out: &mut Vec<u8>) -> Run<()> {
+    match key {
+        Value::Text(_) => write_scalar(vm, key, out)?,
+        Value::Number(number) => {
+            out.push(b'"');
+            write_number(vm, number, out)?;
+            out.push(b'"');
+        }
+        _ => return Err(vm.fail("Cannot serialise table: table key must be a number or string")),
+    }
+    out.push(b':');
     Ok(())
 }
 
@@ -190,7 +191,7 @@ fn array_len(vm: &mut Vm<'_>, entries: &[(Value, Value)]) -> Run<Option<usize>> 
             _ => return Ok(None),
         }
     }
-    let options = vm.json;
+    let options = vm.state.json;
     let is_sparse = options.sparse_ratio > 0.0
         && greatest > entries.len() as f64 * options.sparse_ratio
         && greatest > options.sparse_safe;
@@ -206,6 +207,7 @@ fn decode(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     }
     let text = vm.text_argument(arguments, 0)?;
     vm.spend_bytes(text.len())?;
+    vm.surcharge(text.len() / 8)?;
     let mut reader = Reader { text: &text, at: 0, depth: 0 };
     let value = reader.value(vm)?;
     reader.skip();
@@ -228,7 +230,7 @@ impl Reader<'_> {
         }
     }
 
-    fn expected(&self, vm: &mut Vm<'_>, what: &str) -> crate::lua::vm::Stop {
+    fn expected(&self, vm: &mut Vm<'_>, what: &str) -> Stop {
         let found = match self.text.get(self.at) {
             None => "T_END",
             Some(b'{') => "T_OBJ_BEGIN",
@@ -249,102 +251,124 @@ impl Reader<'_> {
     }
 
     fn value(&mut self, vm: &mut Vm<'_>) -> Run<Value> {
+        let value = match self.begin(vm)? {
+            Some(b'{') => self.object(vm),
+            Some(b'[') => self.array(vm),
+            _ => return self.scalar(vm),
+        };
+        self.depth -= 1;
+        value
+    }
+
+    /// The first byte of the next value. An array or object is entered.
+    fn begin(&mut self, vm: &mut Vm<'_>) -> Run<Option<u8>> {
         vm.spend(1)?;
         self.skip();
+        let first = self.text.get(self.at).copied();
+        if let Some(b'{' | b'[') = first {
+            (self.depth, self.at) = (self.depth + 1, self.at + 1);
+            if self.depth > vm.state.json.decode_depth_max() {
+                let (depth, place) = (self.depth, self.at);
+                return Err(vm.fail(&format!(
+                    "Found too many nested data structures ({depth}) at character {place}"
+                )));
+            }
+        }
+        Ok(first)
+    }
+
+    fn scalar(&mut self, vm: &mut Vm<'_>) -> Run<Value> {
         let rest = &self.text[self.at..];
+        if rest.first() == Some(&b'"') {
+            let text = self.string(vm)?;
+            vm.surcharge(2)?;
+            return vm.new_text(text);
+        }
         let words: [(&[u8], Value); 3] =
             [(b"null", Value::Null), (b"true", Value::Bool(true)), (b"false", Value::Bool(false))];
-        match rest.first() {
-            Some(b'"') => {
-                let text = self.string(vm)?;
-                return vm.new_text(text);
-            }
-            Some(b'{' | b'[') => {
-                self.depth += 1;
-                if self.depth > DEPTH_MAX {
-                    let (depth, place) = (self.depth, self.at + 1);
-                    return Err(vm.fail(&format!(
-                        "Found too many nested data structures ({depth}) at character {place}"
-                    )));
-                }
-                let is_object = rest[0] == b'{';
-                self.at += 1;
-                let value = if is_object { self.object(vm)? } else { self.array(vm)? };
-                self.depth -= 1;
-                return Ok(value);
-            }
-            _ => {}
-        }
         if let Some((word, value)) = words.iter().find(|(word, _)| rest.starts_with(word)) {
             self.at += word.len();
             return Ok(*value);
         }
+        self.number(vm)
+    }
+
+    fn number(&mut self, vm: &mut Vm<'_>) -> Run<Value> {
+        let rest = &self.text[self.at..];
         let is_part =
             |byte: &&u8| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'-' | b'.');
-        let len = rest.iter().take_while(is_part).count();
-        let number = if len > 0 { number::parse(&rest[..len]) } else { None };
-        let Some(number) = number else {
+        let token = &rest[..rest.iter().take_while(is_part).count()];
+        vm.surcharge(1 + number::parse_steps(token.len()))?;
+        if !vm.state.json.decodes_invalid_numbers() {
+            let found = match (token.first(), token.strip_prefix(b"-").unwrap_or(token)) {
+                (_, [b'0', b'0'..=b'9' | b'x' | b'X', ..]) => Some("invalid number"),
+                (_, [b'0'..=b'9', ..]) | (None, _) => None,
+                (Some(b'-'), _) => Some("invalid number"),
+                _ => Some("invalid token"),
+            };
+            if let Some(found) = found {
+                let place = self.at + 1;
+                return Err(
+                    vm.fail(&format!("Expected value but found {found} at character {place}"))
+                );
+            }
+        }
+        let Some(number) = number::parse(token) else {
             return Err(self.expected(vm, "value"));
         };
-        self.at += len;
+        self.at += token.len();
         Ok(Value::Number(number))
     }
 
-    fn array(&mut self, vm: &mut Vm<'_>) -> Run<Value> {
-        let mut values = Vec::new();
+    /// Takes this byte if it comes next.
+    fn take(&mut self, byte: u8) -> bool {
         self.skip();
-        if self.text.get(self.at) == Some(&b']') {
-            self.at += 1;
-            return vm.new_table();
+        let is_next = self.text.get(self.at) == Some(&byte);
+        self.at += usize::from(is_next);
+        is_next
+    }
+
+    fn array(&mut self, vm: &mut Vm<'_>) -> Run<Value> {
+        if self.take(b']') {
+            return vm.new_table().map(Value::Table);
         }
+        let mut values = Vec::new();
         loop {
             values.push(self.value(vm)?);
-            self.skip();
-            match self.text.get(self.at) {
-                Some(b',') => self.at += 1,
-                Some(b']') => {
-                    self.at += 1;
-                    vm.spend(2)?;
-                    return Ok(vm.heap.table(Table::from_array(values)));
-                }
-                _ => return Err(self.expected(vm, "comma or array end")),
+            vm.reserve(SLOT_BYTES * values.len())?;
+            if self.take(b']') {
+                return vm.table_of(values);
+            }
+            if !self.take(b',') {
+                return Err(self.expected(vm, "comma or array end"));
             }
         }
     }
 
     fn object(&mut self, vm: &mut Vm<'_>) -> Run<Value> {
         let object = vm.new_table()?;
+        let mut has_ended = self.take(b'}');
+        while !has_ended {
+            let (name, value) = (self.key(vm)?, self.value(vm)?);
+            vm.set(object, name, value)?;
+            has_ended = self.take(b'}');
+            if !has_ended && !self.take(b',') {
+                return Err(self.expected(vm, "comma or object end"));
+            }
+        }
+        Ok(Value::Table(object))
+    }
+
+    /// The key of a member, with its colon.
+    fn key(&mut self, vm: &mut Vm<'_>) -> Run<Value> {
         self.skip();
-        if self.text.get(self.at) == Some(&b'}') {
-            self.at += 1;
-            return Ok(object);
+        if self.text.get(self.at) != Some(&b'"') {
+            return Err(self.expected(vm, "object key string"));
         }
-        loop {
-            self.skip();
-            if self.text.get(self.at) != Some(&b'"') {
-                return Err(self.expected(vm, "object key string"));
-            }
-            let name = self.string(vm)?;
-            let name = vm.new_text(name)?;
-            self.skip();
-            if self.text.get(self.at) != Some(&b':') {
-                return Err(self.expected(vm, "colon"));
-            }
-            self.at += 1;
-            let value = self.value(vm)?;
-            if let Value::Table(table) = object {
-                vm.set(table, name, value)?;
-            }
-            self.skip();
-            match self.text.get(self.at) {
-                Some(b',') => self.at += 1,
-                Some(b'}') => {
-                    self.at += 1;
-                    return Ok(object);
-                }
-                _ => return Err(self.expected(vm, "comma or object end")),
-            }
-        }
+        let name = self.string(vm)?;
+        vm.surcharge(2)?;
+        let name = vm.common_text(&name)?;
+        if self.take(b':') { Ok(name) } else { Err(self.expected(vm, "colon")) }
     }
 
     fn string(&mut self, vm: &mut Vm<'_>) -> Run<Vec<u8>> {

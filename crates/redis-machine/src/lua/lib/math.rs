@@ -2,6 +2,7 @@
 
 use super::Native;
 use crate::lua::heap::Value;
+use crate::lua::number::extreme_steps;
 use crate::lua::vm::{Arguments, Run, Vm};
 
 pub(in crate::lua) const FUNCTIONS: &[(&str, Native)] = &[
@@ -40,11 +41,14 @@ pub(in crate::lua) const FUNCTIONS: &[(&str, Native)] = &[
 
 fn of_one(vm: &mut Vm<'_>, arguments: Arguments, function: fn(f64) -> f64) -> Run<usize> {
     let number = vm.number_argument(arguments, 0)?;
+    vm.surcharge(1 + extreme_steps(number).min(8))?;
     vm.give(Value::Number(function(number)))
 }
 
 fn of_two(vm: &mut Vm<'_>, arguments: Arguments, function: fn(f64, f64) -> f64) -> Run<usize> {
     let (first, second) = (vm.number_argument(arguments, 0)?, vm.number_argument(arguments, 1)?);
+    // A remainder takes a round for each bit between the exponents.
+    vm.surcharge(4 + extreme_steps(first) + extreme_steps(second))?;
     vm.give(Value::Number(function(first, second)))
 }
 
@@ -76,8 +80,9 @@ const RANDOM_MAX: f64 = 2_147_483_647.0;
 
 /// Redis' own generator, so that a script that sets the seed gets the numbers that it gets there.
 fn random(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
-    vm.random = vm.random.wrapping_mul(0x5_DEEC_E66D).wrapping_add(0xB) & ((1 << 48) - 1);
-    let number = (vm.random >> 17) as f64 % RANDOM_MAX / RANDOM_MAX;
+    vm.state.random =
+        vm.state.random.wrapping_mul(0x5_DEEC_E66D).wrapping_add(0xB) & ((1 << 48) - 1);
+    let number = (vm.state.random >> 17) as f64 % RANDOM_MAX / RANDOM_MAX;
     let (low, high) = match arguments.count {
         0 => return vm.give(Value::Number(number)),
         1 => (1, vm.integer_argument(arguments, 0)?),
@@ -98,7 +103,8 @@ fn randomseed(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
 }
 
 impl Vm<'_> {
-    pub(in crate::lua) fn seed(&mut self, seed: u32) {
-        self.random = u64::from(seed) << 16 | 0x330E;
+    /// Sets the seed of `math.random`.
+    pub(crate) fn seed(&mut self, seed: u32) {
+        self.state.random = u64::from(seed) << 16 | 0x330E;
     }
 }

@@ -4,6 +4,7 @@ pub(super) mod base;
 pub(super) mod bits;
 pub(super) mod format;
 pub(super) mod json;
+pub(super) mod json_options;
 pub(super) mod math;
 pub(super) mod msgpack;
 pub(super) mod pattern;
@@ -11,11 +12,10 @@ pub(super) mod strings;
 pub(super) mod structs;
 pub(super) mod tables;
 
-use std::sync::Arc;
-
 use super::code::Source;
 use super::heap::{Id, Value};
 use super::number;
+use super::texts::Text;
 use super::vm::{Arguments, Run, Stop, Vm};
 
 /// A function of a library. It puts its results on the stack, and returns how many.
@@ -40,7 +40,7 @@ impl Vm<'_> {
         Ok(1)
     }
 
-    pub(crate) fn give_text(&mut self, bytes: impl Into<Vec<u8>>) -> Run<usize> {
+    pub(crate) fn give_text(&mut self, bytes: impl AsRef<[u8]>) -> Run<usize> {
         let text = self.new_text(bytes)?;
         self.give(text)
     }
@@ -48,11 +48,12 @@ impl Vm<'_> {
     /// Gives a hidden function of a library with its first argument.
     pub(super) fn give_bound(&mut self, name: &str, first: Value) -> Run<usize> {
         self.spend(4)?;
-        let Some((library, place)) = self.hidden(name) else {
+        self.surcharge(10)?;
+        let Some(function) = self.hidden(name) else {
             return self.give(Value::Nil);
         };
-        self.heap.bound.push((library, place, first));
-        self.give(Value::Bound((self.heap.bound.len() - 1) as Id))
+        let bound = self.heap.bind(function, first);
+        self.give(bound)
     }
 
     /// An error about an argument, counted from zero.
@@ -82,17 +83,20 @@ impl Vm<'_> {
         self.wrong_argument(at, &format!("{expected} expected, got {given}"))
     }
 
-    pub(crate) fn text_argument(&mut self, arguments: Arguments, at: usize) -> Run<Arc<[u8]>> {
+    pub(crate) fn text_argument(&mut self, arguments: Arguments, at: usize) -> Run<Text> {
         let value = self.argument(arguments, at);
         match value {
             Value::Text(text) => Ok(self.heap.shared(text)),
-            Value::Number(_) => Ok(self.shown(value).into()),
+            Value::Number(number) => {
+                self.surcharge_number(number)?;
+                Ok(self.shown(value)[..].into())
+            }
             _ => Err(self.wrong_type(arguments, at, "string")),
         }
     }
 
     pub(crate) fn number_argument(&mut self, arguments: Arguments, at: usize) -> Run<f64> {
-        let number = self.number(self.argument(arguments, at));
+        let number = self.number(self.argument(arguments, at))?;
         number.ok_or_else(|| self.wrong_type(arguments, at, "number"))
     }
 

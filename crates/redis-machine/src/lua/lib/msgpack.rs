@@ -1,7 +1,7 @@
 //! The library `cmsgpack`.
 
 use super::{Native, RESULTS_MAX};
-use crate::lua::heap::Value;
+use crate::lua::heap::{SLOT_BYTES, Value};
 use crate::lua::table::Table;
 use crate::lua::vm::{Arguments, Run, Stop, Vm};
 
@@ -36,6 +36,7 @@ fn pack(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
 
 fn write(vm: &mut Vm<'_>, value: Value, depth: usize, out: &mut Vec<u8>) -> Run<()> {
     vm.spend(1)?;
+    vm.reserve(out.len())?;
     match value {
         Value::Bool(is) => out.push(if is { 0xC3 } else { 0xC2 }),
         Value::Number(number) => write_number(number, out),
@@ -46,28 +47,36 @@ fn write(vm: &mut Vm<'_>, value: Value, depth: usize, out: &mut Vec<u8>) -> Run<
             out.extend_from_slice(vm.heap.bytes(text));
         }
         Value::Table(table) if depth < WRITE_DEPTH_MAX => {
-            let entries: Vec<(Value, Value)> = vm.heap.tables[table as usize].iter().collect();
-            vm.spend(entries.len())?;
-            let mut numbers = (1..).zip(&entries);
-            let is_array = numbers.all(|(at, (key, _))| match key {
-                Value::Number(number) => *number == f64::from(at),
-                _ => false,
-            });
-            // Fifteen is the longest short one. Eight bits have no form of their own.
-            let sizes = |short, middle| [(16, short), (16, short), (0x1_0000, middle)];
-            if is_array {
-                write_len(entries.len(), sizes(0x90, 0xDC), 0xDD, out);
-            } else {
-                write_len(entries.len(), sizes(0x80, 0xDE), 0xDF, out);
-            }
-            for (key, value) in entries {
-                if !is_array {
-                    write(vm, key, depth + 1, out)?;
-                }
-                write(vm, value, depth + 1, out)?;
-            }
+            vm.with_entries(table, |vm, entries| write_table(vm, entries, depth, out))?;
         }
         _ => out.push(0xC0),
+    }
+    Ok(())
+}
+
+fn write_table(
+    vm: &mut Vm<'_>,
+    entries: Vec<(Value, Value)>,
+    depth: usize,
+    out: &mut Vec<u8>,
+) -> Run<()> {
+    let mut numbers = (1..).zip(&entries);
+    let is_array = numbers.all(|(at, (key, _))| match key {
+        Value::Number(number) => *number == f64::from(at),
+        _ => false,
+    });
+    // Fifteen is the longest short one. Eight bits have no form of their own.
+    let sizes = |short, middle| [(16, short), (16, short), (0x1_0000, middle)];
+    if is_array {
+        write_len(entries.len(), sizes(0x90, 0xDC), 0xDD, out);
+    } else {
+        write_len(entries.len(), sizes(0x80, 0xDE), 0xDF, out);
+    }
+    for (key, value) in entries {
+        if !is_array {
+            write(vm, key, depth + 1, out)?;
+        }
+        write(vm, value, depth + 1, out)?;
     }
     Ok(())
 }
@@ -125,7 +134,9 @@ fn unpack(
     has_offset: bool,
 ) -> Run<usize> {
     let text = vm.text_argument(arguments, 0)?;
-    vm.spend_bytes(text.len())?;
+    if vm.is_legacy() {
+        vm.spend_bytes(text.len())?;
+    }
     let Some(offset) = usize::try_from(offset).ok().filter(|&offset| offset <= text.len()) else {
         return Err(
             vm.fail(&format!("Start offset {offset} greater than input length {}.", text.len()))
@@ -135,6 +146,7 @@ fn unpack(
     let mut values = Vec::new();
     while !rest.is_empty() && values.len() < limit {
         values.push(read(vm, &mut rest, 0)?);
+        vm.reserve(2 * SLOT_BYTES * values.len())?;
     }
     if has_offset {
         let end = if rest.is_empty() { -1.0 } else { (text.len() - rest.len()) as f64 };
@@ -207,14 +219,12 @@ fn read_table(
     if depth >= READ_DEPTH_MAX {
         return Err(vm.fail("Bad data format in input."));
     }
-    let value = vm.heap.table(Table::default());
-    let Value::Table(table) = value else {
-        return Ok(value);
-    };
+    vm.surcharge(5)?;
+    let table = vm.heap.table(Table::default());
     for number in 1..=len {
         let key = if is_map { read(vm, rest, depth + 1)? } else { Value::Number(number as f64) };
         let value = read(vm, rest, depth + 1)?;
         vm.set(table, key, value)?;
     }
-    Ok(value)
+    Ok(Value::Table(table))
 }

@@ -23,6 +23,7 @@ pub(super) struct Matcher<'a> {
     pub(super) captures: Vec<Capture>,
     depth: u32,
     left: u64,
+    is_legacy: bool,
 }
 
 enum Fault {
@@ -34,7 +35,7 @@ type Match = Result<Option<usize>, Fault>;
 
 impl<'a> Matcher<'a> {
     pub(super) const fn new(text: &'a [u8], pattern: &'a [u8]) -> Self {
-        Self { text, pattern, captures: Vec::new(), depth: 0, left: 0 }
+        Self { text, pattern, captures: Vec::new(), depth: 0, left: 0, is_legacy: false }
     }
 
     /// The end of a match that begins here.
@@ -42,11 +43,14 @@ impl<'a> Matcher<'a> {
         self.captures.clear();
         self.depth = 0;
         let before = vm.steps_left();
-        self.left = before;
+        (self.left, self.is_legacy) = (before, vm.is_legacy());
         let outcome = self.matches(at, 0);
         vm.spend((before - self.left) as usize)?;
         outcome.map_err(|fault| match fault {
-            Fault::Pattern(text) => vm.fail(text),
+            Fault::Pattern(text) => {
+                vm.heap.meter.surcharge(self.pattern.len() / 8);
+                vm.fail(text)
+            }
             Fault::Limit => Stop::Limit,
         })
     }
@@ -76,6 +80,7 @@ impl<'a> Matcher<'a> {
                         return Err(Fault::Pattern("missing '[' after '%f' in pattern"));
                     }
                     let end = self.class_end(set)?;
+                    self.pay_class(2 * (end - set))?;
                     let before = if at == 0 { 0 } else { self.text[at - 1] };
                     let after = self.text.get(at).copied().unwrap_or(0);
                     if self.in_set(before, set, end) || !self.in_set(after, set, end) {
@@ -89,6 +94,7 @@ impl<'a> Matcher<'a> {
                 },
                 _ => {
                     let end = self.class_end(part)?;
+                    self.pay_class(end - part)?;
                     match self.pattern.get(end) {
                         Some(b'?') => {
                             if self.single(at, part, end)
@@ -117,10 +123,18 @@ impl<'a> Matcher<'a> {
         Ok(())
     }
 
+    /// Pays for a test against a class that has so many bytes in the pattern.
+    fn pay_class(&mut self, len: usize) -> Result<(), Fault> {
+        let steps = if self.is_legacy { 0 } else { len as u64 / 8 };
+        self.left = self.left.checked_sub(steps).ok_or(Fault::Limit)?;
+        Ok(())
+    }
+
     fn longest(&mut self, at: usize, part: usize, end: usize) -> Match {
         let mut count = 0;
         while self.single(at + count, part, end) {
             self.pay()?;
+            self.pay_class(end - part)?;
             count += 1;
         }
         loop {
@@ -143,6 +157,7 @@ impl<'a> Matcher<'a> {
                 return Ok(None);
             }
             self.pay()?;
+            self.pay_class(end - part)?;
             at += 1;
         }
     }

@@ -1,10 +1,9 @@
 //! The library `string`.
 
-use std::sync::Arc;
-
 use super::pattern::{Capture, Matcher};
 use super::{Native, RESULTS_MAX, format};
 use crate::lua::heap::{Id, Value};
+use crate::lua::texts::Text;
 use crate::lua::vm::{Arguments, Run, Vm};
 
 pub(in crate::lua) const FUNCTIONS: &[(&str, Native)] = &[
@@ -34,6 +33,7 @@ fn len(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
 fn changed(vm: &mut Vm<'_>, arguments: Arguments, change: fn(&mut [u8])) -> Run<usize> {
     let text = vm.text_argument(arguments, 0)?;
     vm.spend_bytes(text.len())?;
+    vm.reserve(2 * text.len())?;
     let mut text = text.to_vec();
     change(&mut text);
     vm.give_text(text)
@@ -83,6 +83,7 @@ fn rep(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let times = vm.integer_argument(arguments, 1)?.max(0) as usize;
     // The steps are paid before any memory is taken.
     vm.spend_bytes(text.len().saturating_mul(times))?;
+    vm.reserve(text.len().saturating_mul(times).saturating_mul(2))?;
     vm.give_text(text.repeat(if text.is_empty() { 0 } else { times }))
 }
 
@@ -114,30 +115,16 @@ fn find(vm: &mut Vm<'_>, arguments: Arguments, is_find: bool) -> Run<usize> {
     let len = text.len() as i64;
     let start = if start < 0 { (len + start).max(0) } else { (start - 1).max(0) };
     let start = start.min(len) as usize;
+    vm.surcharge(2 + pattern.len() / 4)?;
     let is_plain = vm.argument(arguments, 3).is_true()
         || !pattern.iter().any(|byte| b"^$*+?.([%-".contains(byte));
     if is_find && is_plain {
-        // Each place is compared with the pattern at most.
-        let rest = &text[start..];
-        vm.spend(rest.len() / 16)?;
-        let mut at = 0;
-        while at + pattern.len() <= rest.len() {
-            if rest[at..].starts_with(&pattern) {
-                let place = start + at;
-                let ends = [place + 1, place + pattern.len()].map(|end| Value::Number(end as f64));
-                vm.stack.extend_from_slice(&ends);
-                return Ok(2);
-            }
-            at += 1;
-            // The first byte is found quickly; what follows it is not.
-            let first = pattern.first().copied().unwrap_or(0);
-            match rest[at..].iter().position(|&byte| byte == first) {
-                Some(next) => at += next,
-                None => break,
-            }
-            vm.spend(1 + pattern.len() / crate::lua::STEP_BYTES)?;
-        }
-        return vm.give(Value::Nil);
+        let Some(at) = find_plain(vm, &text[start..], &pattern)? else {
+            return vm.give(Value::Nil);
+        };
+        let ends = [start + at + 1, start + at + pattern.len()];
+        vm.stack.extend_from_slice(&ends.map(|end| Value::Number(end as f64)));
+        return Ok(2);
     }
     let is_anchored = pattern.first() == Some(&b'^');
     let mut matcher = Matcher::new(&text, &pattern[usize::from(is_anchored)..]);
@@ -157,29 +144,55 @@ fn find(vm: &mut Vm<'_>, arguments: Arguments, is_find: bool) -> Run<usize> {
     vm.give(Value::Nil)
 }
 
+/// The first position of a substring. The legacy dialect pays for the whole text, however early the match is.
+fn find_plain(vm: &mut Vm<'_>, text: &[u8], part: &[u8]) -> Run<Option<usize>> {
+    if vm.is_legacy() {
+        vm.spend(text.len() / 16)?;
+    }
+    let mut at = 0;
+    while at + part.len() <= text.len() {
+        if text[at..].starts_with(part) {
+            return Ok(Some(at));
+        }
+        at += 1;
+        // The first byte is found quickly; what follows it is not.
+        let next = text[at..].iter().position(|byte| Some(byte) == part.first());
+        vm.surcharge(next.unwrap_or(text.len() - at) / 16)?;
+        let Some(next) = next else { break };
+        at += next;
+        vm.spend(1 + part.len() / crate::lua::STEP_BYTES)?;
+    }
+    Ok(None)
+}
+
 /// The iterator has a table with the text, the pattern and the place where it goes on.
 fn gmatch(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     vm.text_argument(arguments, 0)?;
     vm.text_argument(arguments, 1)?;
     let state = vm.new_table()?;
-    if let Value::Table(table) = state {
-        let parts = [vm.argument(arguments, 0), vm.argument(arguments, 1), Value::Number(0.0)];
-        for (number, part) in (1..).zip(parts) {
-            vm.set(table, Value::Number(f64::from(number)), part)?;
-        }
+    let parts = [vm.argument(arguments, 0), vm.argument(arguments, 1), Value::Number(0.0)];
+    for (number, part) in (1..).zip(parts) {
+        vm.set(state, Value::Number(f64::from(number)), part)?;
     }
-    vm.give_bound(" next match", state)
+    vm.give_bound(" next match", Value::Table(state))
 }
 
 fn next_match(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let state: Id = vm.table_argument(arguments, 0)?;
-    let part = |vm: &Vm<'_>, number| vm.heap.tables[state as usize].get_number(number);
-    let mut texts: [Arc<[u8]>; 2] = [[][..].into(), [][..].into()];
-    for (number, text) in (1..).zip(&mut texts) {
-        *text = vm.shown(part(vm, number)).into();
+    let [text, pattern, start] =
+        [1, 2, 3].map(|number| vm.heap.tables[state as usize].get_number(number));
+    let texts: [Text; 2] = [text, pattern].map(|part| match part {
+        Value::Text(text) => vm.heap.shared(text),
+        _ => {
+            vm.heap.meter.surcharge(60);
+            vm.shown(part)[..].into()
+        }
+    });
+    let start = vm.number(start)?.unwrap_or(0.0) as usize;
+    vm.surcharge(3)?;
+    if vm.is_legacy() {
+        vm.spend_bytes(texts[0].len())?;
     }
-    let start = vm.number(part(vm, 3)).unwrap_or(0.0) as usize;
-    vm.spend_bytes(texts[0].len())?;
     let mut matcher = Matcher::new(&texts[0], &texts[1]);
     for at in start..=texts[0].len() {
         if let Some(end) = matcher.run(vm, at)? {
@@ -240,6 +253,9 @@ fn replace(
     let before = vm.stack.len();
     let result = match by {
         Value::Text(_) | Value::Number(_) => {
+            if let Value::Number(number) = by {
+                vm.surcharge_number(number)?;
+            }
             let template = vm.shown(by);
             give_captures(vm, matcher, start, end, true)?;
             let captures = vm.stack.split_off(before);
@@ -249,12 +265,12 @@ fn replace(
             give_captures(vm, matcher, start, end, true)?;
             let first = vm.stack[before];
             vm.stack.truncate(before);
-            vm.index(Value::Table(table), first, 0)?
+            vm.holding(out.len(), |vm| vm.index(Value::Table(table), first, 0))?
         }
         _ => {
             give_captures(vm, matcher, start, end, true)?;
             let captures = vm.stack.split_off(before);
-            vm.call_value(by, &captures)?.first().copied().unwrap_or_default()
+            vm.holding(out.len(), |vm| vm.call_first(by, &captures))?
         }
     };
     match result {
@@ -280,6 +296,8 @@ fn expand(
     out: &mut Vec<u8>,
 ) -> Run<()> {
     vm.spend_bytes(template.len())?;
+    vm.surcharge(template.len() / 4)?;
+    vm.reserve(out.len() + template.len())?;
     let mut rest = template;
     while let [first, after @ ..] = rest {
         rest = after;
@@ -296,6 +314,7 @@ fn expand(
         match second {
             b'0' => {
                 vm.spend_bytes(whole.len())?;
+                vm.reserve(out.len() + whole.len())?;
                 out.extend_from_slice(whole);
             }
             b'1'..=b'9' => {

@@ -1,7 +1,7 @@
 //! The library `struct`: texts with the fields of C structures.
 
 use super::Native;
-use crate::lua::heap::Value;
+use crate::lua::heap::{SLOT_BYTES, Value};
 use crate::lua::vm::{Arguments, Run, Vm};
 
 pub(in crate::lua) const FUNCTIONS: &[(&str, Native)] =
@@ -24,8 +24,9 @@ struct Field {
 }
 
 impl<'a> Format<'a> {
-    const fn new(text: &'a [u8]) -> Self {
-        Self { rest: text, is_big: false, align: 1 }
+    fn new(vm: &mut Vm<'_>, text: &'a [u8]) -> Run<Self> {
+        vm.surcharge(2 + text.len())?;
+        Ok(Self { rest: text, is_big: false, align: 1 })
     }
 
     fn number(&mut self, default: usize) -> usize {
@@ -86,7 +87,7 @@ impl<'a> Format<'a> {
 
 fn size(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let text = vm.text_argument(arguments, 0)?;
-    let (mut format, mut size) = (Format::new(&text), 0_usize);
+    let (mut format, mut size) = (Format::new(vm, &text)?, 0_usize);
     while let Some(field) = format.next(vm, size)? {
         if field.letter == b's' || field.letter == b'c' && field.size == 0 {
             let option = if field.letter == b's' { "s" } else { "c0" };
@@ -99,8 +100,9 @@ fn size(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
 
 fn pack(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let text = vm.text_argument(arguments, 0)?;
-    let (mut format, mut out, mut at) = (Format::new(&text), Vec::new(), 0);
+    let (mut format, mut out, mut at) = (Format::new(vm, &text)?, Vec::new(), 0);
     while let Some(field) = format.next(vm, out.len())? {
+        vm.reserve(out.len())?;
         out.resize(out.len() + field.gap, 0);
         at += 1;
         let mut bytes = match field.letter {
@@ -147,9 +149,10 @@ fn unpack(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let Ok(mut at) = usize::try_from(start.saturating_sub(1)) else {
         return Err(vm.wrong_argument(2, "offset must be 1 or greater"));
     };
-    let mut format = Format::new(&text);
+    let mut format = Format::new(vm, &text)?;
     let first = vm.stack.len();
     while let Some(mut field) = format.next(vm, at)? {
+        vm.reserve(SLOT_BYTES * vm.stack.len())?;
         at = at.saturating_add(field.gap);
         if field.letter == b'c' && field.size == 0 {
             // The length is the number before it.
@@ -161,7 +164,9 @@ fn unpack(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
         }
         let rest = data.get(at..).unwrap_or_default();
         if field.letter == b's' {
-            let Some(len) = rest.iter().position(|&byte| byte == 0) else {
+            let len = rest.iter().position(|&byte| byte == 0);
+            vm.surcharge(len.unwrap_or(rest.len()) / 16)?;
+            let Some(len) = len else {
                 return Err(vm.fail("unfinished string in data"));
             };
             vm.give_text(&rest[..len])?;

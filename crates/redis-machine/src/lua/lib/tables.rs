@@ -1,8 +1,8 @@
 //! The library `table`.
 
 use super::Native;
-use crate::lua::heap::{Id, Value};
-use crate::lua::vm::{Arguments, Run, Vm};
+use crate::lua::heap::{Id, SLOT_BYTES, Value};
+use crate::lua::vm::{Arguments, MOVED_VALUES, Run, Vm};
 
 pub(in crate::lua) const FUNCTIONS: &[(&str, Native)] = &[
     ("concat", concat),
@@ -16,10 +16,6 @@ pub(in crate::lua) const FUNCTIONS: &[(&str, Native)] = &[
     ("sort", sort),
 ];
 
-fn len(vm: &Vm<'_>, table: Id) -> usize {
-    vm.heap.tables[table as usize].len()
-}
-
 fn get(vm: &Vm<'_>, table: Id, number: usize) -> Value {
     vm.heap.tables[table as usize].get_number(number)
 }
@@ -29,7 +25,8 @@ fn concat(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let is_bare = vm.argument(arguments, 1).is_nil();
     let between = if is_bare { [][..].into() } else { vm.text_argument(arguments, 1)? };
     let first = vm.optional_integer(arguments, 2, 1)?;
-    let last = vm.optional_integer(arguments, 3, len(vm, table) as i64)?;
+    let len = vm.heap.len(table);
+    let last = vm.optional_integer(arguments, 3, len as i64)?;
     let mut joined = Vec::new();
     for number in first..=last {
         vm.spend(1)?;
@@ -43,6 +40,7 @@ fn concat(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
         vm.write(value, &mut joined)?;
         if number < last {
             vm.spend_bytes(between.len())?;
+            vm.reserve(joined.len() + between.len())?;
             joined.extend_from_slice(&between);
         }
     }
@@ -52,24 +50,24 @@ fn concat(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
 fn foreach(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let table = vm.table_argument(arguments, 0)?;
     let function = vm.function_argument(arguments, 1)?;
-    let all: Vec<(Value, Value)> = vm.heap.tables[table as usize].iter().collect();
-    vm.spend(all.len())?;
-    each(vm, function, all)
+    vm.with_entries(table, |vm, all| each(vm, function, all))
 }
 
 fn foreachi(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let table = vm.table_argument(arguments, 0)?;
     let function = vm.function_argument(arguments, 1)?;
-    let len = len(vm, table);
+    let len = vm.heap.len(table);
     vm.spend(len)?;
-    let all = (1..=len).map(|number| (Value::Number(number as f64), get(vm, table, number)));
-    let all = all.collect();
-    each(vm, function, all)
+    vm.holding(2 * SLOT_BYTES * len, |vm| {
+        let all = (1..=len).map(|number| (Value::Number(number as f64), get(vm, table, number)));
+        let all = all.collect();
+        each(vm, function, all)
+    })
 }
 
 fn each(vm: &mut Vm<'_>, function: Value, all: Vec<(Value, Value)>) -> Run<usize> {
     for (key, value) in all {
-        let result = vm.call_value(function, &[key, value])?.first().copied().unwrap_or_default();
+        let result = vm.call_first(function, &[key, value])?;
         if !result.is_nil() {
             return vm.give(result);
         }
@@ -79,7 +77,8 @@ fn each(vm: &mut Vm<'_>, function: Value, all: Vec<(Value, Value)>) -> Run<usize
 
 fn getn(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let table = vm.table_argument(arguments, 0)?;
-    vm.give(Value::Number(len(vm, table) as f64))
+    let len = vm.heap.len(table);
+    vm.give(Value::Number(len as f64))
 }
 
 fn setn(vm: &mut Vm<'_>, _: Arguments) -> Run<usize> {
@@ -88,7 +87,7 @@ fn setn(vm: &mut Vm<'_>, _: Arguments) -> Run<usize> {
 
 fn insert(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let table = vm.table_argument(arguments, 0)?;
-    let end = len(vm, table) + 1;
+    let end = vm.heap.len(table) + 1;
     let (place, value) = match arguments.count {
         2 => (end, vm.argument(arguments, 1)),
         3 => {
@@ -102,27 +101,47 @@ fn insert(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
         }
         _ => return Err(vm.fail("wrong number of arguments to 'insert'")),
     };
-    vm.spend(end.saturating_sub(place))?;
-    for number in (place..end).rev() {
-        let moved = get(vm, table, number);
-        vm.set(table, Value::Number((number + 1) as f64), moved)?;
+    if place < end && is_movable(vm, table, end - 1) {
+        vm.spend(2 + (end - place) / MOVED_VALUES)?;
+        vm.set(table, Value::Number(end as f64), get(vm, table, end - 1))?;
+        if let Some(values) = vm.heap.table_mut(table).range_mut(place, end - 1) {
+            values.rotate_right(1);
+        }
+    } else {
+        vm.spend(end.saturating_sub(place))?;
+        for number in (place..end).rev() {
+            let moved = get(vm, table, number);
+            vm.set(table, Value::Number((number + 1) as f64), moved)?;
+        }
     }
     vm.set(table, Value::Number(place as f64), value)?;
     Ok(0)
 }
 
+/// Whether the values up to an index can be moved as one block.
+fn is_movable(vm: &mut Vm<'_>, table: Id, last: usize) -> bool {
+    !vm.is_legacy() && vm.heap.table_mut(table).range_mut(1, last).is_some()
+}
+
 fn remove(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let table = vm.table_argument(arguments, 0)?;
-    let end = len(vm, table);
+    let end = vm.heap.len(table);
     let place = vm.optional_integer(arguments, 1, end as i64)?;
     let Some(place) = usize::try_from(place).ok().filter(|place| (1..=end).contains(place)) else {
         return Ok(0);
     };
-    vm.spend(end - place)?;
     let removed = get(vm, table, place);
-    for number in place..end {
-        let moved = get(vm, table, number + 1);
-        vm.set(table, Value::Number(number as f64), moved)?;
+    if is_movable(vm, table, end) {
+        vm.spend(1 + (end - place) / MOVED_VALUES)?;
+        if let Some(values) = vm.heap.table_mut(table).range_mut(place, end) {
+            values.rotate_left(1);
+        }
+    } else {
+        vm.spend(end - place)?;
+        for number in place..end {
+            let moved = get(vm, table, number + 1);
+            vm.set(table, Value::Number(number as f64), moved)?;
+        }
     }
     vm.set(table, Value::Number(end as f64), Value::Nil)?;
     vm.give(removed)
@@ -146,8 +165,13 @@ fn sort(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
         Value::Nil => None,
         _ => Some(vm.function_argument(arguments, 1)?),
     };
-    let len = len(vm, table);
+    let len = vm.heap.len(table);
     vm.spend(len)?;
+    vm.holding(2 * SLOT_BYTES * len, |vm| merge_sort(vm, table, len, order))?;
+    Ok(0)
+}
+
+fn merge_sort(vm: &mut Vm<'_>, table: Id, len: usize, order: Option<Value>) -> Run<()> {
     let mut values: Vec<Value> = (1..=len).map(|number| get(vm, table, number)).collect();
     let mut merged = Vec::with_capacity(len);
     let mut width = 1;
@@ -157,12 +181,10 @@ fn sort(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
             let (mut left, mut right) = pair.split_at(width.min(pair.len()));
             while let ([first, left_rest @ ..], [second, right_rest @ ..]) = (left, right) {
                 vm.spend(1)?;
+                vm.surcharge(usize::from(matches!(first, Value::Text(_))))?;
                 let is_second_less = match order {
                     None => vm.inside(|vm| vm.less(*second, *first, false))?,
-                    Some(order) => {
-                        let result = vm.call_value(order, &[*second, *first])?;
-                        result.first().is_some_and(|is| is.is_true())
-                    }
+                    Some(order) => vm.call_first(order, &[*second, *first])?.is_true(),
                 };
                 if is_second_less {
                     merged.push(*second);
@@ -181,5 +203,5 @@ fn sort(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     for (number, value) in (1..).zip(values) {
         vm.set(table, Value::Number(f64::from(number)), value)?;
     }
-    Ok(0)
+    Ok(())
 }

@@ -1,4 +1,4 @@
-//! Script budget: the steps that one `EVAL`, `FCALL`, `SCRIPT LOAD` or `FUNCTION` command may take.
+//! Script budget: the steps and the memory that one `EVAL`, `FCALL`, `SCRIPT LOAD` or `FUNCTION` command may take.
 //!
 //! From cluster version 5 on, each command has its own budget: the setting `script-max-steps`, or what is left of its transaction's total
 //! if that is less. Before, all scripts of a log entry share [`legacy::STEPS_MAX`].
@@ -7,13 +7,20 @@ use super::super::METERED;
 use super::super::keyspace::Keyspace;
 use super::legacy;
 use crate::Replies;
-use crate::lua::COMPILE_STEPS;
+use crate::lua::{Allowance, Dialect, Run, Vm};
+
+/// The memory of a script follows `script-max-steps`, within these bounds.
+const BYTES_PER_STEP: u64 = 5;
+const BYTES_MIN: u64 = 16 << 20;
+const BYTES_MAX: u64 = 2 << 30;
 
 /// The steps of one command.
 #[derive(Debug)]
 pub(super) struct Budget {
     granted: u64,
     pub(super) left: u64,
+    bytes: u64,
+    dialect: Dialect,
 }
 
 /// Why a script did not produce a reply.
@@ -29,6 +36,7 @@ pub(super) enum Failure {
 pub(super) enum Limit {
     CompileSteps,
     Steps,
+    Memory,
     /// A script or library is too long. The text is the whole error.
     Size(String),
 }
@@ -42,9 +50,22 @@ impl<T: Into<String>> From<T> for Failure {
 impl Budget {
     /// Pays for compiling a text.
     pub(super) fn compile(&mut self, text: &[u8]) -> Result<(), Failure> {
-        let left = self.left.checked_sub((COMPILE_STEPS * text.len()) as u64);
+        let left = self.left.checked_sub(self.dialect.compile_steps(text) as u64);
         self.left = left.ok_or(Failure::Limit(Limit::CompileSteps))?;
         Ok(())
+    }
+
+    /// Ends a run that began with [`Self::allowance`], and pays for it.
+    pub(super) fn settle<T>(&mut self, vm: Vm<'_>, outcome: Run<T>) -> Result<T, Failure> {
+        let limit = if vm.heap.meter.is_full() { Limit::Memory } else { Limit::Steps };
+        let outcome = vm.heap.meter.check().and(outcome);
+        self.left = vm.steps_left();
+        vm.finish();
+        outcome.map_err(|_| Failure::Limit(limit))
+    }
+
+    pub(super) const fn allowance(&self) -> Allowance {
+        Allowance { steps: self.left, bytes: self.bytes }
     }
 }
 
@@ -62,7 +83,14 @@ pub(super) fn within(
             .min(keys.scripts.spent_max.saturating_sub(keys.scripts.spent)),
         false => legacy::STEPS_MAX - keys.scripts.spent,
     };
-    let mut budget = Budget { granted, left: granted };
+    let bytes = match is_metered {
+        true => {
+            keys.settings.script_steps.saturating_mul(BYTES_PER_STEP).clamp(BYTES_MIN, BYTES_MAX)
+        }
+        false => u64::MAX,
+    };
+    let mut budget =
+        Budget { granted, left: granted, bytes, dialect: super::dialect(keys.rules()) };
     let checkpoint = keys.script_checkpoint();
     let outcome = act(keys, &mut budget, out);
     keys.scripts.spent += budget.granted - budget.left;
@@ -78,6 +106,11 @@ pub(super) fn within(
     }
     let what = match limit {
         Limit::Size(text) => return out.error(&text),
+        Limit::Memory => {
+            return out.error(&format!(
+                "{REJECTED}: it needs more than {bytes} bytes of memory. {ADVICE}"
+            ));
+        }
         Limit::CompileSteps => "compiling it",
         Limit::Steps => "it",
     };

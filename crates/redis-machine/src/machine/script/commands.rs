@@ -2,7 +2,7 @@
 
 use super::super::keyspace::Keyspace;
 use super::super::table::{Access, CommandSpec, find_command};
-use super::super::{Args, Fault, METERED, call, is, number};
+use super::super::{Args, Fault, METERED, OUT_OF_MEMORY, call, is, number};
 use super::flags::Flags;
 use super::legacy;
 use crate::Replies;
@@ -11,7 +11,6 @@ use crate::lua::Host;
 /// The cost of dispatching a command. The command charges the meter for its own work.
 const CALL_STEPS: u64 = 30;
 
-pub(super) const OUT_OF_MEMORY: Fault = "OOM command not allowed when used memory > 'maxmemory'.";
 const NOT_ALLOWED: Fault = "ERR This Redis command is not allowed from script";
 
 /// The keyspace as one script sees it.
@@ -27,6 +26,52 @@ impl<'a> Commands<'a> {
         let is_exempt = flags.allows_oom && keys.rules() >= METERED;
         let rejects_growth = keys.scripts.is_memory_full && !is_exempt;
         Self { keys, is_read_only: flags.is_read_only, rejects_growth }
+    }
+
+    /// Executes a command whose arity is valid, and returns its steps.
+    fn execute(
+        &mut self,
+        spec: &CommandSpec,
+        arguments: &mut [&[u8]],
+        out: &mut Replies<'_>,
+        steps_left: u64,
+    ) -> Result<u64, Fault> {
+        let is_metered = self.keys.rules() >= METERED;
+        if spec.access() == Access::Connection {
+            self.answer(spec, arguments, out)?;
+            return Ok(if is_metered { CALL_STEPS } else { 0 });
+        }
+        let is_forbidden = match spec.name {
+            "FUNCTION" | "SCRIPT" | "WATCH" => true,
+            // Redis 7.0 allows `BLMPOP` and `BZMPOP`, which then do not block.
+            "BLMOVE" | "BLPOP" | "BRPOP" | "BRPOPLPUSH" | "BZPOPMAX" | "BZPOPMIN" => is_metered,
+            _ => spec.runs_scripts(),
+        };
+        if is_forbidden {
+            return Err(NOT_ALLOWED);
+        }
+        let writes = spec.access() == Access::Write;
+        if writes && self.is_read_only {
+            return Err("ERR Write commands are not allowed from read-only scripts.");
+        }
+        if self.rejects_growth && spec.grows() {
+            self.keys.scripts.lacked_memory = true;
+            return Err(OUT_OF_MEMORY);
+        }
+        if !is_metered {
+            return Ok(legacy::execute(self.keys, spec, arguments, out) as u64);
+        }
+        if matches!(spec.name, "XREAD" | "XREADGROUP") && has_block(&arguments[1..]) {
+            let name = String::from_utf8_lossy(arguments[0]);
+            out.error(&format!("ERR {name} command is not allowed with BLOCK option from scripts"));
+            return Ok(CALL_STEPS);
+        }
+        // These are log entries here, and no writes in Redis.
+        let is_write_in_redis = writes && !matches!(spec.name, "PUBLISH" | "SPUBLISH" | "PFCOUNT");
+        self.rejects_growth &= !is_write_in_redis;
+        self.keys.meter.start(steps_left.saturating_sub(CALL_STEPS));
+        call(self.keys, arguments, out);
+        Ok(self.keys.meter.finish().saturating_add(CALL_STEPS))
     }
 
     /// Answers a command that does not use the keyspace, if scripts may call it.
@@ -63,48 +108,16 @@ impl Host for Commands<'_> {
         protocol: u8,
         steps_left: u64,
     ) -> Result<u64, Fault> {
-        let mut out = Replies::new(reply, protocol);
-        let is_metered = self.keys.rules() >= METERED;
         let name = arguments.first().copied().unwrap_or_default();
         let spec = find_command(name).filter(|spec| spec.rules() <= self.keys.rules());
         let spec = spec.ok_or("ERR Unknown Redis command called from script")?;
         if !spec.takes(arguments.len()) {
             return Err("ERR Wrong number of args calling Redis command from script");
         }
-        if spec.access() == Access::Connection {
-            self.answer(spec, arguments, &mut out)?;
-            return Ok(if is_metered { CALL_STEPS } else { 0 });
-        }
-        let is_forbidden = match spec.name {
-            "FUNCTION" | "SCRIPT" | "WATCH" => true,
-            // Redis 7.0 allows `BLMPOP` and `BZMPOP`, which then do not block.
-            "BLMOVE" | "BLPOP" | "BRPOP" | "BRPOPLPUSH" | "BZPOPMAX" | "BZPOPMIN" => is_metered,
-            _ => spec.runs_scripts(),
-        };
-        if is_forbidden {
-            return Err(NOT_ALLOWED);
-        }
-        let writes = spec.access() == Access::Write;
-        if writes && self.is_read_only {
-            return Err("ERR Write commands are not allowed from read-only scripts.");
-        }
-        if self.rejects_growth && spec.grows() {
-            return Err(OUT_OF_MEMORY);
-        }
-        if !is_metered {
-            return Ok(legacy::execute(self.keys, spec, arguments, &mut out) as u64);
-        }
-        if matches!(spec.name, "XREAD" | "XREADGROUP") && has_block(&arguments[1..]) {
-            let name = String::from_utf8_lossy(name);
-            out.error(&format!("ERR {name} command is not allowed with BLOCK option from scripts"));
-            return Ok(CALL_STEPS);
-        }
-        // These are log entries here, and no writes in Redis.
-        let is_write_in_redis = writes && !matches!(spec.name, "PUBLISH" | "SPUBLISH" | "PFCOUNT");
-        self.rejects_growth &= !is_write_in_redis;
-        self.keys.meter.start(steps_left.saturating_sub(CALL_STEPS));
-        call(self.keys, arguments, &mut out);
-        Ok(self.keys.meter.finish().saturating_add(CALL_STEPS))
+        let steps =
+            self.execute(spec, arguments, &mut Replies::new(reply, protocol), steps_left)?;
+        self.keys.statistics.note_script_call(spec.name, arguments, reply.first() == Some(&b'-'));
+        Ok(steps)
     }
 }
 

@@ -14,19 +14,21 @@ mod commands;
 mod flags;
 mod functions;
 mod legacy;
+mod libraries;
+mod registry;
 mod reply;
 mod store;
 
 use super::keyspace::Keyspace;
 use super::table::{CommandSpec, NONE, write};
-use super::{Args, Done, Fault, METERED, STREAMS, SYNTAX, TYPES, is, number};
+use super::{Args, Done, Fault, METERED, OUT_OF_MEMORY, STREAMS, SYNTAX, TYPES, is, number};
 use crate::Replies;
-use crate::lua::{Run, Stop, Value, Vm};
-use budget::{Budget, Failure, Limit};
-use commands::{Commands, OUT_OF_MEMORY};
+use crate::lua::{CHUNK, Chunk, Dialect, Run, Stop, Value, Vm};
+use budget::{Budget, Failure};
+use commands::Commands;
 use flags::Flags;
-pub(super) use functions::Functions;
-pub(crate) use functions::Registered;
+pub(super) use libraries::Functions;
+pub(crate) use registry::Registry;
 pub(super) use store::Scripts;
 use store::{Script, Sha1, Usage, parse_sha1, sha1};
 
@@ -59,15 +61,19 @@ fn eval(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         let is_read_only = args[0].ends_with(b"_RO");
         admit(keys, flags, is_read_only)?;
         flags.is_read_only |= is_read_only;
-        run(keys, budget, (&sha1, "user_script"), flags, out, |vm| {
+        run(keys, budget, (&sha1, CHUNK), (&chunk, flags), out, |vm, _| {
             for (name, words) in [("KEYS", names), ("ARGV", values)] {
                 let table = texts(vm, words)?;
                 vm.set_global(name, table);
             }
-            vm.run(&chunk)
+            vm.run()
         })
     });
     Ok(())
+}
+
+const fn dialect(version: u32) -> Dialect {
+    if version >= METERED { Dialect::Current } else { Dialect::Legacy }
 }
 
 /// Splits the keys of a script from its other arguments.
@@ -104,34 +110,37 @@ fn admit(keys: &mut Keyspace, flags: Flags, is_read_only: bool) -> Done {
 }
 
 /// Runs a script or a function, and writes its result. Its errors carry its name, and the name of its source.
+/// `act` gets the seed of the random numbers.
 fn run(
     keys: &mut Keyspace,
     budget: &mut Budget,
-    (name, source): (&[u8], &str),
-    flags: Flags,
+    (name, source): (&[u8], &'static str),
+    (chunk, flags): (&Chunk, Flags),
     out: &mut Replies<'_>,
-    act: impl FnOnce(&mut Vm<'_>) -> Run<Value>,
+    act: impl FnOnce(&mut Vm<'_>, u32) -> Run<Value>,
 ) -> Result<(), Failure> {
     keys.begin_undoable();
     keys.scripts.is_running = true;
     let seed = keys.scripts.seed(keys.entry());
     let mut commands = Commands::new(keys, flags);
-    let mut vm = Vm::begin(&api::LIBRARY, &mut commands, budget.left, seed);
+    let mut vm = Vm::begin(&api::LIBRARY, &mut commands, chunk, budget.allowance());
+    vm.place = source;
+    vm.seed(seed);
     let begin = out.len();
-    let outcome = match act(&mut vm).and_then(|result| reply::write(&mut vm, result, out, 0)) {
-        Ok(()) => Ok(()),
-        Err(Stop::Error(error)) => {
-            let (error, name) = (reply::error_text(&mut vm, error), String::from_utf8_lossy(name));
+    let outcome = match act(&mut vm, seed).and_then(|result| reply::write(&mut vm, result, out, 0))
+    {
+        Err(Stop::Error(error)) => reply::error_text(&mut vm, error).map(|text| {
+            let place = format!(", on @{source}:{}.", vm.line());
             out.truncate(begin);
-            out.error(&format!("{error} script: {name}, on @{source}:{}.", vm.line()));
-            Ok(())
-        }
-        Err(_) => {
-            out.truncate(begin);
-            Err(Failure::Limit(Limit::Steps))
-        }
+            reply::write_line(
+                b'-',
+                &[&text, &b" script: "[..], name, place.as_bytes()].concat(),
+                out,
+            );
+        }),
+        outcome => outcome,
     };
-    budget.left = vm.steps_left();
+    let outcome = budget.settle(vm, outcome).inspect_err(|_| out.truncate(begin));
     keys.scripts.is_running = false;
     keys.end_undoable(outcome.is_err());
     outcome
@@ -140,13 +149,11 @@ fn run(
 /// A table with the keys or the arguments of a script.
 fn texts(vm: &mut Vm<'_>, words: Args<'_>) -> Run<Value> {
     let table = vm.new_table()?;
-    if let Value::Table(table) = table {
-        for (number, word) in (1..).zip(words) {
-            let text = vm.new_text(*word)?;
-            vm.set(table, Value::Number(f64::from(number)), text)?;
-        }
+    for (number, word) in (1..).zip(words) {
+        let text = vm.new_text(word)?;
+        vm.set(table, Value::Number(f64::from(number)), text)?;
     }
-    Ok(table)
+    Ok(Value::Table(table))
 }
 
 fn script(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
@@ -192,7 +199,9 @@ impl super::Machine {
         let of_text = |text: &[u8]| Flags::of_script(text, keys.rules()).ok();
         let flags = match () {
             () if is(name, "EVAL") => of_text(script),
-            () if is(name, "FCALL") => keys.functions.flags(script, keys.rules()),
+            () if is(name, "FCALL") => {
+                keys.functions.find(script, keys.rules()).map(|(_, it)| Flags::declared(&it.flags))
+            }
             () => keys.scripts.text(script).and_then(of_text),
         };
         flags.is_some_and(|flags| flags.is_read_only)

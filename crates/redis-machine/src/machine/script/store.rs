@@ -1,16 +1,16 @@
 //! The script cache that `EVALSHA` searches. It is replicated state, and part of snapshots.
 //!
-//! Each change within a log entry is journaled, so that a rejected script or transaction can roll it back.
+//! Each change of it, or of the function libraries, within a log entry is journaled, so that a rejected script or transaction can roll it back.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use super::super::METERED;
 use super::super::keyspace::Keyspace;
-use super::Functions;
 use super::budget::{Failure, Limit};
 use super::flags::Flags;
-use crate::lua::Chunk;
+use super::libraries::{Functions, Library};
+use crate::lua::{CHUNK, Chunk};
 
 /// The capacity of the cache. The least recently used scripts are dropped, those of `SCRIPT LOAD` last.
 const SCRIPTS_MAX: usize = 1_000;
@@ -45,7 +45,7 @@ pub(in crate::machine) struct Scripts {
     pub(in crate::machine) spent_max: u64,
     /// Whether one of our limits has rejected a script since this was last cleared.
     pub(in crate::machine) has_rejected: bool,
-    /// Whether full memory has kept a script from starting since this was last cleared.
+    /// Whether full memory has rejected a script, or one of its commands, since this was last cleared.
     pub(in crate::machine) lacked_memory: bool,
 }
 
@@ -73,32 +73,44 @@ pub(super) struct Script {
 #[derive(Clone, Debug)]
 enum Change {
     Script(Sha1, Option<(u64, Arc<Source>)>),
-    All(Cache),
+    Scripts(Cache),
+    Library(Box<str>, Option<Arc<Library>>),
+    Libraries(Functions),
 }
 
 /// A state of the scripts and functions. It is valid until the end of its log entry.
 #[derive(Clone, Debug)]
 pub(in crate::machine) struct Checkpoint {
     journal_len: usize,
-    functions: Functions,
 }
 
 impl Keyspace {
     /// Marks the state of the scripts and functions, in constant time. Checkpoints nest, and need no commit.
     pub(in crate::machine) fn script_checkpoint(&self) -> Checkpoint {
-        Checkpoint { journal_len: self.scripts.journal.len(), functions: self.functions.clone() }
+        Checkpoint { journal_len: self.scripts.journal.len() }
     }
 
     /// Returns the scripts and functions to a checkpoint.
     pub(in crate::machine) fn roll_back_scripts(&mut self, checkpoint: Checkpoint) {
-        self.functions = checkpoint.functions;
         let Scripts { cache, journal, .. } = &mut self.scripts;
         for change in journal.drain(checkpoint.journal_len..).rev() {
             match change {
                 Change::Script(sha1, old) => drop(cache.replace(sha1, old)),
-                Change::All(old) => *cache = old,
+                Change::Scripts(old) => *cache = old,
+                Change::Library(name, old) => drop(self.functions.replace(&name, old)),
+                Change::Libraries(old) => self.functions = old,
             }
         }
+    }
+
+    /// Sets or removes a function library.
+    pub(super) fn replace_library(&mut self, name: &str, new: Option<Arc<Library>>) {
+        let old = self.functions.replace(name, new);
+        self.scripts.journal.push(Change::Library(name.into(), old));
+    }
+
+    pub(super) fn clear_libraries(&mut self) {
+        self.scripts.journal.push(Change::Libraries(std::mem::take(&mut self.functions)));
     }
 }
 
@@ -174,7 +186,7 @@ impl Scripts {
     }
 
     pub(super) fn clear(&mut self) {
-        self.journal.push(Change::All(std::mem::take(&mut self.cache)));
+        self.journal.push(Change::Scripts(std::mem::take(&mut self.cache)));
     }
 
     /// Adds a script of a snapshot.
@@ -247,7 +259,7 @@ impl Source {
 
 fn compile(text: &[u8], version: u32) -> Result<Script, String> {
     let flags = Flags::of_script(text, version)?;
-    let chunk = Chunk::compile(text)
+    let chunk = Chunk::compile(CHUNK, text, super::dialect(version))
         .map_err(|fault| format!("ERR Error compiling script (new function): {fault}"))?;
     Ok(Script { chunk, flags })
 }
