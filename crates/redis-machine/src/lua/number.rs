@@ -53,7 +53,7 @@ pub(crate) fn steps(number: f64) -> usize {
 /// The further cost of a number with an extreme exponent, whose digits need long arithmetic.
 pub(crate) fn extreme_steps(number: f64) -> usize {
     if number.is_finite() {
-        libm::frexp(number).1.unsigned_abs().saturating_sub(64) as usize / 2
+        libm::frexp(number).1.unsigned_abs().saturating_sub(64) as usize / 8
     } else {
         0
     }

@@ -148,3 +148,28 @@ fn the_memory_of_a_script_is_bounded() {
 fn the_deepest_nesting_fits_the_stack() {
     crate::random_scripts::nest(198, "");
 }
+
+/// Costs are replicated results: changing one of these numbers needs a new cluster version.
+#[test]
+fn the_steps_of_version_5_never_change() {
+    let mut store = Store::new();
+    let steps = [
+        "for i = 1, 1000 do end",
+        "local s = '' for i = 1, 100 do s = s .. i .. ',' end for w in s:gmatch('%d+') do tonumber(w) end return s",
+        "local t = {} for i = 1, 50 do table.insert(t, 1, 'k' .. i) t[t[1]] = i end table.sort(t) return t",
+        "for i = 1, 10 do cmsgpack.pack(cjson.decode(cjson.encode({a = i / 3, b = {'x'}}))) end",
+        "for i = 1, 20 do pcall(error, string.format('%d', i)) redis.call('PING') end",
+    ]
+    .map(|script| {
+        let (mut rejected, mut enough) = (1_000, 8_000);
+        store.configure("script-max-steps", "8000");
+        store.text(&["SCRIPT", "LOAD", script]);
+        while enough - rejected > 1 {
+            let middle = u64::midpoint(rejected, enough);
+            store.configure("script-max-steps", &middle.to_string());
+            if store.eval(script).starts_with(REFUSED) { rejected = middle } else { enough = middle }
+        }
+        enough
+    });
+    assert_eq!(steps, [1_431, 3_290, 2_571, 1_855, 1_848]);
+}

@@ -28,11 +28,13 @@ fn time_to_rejection(store: &mut Store, script: &str, enough: Duration) -> Durat
 }
 
 /// Each would take seconds or gigabytes, if only instructions counted. The unit is the time of an empty loop up to the limit.
-///
-/// `BITCOUNT`, `BITOP`, `LCS` and `RANDOMKEY` are missing: they are charged far less than they cost.
 #[test]
 fn no_single_call_is_longer_than_a_script_may_be() {
-    let mut store = Store::with_version(4);
+    reject_in_time(Store::with_budget(500_000));
+    reject_in_time(Store::with_version(4));
+}
+
+fn reject_in_time(mut store: Store) {
     store.text(&["SET", "text", &"x".repeat(1 << 20)]);
     for number in (0..5_000).map(|number| number.to_string()) {
         store.text(&["RPUSH", "list", &number]);
@@ -79,7 +81,7 @@ fn no_single_call_is_longer_than_a_script_may_be() {
 
 /// The steps of a script are a result: all nodes must refuse the same ones, whatever build they run.
 #[test]
-fn the_number_of_steps_never_changes() {
+fn the_steps_of_version_4_never_change() {
     let mut store = Store::with_version(4);
     for (script, most) in [
         ("for i = 1, N do end", 499_929),

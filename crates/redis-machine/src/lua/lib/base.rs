@@ -58,6 +58,7 @@ fn next(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
 fn next_number(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let table = vm.table_argument(arguments, 0)?;
     let number = vm.integer_argument(arguments, 1)? + 1;
+    vm.surcharge(1)?;
     let value = vm.heap.tables[table as usize].get_number(number as usize);
     if value.is_nil() {
         return vm.give(Value::Nil);

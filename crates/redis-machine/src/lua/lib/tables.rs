@@ -37,6 +37,7 @@ fn concat(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
                 vm.fail(&format!("invalid value ({kind}) at index {number} in table for 'concat'"))
             );
         }
+        vm.surcharge(1)?;
         vm.write(value, &mut joined)?;
         if number < last {
             vm.spend_bytes(between.len())?;
@@ -181,7 +182,7 @@ fn merge_sort(vm: &mut Vm<'_>, table: Id, len: usize, order: Option<Value>) -> R
             let (mut left, mut right) = pair.split_at(width.min(pair.len()));
             while let ([first, left_rest @ ..], [second, right_rest @ ..]) = (left, right) {
                 vm.spend(1)?;
-                vm.surcharge(usize::from(matches!(first, Value::Text(_))))?;
+                vm.surcharge(if matches!(first, Value::Text(_)) { 3 } else { 0 })?;
                 let is_second_less = match order {
                     None => vm.inside(|vm| vm.less(*second, *first, false))?,
                     Some(order) => vm.call_first(order, &[*second, *first])?.is_true(),

@@ -11,6 +11,9 @@ use crate::lua::Host;
 /// The cost of dispatching a command. The command charges the meter for its own work.
 const CALL_STEPS: u64 = 30;
 
+/// The further cost of a write: its entry in the undo log, and rolling it back.
+const WRITE_STEPS: u64 = 70;
+
 const NOT_ALLOWED: Fault = "ERR This Redis command is not allowed from script";
 
 /// The keyspace as one script sees it.
@@ -69,9 +72,10 @@ impl<'a> Commands<'a> {
         // These are log entries here, and no writes in Redis.
         let is_write_in_redis = writes && !matches!(spec.name, "PUBLISH" | "SPUBLISH" | "PFCOUNT");
         self.rejects_growth &= !is_write_in_redis;
-        self.keys.meter.start(steps_left.saturating_sub(CALL_STEPS));
+        let steps = if writes { CALL_STEPS + WRITE_STEPS } else { CALL_STEPS };
+        self.keys.meter.start(steps_left.saturating_sub(steps));
         call(self.keys, arguments, out);
-        Ok(self.keys.meter.finish().saturating_add(CALL_STEPS))
+        Ok(self.keys.meter.finish().saturating_add(steps))
     }
 
     /// Answers a command that does not use the keyspace, if scripts may call it.
