@@ -82,6 +82,13 @@ impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
         self.crash(node, fault, away_ns);
     }
 
+    /// Crashes a node at the workload's request, unless it has crashed since.
+    pub(crate) fn stop(&mut self, node: u32, life: u32, away_ns: u64) {
+        if self.world.nodes[node as usize].life == life {
+            self.crash(node, Fault::Crash, away_ns);
+        }
+    }
+
     /// Takes the disk of a node that is up, unless the workload has no other for it now.
     pub(crate) fn lose_disk(&mut self, node: u32) -> bool {
         let (world, configs) = (&self.world, &self.configs);
@@ -108,6 +115,9 @@ impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
             return;
         }
         let wire = &mut self.world.wire;
+        if let Some(config) = self.workload.reconfigure(NodeId(node)) {
+            self.configs.replace(node as usize, config);
+        }
         let records = state.disk.durable().to_vec();
         wire.mark(Mark::Restart, node, 0);
         wire.hasher.word(records.len() as u64);
@@ -115,7 +125,7 @@ impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
         wire.note_change(node, Condition::Up, text);
         self.is_stepping = true;
         let config = self.configs.get(node as usize);
-        let recovered = config.map(|config| P::recover(config, records));
+        let recovered = config.map(|config| wire.environment.start(config, records));
         self.is_stepping = false;
         match recovered {
             None => return,

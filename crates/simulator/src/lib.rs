@@ -13,6 +13,9 @@ pub use delay::Delay;
 mod determinism;
 pub use determinism::check_determinism;
 
+mod environment;
+pub use environment::Environment;
+
 mod error;
 pub use error::SimulatorError;
 

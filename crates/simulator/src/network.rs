@@ -7,6 +7,7 @@
 //! 5. A node's messages to itself take no time and meet no fault.
 //! 6. A link that the workload has cut stays blocked until the heal, whatever episodes come and go.
 
+use crate::environment::BACKLOG_MAX_NS;
 use crate::{Delay, Fault, FaultCounts, FaultPlan, Links, Settings, Tape};
 
 /// When the copies of a message arrive.
@@ -39,6 +40,8 @@ pub(crate) struct Network {
 #[derive(Clone, Debug, Default)]
 struct Link {
     latest_arrival_ns: u64,
+    /// Until when it transmits earlier messages, if its bandwidth is limited.
+    busy_until_ns: u64,
     blocked: [u16; 3],
     /// By the workload, for good.
     is_cut: bool,
@@ -130,6 +133,22 @@ impl Network {
             [_, 1..=u16::MAX, _] => Some(Fault::OneWay),
             _ => Some(Fault::Partial),
         }
+    }
+
+    /// Queues a message that takes `time_ns` to transmit, and returns when it has left. `None`: the queue is full.
+    pub(crate) fn occupy(
+        &mut self,
+        now_ns: u64,
+        from: usize,
+        to: usize,
+        time_ns: u64,
+    ) -> Option<u64> {
+        let busy_until_ns = &mut self.links[from * self.nodes + to].busy_until_ns;
+        if *busy_until_ns > now_ns.saturating_add(BACKLOG_MAX_NS) {
+            return None;
+        }
+        *busy_until_ns = now_ns.max(*busy_until_ns).saturating_add(time_ns);
+        Some(*busy_until_ns)
     }
 
     /// Every link that loses its messages now.

@@ -131,6 +131,12 @@ impl<'a, P: Simulated> Cluster<'a, P> {
         self.configs.get(node.0 as usize)
     }
 
+    /// Whether a node is up, and neither paused nor in a slow step.
+    #[must_use]
+    pub fn is_idle(&self, node: NodeId) -> bool {
+        self.world.nodes.get(node.0 as usize).is_some_and(|state| state.is_up() && !state.is_held())
+    }
+
     /// Virtual time.
     #[must_use]
     pub fn now(&self) -> Time {

@@ -11,7 +11,7 @@ use crate::network::Route;
 use crate::run::run_before;
 use crate::trace::{Condition, Happening, Listener, Loss};
 use crate::{
-    Fault, Observer, Outcome, Settings, Simulated, SimulatorError, SlowSteps, Tape, Workload,
+    Environment, Fault, Observer, Outcome, Settings, Simulated, SimulatorError, Tape, Workload,
 };
 
 /// Runs a simulation as [`run`](crate::run) does, and draws it into `diagram`: the run is the same, and slower.
@@ -61,16 +61,16 @@ pub fn record<P: Simulated + Words, W: Workload<P>, O: Observer<P>>(
     tape: Tape,
     diagram: SpaceTime,
 ) -> Result<(Outcome, SpaceTime), SimulatorError> {
-    SlowSteps::default().record(settings, configs, workload, observer, tape, diagram)
+    Environment::<P>::new().record(settings, configs, workload, observer, tape, diagram)
 }
 
-impl SlowSteps {
-    /// As [`record`], with this setting. A busy node is drawn like a paused one.
+impl<P: Simulated + Words> Environment<P> {
+    /// As [`record`], in this environment. A busy node is drawn like a paused one.
     ///
     /// # Errors
     ///
     /// Those of [`run`](Self::run).
-    pub fn record<P: Simulated + Words, W: Workload<P>, O: Observer<P>>(
+    pub fn record<W: Workload<P>, O: Observer<P>>(
         self,
         settings: &Settings,
         configs: &[P::Config],

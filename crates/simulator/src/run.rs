@@ -15,8 +15,8 @@ use crate::queue::Queue;
 use crate::trace::{Happening, Listener};
 use crate::world::{Event, EventOf, Mark, World};
 use crate::{
-    Cluster, Observer, Outcome, Settings, Simulated, SimulatorError, SlowSteps, Tape, Workload,
-    WorkloadContext,
+    Cluster, Environment, Observer, Outcome, Settings, Simulated, SimulatorError, SlowSteps, Tape,
+    Workload, WorkloadContext,
 };
 
 /// Runs a simulation.
@@ -61,13 +61,14 @@ pub fn run<P: Simulated, W: Workload<P>, O: Observer<P>>(
 /// [`run`], with a listener who hears every step.
 pub(crate) fn run_before<P: Simulated, W: Workload<P>, O: Observer<P>>(
     listener: Option<Box<dyn Listener<P> + Send + Sync>>,
-    (settings, slow): (&Settings, SlowSteps),
+    (settings, environment): (&Settings, Environment<P>),
     configs: &[P::Config],
     workload: &mut W,
     observer: &mut O,
     tape: Tape,
 ) -> Result<Outcome, SimulatorError> {
     settings.check()?;
+    let slow = environment.slow;
     slow.check()?;
     if configs.len() != settings.nodes as usize {
         return Err(SimulatorError::ConfigCount { nodes: settings.nodes, configs: configs.len() });
@@ -78,7 +79,7 @@ pub(crate) fn run_before<P: Simulated, W: Workload<P>, O: Observer<P>>(
         configs: Configs::new(configs),
         workload,
         observer,
-        world: World::new(settings, slow, tape),
+        world: World::new(settings, environment, tape),
         events: 0,
         is_stepping: false,
         reached_chaos_end: false,
@@ -89,10 +90,10 @@ pub(crate) fn run_before<P: Simulated, W: Workload<P>, O: Observer<P>>(
     run.world.wire.is_traced |= listener.is_some();
     run.world.wire.listener = listener;
     for (index, config) in configs.iter().enumerate() {
-        let process = P::recover(config, Vec::new());
-        let process = process.map_err(|error| SimulatorError::ConfigRefused {
+        let process = run.world.wire.environment.start(config, Vec::new());
+        let process = process.map_err(|reason| SimulatorError::ConfigRefused {
             node: NodeId(index as u32),
-            reason: error.to_string(),
+            reason,
         })?;
         run.world.nodes[index].process = Some(process);
     }
@@ -201,6 +202,7 @@ impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
             Event::EpisodeEnd { fault, node, episode } => self.end_episode(fault, node, episode),
             Event::Crash { node, life, fault } => self.crash_in_sync(node, life, fault),
             Event::Restart { node, life } => self.restart(node, life),
+            Event::Stop { node, life, away_ns } => self.stop(node, life, away_ns),
             Event::Busy { node, life } => self.continue_slow_step(node, life),
             Event::Heal => self.heal(),
         }

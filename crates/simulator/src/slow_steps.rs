@@ -13,11 +13,12 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 use transport::{Keepalives, NodeId, StepMonitor, Time};
 
-use crate::run::{Run, run_before};
+use crate::run::Run;
 use crate::trace::Condition;
 use crate::world::{Event, NEVER, Node};
 use crate::{
-    Delay, Observer, Outcome, Settings, Simulated, SimulatorError, Tape, Workload, WorkloadContext,
+    Delay, Environment, Observer, Outcome, Settings, Simulated, SimulatorError, Tape, Workload,
+    WorkloadContext,
 };
 
 /// The setting of a run in which steps can take long. The default has none, and no keepalives.
@@ -77,7 +78,7 @@ impl SlowSteps {
         observer: &mut O,
         tape: Tape,
     ) -> Result<Outcome, SimulatorError> {
-        run_before(None, (settings, self), configs, workload, observer, tape)
+        Environment::<P>::new().slow_steps(self).run(settings, configs, workload, observer, tape)
     }
 
     pub(crate) fn check(self) -> Result<(), SimulatorError> {

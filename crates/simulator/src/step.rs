@@ -236,7 +236,7 @@ fn carry_out<P: Simulated>(
                 wire.hasher.word(token.0);
                 record.hash(&mut wire.hasher);
                 let written = state.gate.write(token, 0);
-                written.and_then(|()| state.disk.append(token, record, None))
+                written.and_then(|()| state.disk.append(token, wire.stored(node, record), None))
             }
             Effect::Checkpoint { token, record, keep_from } => {
                 wire.mark(Mark::Checkpoint, node, 0);
@@ -244,7 +244,9 @@ fn carry_out<P: Simulated>(
                 wire.hasher.word(keep_from.0);
                 record.hash(&mut wire.hasher);
                 let written = state.gate.write(token, 0);
-                written.and_then(|()| state.disk.append(token, record, Some(keep_from)))
+                written.and_then(|()| {
+                    state.disk.append(token, wire.stored(node, record), Some(keep_from))
+                })
             }
             effect => state.gate.pass(effect).map(drop),
         };

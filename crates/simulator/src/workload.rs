@@ -88,6 +88,12 @@ pub trait Workload<P: Simulated> {
         None
     }
 
+    /// The configuration with which a node is about to restart, for an upgrade. `None`, the default: it keeps its own.
+    fn reconfigure(&mut self, node: NodeId) -> Option<P::Config> {
+        let _ = node;
+        None
+    }
+
     /// A node is back.
     fn on_restart(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, P>) {
         let _ = (node, cx);
@@ -224,6 +230,18 @@ impl<P: Simulated> WorkloadContext<'_, P> {
         let links = links.iter().map(|(from, to)| format!("{from} to {to}"));
         let links: Vec<String> = links.collect();
         wire.note_links(format!("the workload cuts {}", links.join(", ")));
+        true
+    }
+
+    /// Crashes a node, and restarts it after `downtime`, also after the faults have ended. It counts as a crash. `false`: the node is down.
+    pub fn restart(&mut self, node: NodeId, downtime: Duration) -> bool {
+        let Some(state) = self.world.nodes.get(node.0 as usize).filter(|state| state.is_up())
+        else {
+            return false;
+        };
+        let (life, away_ns) = (state.life, (Time::ZERO + downtime).as_nanos());
+        let wire = &mut self.world.wire;
+        wire.queue.push(wire.now_ns, Event::Stop { node: node.0, life, away_ns });
         true
     }
 

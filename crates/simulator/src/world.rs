@@ -12,7 +12,7 @@ use crate::queue::Queue;
 use crate::slow_steps::Pace;
 use crate::trace::{Condition, Happening, Listener, Loss};
 use crate::{
-    Delay, Fault, FaultCounts, Settings, SlowSteps, StreamHasher, Tape, Timeline, Violation,
+    Delay, Environment, Fault, FaultCounts, Settings, StreamHasher, Tape, Timeline, Violation,
 };
 
 /// A process that can be simulated: it recovers, and what it says can be hashed and shown.
@@ -50,6 +50,7 @@ pub(crate) enum Event<M, Q> {
     EpisodeEnd { fault: Fault, node: u32, episode: u64 },
     Crash { node: u32, life: u32, fault: Fault },
     Restart { node: u32, life: u32 },
+    Stop { node: u32, life: u32, away_ns: u64 },
     Busy { node: u32, life: u32 },
     Heal,
 }
@@ -134,6 +135,7 @@ pub(crate) struct Wire<P: Process> {
     pub(crate) tape: Tape,
     pub(crate) hasher: StreamHasher,
     pub(crate) network: Network,
+    pub(crate) environment: Environment<P>,
     pub(crate) sync: Delay,
     pub(crate) slow_sync_ns: u64,
     pub(crate) counts: FaultCounts,
@@ -193,8 +195,14 @@ impl<P: Simulated> Wire<P> {
             return;
         }
         let (receiver, to) = (to, to.0);
+        let (mut message, mut leaves_ns) = (message, Some(self.now_ns));
+        if self.environment.codec.is_some() || self.environment.bandwidth.is_some() {
+            leaves_ns = self.serialize(from, to, &mut message);
+        }
         let (tape, counts) = (&mut self.tape, &mut self.counts);
-        let route = self.network.route(self.now_ns, from as usize, to as usize, tape, counts);
+        let route = leaves_ns.map_or(Route::Lost(Fault::Loss), |leaves_ns| {
+            self.network.route(leaves_ns, from as usize, to as usize, tape, counts)
+        });
         if self.is_traced {
             let (message, route) = (&message, Some(route));
             self.trace(Happening::Sends { from, to: receiver, message, route });
@@ -209,6 +217,35 @@ impl<P: Simulated> Wire<P> {
             }
             Route::Lost(_) => self.mark(Mark::Lost, from, to),
         }
+    }
+
+    /// Passes a message through the codec, and returns when its last byte leaves. `None`: its link is full.
+    #[cold]
+    fn serialize(&mut self, from: u32, to: u32, message: &mut P::Message) -> Option<u64> {
+        match self.environment.codec.as_ref().map(|codec| (codec.message)(message)) {
+            Some(Ok(decoded)) => *message = decoded,
+            Some(Err(error)) => self.violate("codec", format!("a message of n{from}: {error}")),
+            None => {}
+        }
+        match self.environment.bandwidth.as_ref().filter(|_| !self.is_healed && from != to) {
+            Some(bandwidth) => self.network.occupy(
+                self.now_ns,
+                from as usize,
+                to as usize,
+                bandwidth.time_ns(message),
+            ),
+            None => Some(self.now_ns),
+        }
+    }
+
+    /// A record as the disk returns it.
+    #[inline]
+    pub(crate) fn stored(&mut self, node: u32, record: P::Record) -> P::Record {
+        let Some(codec) = &self.environment.codec else { return record };
+        (codec.record)(&record).unwrap_or_else(|error| {
+            self.violate("codec", format!("a record of n{node}: {error}"));
+            record
+        })
     }
 
     /// How long a sync takes that starts now.
@@ -276,7 +313,8 @@ pub(crate) struct World<P: Process> {
 }
 
 impl<P: Simulated> World<P> {
-    pub(crate) fn new(settings: &Settings, slow: SlowSteps, mut tape: Tape) -> Self {
+    pub(crate) fn new(settings: &Settings, environment: Environment<P>, mut tape: Tape) -> Self {
+        let slow = environment.slow;
         let mut counts = FaultCounts::default();
         let plan = &settings.plan;
         let mut nodes = Vec::with_capacity(settings.nodes as usize);
@@ -296,6 +334,7 @@ impl<P: Simulated> World<P> {
             tape,
             hasher: StreamHasher::new(),
             network: Network::new(settings),
+            environment,
             sync: settings.sync,
             slow_sync_ns: plan.slow_sync_ns,
             counts,

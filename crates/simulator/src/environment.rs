@@ -1,0 +1,178 @@
+//! The environment of a run beyond its [`Settings`]: slow steps, the bandwidth of links, and the codec.
+
+use core::fmt;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use transport::{Bincode, Codec, FrameError, Limits, Process};
+
+use crate::run::run_before;
+use crate::{Observer, Outcome, Settings, Simulated, SimulatorError, SlowSteps, Tape, Workload};
+
+/// The largest message or record: the default of the crate `runtime`.
+const BYTES_MAX: usize = 16 << 20;
+
+/// A link that is busy for longer than this drops further messages, as a full send queue does.
+pub(crate) const BACKLOG_MAX_NS: u64 = 2_000_000_000;
+
+/// What a run does besides its [`Settings`]. The default adds nothing.
+///
+/// ```
+/// use simulator::{Environment, Settings, Tape};
+/// # use transport::*;
+/// # struct Idle;
+/// # impl Process for Idle {
+/// #     type Message = (); type Request = (); type Event = (); type Record = ();
+/// #     fn step(&mut self, _: Input<Self>, _: &mut Context<'_, Self>) {}
+/// #     fn deadline(&self) -> Option<Time> { None }
+/// # }
+/// # impl Recover for Idle {
+/// #     type Config = (); type Error = std::convert::Infallible;
+/// #     fn recover(_: &(), _: Vec<Stored<()>>) -> Result<Self, Self::Error> { Ok(Idle) }
+/// # }
+/// // Links of 1 Mbit/s, and everything that is sent or stored passes through bincode.
+/// let environment = Environment::<Idle>::new().bandwidth(125_000).codec();
+/// assert!(environment.run(&Settings::new(3), &[(); 3], &mut (), &mut (), Tape::seeded(1))?.holds());
+/// # Ok::<(), simulator::SimulatorError>(())
+/// ```
+pub struct Environment<P: Process> {
+    pub(crate) slow: SlowSteps,
+    pub(crate) bandwidth: Option<Bandwidth<P::Message>>,
+    pub(crate) codec: Option<RoundTrips<P>>,
+}
+
+pub(crate) struct Bandwidth<M> {
+    bytes_per_s: u64,
+    len: fn(&M) -> usize,
+}
+
+/// Functions that encode a value and decode it again.
+pub(crate) struct RoundTrips<P: Process> {
+    pub(crate) message: fn(&P::Message) -> Result<P::Message, FrameError>,
+    pub(crate) record: fn(&P::Record) -> Result<P::Record, FrameError>,
+    /// Tells a process the limits of the codec, as the runtime does.
+    pub(crate) fit: fn(&mut P) -> Result<(), String>,
+}
+
+impl<P: Process> Environment<P> {
+    /// An environment that adds nothing.
+    #[must_use]
+    pub fn new() -> Self {
+        Self { slow: SlowSteps::default(), bandwidth: None, codec: None }
+    }
+
+    /// Lets steps take long.
+    #[must_use]
+    pub const fn slow_steps(mut self, slow: SlowSteps) -> Self {
+        self.slow = slow;
+        self
+    }
+
+    /// Limits each directed link to so many bytes of encoded messages a second, at least one, while faults happen. A message waits for those
+    /// before it, and is dropped if they take more than two seconds.
+    #[must_use]
+    pub fn bandwidth(mut self, bytes_per_s: u64) -> Self
+    where
+        P::Message: Serialize,
+    {
+        self.bandwidth = Some(Bandwidth { bytes_per_s: bytes_per_s.max(1), len: encoded_len });
+        self
+    }
+
+    /// Encodes and decodes each message and record with [`Bincode`], the codec of the crate `runtime`, and continues with the decoded
+    /// value. A value that does not decode, or has more than 16 MiB, violates the rule `codec`. As in the runtime, each process learns
+    /// these limits through [`Process::fit`] and [`Process::fit_messages`].
+    #[must_use]
+    pub fn codec(mut self) -> Self
+    where
+        P::Message: DeserializeOwned + Serialize,
+        P::Record: DeserializeOwned + Serialize,
+    {
+        let fit = |process: &mut P| {
+            process.fit(limits()).map_err(|error| error.to_string())?;
+            process.fit_messages(limits());
+            Ok(())
+        };
+        self.codec = Some(RoundTrips { message: round_trip, record: round_trip, fit });
+        self
+    }
+
+    /// Recovers a process from its records.
+    pub(crate) fn start(
+        &self,
+        config: &P::Config,
+        records: Vec<transport::Stored<P::Record>>,
+    ) -> Result<P, String>
+    where
+        P: Simulated,
+    {
+        let mut process = P::recover(config, records).map_err(|error| error.to_string())?;
+        self.codec.as_ref().map_or(Ok(()), |codec| (codec.fit)(&mut process))?;
+        Ok(process)
+    }
+
+    /// As [`run`](crate::run), in this environment.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`SlowSteps::run`].
+    pub fn run<W: Workload<P>, O: Observer<P>>(
+        self,
+        settings: &Settings,
+        configs: &[P::Config],
+        workload: &mut W,
+        observer: &mut O,
+        tape: Tape,
+    ) -> Result<Outcome, SimulatorError>
+    where
+        P: Simulated,
+    {
+        run_before(None, (settings, self), configs, workload, observer, tape)
+    }
+}
+
+impl<M> Bandwidth<M> {
+    /// How long a message occupies its link.
+    pub(crate) fn time_ns(&self, message: &M) -> u64 {
+        ((self.len)(message) as u64).saturating_mul(1_000_000_000) / self.bytes_per_s
+    }
+}
+
+fn limits<T: DeserializeOwned + Serialize>() -> Limits<T> {
+    Limits::new(BYTES_MAX).measured_by(encoded_len).verified_by(Bincode::verify)
+}
+
+fn encoded_len<T: Serialize>(value: &T) -> usize {
+    let mut bytes = Vec::new();
+    Bincode.encode(value, &mut bytes, BYTES_MAX).map_or(usize::MAX, |()| bytes.len())
+}
+
+fn round_trip<T: DeserializeOwned + Serialize>(value: &T) -> Result<T, FrameError> {
+    let mut bytes = Vec::new();
+    Bincode.encode(value, &mut bytes, BYTES_MAX)?;
+    Bincode.decode(&bytes)
+}
+
+impl<P: Process> Default for Environment<P> {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl<P: Process> Clone for Environment<P> {
+    fn clone(&self) -> Self {
+        let bandwidth = self.bandwidth.as_ref().map(|it| Bandwidth { ..*it });
+        let codec = self.codec.as_ref().map(|it| RoundTrips { ..*it });
+        Self { slow: self.slow, bandwidth, codec }
+    }
+}
+
+impl<P: Process> fmt::Debug for Environment<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Environment")
+            .field("slow_steps", &self.slow)
+            .field("bytes_per_s", &self.bandwidth.as_ref().map(|it| it.bytes_per_s))
+            .field("codec", &self.codec.is_some())
+            .finish()
+    }
+}
