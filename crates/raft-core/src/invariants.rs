@@ -320,6 +320,8 @@ pub struct Ledger<T> {
     members: BTreeMap<Index, Members>,
     /// The newest snapshots, by their last entry.
     snapshots: BTreeMap<Index, Snapshot<T>>,
+    /// Whether snapshots of one state may have different commands.
+    has_any_layout: bool,
     seen: BTreeMap<NodeId, Seen>,
 }
 
@@ -346,8 +348,16 @@ impl<T: Command + PartialEq> Ledger<T> {
             in_force: None,
             members: BTreeMap::new(),
             snapshots: BTreeMap::new(),
+            has_any_layout: false,
             seen: BTreeMap::new(),
         }
+    }
+
+    /// Compares only the positions and members of snapshots, for a machine whose nodes write the same state with different commands.
+    #[must_use]
+    pub const fn any_snapshot_layout(mut self) -> Self {
+        self.has_any_layout = true;
+        self
     }
 
     /// Every entry that was ever committed.
@@ -493,14 +503,15 @@ impl<T: Command + PartialEq> Ledger<T> {
         let known = known.or_insert_with(|| snapshot.clone());
         let is_same = known.position() == snapshot.position()
             && known.members() == snapshot.members()
-            && known.commands().last() == snapshot.commands().last()
-            && first_difference(
-                known.commands(),
-                snapshot.commands(),
-                Index(1),
-                known.commands().last().index,
-            )
-            .is_none();
+            && (self.has_any_layout
+                || known.commands().last() == snapshot.commands().last()
+                    && first_difference(
+                        known.commands(),
+                        snapshot.commands(),
+                        Index(1),
+                        known.commands().last().index,
+                    )
+                    .is_none());
         if !is_same {
             let node = node.config().id();
             return Err(Broken::SnapshotsDiffer { node, index });

@@ -297,6 +297,12 @@ impl<T> Raft<T> {
         self.members.changes(from, to)
     }
 
+    /// Whether it holds the first parts of another node's snapshot.
+    #[must_use]
+    pub const fn is_receiving_snapshot(&self) -> bool {
+        self.snapshots.incoming.is_some()
+    }
+
     /// The newest snapshot that is complete.
     #[must_use]
     pub fn snapshot(&self) -> Option<&Snapshot<T>> {

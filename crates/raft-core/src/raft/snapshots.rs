@@ -39,7 +39,7 @@ pub(super) struct Snapshots<T> {
     /// slower than the snapshots are made would never get a whole one.
     sending: Option<Arc<Snapshot<T>>>,
     taking: Option<Draft<T>>,
-    incoming: Option<(Source, Draft<T>)>,
+    pub(super) incoming: Option<(Source, Draft<T>)>,
     /// The checkpoint of the newest, until it is durable. Then the log is cut.
     closing: Option<Token>,
 }
@@ -73,7 +73,7 @@ pub(super) enum Received {
 
 /// A snapshot that is not complete.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-struct Draft<T> {
+pub(super) struct Draft<T> {
     snapshot: Snapshot<T>,
     /// The record of the first part.
     first: Option<Token>,
