@@ -356,8 +356,9 @@ fn tag(key: &[u8]) -> u64 {
 }
 
 impl PartialEq for Bucket {
+    #[inline]
     fn eq(&self, other: &Self) -> bool {
-        self.iter().eq(other.iter())
+        self.is_empty() && other.is_empty() || self.iter().eq(other.iter())
     }
 }
 

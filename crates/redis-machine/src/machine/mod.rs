@@ -67,6 +67,7 @@ pub use news::News;
 pub(crate) use receipts::{RECEIPTS_MAX, VALID_MS};
 pub(crate) use script::Registry;
 pub(crate) use settings::{SETTINGS, Settings};
+pub(crate) use snapshot::Layout;
 pub use snapshot::Snapshot;
 use table::Run;
 pub use table::{Access, CommandSpec, commands, find_command};

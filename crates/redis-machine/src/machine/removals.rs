@@ -6,9 +6,12 @@
 use super::keyspace::BUCKETS;
 use crate::calls::{read_number, write_number};
 
-/// For each bucket the greatest revision that left it. Empty: none did.
+/// The buckets of one page.
+const PAGE: usize = 64;
+
+/// For each bucket the greatest revision that left it, in pages that exist once a key has left one of their buckets.
 #[derive(Clone, Debug, Default, Eq)]
-pub(super) struct Removals(Vec<u64>);
+pub(super) struct Removals(Vec<Option<Box<[u64; PAGE]>>>);
 
 impl PartialEq for Removals {
     fn eq(&self, other: &Self) -> bool {
@@ -19,28 +22,31 @@ impl PartialEq for Removals {
 impl Removals {
     /// The greatest revision that left a bucket, or zero.
     pub(super) fn latest(&self, bucket: usize) -> u64 {
-        self.0.get(bucket).copied().unwrap_or_default()
+        self.0.get(bucket / PAGE).and_then(Option::as_ref).map_or(0, |page| page[bucket % PAGE])
     }
 
     pub(super) fn note(&mut self, bucket: usize, revision: u64) {
         if revision > self.latest(bucket) {
-            self.0.resize(BUCKETS, 0);
-            self.0[bucket] = revision;
+            self.0.resize(BUCKETS / PAGE, None);
+            self.0[bucket / PAGE].get_or_insert_with(|| Box::new([0; PAGE]))[bucket % PAGE] =
+                revision;
         }
     }
 
     /// Forgets what left a bucket since it had this latest revision.
     pub(super) fn rewind(&mut self, bucket: usize, revision: u64) {
-        if let Some(latest) = self.0.get_mut(bucket) {
-            *latest = revision.min(*latest);
+        if let Some(Some(page)) = self.0.get_mut(bucket / PAGE) {
+            page[bucket % PAGE] = revision.min(page[bucket % PAGE]);
         }
     }
 
     /// For each bucket with a revision: the distance from the one before, and the revision.
     pub(super) fn bytes(&self) -> Vec<u8> {
         let (mut bytes, mut next) = (Vec::new(), 0);
-        for (bucket, &revision) in self.0.iter().enumerate().filter(|(_, revision)| **revision > 0)
-        {
+        let pages =
+            self.0.iter().enumerate().filter_map(|(at, page)| Some((at * PAGE, page.as_ref()?)));
+        let revisions = pages.flat_map(|(first, page)| (first..).zip(page.iter()));
+        for (bucket, &revision) in revisions.filter(|(_, revision)| **revision > 0) {
             write_number(bucket - next, &mut bytes);
             // Two parts, because a number has 35 bits at most.
             write_number(revision as u32 as usize, &mut bytes);

@@ -52,6 +52,7 @@ pub struct Snapshot {
     buckets: Vec<Bucket>,
     /// The first bucket that is not written, or not whole.
     next: usize,
+    layout: Layout,
     place: Place,
     now_ms: u64,
     index: Index,
@@ -75,12 +76,22 @@ pub struct Snapshot {
 /// Where a bucket goes on: the first key that is not written whole, and how many elements of its value are written.
 type Place = (Box<[u8]>, usize);
 
-/// A command ends with the text or the element that fills so many bytes.
-const COMMAND_BYTES: usize = 1 << 16;
+/// How a snapshot is cut into commands. Any layout loads into the same state.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) struct Layout {
+    /// A command ends with the text or the element that fills so many bytes.
+    pub(crate) command_bytes: usize,
+    /// A command of more than nine quarters of this is cut into pieces. A key, a field and a value can each have 8 MiB, and Raft accepts
+    /// less than 16 MiB.
+    pub(crate) piece_bytes: usize,
+    /// The bucket that is written first.
+    pub(crate) first_bucket: usize,
+}
 
-/// A longer command is cut. A key, a field and a value can each have 8 MiB, and Raft accepts less than 16 MiB.
-const WHOLE_BYTES_MAX: usize = 9 << 20;
-const PIECE_BYTES: usize = 4 << 20;
+impl Layout {
+    pub(crate) const STANDARD: Self =
+        Self { command_bytes: 1 << 16, piece_bytes: 4 << 20, first_bucket: 0 };
+}
 
 impl Machine {
     /// The present state.
@@ -89,6 +100,7 @@ impl Machine {
         Snapshot {
             buckets: self.keys.buckets(),
             next: 0,
+            layout: Layout::STANDARD,
             place: Place::default(),
             now_ms: self.keys.now_ms(),
             index: self.applied,
@@ -186,6 +198,12 @@ impl Machine {
 }
 
 impl Snapshot {
+    /// Sets the layout, before the first command is taken.
+    pub(crate) fn with_layout(mut self, layout: Layout) -> Self {
+        self.buckets.rotate_left(layout.first_bucket % BUCKETS);
+        Self { layout, ..self }
+    }
+
     /// The last entry that the state contains.
     #[must_use]
     pub const fn index(&self) -> Index {
@@ -228,20 +246,24 @@ impl Snapshot {
     /// The next command with keys. Its cost does not depend on the number of keys, nor on the sizes of values.
     fn fill(&mut self) -> Option<Calls> {
         let mut builder = CallsBuilder::default();
-        while builder.bytes_len() < COMMAND_BYTES
+        while builder.bytes_len() < self.layout.command_bytes
             && let Some((used, text)) = self.scripts.pop()
         {
             builder.push([&b"SCRIPT"[..], used.to_string().as_bytes(), &text]);
         }
-        while builder.bytes_len() < COMMAND_BYTES
+        while builder.bytes_len() < self.layout.command_bytes
             && let Some(words) = self.libraries.pop()
         {
             let words = words.iter().map(|word| &**word);
             builder.push([&b"LIBRARY"[..]].into_iter().chain(words).collect::<Vec<_>>());
         }
-        while builder.bytes_len() < COMMAND_BYTES && self.next < BUCKETS {
+        while builder.bytes_len() < self.layout.command_bytes && self.next < BUCKETS {
+            self.next +=
+                self.buckets[self.next..BUCKETS - 1].iter().take_while(|it| it.is_empty()).count();
             let place = std::mem::take(&mut self.place);
-            if let Some(place) = write(&self.buckets[self.next], place, &mut builder) {
+            if let Some(place) =
+                write(&self.buckets[self.next], place, self.layout.command_bytes, &mut builder)
+            {
                 self.place = place;
             } else {
                 // The copies of entries changed since then can go.
@@ -260,10 +282,10 @@ impl Iterator for Snapshot {
     fn next(&mut self) -> Option<Command> {
         if self.pieces.is_empty() {
             let whole = self.next_whole()?;
-            if !self.can_cut || whole.calls.bytes_len() <= WHOLE_BYTES_MAX {
+            if !self.can_cut || whole.calls.bytes_len() <= self.layout.piece_bytes / 4 * 9 {
                 return Some(whole);
             }
-            for bytes in whole.calls.bytes().chunks(PIECE_BYTES).rev() {
+            for bytes in whole.calls.bytes().chunks(self.layout.piece_bytes).rev() {
                 let is_last = if self.pieces.is_empty() { b"1" } else { b"0" };
                 let mut builder = CallsBuilder::default();
                 builder.push([&b"PIECE"[..], is_last, bytes]);
@@ -275,9 +297,14 @@ impl Iterator for Snapshot {
 }
 
 /// Writes the entries of a bucket from a place on, and returns the place where the command was full.
-fn write(bucket: &Bucket, (first, mut done): Place, builder: &mut CallsBuilder) -> Option<Place> {
+fn write(
+    bucket: &Bucket,
+    (first, mut done): Place,
+    command_bytes: usize,
+    builder: &mut CallsBuilder,
+) -> Option<Place> {
     for entry in bucket.range(&first) {
-        if builder.bytes_len() >= COMMAND_BYTES {
+        if builder.bytes_len() >= command_bytes {
             return Some((entry.key().into(), 0));
         }
         let Value::Elements(elements) = &entry.value else {
@@ -285,7 +312,7 @@ fn write(bucket: &Bucket, (first, mut done): Place, builder: &mut CallsBuilder) 
             continue;
         };
         let mut part = Vec::new();
-        let room = COMMAND_BYTES - builder.bytes_len();
+        let room = command_bytes - builder.bytes_len();
         done = elements.part(done, room, &mut part);
         let part: Vec<&[u8]> = part.iter().map(Cow::as_ref).collect();
         push(builder, entry, elements.form(), &part);

@@ -44,12 +44,6 @@ const WAITS_MAX: usize = 1 << 20;
 /// The time between two scans, while entries are applied or an element lies unused.
 const SCAN_INTERVAL: Duration = Duration::from_millis(250);
 
-/// A node that is later than this has had a long step, which the other nodes may have next.
-const LONG_STEP: Duration = Duration::from_millis(250);
-
-/// The most by which long steps extend a turn.
-const EXTENSION_MAX: Duration = Duration::from_secs(60);
-
 #[derive(Debug, Default)]
 pub(super) struct Blocked {
     /// A random number that tells these clients from those of other nodes, and from those before a restart.
@@ -64,6 +58,8 @@ pub(super) struct Blocked {
     scanned: Index,
     /// By how much turns are longer, and until when.
     extension: (Duration, Time),
+    /// The time that the cluster has spent in long steps.
+    stalled: Duration,
     /// Requests for the replica.
     outbox: VecDeque<Request>,
     /// How many of them have no response yet.
@@ -233,7 +229,12 @@ impl Blocked {
     fn deliver(&mut self, number: u64, replies: Bytes, is_first: bool, now: Time) {
         if !replies.starts_with(b"-") {
             let wait = &self.waits[&number];
-            let popped = Popped { number, command: wait.command.clone(), reply: replies.clone() };
+            let popped = Popped {
+                number,
+                command: wait.command.clone(),
+                reply: replies.clone(),
+                has_receipt: true,
+            };
             self.returns.keep(wait.id, popped, now);
         } else if !is_first {
             // The leader may have rejected it without an entry.
@@ -266,13 +267,12 @@ impl Blocked {
         }
     }
 
-    /// Takes note of a step that begins later than the node wanted to wake.
-    fn on_delay(&mut self, due: Time, now: Time) {
-        let delay = Duration::from_nanos(now.as_nanos().saturating_sub(due.as_nanos()));
-        if delay > LONG_STEP {
-            // Followers apply an entry after the leader, and take as long.
-            let extension = (3 * (delay + SCAN_INTERVAL)).min(EXTENSION_MAX);
-            self.extension = (extension.max(self.extension(now)), now + extension);
+    /// Extends turns by twice the recent long steps, because followers apply an entry after the leader.
+    fn on_stall(&mut self, stalled: Duration, step_limit: Duration, now: Time) {
+        let growth = stalled.saturating_sub(std::mem::replace(&mut self.stalled, stalled));
+        if !growth.is_zero() {
+            let extension = (self.extension(now) + 2 * growth).min(2 * step_limit);
+            self.extension = (extension, now + extension + Duration::from_millis(TURN_MS));
         }
     }
 
@@ -292,7 +292,7 @@ impl Blocked {
             self.timeouts.pop_first();
             self.give_up(number, now);
         }
-        while let Some((number, calls)) = self.returns.next(self.node, machine, now) {
+        while let Some((number, calls)) = self.returns.next(self.node, now) {
             self.submit(number, calls);
         }
         if self.waits.is_empty() {

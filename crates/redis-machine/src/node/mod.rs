@@ -3,14 +3,14 @@
 //! Any node takes any request, and forwards it to the leader.
 
 mod blocked;
+mod config;
 mod eviction;
 mod long;
 mod orders;
 mod service;
 mod statistics;
 mod subscribers;
-
-use std::time::Duration;
+mod words;
 
 use raft_core::{Index, Members, Raft, RecoverError};
 use replica::Routed;
@@ -21,6 +21,8 @@ use transport::{
 
 use crate::member::AddressBook;
 use crate::{Calls, Command, Machine, Member, News};
+pub(crate) use config::Memory;
+pub use config::NodeConfig;
 pub use eviction::Eviction;
 #[cfg(feature = "server")]
 pub(crate) use long::LongReply;
@@ -172,77 +174,6 @@ pub type Forward = replica::Forward<Ask>;
 
 /// The answer to a forwarded request.
 pub type Answer = replica::Answer<Bytes>;
-
-/// The configuration of a node.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct NodeConfig(replica::Config<()>, Memory);
-
-/// How much memory the keys may need, and which of them leave then.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Memory {
-    /// Zero: any.
-    pub(crate) bytes_max: usize,
-    pub(crate) eviction: Eviction,
-}
-
-impl NodeConfig {
-    /// A configuration with its defaults: a request waits 4 s at most, and a node holds 65,536. A snapshot is due after 65,536
-    /// entries, or 16 MiB of them.
-    #[must_use]
-    pub const fn new(raft: raft_core::Config) -> Self {
-        Self(replica::Config::new(raft, ()), Memory { bytes_max: 0, eviction: Eviction::None })
-    }
-
-    /// This node.
-    #[must_use]
-    pub const fn id(&self) -> NodeId {
-        self.0.raft().id()
-    }
-
-    /// How long a request may wait before it is refused, or its fate reported as unknown.
-    #[must_use]
-    pub fn patience(self, patience: Duration) -> Self {
-        Self(self.0.patience(patience), self.1)
-    }
-
-    /// After how many entries of the log, or bytes of them, a snapshot is due that replaces them.
-    #[must_use]
-    pub fn snapshots(self, entries: u64, bytes: usize) -> Self {
-        Self(self.0.snapshots(entries, bytes), self.1)
-    }
-
-    /// How many requests a node holds at most.
-    #[must_use]
-    pub fn requests_max(self, requests_max: usize) -> Self {
-        Self(self.0.requests_max(requests_max), self.1)
-    }
-
-    #[cfg(feature = "server")]
-    pub(crate) const fn memory(&self) -> Memory {
-        self.1
-    }
-
-    /// How much memory the keys may need: see [`Machine::weight_bytes`]. Beyond it, commands that could need more
-    /// are rejected. It applies while this node leads, until `CONFIG SET maxmemory` gives the cluster a limit. Zero, the default: any.
-    #[must_use]
-    pub fn memory_max(self, bytes: usize) -> Self {
-        Self(self.0, Memory { bytes_max: bytes, ..self.1 })
-    }
-
-    /// Which keys leave when memory is full, so that commands go on. By default, none does. `CONFIG SET maxmemory-policy` overrides it.
-    ///
-    /// ```
-    /// use redis_machine::{Eviction, NodeConfig};
-    /// use transport::NodeId;
-    /// let raft = raft_core::Config::new(NodeId(1), [NodeId(1)])?;
-    /// let cache = NodeConfig::new(raft).memory_max(1 << 30).eviction(Eviction::AllLru);
-    /// # Ok::<(), Box<dyn std::error::Error>>(())
-    /// ```
-    #[must_use]
-    pub fn eviction(self, eviction: Eviction) -> Self {
-        Self(self.0, Memory { eviction, ..self.1 })
-    }
-}
 
 /// One node. The crate's page has an example.
 #[derive(Debug)]
@@ -500,7 +431,7 @@ impl Recover for Node {
         config: &NodeConfig,
         records: Vec<Stored<Self::Record>>,
     ) -> Result<Self, RecoverError> {
-        let config = config.0.clone().machine(Service::new(config.1, config.id().0));
+        let config = config.0.clone().machine(Service::new(config.1, config.2, config.id().0));
         let routed = Routed::recover(&config.wait_for_initial_members(), records)?;
         let raft = routed.raft();
         let mut heard = AddressBook::default();

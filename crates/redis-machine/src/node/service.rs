@@ -8,6 +8,7 @@ use replica::{Plan, Rule};
 use serde::{Deserialize, Serialize};
 use transport::{Bytes, NodeId, Time};
 
+use super::config::Options;
 use super::eviction::Uses;
 use super::long::LongReplies;
 use super::{Eviction, Memory, orders};
@@ -80,6 +81,7 @@ pub(super) struct Service {
     pub(super) heard: RefCell<Heard>,
     /// This node, in the names of long replies.
     node: u32,
+    options: Options,
     pub(super) long: RefCell<LongReplies>,
 }
 
@@ -101,8 +103,9 @@ const EVICTION_MAX: Duration = Duration::from_secs(1);
 const KEY_BYTES: usize = 256;
 
 impl Service {
-    pub(super) fn new(memory: Memory, node: u32) -> Self {
-        Self { memory: Cell::new(memory), node, ..Self::default() }
+    pub(super) fn new(memory: Memory, options: Options, node: u32) -> Self {
+        let listening = Cell::new((options.reports_messages, false));
+        Self { memory: Cell::new(memory), node, options, listening, ..Self::default() }
     }
 
     /// The memory limit while this node leads.
@@ -246,7 +249,7 @@ impl replica::Machine for Service {
         if ask.calls.first_name() == Some(b"PART") {
             return Plan::Answer(self.long.borrow_mut().part(&ask.calls));
         }
-        if ask.calls.first_name() == Some(SETTINGS) && self.rules() < METERED {
+        if matches!(ask.calls.first_name(), Some(SETTINGS | b"RETURN")) && self.rules() < METERED {
             return Plan::Answer("-ERR not a command of the log\r\n".into());
         }
         let Some(first) = self.make_room(&ask.calls, now) else {
@@ -340,7 +343,7 @@ impl replica::Machine for Service {
 
     fn part(&mut self, is_first: bool) -> Option<(Vec<Command>, bool)> {
         if is_first {
-            self.snapshot = Some(self.machine.snapshot());
+            self.snapshot = Some(self.machine.snapshot().with_layout(self.options.layout));
         }
         let next = self.snapshot.as_mut().and_then(Iterator::next);
         next.iter().for_each(|command| self.machine.adopt(command));
@@ -370,6 +373,10 @@ impl replica::Machine for Service {
 
     fn applied(&self) -> Option<Index> {
         Some(self.machine.applied())
+    }
+
+    fn known_rules(&self) -> u32 {
+        self.options.version_max
     }
 
     fn rules(&self) -> u32 {

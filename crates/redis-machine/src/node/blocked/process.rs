@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use transport::{Bytes, Context, Effect, Effects, Ends, Input, Process, RequestId, Time};
+use transport::{Bytes, Context, Effect, Effects, Ends, Input, RequestId, Time};
 
 use super::{OWN_IDS, State};
 use crate::{Calls, CallsBuilder, Event, Node, Refusal, Request};
@@ -76,9 +76,7 @@ impl Node {
         cx: &mut Context<'_, Self>,
     ) {
         let now = cx.now();
-        if let Some(due) = self.deadline().filter(|due| *due > Time::ZERO) {
-            self.blocked.on_delay(due, now);
-        }
+        self.blocked.on_stall(self.routed.stalled(cx), cx.step_limit(), now);
         if !matches!(&input, Input::Request(request) if self.takes_blocking(request, cx)) {
             self.step_replica(input, cx);
         }

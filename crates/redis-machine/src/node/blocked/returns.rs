@@ -5,14 +5,17 @@ use std::time::Duration;
 
 use transport::{Bytes, RequestId, Time};
 
-use crate::machine::{METERED, RECEIPTS_MAX, VALID_MS};
+use crate::machine::{RECEIPTS_MAX, VALID_MS};
 use crate::reply::first_len;
-use crate::{Calls, CallsBuilder, Event, Machine, find_command};
+use crate::{Calls, CallsBuilder, Event, find_command};
 
 const VALID: Duration = Duration::from_millis(VALID_MS);
 
 /// The most bytes of recent replies, besides the last one.
 const RECENT_BYTES_MAX: usize = 16 << 20;
+
+/// The reply to `RETURN` before cluster version 5.
+const NOT_IN_VERSION: &[u8] = b"-ERR not a command of the log\r\n";
 
 /// The time before a return is repeated.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -23,6 +26,8 @@ pub(super) struct Popped {
     pub(super) number: u64,
     pub(super) command: Calls,
     pub(super) reply: Bytes,
+    /// `false` once the leader has said that the cluster version has no receipts. This node may be too far behind to know.
+    pub(super) has_receipt: bool,
 }
 
 #[derive(Debug, Default)]
@@ -69,12 +74,7 @@ impl Returns {
     }
 
     /// The next return to submit, with the number of its wait.
-    pub(super) fn next(
-        &mut self,
-        node: Option<u64>,
-        machine: &Machine,
-        now: Time,
-    ) -> Option<(u64, Calls)> {
+    pub(super) fn next(&mut self, node: Option<u64>, now: Time) -> Option<(u64, Calls)> {
         while self.recent.front().is_some_and(|recent| recent.1 + VALID <= now) {
             self.take_recent(0);
         }
@@ -84,8 +84,7 @@ impl Returns {
         let (node, client) = (node?.to_string(), number.to_string());
         let texts = texts(&popped.reply);
         let (key, elements) = texts.split_first()?;
-        let has_receipts = machine.rules().0 >= METERED;
-        let mut call = match has_receipts {
+        let mut call = match popped.has_receipt {
             true => vec![&b"RETURN"[..], node.as_bytes(), client.as_bytes(), name, key],
             false if name == b"ZADD" => vec![name, key, b"NX"],
             false => vec![name, key],
@@ -95,18 +94,21 @@ impl Returns {
         let mut builder = CallsBuilder::default();
         builder.push(call);
         // Only a return with a receipt can be repeated without harm.
-        if has_receipts {
+        if popped.has_receipt {
             self.in_flight.insert(number, (until, popped));
         }
         Some((number, builder.finish(2)))
     }
 
     pub(super) fn on_response(&mut self, number: u64, response: &Event, now: Time) {
-        if let Some((until, popped)) = self.in_flight.remove(&number)
-            && !matches!(response, Event::Done { .. })
-            && now < until
-        {
-            self.due.push_back((now + PAUSE, until, popped));
+        let Some((until, popped)) = self.in_flight.remove(&number) else { return };
+        match response {
+            Event::Done { replies, .. } if **replies == *NOT_IN_VERSION => {
+                self.due.push_front((now, until, Popped { has_receipt: false, ..popped }));
+            }
+            Event::Done { .. } => {}
+            _ if now < until => self.due.push_back((now + PAUSE, until, popped)),
+            _ => {}
         }
     }
 

@@ -1,0 +1,130 @@
+//! The configuration of a node.
+
+use std::time::Duration;
+
+use transport::NodeId;
+
+use super::Eviction;
+use crate::machine::{Layout, NEWEST};
+
+/// The configuration of a node.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct NodeConfig(pub(super) replica::Config<()>, pub(super) Memory, pub(super) Options);
+
+/// The options that programs without the server, and simulations, need.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) struct Options {
+    pub(super) reports_messages: bool,
+    pub(super) version_max: u32,
+    pub(super) layout: Layout,
+}
+
+impl Options {
+    const DEFAULT: Self =
+        Self { reports_messages: false, version_max: NEWEST, layout: Layout::STANDARD };
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self::DEFAULT
+    }
+}
+
+/// How much memory the keys may need, and which of them leave then.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(crate) struct Memory {
+    /// Zero: any.
+    pub(crate) bytes_max: usize,
+    pub(crate) eviction: Eviction,
+}
+
+impl NodeConfig {
+    /// A configuration with its defaults: a request waits 4 s at most, and a node holds 65,536. A snapshot is due after 65,536
+    /// entries, or 16 MiB of them.
+    #[must_use]
+    pub const fn new(raft: raft_core::Config) -> Self {
+        Self(
+            replica::Config::new(raft, ()),
+            Memory { bytes_max: 0, eviction: Eviction::None },
+            Options::DEFAULT,
+        )
+    }
+
+    /// This node.
+    #[must_use]
+    pub const fn id(&self) -> NodeId {
+        self.0.raft().id()
+    }
+
+    /// How long a request may wait before it is refused, or its fate reported as unknown.
+    #[must_use]
+    pub fn patience(self, patience: Duration) -> Self {
+        Self(self.0.patience(patience), self.1, self.2)
+    }
+
+    /// After how many entries of the log, or bytes of them, a snapshot is due that replaces them.
+    #[must_use]
+    pub fn snapshots(self, entries: u64, bytes: usize) -> Self {
+        Self(self.0.snapshots(entries, bytes), self.1, self.2)
+    }
+
+    /// How many requests a node holds at most.
+    #[must_use]
+    pub fn requests_max(self, requests_max: usize) -> Self {
+        Self(self.0.requests_max(requests_max), self.1, self.2)
+    }
+
+    #[cfg(feature = "server")]
+    pub(crate) const fn memory(&self) -> Memory {
+        self.1
+    }
+
+    /// How much memory the keys may need: see [`Machine::weight_bytes`](crate::Machine::weight_bytes). Beyond it, commands that could need
+    /// more are rejected. It applies while this node leads, until `CONFIG SET maxmemory` gives the cluster a limit. Zero, the default: any.
+    #[must_use]
+    pub fn memory_max(self, bytes: usize) -> Self {
+        Self(self.0, Memory { bytes_max: bytes, ..self.1 }, self.2)
+    }
+
+    /// Which keys leave when memory is full, so that commands go on. By default, none does. `CONFIG SET maxmemory-policy` overrides it.
+    ///
+    /// ```
+    /// use redis_machine::{Eviction, NodeConfig};
+    /// use transport::NodeId;
+    /// let raft = raft_core::Config::new(NodeId(1), [NodeId(1)])?;
+    /// let cache = NodeConfig::new(raft).memory_max(1 << 30).eviction(Eviction::AllLru);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    #[must_use]
+    pub fn eviction(self, eviction: Eviction) -> Self {
+        Self(self.0, Memory { eviction, ..self.1 }, self.2)
+    }
+
+    /// Lets the node report every published message as [`Event::News`](crate::Event::News). The server does so while it has subscribers.
+    #[must_use]
+    pub const fn report_messages(mut self) -> Self {
+        self.2.reports_messages = true;
+        self
+    }
+
+    /// For tests of upgrades: the node tells the others that it knows no later cluster version, as an earlier release does.
+    #[must_use]
+    pub fn cluster_version_max(mut self, version: u32) -> Self {
+        self.2.version_max = version.min(NEWEST);
+        self
+    }
+
+    /// For tests of snapshots: their commands end after `command_bytes` instead of 64 KiB, long ones are cut into pieces of `piece_bytes`
+    /// instead of 4 MiB, and `order` selects the key that comes first.
+    #[must_use]
+    pub fn snapshot_layout(
+        mut self,
+        command_bytes: usize,
+        piece_bytes: usize,
+        order: usize,
+    ) -> Self {
+        let (command_bytes, piece_bytes) = (command_bytes.max(1), piece_bytes.max(1));
+        self.2.layout = Layout { command_bytes, piece_bytes, first_bucket: order };
+        self
+    }
+}
