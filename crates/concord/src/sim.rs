@@ -61,7 +61,7 @@ use crate::share::Share;
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
 Examples:
-  concord sim                   the core protocols, 5 nodes, all faults
+  concord sim                   six protocols, 5 nodes, all faults
   concord sim --seeds 10000     the same, longer: rare faults need more seeds
   concord sim --protocol all    also CRDT counters and causal sessions
   concord sim --list            the protocols, their promises and checks
@@ -82,8 +82,9 @@ torn, slow-disk, disk-failure, pause, clock-offset, clock-drift, clock-jump,
 and lost-disk for paxos and strong, whose nodes return without their disks.
 With `all`, each seed draws a random part of them (swarm testing). A list turns
 on exactly those, in every seed. The result is unknown when a fault was on and
-never happened (with `all`, from 40 seeds on). Faults that a protocol assumes
-not to happen are left out and named.
+never happened (with `all`, from 40 seeds on), or when 1000 seeds of redis with
+all faults miss one of its rare situations. Faults that a protocol assumes not
+to happen are left out and named.
 
 Operations: ok were answered, failed were certainly not executed, unknown may
 have been executed. None of the three is a fault.
@@ -94,8 +95,8 @@ results.
 Exit codes: 0 everything held, 1 something was violated, 2 bad usage,
 3 something is unknown.")]
 pub(crate) struct Sim {
-    /// The protocol to run. `core` is all but counter and causal.
-    #[arg(long, value_name = "NAME", default_value = "core", value_parser = protocols_named())]
+    /// The protocol to run. `default` is all but counter and causal.
+    #[arg(long, value_name = "NAME", default_value = "default", value_parser = protocols_named())]
     protocol: Protocols,
     /// Nodes of the cluster.
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=64))]
@@ -107,9 +108,9 @@ pub(crate) struct Sim {
     /// Operations of one seed while faults happen, at most: a client waits for each answer.
     #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     ops: u64,
-    /// Seeds of each protocol: 0, 1, 2, …
-    #[arg(long, value_name = "K", default_value_t = campaign::SEEDS_DEFAULT, value_parser = clap::value_parser!(u64).range(1..=1_000_000_000_000))]
-    seeds: u64,
+    /// Seeds of each protocol: 0, 1, 2, … Default: 3000, and 1000 for redis.
+    #[arg(long, value_name = "K", value_parser = clap::value_parser!(u64).range(1..=1_000_000_000_000))]
+    seeds: Option<u64>,
     /// Run one part of the seeds, and leave the others to other machines: `concord merge` puts the
     /// results together. Needs --json.
     #[arg(long, value_name = "I/N", conflicts_with = "seed", requires = "json")]
@@ -162,7 +163,7 @@ pub(crate) struct Sim {
 #[derive(Clone, Copy, Debug)]
 enum Protocols {
     One(Protocol),
-    Core,
+    Default,
     All,
 }
 
@@ -170,7 +171,7 @@ impl Protocols {
     fn chosen(self) -> Vec<Protocol> {
         match self {
             Self::One(protocol) => vec![protocol],
-            Self::Core => Protocol::CORE.to_vec(),
+            Self::Default => Protocol::DEFAULT.to_vec(),
             Self::All => Protocol::ALL.to_vec(),
         }
     }
@@ -178,8 +179,8 @@ impl Protocols {
 
 fn protocols_named() -> impl TypedValueParser<Value = Protocols> {
     let names = Protocol::ALL.iter().map(|protocol| protocol.name());
-    PossibleValuesParser::new(names.chain(["core", "all"])).map(|name| {
-        let group = if name == "core" { Protocols::Core } else { Protocols::All };
+    PossibleValuesParser::new(names.chain(["default", "all"])).map(|name| {
+        let group = if name == "default" { Protocols::Default } else { Protocols::All };
         let named = Protocol::ALL.into_iter().find(|protocol| protocol.name() == name);
         named.map_or(group, Protocols::One)
     })
@@ -209,21 +210,20 @@ impl Sim {
         if let (true, Some(seed)) = (self.trace, self.seed) {
             return shown.seed(&self.setting(protocols[0]), seed);
         }
-        let seeds = match self.seed {
-            Some(seed) => seed..seed.saturating_add(1),
-            None => match self.shard {
-                Some(share) => share.seeds(self.seeds),
-                None => 0..self.seeds,
-            },
-        };
         let mut worst = Ending::Holds;
         let mut reports = Vec::new();
         for &protocol in &protocols {
             let scenario = self.setting(protocol);
-            let campaign = campaign::run(&scenario, seeds.clone())?;
+            let count = self.seeds.unwrap_or(protocol.entry().seeds);
+            let seeds = match (self.seed, self.shard) {
+                (Some(seed), _) => seed..seed.saturating_add(1),
+                (None, Some(share)) => share.seeds(count),
+                (None, None) => 0..count,
+            };
+            let campaign = campaign::run(&scenario, seeds)?;
             let mut report = Report::new(scenario, self.faults, campaign);
             if let Some(share) = self.shard {
-                report.mark_as_shard(share, self.seeds)?;
+                report.mark_as_shard(share, count)?;
             }
             worst = worst.max(report.ending());
             if !self.json {
@@ -244,10 +244,10 @@ impl Sim {
         }
         // After the verdict: a file that cannot be written must not hide it.
         if let (true, Some(report)) = (self.report.is_some(), reports.first()) {
-            shown.seed(report.scenario(), seeds.start)?;
+            shown.seed(report.scenario(), self.seed.unwrap_or(0))?;
         }
         if let (Some(file), Some(report)) = (&self.history, reports.first()) {
-            campaign::write_history(report.scenario(), seeds.start, file)?;
+            campaign::write_history(report.scenario(), self.seed.unwrap_or(0), file)?;
         }
         Ok(worst)
     }

@@ -174,6 +174,19 @@ impl Campaign {
         }
         self.faults.silent(self.planned)
     }
+
+    /// The situations that never came about, although the campaign was large enough and had all faults and a majority that can change.
+    pub(crate) fn missed_situations(&self, scenario: &Scenario) -> Vec<&'static str> {
+        let system = scenario.protocol.entry();
+        let is_due =
+            self.seeds >= system.seeds && scenario.faults == Faults::Swarm && scenario.nodes >= 3;
+        system
+            .situations
+            .iter()
+            .copied()
+            .filter(|it| is_due && !self.situations.contains(it))
+            .collect()
+    }
 }
 
 /// Lists a seed, or counts it if the list is full.

@@ -66,9 +66,10 @@ impl Report {
         let campaign = &self.campaign;
         // A fault that was on and never happened means that the campaign did not test it.
         let silent = campaign.silent_faults(&self.scenario);
+        let is_covered = silent.is_empty() && campaign.missed_situations(&self.scenario).is_empty();
         if !campaign.violations.is_empty() {
             Ending::Violated
-        } else if campaign.unknowns.is_empty() && silent.is_empty() && !self.is_idle() {
+        } else if campaign.unknowns.is_empty() && is_covered && !self.is_idle() {
             Ending::Holds
         } else {
             Ending::Unknown
@@ -114,6 +115,7 @@ impl Report {
             "faults": campaign.faults,
             "situations": campaign.situations,
             "silent_faults": campaign.silent_faults(&self.scenario),
+            "missed_situations": campaign.missed_situations(&self.scenario),
             "left_out_faults": self.left_out(),
             "violations": violations,
             "violations_more": campaign.violations_more,
@@ -224,7 +226,14 @@ impl Report {
             }
         }
         if !campaign.situations.is_empty() {
-            say!("  besides: {}", campaign.situations);
+            let (text, mut line) = (campaign.situations.to_string(), "  besides:".to_owned());
+            for situation in text.split_inclusive(',').map(str::trim_start) {
+                if line.len() + situation.len() > 120 {
+                    say!("{}", std::mem::replace(&mut line, " ".repeat(10)));
+                }
+                line = format!("{line} {situation}");
+            }
+            say!("{line}");
         }
         for fault in self.left_out() {
             let why = self.scenario.protocol.entry().about.why_without(fault);
@@ -237,6 +246,10 @@ impl Report {
         }
         for fault in campaign.silent_faults(&self.scenario) {
             let text = format!("{fault} was on and never happened: this campaign did not test it");
+            say!("  {}", paint(Tone::Doubtful, &text));
+        }
+        for situation in campaign.missed_situations(&self.scenario) {
+            let text = format!("never happened, so this campaign did not test it: {situation}");
             say!("  {}", paint(Tone::Doubtful, &text));
         }
     }

@@ -7,9 +7,12 @@ use checker::space_time::SpaceTime;
 use consistency::{Consistency, History};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use simulator::{Fault, FaultSet, Observer, Outcome, Settings, Simulated, Tape, Workload};
+use simulator::{
+    Environment, Fault, FaultSet, Observer, Outcome, Settings, Simulated, Tape, Workload,
+};
 use transport::{Choose, NodeId, Recover, Words};
 
+use super::campaign::SEEDS_DEFAULT;
 use super::case::{Case, Setup, nanos};
 use super::clients::short_names;
 use super::situations::Situations;
@@ -39,6 +42,17 @@ pub(crate) trait System {
 
     /// How long faults happen, in virtual time.
     const CHAOS: Duration = Duration::from_secs(4);
+
+    /// The seeds of a campaign that names no number.
+    const SEEDS: u64 = SEEDS_DEFAULT;
+
+    /// The situations that a campaign of that size has to bring about.
+    const SITUATIONS: &[&str] = &[];
+
+    /// Adapts a run to its limits.
+    fn environment(_: &Self::Limits, _: &mut Settings) -> Environment<Self::Process> {
+        Environment::new()
+    }
 
     /// The faults under which the promise holds. One that is left out needs its reason in
     /// [`About::assumes`].
@@ -125,6 +139,8 @@ pub(crate) type WriteHistory = Box<dyn FnOnce() -> Result<History, consistency::
 pub(crate) struct Entry {
     pub(crate) about: About,
     pub(crate) chaos: Duration,
+    pub(crate) seeds: u64,
+    pub(crate) situations: &'static [&'static str],
     pub(crate) faults: fn() -> FaultSet,
     pub(crate) limits: fn(&mut Tape) -> serde_json::Result<serde_json::Value>,
     pub(crate) run: fn(&Case, &Setup, Tape) -> Result<SeedRun, BadInput>,
@@ -135,6 +151,8 @@ impl Entry {
         Self {
             about: S::ABOUT,
             chaos: S::CHAOS,
+            seeds: S::SEEDS,
+            situations: S::SITUATIONS,
             faults: S::faults,
             limits: |choices| serde_json::to_value(S::limits(choices)),
             run: run_system::<S>,
@@ -151,25 +169,20 @@ fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedR
         configs.push(S::config(&limits, id, &nodes)?);
     }
     let (mut clients, mut invariants) = S::players(case, &limits);
-    let settings = settings(case, setup, S::CHAOS);
-    let slow = setup.slow_steps.unwrap_or_default();
+    let mut settings = settings(case, setup, S::CHAOS);
+    let mut environment = S::environment(&limits, &mut settings);
+    if let Some(slow) = setup.slow_steps {
+        environment = environment.slow_steps(slow);
+    }
     let Some(drawn) = setup.drawn else {
-        let outcome =
-            slow.run::<S::Process, _, _>(&settings, &configs, &mut clients, &mut invariants, tape);
+        let outcome = environment.run(&settings, &configs, &mut clients, &mut invariants, tape);
         return Ok(S::verdict(outcome.map_err(BadInput::new)?, clients, invariants));
     };
     let diagram = SpaceTime::new(S::ABOUT.name, nodes.iter().map(NodeId::to_string))
         .moments_max(drawn.moments_max)
         .from_ns(drawn.from_ns);
-    let (outcome, mut diagram) = slow
-        .record::<S::Process, _, _>(
-            &settings,
-            &configs,
-            &mut clients,
-            &mut invariants,
-            tape,
-            diagram,
-        )
+    let (outcome, mut diagram) = environment
+        .record(&settings, &configs, &mut clients, &mut invariants, tape, diagram)
         .map_err(BadInput::new)?;
     diagram.reword(short_names);
     let run = S::verdict(outcome, clients, invariants);

@@ -3,6 +3,7 @@
 mod eventual;
 mod paxos;
 mod raft;
+mod redis;
 mod snapshot;
 mod strong;
 mod typed;
@@ -29,6 +30,8 @@ pub(crate) enum Protocol {
     Eventual,
     /// Global snapshots, consistent cuts of a running system.
     Snapshot,
+    /// The node of `concord serve`.
+    Redis,
     /// CRDT counters in the eventual store.
     Counter,
     /// Causally consistent sessions in the eventual store.
@@ -37,19 +40,20 @@ pub(crate) enum Protocol {
 
 impl Protocol {
     /// In the order of a campaign.
-    pub(crate) const ALL: [Self; 7] = [
+    pub(crate) const ALL: [Self; 8] = [
         Self::Raft,
         Self::Paxos,
         Self::Strong,
         Self::Eventual,
         Self::Snapshot,
+        Self::Redis,
         Self::Counter,
         Self::Causal,
     ];
 
     /// Those of a campaign that names none. The others are further workloads of the eventual store.
-    pub(crate) const CORE: [Self; 5] =
-        [Self::Raft, Self::Paxos, Self::Strong, Self::Eventual, Self::Snapshot];
+    pub(crate) const DEFAULT: [Self; 6] =
+        [Self::Raft, Self::Paxos, Self::Strong, Self::Eventual, Self::Snapshot, Self::Redis];
 
     /// The system without its types.
     pub(crate) const fn entry(self) -> Entry {
@@ -59,6 +63,7 @@ impl Protocol {
             Self::Strong => Entry::of::<strong::Strong>(),
             Self::Eventual => Entry::of::<eventual::Eventual>(),
             Self::Snapshot => Entry::of::<snapshot::Snapshot>(),
+            Self::Redis => Entry::of::<redis::Redis>(),
             Self::Counter => Entry::of::<typed::Counters>(),
             Self::Causal => Entry::of::<typed::Causal>(),
         }

@@ -1,0 +1,328 @@
+//! Random commands. Each entry of the command table is drawn, so a new command is covered as soon as it exists.
+//!
+//! The table gives the number of arguments and the positions of the keys. The other arguments are small integers, which serve as members,
+//! scores, counts and indexes alike. [`SHAPES`] adds the keywords that chance would not find.
+
+use std::sync::LazyLock;
+
+use raft_core::Index;
+use redis_machine::{Access, Calls, Command, CommandSpec, Machine, commands};
+use transport::Choose;
+
+use super::features::{COMMAND_BYTES_MAX, Features};
+
+/// A command with its arguments.
+pub(super) type Call = Vec<String>;
+
+/// The types of values: their two keys, and a command that fills one.
+pub(super) const TYPES: [([&str; 2], &str); 7] = [
+    (["text1", "text2"], "SET K V"),
+    (["list1", "list2"], "RPUSH K N"),
+    (["zset1", "zset2"], "ZADD K N N"),
+    (["stream1", "stream2"], "XADD K * N N"),
+    (["hash1", "hash2"], "HSET K N N"),
+    (["set1", "set2"], "SADD K N"),
+    (["hll1", "hll2"], "PFADD K N"),
+];
+pub(super) const LOCKS: [&str; 2] = ["lock1", "lock2"];
+
+/// Calls in which `K` is a key, `N` a small integer, `V` a value, `T` milliseconds, `W` a Unix time, and `A|B` one of the two.
+const SHAPES: &[&str] = &[
+    "APPEND K V",
+    "BITFIELD K SET|INCRBY u8|i5 N N",
+    "BITOP AND|OR|XOR K K K",
+    "BLMOVE K K LEFT|RIGHT LEFT|RIGHT 0",
+    "BLMPOP 0 2 K K LEFT|RIGHT COUNT N",
+    "BLPOP K K 0",
+    "BRPOP K K 0",
+    "BZMPOP 0 2 K K MIN|MAX COUNT N",
+    "BZPOPMIN K K 0",
+    "COPY K K REPLACE",
+    "GEORADIUS K N N 500 km",
+    "GEORADIUSBYMEMBER K N 500 km",
+    "GEORADIUSBYMEMBER_RO K N 500 km",
+    "GEORADIUS_RO K N N 500 km",
+    "GEOSEARCH K FROMLONLAT N N BYRADIUS 500 km",
+    "GEOSEARCHSTORE K K FROMLONLAT N N BYBOX 900 900 km",
+    "GETEX K PX T",
+    "KEYS *",
+    "LINSERT K BEFORE|AFTER N N",
+    "LMOVE K K LEFT|RIGHT LEFT|RIGHT",
+    "LMPOP 2 K K LEFT|RIGHT",
+    "MEMORY USAGE K",
+    "OBJECT ENCODING|REVISION K",
+    "PEXPIRE K T",
+    "PEXPIREAT K W",
+    "PSETEX K T V",
+    "SET K V NX|XX|GET|KEEPTTL",
+    "SET K V PX T",
+    "SET K V PXAT W",
+    "SETBIT K N|9999 0|1",
+    "SINTERCARD 2 K K",
+    "SORT K ALPHA STORE K",
+    "XACK K g N",
+    "XADD K MAXLEN N * N N",
+    "XAUTOCLAIM K g N 0|T 0",
+    "XCLAIM K g N 0 N FORCE",
+    "XGROUP CREATE K g 0|$ MKSTREAM",
+    "XGROUP CREATECONSUMER|DELCONSUMER|SETID K g N",
+    "XGROUP DESTROY K g",
+    "XINFO STREAM|GROUPS K",
+    "XPENDING K g - + N",
+    "XRANGE K - +",
+    "XREAD STREAMS K 0",
+    "XREADGROUP GROUP g N COUNT N STREAMS K >|0",
+    "XSETID K 99999999999999",
+    "XTRIM K MAXLEN N",
+    "ZDIFF 2 K K",
+    "ZDIFFSTORE K 2 K K",
+    "ZINTER 2 K K",
+    "ZINTERCARD 2 K K",
+    "ZINTERSTORE K 2 K K",
+    "ZLEXCOUNT K - +",
+    "ZMPOP 2 K K MIN|MAX",
+    "ZRANGEBYLEX K - +",
+    "ZREMRANGEBYLEX K - [2",
+    "ZREVRANGEBYLEX K + -",
+    "ZUNION 2 K K",
+    "ZUNIONSTORE K 2 K K",
+];
+
+/// Commands that wait, and the type of their keys. `?` is the place of the timeout.
+const BLOCKING: [(&str, usize); 9] = [
+    ("BLPOP K ?", 1),
+    ("BLPOP K K ?", 1),
+    ("BRPOP K K ?", 1),
+    ("BLMPOP ? 2 K K LEFT|RIGHT COUNT N", 1),
+    ("BLMOVE K K LEFT RIGHT ?", 1),
+    ("BZPOPMIN K K ?", 2),
+    ("BZMPOP ? 1 K MIN|MAX COUNT N", 2),
+    ("XREAD BLOCK ? STREAMS K $", 3),
+    ("XREADGROUP GROUP g N COUNT N BLOCK ? STREAMS K >", 3),
+];
+
+/// The budget of a script. Scripts do up to a third more than that.
+pub(super) const SCRIPT_STEPS: u64 = 3_000;
+
+/// Calls a command, and then counts to its first argument.
+const SCRIPT: &str =
+    "local r = redis.pcall(unpack(ARGV, 2)) for i = 1, ARGV[1] + 0 do end return r";
+const LIBRARY: &str = "#!lua name=lib\nredis.register_function('f', function(_, a) \
+                       local r = redis.pcall(unpack(a, 2)) for i = 1, a[1] + 0 do end return r end)";
+const RELEASE: &str =
+    "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end";
+
+/// A way to call a command, and a bit for each type of value that it takes.
+struct Form {
+    spec: &'static CommandSpec,
+    shape: String,
+    types: u8,
+}
+
+/// All commands of the machine, but for those that run Lua.
+static FORMS: LazyLock<Vec<Form>> = LazyLock::new(|| {
+    let mut sample = Machine::newest();
+    for (keys, fill) in TYPES {
+        apply(&mut sample, &fixed(fill, keys[0]));
+    }
+    let is_lua =
+        |name: &str| ["EVAL", "FCALL", "FUNCTION", "SCRIPT"].iter().any(|it| name.starts_with(it));
+    let mut forms = Vec::new();
+    for spec in commands().iter().filter(|it| it.access() != Access::Connection && !is_lua(it.name))
+    {
+        let shapes = SHAPES.iter().filter(|shape| shape.split(' ').next() == Some(spec.name));
+        for shape in shapes.map(|&shape| shape.to_owned()).chain([plain_shape(spec)]) {
+            let takes = |(keys, _): &([&str; 2], &str)| {
+                !apply(&mut sample.clone(), &fixed(&shape, keys[0])).starts_with(b"-WRONGTYPE")
+            };
+            let types = TYPES.iter().rev().fold(0, |bits, it| bits << 1 | u8::from(takes(it)));
+            forms.push(Form { spec, shape, types });
+        }
+    }
+    forms
+});
+
+/// The shortest call that the table allows.
+fn plain_shape(spec: &CommandSpec) -> String {
+    let len = spec.arity.unsigned_abs() as i8;
+    let (first, last, step) = spec.keys;
+    let last = if last < 0 { len + last } else { last };
+    let is_key = |at: i8| first > 0 && (first..=last).contains(&at) && (at - first) % step == 0;
+    let words = (1..len).map(|at| if is_key(at) { "K" } else { "N" });
+    [spec.name].into_iter().chain(words).collect::<Vec<_>>().join(" ")
+}
+
+/// One call of a shape, without any choice.
+fn fixed(shape: &str, key: &str) -> Call {
+    let word = |word: &str| match word.split('|').next() {
+        Some("K") => key.to_owned(),
+        Some("N" | "V" | "T" | "W") => "1".to_owned(),
+        word => word.unwrap_or_default().to_owned(),
+    };
+    shape.split(' ').map(word).collect()
+}
+
+fn apply(machine: &mut Machine, call: &Call) -> Vec<u8> {
+    let (command, mut reply) = (Command { time_ms: 1, calls: calls([call]) }, Vec::new());
+    machine.apply(Index(machine.applied().0 + 1), &command, Some(&mut reply));
+    reply
+}
+
+pub(super) fn calls<'a>(calls: impl IntoIterator<Item = &'a Call>) -> Calls {
+    let words = |call: &'a Call| call.iter().map(String::as_str).collect();
+    let calls: Vec<Vec<&str>> = calls.into_iter().map(words).collect();
+    Calls::new(calls.iter().map(Vec::as_slice))
+}
+
+pub(super) fn call(words: &[&str]) -> Call {
+    words.iter().map(|&word| word.to_owned()).collect()
+}
+
+/// Draws the commands of one run.
+pub(super) struct Generator {
+    features: Features,
+    types: Vec<usize>,
+    forms: Vec<&'static Form>,
+    /// The cluster's wall clock, for deadlines that are Unix times.
+    pub(super) wall_ms: u64,
+    /// Whether [`SCRIPT_STEPS`] is in force. Under a larger budget a script that exceeds it takes too long for a campaign.
+    pub(super) has_budget: bool,
+}
+
+impl Generator {
+    pub(super) fn new(features: &Features) -> Self {
+        let mut types: Vec<usize> =
+            (0..TYPES.len()).filter(|at| features.types_left_out >> at & 1 == 0).collect();
+        if types.is_empty() || features.blocking && !types.iter().any(|it| (1..=3).contains(it)) {
+            types.push(1);
+        }
+        let is_used = |form: &&Form| {
+            let sets_deadline = ["EXPIRE", "SETEX", " PX"].iter().any(|it| form.shape.contains(it));
+            types.iter().any(|at| form.types >> at & 1 == 1) && (features.expiry || !sets_deadline)
+        };
+        let forms = FORMS.iter().filter(is_used).collect();
+        Self { features: features.clone(), types, forms, wall_ms: 0, has_budget: false }
+    }
+
+    fn fill(&self, shape: &str, kind: usize, choices: &mut impl Choose) -> Call {
+        let words = shape.split(' ').map(|word| {
+            let options: Vec<&str> = word.split('|').collect();
+            match *any(&options, choices) {
+                "K" => (*any(&TYPES[kind].0, choices)).to_owned(),
+                "V" if choices.choose(4) == 3 => {
+                    let most =
+                        if self.features.large_values { COMMAND_BYTES_MAX + 200 } else { 1_500 };
+                    "v".repeat(most - choices.choose(500) as usize)
+                }
+                "N" | "V" => choices.choose(5).to_string(),
+                "T" => duration_ms(choices).to_string(),
+                "W" => (self.wall_ms + duration_ms(choices)).to_string(),
+                word => word.to_owned(),
+            }
+        });
+        words.collect()
+    }
+
+    /// A command that runs no Lua.
+    pub(super) fn plain(&self, choices: &mut impl Choose) -> Call {
+        let kind = *any(&self.types, choices);
+        let shape = match choices.choose(12) {
+            0..=3 => TYPES[kind].1,
+            4 | 5 if self.features.expiry => *any(&["PEXPIRE K T", "PERSIST K"], choices),
+            6 if self.features.messages => "PUBLISH N N",
+            7 if kind == 3 => "XGROUP CREATE K g 0 MKSTREAM",
+            7 => "DEL K",
+            _ => {
+                let form = any(&self.forms, choices);
+                let own = self.types.iter().copied().filter(|at| form.types >> at & 1 == 1);
+                // Now and then the key has the wrong type.
+                let is_wrong = choices.choose(16) == 15;
+                let kind = if is_wrong { kind } else { *any(&own.collect::<Vec<_>>(), choices) };
+                return self.fill(&form.shape, kind, choices);
+            }
+        };
+        self.fill(shape, kind, choices)
+    }
+
+    /// A command that only reads.
+    pub(super) fn read(&self, choices: &mut impl Choose) -> Call {
+        let kind = *any(&self.types, choices);
+        let form = any(&self.forms, choices);
+        let is_read = form.spec.access() == Access::Read && form.types >> kind & 1 == 1;
+        self.fill(if is_read { &form.shape } else { "OBJECT REVISION K" }, kind, choices)
+    }
+
+    /// Any command of a pipeline or a transaction.
+    pub(super) fn command(&self, choices: &mut impl Choose) -> Call {
+        match choices.choose(12) {
+            8 if self.features.expiry => self.lease(choices),
+            9.. if self.features.scripts => self.script(choices),
+            _ => self.plain(choices),
+        }
+    }
+
+    fn lease(&self, choices: &mut impl Choose) -> Call {
+        let (lock, owner) = (*any(&LOCKS, choices), choices.choose(3).to_string());
+        match choices.choose(4) {
+            3 if self.features.scripts => call(&["EVAL", RELEASE, "1", lock, &owner]),
+            _ => call(&["SET", lock, &owner, "NX", "PX", &(4 * duration_ms(choices)).to_string()]),
+        }
+    }
+
+    fn script(&self, choices: &mut impl Choose) -> Call {
+        let head = match choices.choose(16) {
+            0..=9 => ["EVAL", SCRIPT, "0"],
+            10..=12 => ["FCALL", "f", "0"],
+            13 => return call(&["FUNCTION", "LOAD", "REPLACE", LIBRARY]),
+            14 => return call(&["SCRIPT", "LOAD", RELEASE]),
+            _ => return call(&[*any(&["SCRIPT", "FUNCTION"], choices), "FLUSH"]),
+        };
+        let count = choices.choose(if self.has_budget { SCRIPT_STEPS * 4 / 3 } else { 10 });
+        [call(&head), vec![count.to_string()], self.plain(choices)].concat()
+    }
+
+    /// A command that waits. The machine ignores its timeout, which therefore holds `tag`.
+    pub(super) fn blocking(&self, tag: &str, choices: &mut impl Choose) -> Call {
+        let shapes: Vec<_> = BLOCKING.iter().filter(|it| self.types.contains(&it.1)).collect();
+        let (shape, kind) = **any(&shapes, choices);
+        self.fill(&shape.replace('?', tag), kind, choices)
+    }
+
+    pub(super) fn key(&self, choices: &mut impl Choose) -> &'static str {
+        TYPES[*any(&self.types, choices)].0[choices.choose(2) as usize]
+    }
+}
+
+fn duration_ms(choices: &mut impl Choose) -> u64 {
+    let most = *any(&[3_000, 300, 40_000], choices);
+    1 + choices.choose(most)
+}
+
+fn any<'a, T>(options: &'a [T], choices: &mut impl Choose) -> &'a T {
+    &options[choices.choose(options.len() as u64) as usize]
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use transport::Seeded;
+
+    use super::*;
+
+    #[test]
+    fn every_command_of_the_table_succeeds_at_times() {
+        let generator = Generator::new(&Features { expiry: true, ..Features::default() });
+        let mut left: BTreeSet<&str> = FORMS.iter().map(|form| form.spec.name).collect();
+        assert!(left.len() > 150);
+        let (mut machine, mut choices) = (Machine::newest(), Seeded::new(1));
+        for _ in 0..20_000 {
+            let call = generator.plain(&mut choices);
+            if !apply(&mut machine, &call).starts_with(b"-") {
+                left.remove(call[0].as_str());
+            }
+        }
+        // No random argument is a valid payload.
+        assert_eq!(left, BTreeSet::from(["RESTORE"]), "these need an entry in `SHAPES`");
+    }
+}

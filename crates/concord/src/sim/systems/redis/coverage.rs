@@ -1,0 +1,51 @@
+//! The rare situations that a campaign counts. One that never occurs makes its verdict unknown.
+
+pub(super) const SNAPSHOT: &str = "snapshot";
+pub(super) const SNAPSHOT_INSTALLED: &str = "snapshot installed";
+pub(super) const SNAPSHOT_INTERRUPTED: &str = "snapshot interrupted by a new leader";
+pub(super) const CATCH_UP: &str = "catch-up from a peer";
+pub(super) const EVICTION: &str = "eviction";
+pub(super) const EVICTION_BESIDE_WRITE: &str = "eviction beside a write";
+pub(super) const OUT_OF_MEMORY: &str = "write rejected for memory";
+pub(super) const EXPIRY: &str = "expiry";
+pub(super) const QUIET_LEADER_CHANGE: &str = "leader change during a quiet lease";
+pub(super) const SCRIPT_REJECTED: &str = "script rolled back";
+pub(super) const TRANSACTION_REJECTED: &str = "transaction rolled back";
+pub(super) const WATCH_FAILED: &str = "watched key changed";
+pub(super) const WOKEN: &str = "blocked client woken";
+pub(super) const TIMED_OUT: &str = "blocked client timed out";
+pub(super) const BLOCKED_OVER_SNAPSHOT: &str = "snapshot installed under a blocked client";
+pub(super) const RETURNED: &str = "element returned";
+pub(super) const RETURN_VOID: &str = "return after a conflicting write";
+pub(super) const MESSAGE: &str = "message delivered";
+pub(super) const OVERSIZED: &str = "oversized request";
+pub(super) const TRANSFER: &str = "leader transfer";
+pub(super) const JOIN: &str = "join";
+pub(super) const REMOVAL: &str = "removal";
+pub(super) const UPGRADE: &str = "cluster version raised by an upgrade";
+
+pub(super) const ALL: &[&str] = &[
+    SNAPSHOT,
+    SNAPSHOT_INSTALLED,
+    SNAPSHOT_INTERRUPTED,
+    CATCH_UP,
+    EVICTION,
+    EVICTION_BESIDE_WRITE,
+    OUT_OF_MEMORY,
+    EXPIRY,
+    QUIET_LEADER_CHANGE,
+    SCRIPT_REJECTED,
+    TRANSACTION_REJECTED,
+    WATCH_FAILED,
+    WOKEN,
+    TIMED_OUT,
+    BLOCKED_OVER_SNAPSHOT,
+    RETURNED,
+    RETURN_VOID,
+    MESSAGE,
+    OVERSIZED,
+    TRANSFER,
+    JOIN,
+    REMOVAL,
+    UPGRADE,
+];

@@ -1,0 +1,148 @@
+//! Swarm testing: each seed turns on a random subset of the features, so that pairs of them meet without the noise of all others.
+
+use std::time::Duration;
+
+use raft_core::ConfigError;
+use redis_machine::{Eviction, Node, NodeConfig};
+use serde::{Deserialize, Serialize};
+use simulator::{Environment, Settings, SlowSteps};
+use transport::{Choose, NodeId};
+
+use crate::sim::case::nanos;
+use crate::sim::limits::pick;
+
+/// The most bytes of a command where limits are small.
+pub(super) const COMMAND_BYTES_MAX: usize = 4_096;
+
+/// How long a step may take without an election.
+const STEP_LIMIT: Duration = Duration::from_secs(2);
+
+const POLICIES: [(&str, Eviction); 5] = [
+    ("noeviction", Eviction::None),
+    ("volatile-ttl", Eviction::VolatileTtl),
+    ("volatile-lru", Eviction::VolatileLru),
+    ("volatile-random", Eviction::VolatileRandom),
+    ("allkeys-lru", Eviction::AllLru),
+];
+
+/// The features of one run. The default has plain commands of all types, and nothing else.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Features {
+    /// A bit for each type of value that no command uses.
+    pub(super) types_left_out: u8,
+    pub(super) scripts: bool,
+    pub(super) transactions: bool,
+    pub(super) blocking: bool,
+    pub(super) messages: bool,
+    /// Keys get deadlines, and clients take leases.
+    pub(super) expiry: bool,
+    /// In the middle of the faults, clients send nothing for so long.
+    pub(super) quiet_s: u64,
+    /// The limit in bytes, and the policy.
+    pub(super) memory: Option<(usize, String)>,
+    /// A snapshot is due after so many entries.
+    pub(super) snapshot_entries: Option<u64>,
+    /// The size of a snapshot's commands and of Raft's messages.
+    pub(super) part_bytes: Option<usize>,
+    /// Commands are limited to [`COMMAND_BYTES_MAX`], and some come close to it or exceed it.
+    pub(super) large_values: bool,
+    pub(super) transfers: bool,
+    /// The last node joins later, and another may be removed.
+    pub(super) membership: bool,
+    /// The initial members know only this cluster version, until each is upgraded.
+    pub(super) old_version: Option<u32>,
+    pub(super) slow_steps: bool,
+    pub(super) link_bytes_per_s: Option<u64>,
+    /// Messages and records pass through the runtime's codec.
+    pub(super) codec: bool,
+}
+
+impl Features {
+    pub(super) fn draw(choices: &mut impl Choose) -> Self {
+        let mut one_in = |count| choices.choose(count) == count - 1;
+        let [scripts, transactions, blocking, messages, expiry, transfers] =
+            [2, 2, 2, 4, 2, 2].map(&mut one_in);
+        let [large_values, membership, slow_steps, codec, is_quiet, is_old, is_narrow] =
+            [6, 4, 6, 4, 5, 5, 4].map(&mut one_in);
+        let policy = one_in(3).then(|| POLICIES[choices.choose(5) as usize].0.to_owned());
+        Self {
+            types_left_out: (choices.choose(128) | choices.choose(128)) as u8,
+            scripts,
+            transactions,
+            blocking,
+            messages,
+            expiry,
+            quiet_s: if is_quiet { [8, 8, 25, 25, 25, 125][choices.choose(6) as usize] } else { 0 },
+            memory: policy.map(|policy| (pick(choices, [1_500, 800, 400]), policy)),
+            snapshot_entries: pick(choices, [None, Some(40), Some(12)]),
+            part_bytes: pick(choices, [None, Some(200), Some(1)]),
+            large_values,
+            transfers,
+            membership,
+            old_version: is_old.then(|| pick(choices, [4, 4, 3])),
+            slow_steps,
+            link_bytes_per_s: is_narrow.then(|| pick(choices, [100_000, 30_000, 10_000])),
+            codec,
+        }
+    }
+
+    /// How many of the nodes found the cluster.
+    pub(super) const fn initial_members(&self, nodes: u32) -> u32 {
+        if self.membership && nodes > 1 { nodes - 1 } else { nodes }
+    }
+
+    pub(super) fn evicts_any_key(&self) -> bool {
+        self.memory.as_ref().is_some_and(|(_, policy)| policy.starts_with("allkeys"))
+    }
+
+    pub(super) fn config(
+        &self,
+        id: NodeId,
+        nodes: u32,
+        is_upgraded: bool,
+    ) -> Result<NodeConfig, ConfigError> {
+        let members = self.initial_members(nodes);
+        let mut raft = match id.0 < members {
+            true => raft_core::Config::new(id, (0..members).map(NodeId))?,
+            false => raft_core::Config::joining(id)?,
+        };
+        raft = raft.members_change().fate_patience(Duration::from_secs(2)).kept_bytes_max(0);
+        if let Some(bytes) = self.part_bytes {
+            raft = raft.append_bytes_max(bytes)?.appends_in_flight_max(2)?;
+        }
+        if self.large_values {
+            raft = raft.command_bytes_max(COMMAND_BYTES_MAX)?;
+        }
+        // Each node writes its keys in another order.
+        let part_bytes = self.part_bytes.unwrap_or(COMMAND_BYTES_MAX / 2);
+        let mut config =
+            NodeConfig::new(raft).snapshot_layout(part_bytes, 1_500, id.0 as usize * 3_331);
+        if let Some(entries) = self.snapshot_entries {
+            config = config.snapshots(entries, 1 << 20);
+        }
+        if let Some((bytes, name)) = &self.memory {
+            let policy = POLICIES.iter().find(|(own, _)| own == name);
+            config = config.memory_max(*bytes).eviction(policy.map_or(Eviction::None, |it| it.1));
+        }
+        if let Some(version) = self.old_version.filter(|_| !is_upgraded && id.0 < members) {
+            config = config.cluster_version_max(version);
+        }
+        Ok(if self.messages { config.report_messages() } else { config })
+    }
+
+    pub(super) fn environment(&self, settings: &mut Settings) -> Environment<Node> {
+        let quiet_ns = nanos(Duration::from_secs(self.quiet_s));
+        settings.chaos_ns = settings.chaos_ns.saturating_add(quiet_ns);
+        settings.progress_ns = settings.progress_ns.saturating_mul(4);
+        let mut steps = SlowSteps::new(STEP_LIMIT);
+        if self.slow_steps {
+            steps = steps.random(Duration::from_secs(6), STEP_LIMIT * 5 / 4);
+        }
+        let mut environment = Environment::new().slow_steps(steps);
+        if let Some(bytes) = self.link_bytes_per_s {
+            environment = environment.bandwidth(bytes);
+        }
+        if self.codec { environment.codec() } else { environment }
+    }
+}

@@ -1,0 +1,158 @@
+//! Leases: log time against the simulator's true time.
+//!
+//! A lease ends when log time has advanced by its duration. So both rules compare the two times between any two entries, and hold for every
+//! lease that a client could have taken.
+//!
+//! - `early-lease`: from a request to a later commit, log time advances no more than true time.
+//! - `late-lease`: while keys have deadlines, log time falls behind by no more than the documented bound: the time in which a member lacks the
+//!   leader or an entry, a heartbeat interval for each leader change, and ten seconds when a node leads that has restarted or loaded a snapshot.
+//!
+//! Both allow for the drift of the clocks.
+
+use std::collections::BTreeMap;
+
+use raft_core::{Index, Term};
+use redis_machine::{Machine, Node};
+use simulator::{Cluster, Violation};
+use transport::{NodeId, Time};
+
+use super::coverage;
+use super::model::Model;
+
+/// Clocks of a campaign run at most a tenth too fast or too slow.
+const DRIFT: f64 = 0.1;
+const ROUNDING_MS: f64 = 3.0;
+const LEADER_CHANGE_MS: f64 = 100.0;
+const TICK_MS: f64 = 10_000.0;
+/// From this cluster version on, log time counts by steady clocks.
+const STEADY: u32 = 2;
+
+#[derive(Default)]
+pub(super) struct Leases {
+    steady_since: Option<Time>,
+    /// The least lead of log time over a fast clock at any request, and the entry of that request.
+    least_lead: Option<(f64, Index)>,
+    /// The true time and the log time of the last entry, while keys have deadlines.
+    last: Option<(Time, u64)>,
+    /// By how much a lease is later than the bound allows. Negative: what is left of the allowance.
+    excess_ms: f64,
+    /// Since when a member lacks the leader or an entry.
+    unsettled: Option<Time>,
+    term: Term,
+    /// Nodes whose clocks count on from an old entry, until they apply one after this index.
+    stale: BTreeMap<NodeId, Index>,
+}
+
+fn ms(time: Time) -> f64 {
+    time.as_nanos() as f64 / 1e6
+}
+
+impl Leases {
+    /// The model has applied an entry. `sent`: when its request was sent. `is_last`: no later entry is in flight.
+    pub(super) fn on_entry(
+        &mut self,
+        machine: &Machine,
+        sent: Option<Time>,
+        is_last: bool,
+        now: Time,
+    ) -> Result<(), Violation> {
+        if machine.rules().0 < STEADY {
+            return Ok(());
+        }
+        // Entries that were in flight when that version began have the leader's wall clock.
+        let steady_since = *self.steady_since.get_or_insert(now);
+        let sent = sent.filter(|&sent| sent > steady_since);
+        if sent.is_none() && self.least_lead.is_none() {
+            return Ok(());
+        }
+        let (index, time_ms) = (machine.applied(), machine.time_ms());
+        let lead = |at| time_ms as f64 - ms(at) * (1.0 + DRIFT);
+        if let Some((least, since)) = self.least_lead
+            && lead(now) > least + ROUNDING_MS
+        {
+            let early_ms = lead(now) - least;
+            let detail = format!(
+                "a lease of entry {since} can end {early_ms:.0} ms early, at entry {index}"
+            );
+            return Err(Violation::new("early-lease", detail));
+        }
+        if let Some(sent) =
+            sent.filter(|&it| self.least_lead.is_none_or(|least| lead(it) < least.0))
+        {
+            self.least_lead = Some((lead(sent), index));
+        }
+        self.check_delay(time_ms, now, &format!("entry {index}"))?;
+        // A lease may begin here, without the allowance so far. An entry in flight still needs that.
+        if is_last {
+            self.excess_ms = self.excess_ms.max(0.0);
+        }
+        self.last = machine.next_expiry_ms().map(|_| (now, time_ms));
+        Ok(())
+    }
+
+    /// Adds the time since the last entry, in which log time has reached `time_ms`.
+    fn check_delay(&mut self, time_ms: u64, now: Time, when: &str) -> Result<(), Violation> {
+        self.settle(self.unsettled.is_none(), now);
+        let Some((since, since_ms)) = self.last else {
+            self.excess_ms = self.excess_ms.min(0.0);
+            return Ok(());
+        };
+        let passed_ms = (ms(now) - ms(since)) * (1.0 - DRIFT);
+        self.excess_ms += passed_ms - time_ms.saturating_sub(since_ms) as f64;
+        if self.excess_ms > LEADER_CHANGE_MS {
+            let detail = format!(
+                "at {when} a lease is {:.0} ms later than the bound allows",
+                self.excess_ms
+            );
+            return Err(Violation::new("late-lease", detail));
+        }
+        Ok(())
+    }
+
+    fn settle(&mut self, is_settled: bool, now: Time) {
+        if let Some(since) = std::mem::replace(&mut self.unsettled, (!is_settled).then_some(now)) {
+            self.excess_ms -= ms(now) - ms(since);
+        }
+    }
+
+    /// A node has restarted, or loaded a snapshot.
+    pub(super) fn on_reset(&mut self, node: NodeId, index: Index) {
+        self.stale.insert(node, index);
+    }
+
+    pub(super) fn after_step(&mut self, model: &mut Model, cluster: &Cluster<'_, Node>) {
+        let mut is_settled = !model.members.is_empty();
+        for id in cluster.nodes() {
+            let Some(node) = cluster.process(id) else {
+                is_settled &= !model.members.contains(&id);
+                continue;
+            };
+            let raft = node.raft();
+            if !model.members.contains(&id) {
+                self.stale.insert(id, model.index);
+            } else if self.stale.get(&id).is_some_and(|&index| node.machine().applied() > index) {
+                self.stale.remove(&id);
+            }
+            if raft.leader() == Some(id) && raft.term() > self.term {
+                self.term = raft.term();
+                let is_stale = self.stale.contains_key(&id);
+                self.excess_ms -= LEADER_CHANGE_MS + if is_stale { TICK_MS } else { 0.0 };
+                let is_quiet =
+                    self.last.is_some_and(|(at, _)| ms(cluster.now()) - ms(at) > 2_000.0);
+                model.situations.add(coverage::QUIET_LEADER_CHANGE, is_quiet.into());
+            }
+            let is_current = raft.term() == self.term
+                && raft.leader().is_some()
+                && (raft.leader() != Some(id) || node.open_len() == 0)
+                && raft.applied() == model.index
+                && raft.log().last().index == model.index;
+            is_settled &= is_current && cluster.is_idle(id) || !model.members.contains(&id);
+        }
+        self.settle(is_settled, cluster.now());
+    }
+
+    /// No key outlives its deadline, although no client writes.
+    pub(super) fn at_end(&mut self, machine: &Machine, now: Time) -> Result<(), Violation> {
+        machine.next_expiry_ms().map_or(Ok(()), |due_ms| self.check_delay(due_ms, now, "the end"))
+    }
+}

@@ -1,0 +1,42 @@
+//! Publish/subscribe: each node reports the messages of every entry that it applies, in order, and all report the same.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use redis_machine::News;
+use simulator::Violation;
+use transport::NodeId;
+
+#[derive(Default)]
+pub(super) struct Messages {
+    /// The messages of each entry, as its first node reported them.
+    by_entry: BTreeMap<u64, Vec<News>>,
+    /// The last entry that each node has reported since it started or loaded a snapshot.
+    last: BTreeMap<NodeId, u64>,
+    /// Nodes whose next report may span the snapshot that they have loaded.
+    missed: BTreeSet<NodeId>,
+}
+
+impl Messages {
+    pub(super) fn on_news(&mut self, node: NodeId, news: &[News]) -> Result<(), Violation> {
+        let may_skip = self.missed.remove(&node);
+        for news in news.chunk_by(|one, next| one.entry == next.entry) {
+            let entry = news[0].entry;
+            let violation =
+                |what| Err(Violation::new("messages", format!("{node} {what} entry {entry}")));
+            if self.by_entry.entry(entry).or_insert_with(|| news.to_vec()) != news {
+                return violation("reports other messages than its peers for");
+            }
+            let before = self.by_entry.range(..entry).next_back().map(|(&entry, _)| entry);
+            if !may_skip && self.last.insert(node, entry).is_some_and(|last| Some(last) != before) {
+                return violation("skips or repeats messages before");
+            }
+        }
+        Ok(())
+    }
+
+    /// A node has crashed, or has told its subscribers that it missed entries.
+    pub(super) fn forget(&mut self, node: NodeId) {
+        self.last.remove(&node);
+        self.missed.insert(node);
+    }
+}

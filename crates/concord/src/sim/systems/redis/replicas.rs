@@ -1,0 +1,253 @@
+//! The observer: it feeds the committed log to the model, and compares the nodes with it.
+//!
+//! | rule | holds if | checked |
+//! |---|---|---|
+//! | those of Raft | one leader a term, one command an index | after every step |
+//! | `divergence` | a node's state equals the model's at its index | every eighth change, after each snapshot it takes or loads, and at the end |
+//! | `snapshot` | a snapshot, loaded into an empty machine, equals the model at its index | for each snapshot |
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use raft_core::invariants::{Broken, Ledger};
+use raft_core::{Index, Log, Members, Position, Term};
+use redis_machine::{Command, Machine, Node};
+use simulator::{Cluster, Observer, Violation};
+use transport::NodeId;
+
+use super::coverage;
+use super::features::Features;
+use super::leases::Leases;
+use super::model::{Kind, Model, show};
+use crate::sim::situations::Situations;
+use crate::sim::tally::Tally;
+
+const CHANGES_PER_CHECK: u64 = 8;
+
+/// The most past states that are kept.
+const STATES_MAX: usize = 8;
+
+pub(crate) struct Replicas {
+    ledger: Ledger<Command>,
+    model: Rc<RefCell<Model>>,
+    past: Past,
+    leases: Leases,
+    nodes: BTreeMap<NodeId, Seen>,
+    is_old: bool,
+}
+
+/// A node as of its last step.
+#[derive(Clone, Copy, Default)]
+struct Seen {
+    applied: Index,
+    changes: u64,
+    loaded: u64,
+    snapshot: Option<Position>,
+    end: Option<Position>,
+    /// The term in which it receives a snapshot.
+    receiving: Option<Term>,
+}
+
+/// Earlier states of the model.
+#[derive(Default)]
+struct Past(Vec<Machine>);
+
+impl Past {
+    /// The state after an index, from the nearest one before it.
+    fn at(&mut self, index: Index, log: &Log<Command>) -> &Machine {
+        let earlier = self.0.iter().enumerate().filter(|(_, state)| state.applied() <= index);
+        let nearest = earlier.max_by_key(|(_, state)| state.applied()).map(|(at, _)| at);
+        let mut state = nearest.map_or_else(Machine::default, |at| self.0.remove(at));
+        for at in (state.applied().0 + 1..=index.0).map(Index) {
+            if let Some(Some(command)) = log.command(at) {
+                state.apply(at, command, None);
+            }
+        }
+        // As a machine that has loaded a snapshot of an entry without a command.
+        state.loaded(index);
+        self.0.truncate(STATES_MAX - 1);
+        self.0.insert(0, state);
+        &self.0[0]
+    }
+}
+
+/// The first difference of two states, as the commands of their snapshots show it.
+fn difference(state: &Machine, expected: &Machine) -> String {
+    let lines = |machine: &Machine| -> Vec<String> {
+        let commands = machine.snapshot().map(|command| show(&command.calls));
+        let totals =
+            [format!("time {}", machine.time_ms()), format!("weight {}", machine.weight_bytes())];
+        let lines =
+            commands.flat_map(|text| text.split("; ").map(str::to_owned).collect::<Vec<_>>());
+        lines.chain(totals).collect()
+    };
+    let (own, right) = (lines(state), lines(expected));
+    let only = |one: &[String], other: &[String]| {
+        one.iter().find(|line| !other.contains(line)).cloned().unwrap_or_else(|| "nothing".into())
+    };
+    format!("it has `{}`, the model `{}`", only(&own, &right), only(&right, &own))
+}
+
+fn broken(broken: Broken) -> Violation {
+    Violation::new(broken.rule(), broken.to_string())
+}
+
+impl Replicas {
+    pub(super) fn new(features: &Features, model: Rc<RefCell<Model>>) -> Self {
+        let (past, leases, nodes) = Default::default();
+        Self {
+            ledger: Ledger::new().any_snapshot_layout(),
+            model,
+            past,
+            leases,
+            nodes,
+            is_old: features.old_version.is_some(),
+        }
+    }
+
+    pub(super) fn finish(self) -> (Tally, Situations) {
+        let mut model = self.model.borrow_mut();
+        (model.tally, std::mem::take(&mut model.situations))
+    }
+
+    /// Applies the entries that a node has just committed.
+    fn advance(&mut self, node: &Node, cluster: &Cluster<'_, Node>) -> Result<(), Violation> {
+        let (log, model) = (self.ledger.committed(), &mut *self.model.borrow_mut());
+        while model.index < log.last().index {
+            let (before, index) = (model.index, model.index.next());
+            (model.index, model.last_commit) = (index, cluster.now());
+            if let Some(Some(command)) = log.command(index) {
+                let version = model.machine.rules().0;
+                let request = model.apply(index, command, || self.past.at(before, log).clone())?;
+                let asked = request.map(|request| &model.asked[request]);
+                let sent = asked.filter(|it| it.kind == Kind::Write).map(|it| it.sent);
+                let is_last = node.raft().log().last().index == index;
+                self.leases.on_entry(&model.machine, sent, is_last, cluster.now())?;
+                let is_upgrade = self.is_old && version > 0 && model.machine.rules().0 >= 5;
+                model.situations.add(coverage::UPGRADE, (is_upgrade && version < 5).into());
+            }
+            let members = node.raft().members_at(index).map(Members::ids);
+            if let Some(members) = members.filter(|members| *members != model.members) {
+                let old = std::mem::replace(&mut model.members, members);
+                let name = if old.len() < model.members.len() {
+                    coverage::JOIN
+                } else {
+                    coverage::REMOVAL
+                };
+                model.situations.add(name, (!old.is_empty()).into());
+            }
+        }
+        Ok(())
+    }
+
+    fn compare(&mut self, rule: &str, what: &str, state: &Machine) -> Result<(), Violation> {
+        let expected = self.past.at(state.applied(), self.ledger.committed());
+        // Before the first cluster version, the snapshot of an empty store has no command that could carry the time. The formats of that
+        // version are fixed, so the run ends here.
+        let is_blank = |machine: &Machine| machine.rules().0 == 0 && machine.keys_len() == 0;
+        if is_blank(state) && is_blank(expected) {
+            self.model.borrow_mut().has_lost_time |= rule == "divergence" && state != expected;
+            return Ok(());
+        }
+        if state == expected && state.weight_bytes() == expected.weight_bytes() {
+            return Ok(());
+        }
+        let (index, difference) = (state.applied(), difference(state, expected));
+        Err(Violation::new(rule, format!("{what} differs after entry {index}: {difference}")))
+    }
+
+    fn check_node(&mut self, id: NodeId, node: &Node) -> Result<(), Violation> {
+        let (raft, old) = (node.raft(), self.nodes.get(&id).copied().unwrap_or_default());
+        let applied = node.machine().applied();
+        let snapshot = raft.snapshot().map(raft_core::Snapshot::position);
+        let new = Seen {
+            applied,
+            changes: old.changes + u64::from(applied != old.applied),
+            loaded: node.snapshots().1,
+            snapshot,
+            end: Some(raft.log().last()),
+            receiving: raft.is_receiving_snapshot().then(|| old.receiving.unwrap_or(raft.term())),
+        };
+        let is_new = old.end.is_some() && snapshot != old.snapshot;
+        let is_installed = is_new
+            && snapshot.is_some_and(|it| {
+                it.index > old.applied && it.index > old.end.map_or(Index(0), |end| end.index)
+            });
+        let is_interrupted =
+            old.receiving.is_some_and(|term| term < raft.term()) && raft.leader().is_some();
+        let receiving = new.receiving.map(|term| if is_interrupted { raft.term() } else { term });
+        self.nodes.insert(id, Seen { receiving, ..new });
+        {
+            let model = &mut *self.model.borrow_mut();
+            let snapshot = snapshot.map_or(Index(0), |position| position.index);
+            model.progress.insert(id, (snapshot, raft.applied()));
+            if new.loaded > old.loaded {
+                self.leases.on_reset(id, model.index);
+            }
+            let mut open = model.open.iter().map(|&request| &model.asked[request]);
+            let is_blocked = is_installed
+                && open.any(|it| it.node == id && matches!(it.kind, Kind::Blocking(_)));
+            // Only a catch-up from a peer reaches a log that follows nobody.
+            let is_caught_up = old.end.is_some() && old.end != new.end && raft.leader().is_none();
+            for (name, happened) in [
+                (coverage::SNAPSHOT, is_new && !is_installed),
+                (coverage::SNAPSHOT_INSTALLED, is_installed),
+                (coverage::SNAPSHOT_INTERRUPTED, is_interrupted),
+                (coverage::BLOCKED_OVER_SNAPSHOT, is_blocked),
+                (coverage::CATCH_UP, is_caught_up),
+            ] {
+                model.situations.add(name, happened.into());
+            }
+        }
+        if let Some(snapshot) = raft.snapshot().filter(|_| is_new) {
+            let mut state = Machine::default();
+            let commands = snapshot.commands().batches().iter().flat_map(raft_core::Batch::entries);
+            commands.for_each(|command| state.load(command));
+            state.loaded(snapshot.position().index);
+            self.compare("snapshot", &format!("the snapshot of {id}"), &state)?;
+        }
+        let is_due = new.changes > old.changes && new.changes.is_multiple_of(CHANGES_PER_CHECK);
+        // A machine that is being loaded has no index yet.
+        if (is_due || new.loaded > old.loaded) && applied > Index(0) {
+            self.compare("divergence", &id.to_string(), node.machine())?;
+        }
+        Ok(())
+    }
+}
+
+impl Observer<Node> for Replicas {
+    fn after_step(&mut self, id: NodeId, cluster: &Cluster<'_, Node>) -> Result<(), Violation> {
+        let node = cluster.process(id).filter(|_| !self.model.borrow().has_lost_time);
+        let Some(node) = node else { return Ok(()) };
+        self.ledger.observe(node.raft()).map_err(broken)?;
+        self.advance(node, cluster)?;
+        self.check_node(id, node)?;
+        let model = &mut *self.model.borrow_mut();
+        self.leases.after_step(model, cluster);
+        model.check_responses()
+    }
+
+    fn after_crash(&mut self, id: NodeId, cluster: &Cluster<'_, Node>) -> Result<(), Violation> {
+        self.ledger.forget(id);
+        self.nodes.remove(&id);
+        self.leases.after_step(&mut self.model.borrow_mut(), cluster);
+        Ok(())
+    }
+
+    fn after_restart(&mut self, id: NodeId, _: &Cluster<'_, Node>) -> Result<(), Violation> {
+        self.leases.on_reset(id, self.model.borrow().index);
+        Ok(())
+    }
+
+    fn at_end(&mut self, cluster: &Cluster<'_, Node>) -> Result<(), Violation> {
+        if self.model.borrow().has_lost_time {
+            return Ok(());
+        }
+        let members = self.model.borrow().members.clone();
+        for (id, node) in members.into_iter().filter_map(|id| Some((id, cluster.process(id)?))) {
+            self.compare("divergence", &id.to_string(), node.machine())?;
+        }
+        self.leases.at_end(&self.model.borrow().machine, cluster.now())
+    }
+}
