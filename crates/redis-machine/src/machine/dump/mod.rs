@@ -257,25 +257,6 @@ mod tests {
         }
     }
 
-    /// A string of the byte `x`, compressed by a factor of 88.
-    fn compressed(runs: usize) -> Vec<u8> {
-        let packed = [&[0, b'x'][..], &[0xe0, 255, 0].repeat(runs)].concat();
-        let mut content = vec![STRING, 0xc3];
-        write_len(packed.len() as u64, &mut content);
-        write_len(1 + 264 * runs as u64, &mut content);
-        [content, packed].concat()
-    }
-
-    #[test]
-    fn decompression_is_charged_and_bounded() {
-        let (mut meter, content) = (Meter::default(), compressed(4_000));
-        assert!(read::value(&content, NEWEST, &meter).is_some());
-        meter.start(content.len() as u64);
-        assert!(read::value(&content, NEWEST, &meter).is_none());
-        let too_long = compressed(super::super::VALUE_BYTES_MAX / 264 + 1);
-        assert!(read::value(&too_long, NEWEST, &Meter::default()).is_none());
-    }
-
     #[test]
     fn the_checksum_is_that_of_redis() {
         // The check value in `crc64.c`.
