@@ -120,6 +120,8 @@ impl Host for Commands<'_> {
         }
         let steps =
             self.execute(spec, arguments, &mut Replies::new(reply, protocol), steps_left)?;
+        // `MONITOR` shows the name as the script wrote it.
+        arguments[0] = name;
         self.keys.statistics.note_script_call(spec.name, arguments, reply.first() == Some(&b'-'));
         Ok(steps)
     }
