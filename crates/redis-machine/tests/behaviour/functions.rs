@@ -281,3 +281,13 @@ fn a_restore_that_fails_changes_no_library() {
     assert_eq!(store.text(&["FUNCTION", "LIST"]), before);
     store.restart();
 }
+
+/// A node without the cached heap runs the library inside `FCALL`.
+#[test]
+fn a_library_that_runs_again_cannot_write() {
+    let mut store = Store::new();
+    load(&mut store, "a", "redis.pcall('SET', 'k', 1) redis.register_function('f', type)");
+    store.restart();
+    assert_eq!(store.text(&["FCALL", "f", "0"]), "$5\r\ntable\r\n");
+    assert_eq!(store.machine.keys_len(), 0);
+}
