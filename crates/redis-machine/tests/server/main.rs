@@ -14,6 +14,7 @@ mod limits;
 mod operation;
 mod replies;
 mod rules;
+mod statistics;
 mod streams;
 mod subscribers;
 mod waiting;
