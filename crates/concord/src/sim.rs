@@ -122,6 +122,7 @@ pub(crate) struct Sim {
     #[arg(long, value_name = "LIST", default_value = "all", value_parser = faults_named)]
     faults: FaultSet,
     /// Let some steps of each node take long, while its heartbeats are repeated as in `concord serve`.
+    /// For raft.
     #[arg(long, conflicts_with = "scenario")]
     slow_steps: bool,
     /// Write the clients' history of the seed as JSON lines, for `concord check`: raft and strong with
@@ -252,8 +253,12 @@ impl Sim {
         Ok(worst)
     }
 
-    /// A file is of one protocol.
+    /// A file is of one protocol, and so are slow steps.
     fn check_flags(&self, protocols: usize) -> Result<(), BadInput> {
+        // The other protocols mark no keepalives, and their clients count a late answer as a violation.
+        if self.slow_steps && !matches!(self.protocol, Protocols::One(Protocol::Raft)) {
+            return Err(BadInput::at("--slow-steps", "needs --protocol raft"));
+        }
         for (flag, is_given) in [
             ("--history", self.history.is_some()),
             ("--artefact", self.artefact.is_some()),
