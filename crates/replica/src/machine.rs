@@ -142,12 +142,19 @@ pub trait Machine: Sized {
 
     /// The command that corrects by how much the wall clock differs from the time of the log, if the state is wrong about
     /// that. The leader asks often, also with other values of `wall` than its own, so the answer must follow from the state and
-    /// the arguments alone. Requests wait until the command is applied.
+    /// the arguments alone. Requests wait until the command is applied, unless the error is
+    /// [tolerable](Self::tolerates_clock).
     ///
     /// The command is proposed only for a `wall` that is within 2 s of the clocks of a majority. A leader whose own clock is not
     /// hands over. If no majority agrees on any time, the leader warns and serves requests without the correction.
     fn clock(&self, _now: Time, _wall: Time) -> Option<Self::Command> {
         None
+    }
+
+    /// Whether the error that [`clock`](Self::clock) would correct is so small that requests need not wait for the correction. The
+    /// time of the log lags by a message delay after every leader change, and a correction takes two round trips.
+    fn tolerates_clock(&self, _now: Time, _wall: Time) -> bool {
+        false
     }
 
     /// When a command is due without a request, by the clock of [`plan`](Self::plan).

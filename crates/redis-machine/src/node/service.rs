@@ -325,6 +325,10 @@ impl replica::Machine for Service {
         self.step_limit = limit;
     }
 
+    fn tolerates_clock(&self, now: Time, wall: Time) -> bool {
+        (ms(wall) as i64 - ms(now) as i64).abs_diff(self.machine.wall_ahead_ms()) <= CLOCK_ERROR_MS
+    }
+
     fn due(&self) -> Option<Time> {
         let expiry = self.machine.next_expiry_ms().map(Time::from_millis)?;
         let tick = self.time().map(|time| time + Duration::from_millis(TICK_MS));

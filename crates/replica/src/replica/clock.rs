@@ -25,9 +25,11 @@ impl<M: Machine, W> Replica<M, W> {
             return None;
         }
         let now = self.time(cx);
-        let is_wrong = self.doubts_wall_clock(now, cx);
-        let due =
-            if is_wrong { self.correction(now, cx).map(|_| now)? } else { self.machine.due()? };
+        let due = match self.correction(now, cx) {
+            Some(_) => now,
+            None if self.doubts_wall_clock(now, cx) => return None,
+            None => self.machine.due()?,
+        };
         Some(self.alarm_from.max(cx.now() + due.since(now)))
     }
 

@@ -4,7 +4,7 @@
 //!
 //! | the poll shows | the leader | corrects the log by |
 //! |---|---|---|
-//! | nothing yet | holds requests back if its clock differs from the log's | nothing |
+//! | nothing yet | holds requests back if its clock differs from the log's by more than the machine tolerates | nothing |
 //! | a majority that agrees with it | continues | its own clock |
 //! | a majority that agrees with another voter | hands over to that voter if the next poll, a second later, confirms it | that voter's clock |
 //! | no majority for any clock | warns, and continues | nothing |
@@ -102,23 +102,19 @@ impl<M: Machine, W> Replica<M, W> {
         now: Time,
         cx: &Context<'_, P>,
     ) -> Option<M::Command> {
-        let wall = match self.wall_clocks(cx)?.verdict? {
-            Verdict::Agreed => cx.wall(),
-            Verdict::Outvoted { ahead_ms, .. } => {
-                Time::from_millis(millis(cx.wall()).saturating_add(ahead_ms).max(0).unsigned_abs())
-            }
-            Verdict::Split => return None,
-        };
-        self.machine.clock(now, wall)
+        self.machine.clock(now, agreed_wall(self.wall_clocks(cx)?.verdict?, cx.wall())?)
     }
 
-    /// Whether requests must wait, because the log's wall clock is or may be wrong.
+    /// Whether requests must wait, because the log's wall clock is or may be wrong. They wait for a small correction only at a
+    /// single voter, where it takes no round trip.
     pub(super) fn doubts_wall_clock<P: Process>(&self, now: Time, cx: &Context<'_, P>) -> bool {
-        if self.wall_clocks(cx).is_some_and(|clocks| clocks.verdict.is_some()) {
-            self.correction(now, cx).is_some()
-        } else {
-            self.machine.clock(now, cx.wall()).is_some()
-        }
+        let verdict = self.wall_clocks(cx).and_then(|clocks| clocks.verdict);
+        let wall = verdict.map_or(Some(cx.wall()), |verdict| agreed_wall(verdict, cx.wall()));
+        let is_alone = || self.raft.members().is_some_and(|it| it.voters().members().count() == 1);
+        wall.is_some_and(|wall| {
+            self.machine.clock(now, wall).is_some()
+                && (!self.machine.tolerates_clock(now, wall) || is_alone())
+        })
     }
 
     fn wall_clocks<P: Process>(&self, cx: &Context<'_, P>) -> Option<&WallClocks> {
@@ -259,6 +255,17 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     fn voters(&self) -> Vec<NodeId> {
         let voters = self.raft.members().map(|members| members.voters().members().copied());
         voters.into_iter().flatten().collect()
+    }
+}
+
+/// The wall clock of the majority, at a node whose own one shows `own`.
+fn agreed_wall(verdict: Verdict, own: Time) -> Option<Time> {
+    match verdict {
+        Verdict::Agreed => Some(own),
+        Verdict::Outvoted { ahead_ms, .. } => {
+            Some(Time::from_millis(millis(own).saturating_add(ahead_ms).max(0).unsigned_abs()))
+        }
+        Verdict::Split => None,
     }
 }
 

@@ -12,6 +12,7 @@ const BEGIN: u64 = 1_700_000_000;
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Its commands set how far the wall clock is ahead of the log's time, in seconds. A read returns all of them.
+/// It tolerates an error of an hour.
 #[derive(Clone, Debug, Default)]
 struct Calendar(Vec<u64>);
 
@@ -36,6 +37,9 @@ impl Machine for Calendar {
     fn clock(&self, now: Time, wall: Time) -> Option<u64> {
         let ahead = wall.since(now).as_secs();
         self.0.last().is_none_or(|last| last.abs_diff(ahead) > 100).then_some(ahead)
+    }
+    fn tolerates_clock(&self, now: Time, wall: Time) -> bool {
+        self.0.last().is_some_and(|last| last.abs_diff(wall.since(now).as_secs()) < 4_000)
     }
     fn snapshot(&self) -> Vec<u64> {
         self.0.clone()
@@ -117,6 +121,21 @@ fn a_leader_whose_clock_is_set_asks_again() {
     (0..3).for_each(|id| set_clock(&mut cluster, NodeId(id), 7));
     assert_eq!(corrections(&mut cluster), [5, 7]);
     assert_eq!(reign(&cluster).0, Term(2));
+}
+
+// Each leader change held requests for two round trips, and a rolling restart failed them.
+#[test]
+fn requests_do_not_wait_for_a_tolerable_correction() {
+    let mut cluster = cluster(&[5, 5, 5]);
+    assert_eq!(corrections(&mut cluster), [5]);
+    (0..3).for_each(|id| set_clock(&mut cluster, NodeId(id), 6));
+    ask(&mut cluster);
+    // The first probes are lost.
+    cluster.wire.clear();
+    cluster.run(SECOND / 20).unwrap();
+    assert_eq!(answer(&mut cluster), Some(vec![5]));
+    cluster.run(SECOND).unwrap();
+    assert_eq!(corrections(&mut cluster), [5, 6]);
 }
 
 #[test]
