@@ -16,6 +16,9 @@ pub use operation::{Completion, Moment, Operation, OperationId, ProcessId};
 mod model;
 pub use model::{Model, Role, Shape};
 
+mod tally;
+pub use tally::Tally;
+
 mod nondeterministic;
 pub use nondeterministic::{Nondeterministic, NondeterministicModel};
 

@@ -2,7 +2,7 @@
 
 use core::{fmt::Debug, hash::Hash};
 
-use crate::Value;
+use crate::{Tally, Value};
 
 /// A sequential object. It defines the outputs that each state and input allow, and the next state.
 ///
@@ -116,6 +116,27 @@ pub trait Model {
         input: &'a Self::Input,
         output: Option<&'a Self::Output>,
     ) -> Option<Role<'a>> {
+        let _ = (input, output);
+        None
+    }
+
+    /// The expected and the new value, if this is a compare-and-set of a [`Shape::Register`] that succeeded or is
+    /// indeterminate. The check of sequential consistency uses it. `None` is always safe, and slower.
+    fn swap<'a>(
+        &self,
+        input: &'a Self::Input,
+        output: Option<&Self::Output>,
+    ) -> Option<(&'a Value, &'a Value)> {
+        let _ = (input, output);
+        None
+    }
+
+    /// This operation as bounds on integers and additions to them, for an object such as a counter or a bank. In every
+    /// reachable state, [`Model::step`] must allow the output exactly when the bounds hold, and make exactly these changes.
+    /// Without an output it must do the same where the bounds hold, and change nothing elsewhere. The changes must not depend
+    /// on the output, except that a pure operation has none. The check of linearizability uses it if every operation of an
+    /// object has one. `None` is always safe, and slower.
+    fn tally(&self, input: &Self::Input, output: Option<&Self::Output>) -> Option<Tally> {
         let _ = (input, output);
         None
     }

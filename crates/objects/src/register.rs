@@ -244,6 +244,19 @@ impl Model for CasRegister {
     ) -> Option<Role<'a>> {
         role(&input.call, output)
     }
+
+    fn swap<'a>(
+        &self,
+        input: &'a RegisterInput,
+        output: Option<&RegisterOutput>,
+    ) -> Option<(&'a Value, &'a Value)> {
+        match (&input.call, output) {
+            (RegisterCall::Cas { expected, new }, None | Some(RegisterOutput::Done)) => {
+                Some((expected, new))
+            }
+            _ => None,
+        }
+    }
 }
 
 fn role<'a>(call: &'a RegisterCall, output: Option<&'a RegisterOutput>) -> Option<Role<'a>> {
