@@ -66,6 +66,7 @@ mod shrink;
 mod verify;
 mod view;
 mod visibility;
+mod watched;
 
 use alloc::boxed::Box;
 

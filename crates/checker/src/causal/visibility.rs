@@ -19,7 +19,9 @@
 //! covers are known when they are needed.
 //!
 //! The walk keeps only conflicts from writes that are not overwritten in the reader's past. The others follow from
-//! these.
+//! these. It also leaves out a conflict whose older write was walked more than a *margin* of writes of the key before the
+//! newer one. If the resulting order reverses any two writes that are so far apart, the walk is repeated with a wider margin.
+//! Covers are kept only for the versions that may still be asked about ([`super::watched`]).
 //!
 //! Time is O(n · k) for k sessions that write the same key. Memory is O(n) and the clocks of the walk.
 
@@ -34,8 +36,13 @@ use super::{
     linear::linear,
     order::{Chains, NONE, Past, Stopped, walk},
     rules,
+    watched::{Watch, Watched},
 };
 use crate::{Limits, UnknownReason};
+
+/// The first margin is one write for this many nodes, up to a maximum.
+const NODES_PER_MARGIN: usize = 64;
+const FIRST_MARGIN_MAX: usize = 32;
 
 /// Examines CC, or CCv if `is_convergent` is set.
 pub(super) fn examine(
@@ -44,24 +51,33 @@ pub(super) fn examine(
     limits: &Limits,
     keep_going: &mut dyn FnMut() -> bool,
 ) -> Result<Found<Certificate>, UnknownReason> {
-    let mut versions = Versions::new(graph, is_convergent, limits.bytes_max);
-    let walked =
-        walk(graph, limits.bytes_max, keep_going, &mut |node, past| versions.visit(node, past));
-    let order = match (walked, versions.found) {
-        (Ok(order), _) => order,
-        (Err(Stopped::Unknown(reason)), _) => return Err(reason),
-        (Err(Stopped::Cycle(walked)), _) => return Ok(Err(cyclic_causality(graph, &walked))),
-        (Err(Stopped::ByVisitor), Some(wrong)) => return Ok(Err(wrong.flaw(graph))),
-        (Err(Stopped::ByVisitor), None) => return Err(UnknownReason::MemoryBound),
-    };
-    if !is_convergent {
-        return Ok(Ok(Certificate::order(graph, &order)));
-    }
-    let mut conflicts = versions.conflicts;
-    compact(&mut conflicts);
-    match linear(graph, &conflicts, |_| 0, |_| true, keep_going)? {
-        Ok(order) => Ok(Ok(Certificate::order(graph, &order))),
-        Err(walked) => Ok(Err(cyclic_conflicts(graph, &conflicts, &walked))),
+    let first_margin = (graph.nodes_count() / NODES_PER_MARGIN).min(FIRST_MARGIN_MAX);
+    let mut margin = if is_convergent { first_margin as u32 } else { 0 };
+    loop {
+        let mut versions = Versions::new(graph, is_convergent, margin, limits.bytes_max);
+        let walked =
+            walk(graph, limits.bytes_max, keep_going, &mut |node, past| versions.visit(node, past));
+        let order = match (walked, versions.found) {
+            (Ok(order), _) => order,
+            (Err(Stopped::Unknown(reason)), _) => return Err(reason),
+            (Err(Stopped::Cycle(walked)), _) => return Ok(Err(cyclic_causality(graph, &walked))),
+            (Err(Stopped::ByVisitor), Some(wrong)) => return Ok(Err(wrong.flaw(graph))),
+            (Err(Stopped::ByVisitor), None) => return Err(UnknownReason::MemoryBound),
+        };
+        if !is_convergent {
+            return Ok(Ok(Certificate::order(graph, &order)));
+        }
+        let mut conflicts = versions.conflicts;
+        compact(&mut conflicts);
+        let order = match linear(graph, &conflicts, |_| 0, |_| true, keep_going)? {
+            Ok(order) => order,
+            Err(walked) => return Ok(Err(cyclic_conflicts(graph, &conflicts, &walked))),
+        };
+        let reversal = versions.covers.widest_reversal(graph, &order);
+        if reversal <= margin {
+            return Ok(Ok(Certificate::order(graph, &order)));
+        }
+        margin = reversal.saturating_mul(2);
     }
 }
 
@@ -141,6 +157,8 @@ struct Walked {
 pub(super) struct Covers {
     /// The writes walked so far. Those of a key are stored from the index of its first version.
     walked: Vec<Walked>,
+    /// For each walked version the number of writes of its key that were walked before it.
+    turns: Vec<u32>,
     /// The number of walked writes for each key.
     walked_count: Vec<u32>,
     /// For each version the first write that covers it. The versions of a key are adjacent, because they are read
@@ -156,6 +174,7 @@ impl Covers {
         let no_write = Walked { chain: 0, place: 0, version: NONE, full: 0 };
         Self {
             walked: vec![no_write; graph.nodes_count().min(graph.versions_count())],
+            turns: vec![0; graph.versions_count()],
             walked_count: vec![0; graph.keys_count],
             first: vec![none; graph.versions_count()],
             more: Vec::new(),
@@ -180,11 +199,48 @@ impl Covers {
     /// Records that this write of the key covers the latest versions in its past.
     pub(super) fn cover(&mut self, graph: &Graph, node: u32, key: u32, past: Past<'_>) {
         let mut covered = core::mem::take(&mut self.covered);
-        let full = self.latest(graph, key, past, &mut covered);
-        self.list(graph, node, key, full);
+        let full = self.replaced(graph, key, past, &mut covered);
+        self.record(graph, node, key, full, covered);
+    }
+
+    /// [`Self::cover`] for the watched versions alone.
+    fn cover_watched(
+        &mut self,
+        graph: &Graph,
+        node: u32,
+        key: u32,
+        past: Past<'_>,
+        watched: &Watched,
+    ) {
+        let mut covered = core::mem::take(&mut self.covered);
+        let mut full = 0;
+        if watched.of(key).len() > graph.groups(key).len() {
+            full = self.replaced(graph, key, past, &mut covered);
+            covered.retain(|version| watched.has(*version));
+        } else {
+            let known = watched.of(key).iter().filter(|it| past.known(it.chain) >= it.place);
+            let initial = Some(graph.version(key, INITIAL)).filter(|it| watched.has(*it));
+            let versions = known.map(|it| it.version).chain(initial);
+            covered.clear();
+            covered.extend(
+                versions.filter(|it| self.cover_in(*it, |chain| past.known(chain)).is_none()),
+            );
+        }
+        self.record(graph, node, key, full, covered);
+    }
+
+    /// As [`Self::latest`], with "never written" if there is no other version.
+    fn replaced(&self, graph: &Graph, key: u32, past: Past<'_>, covered: &mut Vec<u32>) -> u32 {
+        let full = self.latest(graph, key, past, 0, covered);
         if covered.is_empty() {
             covered.push(graph.version(key, INITIAL));
         }
+        full
+    }
+
+    /// Records a walked write and the versions that it covers.
+    fn record(&mut self, graph: &Graph, node: u32, key: u32, full: u32, covered: Vec<u32>) {
+        self.list(graph, node, key, full);
         let (chain, place) = graph.place(node);
         for version in &covered {
             if let Some(first) = self.first.get_mut(*version as usize) {
@@ -206,6 +262,7 @@ impl Covers {
         let Some(count) = self.walked_count.get_mut(key as usize) else {
             return;
         };
+        self.turns[graph.version(key, node) as usize] = *count;
         let at = begin.saturating_add(*count);
         if let Some(slot) = self.walked.get_mut(at as usize) {
             *slot = Walked {
@@ -218,28 +275,54 @@ impl Covers {
         *count = count.saturating_add(1);
     }
 
-    /// Finds the versions of a key that are in this past and not overwritten there. Returns how many of the key's first
-    /// walked writes all lie in this past.
+    /// The writes of a key that are walked so far.
+    fn walked(&self, graph: &Graph, key: u32) -> &[Walked] {
+        let (begin, _) = graph.versions(key);
+        &self.walked[begin as usize..][..self.walked_count[key as usize] as usize]
+    }
+
+    /// The greatest distance in the walk between two writes of a key that `order` has the other way round.
+    fn widest_reversal(&self, graph: &Graph, order: &[u32]) -> u32 {
+        // For each key the greatest turn so far.
+        let mut highest = vec![0; graph.keys_count];
+        let writes = order.iter().filter_map(|node| Some((*node, graph.written(*node)?)));
+        let reversals = writes.map(|(node, key)| {
+            let (turn, highest) =
+                (self.turns[graph.version(key, node) as usize], &mut highest[key as usize]);
+            *highest = turn.max(*highest);
+            *highest - turn
+        });
+        reversals.max().unwrap_or(0)
+    }
+
+    /// Finds the versions of a key that are in this past and not known to be overwritten there, from the turn `floor` on.
+    /// With a floor of 0, it returns how many of the key's first walked writes all lie in this past.
     ///
     /// It goes backwards from the last walked write until all others are known to be before a write in this past. That
     /// takes a step or two when sessions are up to date. When it takes more steps than there are chains that write the
     /// key, it continues chain by chain.
-    fn latest(&self, graph: &Graph, key: u32, past: Past<'_>, found: &mut Vec<u32>) -> u32 {
+    fn latest(
+        &self,
+        graph: &Graph,
+        key: u32,
+        past: Past<'_>,
+        floor: u32,
+        found: &mut Vec<u32>,
+    ) -> u32 {
         found.clear();
-        let (begin, _) = graph.versions(key);
-        let count = self.walked_count.get(key as usize).copied().unwrap_or(0);
-        let end = begin.saturating_add(count);
-        let all = self.walked.get(begin as usize..end as usize);
+        let all = self.walked(graph, key);
+        let count = all.len() as u32;
         let known = |chain: u32| past.known(chain);
         let groups = graph.groups(key);
-        let (mut full, mut first_unknown) = (0, count);
-        let listed = (0..count).rev().zip(all.unwrap_or_default().iter().rev());
+        let (mut full, mut first_unknown) = (floor, count);
+        let listed = (0..count).rev().zip(all.iter().rev());
         for (step, (at, write)) in listed.enumerate() {
             if at < full {
                 break;
             }
             if step > groups.len() {
                 self.latest_of_chains(graph, key, past, found);
+                found.retain(|version| self.turns[*version as usize] >= floor);
                 return full;
             }
             if known(write.chain) < write.place {
@@ -267,7 +350,7 @@ impl Covers {
 
     fn bytes(&self) -> usize {
         let covers = self.more.len().saturating_add(self.first.len());
-        let walked = self.walked.len().saturating_mul(size_of::<Walked>());
+        let walked = self.walked.len().saturating_mul(size_of::<Walked>() + size_of::<u32>());
         covers.saturating_mul(size_of::<Cover>()).saturating_add(walked)
     }
 }
@@ -276,6 +359,8 @@ impl Covers {
 struct Versions<'a> {
     graph: &'a Graph,
     covers: Covers,
+    watched: Watched,
+    margin: u32,
     latest: Vec<u32>,
     conflicts: Vec<Conflict>,
     /// The number of conflicts at which they are sorted and duplicates removed.
@@ -286,10 +371,12 @@ struct Versions<'a> {
 }
 
 impl<'a> Versions<'a> {
-    fn new(graph: &'a Graph, is_convergent: bool, bytes_max: usize) -> Self {
+    fn new(graph: &'a Graph, is_convergent: bool, margin: u32, bytes_max: usize) -> Self {
         Self {
             graph,
             covers: Covers::new(graph),
+            watched: Watched::new(graph),
+            margin,
             latest: Vec::new(),
             conflicts: Vec::new(),
             conflicts_max: 1024,
@@ -315,12 +402,19 @@ impl<'a> Versions<'a> {
             if self.is_convergent && source != INITIAL {
                 self.conflict(node, key, source, past);
             }
+            self.watched.release(key, version);
         }
         if let Some(key) = graph.written(node) {
-            self.covers.cover(graph, node, key, past);
+            self.covers.cover_watched(graph, node, key, past, &self.watched);
+            let (chain, place) = graph.place(node);
+            self.watched.add(key, Watch { version: graph.version(key, node), chain, place });
+            if let Some(old) = self.covers.walked(graph, key).iter().rev().nth(self.margin as usize)
+            {
+                self.watched.release(key, old.version);
+            }
         }
         let conflicts = self.conflicts.len().saturating_mul(size_of::<Conflict>());
-        if conflicts.saturating_add(self.covers.bytes()) > self.bytes_max {
+        if conflicts.saturating_add(self.covers.bytes() + self.watched.bytes()) > self.bytes_max {
             return ControlFlow::Break(());
         }
         ControlFlow::Continue(())
@@ -328,7 +422,8 @@ impl<'a> Versions<'a> {
 
     fn conflict(&mut self, reader: u32, key: u32, source: u32, past: Past<'_>) {
         let mut latest = core::mem::take(&mut self.latest);
-        self.covers.latest(self.graph, key, past, &mut latest);
+        let turn = self.covers.turns[self.graph.version(key, source) as usize];
+        self.covers.latest(self.graph, key, past, turn.saturating_sub(self.margin), &mut latest);
         let conflicts = &mut self.conflicts;
         for version in &latest {
             let older = self.graph.write(*version);

@@ -42,8 +42,10 @@ struct Replay {
     readers: Vec<usize>,
     /// The writes placed so far, by key and session, and when each was placed.
     writes: BTreeMap<(u32, usize), Vec<(usize, usize)>>,
-    time: usize,
-    /// For each write its place in the order, and the writes (session, number) that causally follow it.
+    /// The writes of each key in the order, as (session, number); and the session of each that has a reader to come.
+    listed: Vec<Vec<(usize, usize)>>,
+    awaited: Vec<BTreeMap<usize, usize>>,
+    /// For each write its place among those of its key, from one, and the writes (session, number) that causally follow it.
     times: Vec<usize>,
     newer: Vec<Vec<(usize, usize)>>,
     next_session: usize,
@@ -74,7 +76,8 @@ impl Replay {
             snapshots: vec![None; count],
             readers,
             writes: BTreeMap::new(),
-            time: 0,
+            listed: vec![Vec::new(); lines.keys_count],
+            awaited: vec![BTreeMap::new(); lines.keys_count],
             times: vec![0; count],
             newer: vec![Vec::new(); count],
             next_session: lines.sessions_count,
@@ -82,7 +85,6 @@ impl Replay {
     }
 
     fn step(&mut self, operation: OperationId, line: &Line) -> Result<(), Error> {
-        self.time = self.time.saturating_add(1);
         let mut session = line.session;
         if line.ending == Ending::Indeterminate {
             session = self.next_session;
@@ -92,6 +94,11 @@ impl Replay {
         let mut clock = self.learn(operation, clock);
         if !self.is_right(line, &clock) {
             return Err(Error::WitnessIllegal { operation });
+        }
+        if let (Some((key, _)), Some(source)) = (line.read, line.source)
+            && self.readers[source] == 0
+        {
+            self.awaited[key as usize].remove(&source);
         }
         if let Some((key, _)) = line.written {
             self.write(key, session, operation.0, &clock);
@@ -138,7 +145,11 @@ impl Replay {
             None => known.next().is_none(),
             Some(source) if self.is_convergent => {
                 let time = self.times.get(source).copied().unwrap_or(0);
-                known.all(|(_, placed)| placed <= time)
+                // Of the writes after the source and the last known ones, it looks at the shorter list.
+                match self.listed[key as usize].get(time..).filter(|it| it.len() <= clock.len()) {
+                    Some(later) => !later.iter().any(|write| is_known(clock, *write)),
+                    None => known.all(|(_, placed)| placed <= time),
+                }
             }
             Some(source) => !self.is_overwritten(source, clock),
         }
@@ -146,9 +157,7 @@ impl Replay {
 
     fn is_overwritten(&self, write: usize, clock: &Clock) -> bool {
         let newer = self.newer.get(write).map_or(&[][..], Vec::as_slice);
-        newer
-            .iter()
-            .any(|(session, number)| clock.get(*session).is_some_and(|known| known > number))
+        newer.iter().any(|write| is_known(clock, *write))
     }
 
     /// The last known write of this key in each session, and its place in the order.
@@ -167,7 +176,15 @@ impl Replay {
 
     fn write(&mut self, key: u32, session: usize, number: usize, clock: &Clock) {
         if !self.is_convergent {
-            let known: Vec<usize> = self.last_known(key, clock).map(|(write, _)| write).collect();
+            // Only a write with a reader to come is asked about again.
+            let awaited = &self.awaited[key as usize];
+            let known: Vec<usize> = if awaited.len() <= clock.len() {
+                let known = awaited.iter().filter(|(write, of)| is_known(clock, (**of, **write)));
+                known.map(|(write, _)| *write).collect()
+            } else {
+                let known = self.last_known(key, clock).map(|(write, _)| write);
+                known.filter(|write| awaited.contains_key(write)).collect()
+            };
             for write in known {
                 if !self.is_overwritten(write, clock)
                     && let Some(newer) = self.newer.get_mut(write)
@@ -176,12 +193,18 @@ impl Replay {
                 }
             }
         }
-        if let Some(time) = self.times.get_mut(number) {
-            *time = self.time;
+        if self.readers[number] > 0 {
+            self.awaited[key as usize].insert(number, session);
         }
-        let writes = self.writes.entry((key, session)).or_default();
-        writes.push((number, self.time));
+        let listed = &mut self.listed[key as usize];
+        listed.push((session, number));
+        self.times[number] = listed.len();
+        self.writes.entry((key, session)).or_default().push((number, listed.len()));
     }
+}
+
+fn is_known(clock: &Clock, (session, number): (usize, usize)) -> bool {
+    clock.get(session).is_some_and(|known| *known > number)
 }
 
 fn raise(clock: &mut Clock, session: usize, number: usize) {

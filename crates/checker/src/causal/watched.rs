@@ -1,0 +1,67 @@
+//! The versions whose covers may still be asked for during a walk.
+//!
+//! With many sessions and few keys, a write covers hundreds of concurrent versions, and hardly any of them is read again. A
+//! version is *watched* from its write until its last reader is walked and `margin` more writes of its key are.
+
+use alloc::{vec, vec::Vec};
+
+use super::{graph::Graph, order::NONE};
+
+/// A watched version, with the chain and the place of its write.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Watch {
+    pub(super) version: u32,
+    pub(super) chain: u32,
+    pub(super) place: u32,
+}
+
+pub(super) struct Watched {
+    /// The watched versions of each key, without "never written", and the index of each version there.
+    lists: Vec<Vec<Watch>>,
+    indices: Vec<u32>,
+    /// For each version the number of its readers that are not walked, plus one for the margin.
+    holds: Vec<u32>,
+}
+
+impl Watched {
+    pub(super) fn new(graph: &Graph) -> Self {
+        let mut holds = vec![0; graph.versions_count()];
+        for (key, source) in (0..graph.nodes.len() as u32).filter_map(|node| graph.read(node)) {
+            holds[graph.version(key, source) as usize] += 1;
+        }
+        Self { lists: vec![Vec::new(); graph.keys_count], indices: vec![NONE; holds.len()], holds }
+    }
+
+    /// Begins to watch a version, with the hold for the margin.
+    pub(super) fn add(&mut self, key: u32, watch: Watch) {
+        let list = &mut self.lists[key as usize];
+        self.holds[watch.version as usize] += 1;
+        self.indices[watch.version as usize] = list.len() as u32;
+        list.push(watch);
+    }
+
+    /// Releases one hold of a version.
+    pub(super) fn release(&mut self, key: u32, version: u32) {
+        self.holds[version as usize] -= 1;
+        let index = self.indices[version as usize];
+        if !self.has(version) && index != NONE {
+            let list = &mut self.lists[key as usize];
+            list.swap_remove(index as usize);
+            if let Some(moved) = list.get(index as usize) {
+                self.indices[moved.version as usize] = index;
+            }
+        }
+    }
+
+    pub(super) fn of(&self, key: u32) -> &[Watch] {
+        &self.lists[key as usize]
+    }
+
+    pub(super) fn has(&self, version: u32) -> bool {
+        self.holds[version as usize] > 0
+    }
+
+    pub(super) const fn bytes(&self) -> usize {
+        self.holds.len() * (2 * size_of::<u32>() + size_of::<Watch>())
+    }
+}
