@@ -2,7 +2,8 @@
 //! every platform.
 //!
 //! Clients take turns in random order. A client calls an operation. Later the operation takes effect at a correct
-//! object, in one step, and later it returns. So a history without faults is linearizable by construction.
+//! object, in one step, and later it returns. So a history without faults is linearizable by construction, except
+//! for the stale reads of [`stale_store`].
 //!
 //! ```
 //! use checker::{FifoQueue, Limits, check_linearizable, generate};
@@ -15,15 +16,23 @@
 //! ```
 
 mod chance;
+mod numbers;
 mod object;
 mod run;
 mod settings;
+mod store;
 
+#[cfg(test)]
+pub(crate) use chance::Chance;
 pub use settings::Settings;
 
-use crate::{FifoQueue, Operations, PriorityQueue, Register, Set, Stack};
+use crate::{
+    Bank, Counter, FifoQueue, KeyValue, Operations, PriorityQueue, Register, Set, Stack, Value,
+};
+use numbers::{BankObject, CounterObject};
 use object::{PoolObject, RegisterObject, SetObject};
 use run::generate;
+use store::StoreObject;
 
 /// A history of one register with the initial value [`Value::Nil`](crate::Value::Nil): half writes of 1, 2, 3 …, half
 /// reads. O(operations).
@@ -84,4 +93,48 @@ pub fn stack(settings: &Settings) -> Operations<Stack> {
 #[must_use]
 pub fn priority_queue(settings: &Settings) -> Operations<PriorityQueue> {
     generate(PoolObject::greatest(), settings)
+}
+
+/// A history of one counter that begins at 0: half adds of 1 to 5, half reads. A wrong read is a tenth too low. O(operations).
+///
+/// ```
+/// # use checker::generate::{Settings, counter};
+/// assert_eq!(counter(&Settings::default()).len(), 1_000);
+/// ```
+#[must_use]
+pub fn counter(settings: &Settings) -> Operations<Counter> {
+    generate(CounterObject::default(), settings)
+}
+
+/// A bank with the accounts 0, 1, 2 … (at least two) of 10 each, and a history of it: half transfers of 1 to 5, which it
+/// may refuse, half reads. A wrong read has a wrong total. O(operations × accounts).
+///
+/// ```
+/// use checker::{Limits, check_linearizable, generate};
+///
+/// let (bank, history) = generate::bank(&generate::Settings::default(), 8);
+/// assert!(check_linearizable(&bank, &history, &Limits::default(), &mut || true).holds());
+/// ```
+#[must_use]
+pub fn bank(settings: &Settings, accounts: usize) -> (Bank, Operations<Bank>) {
+    let balances = alloc::vec![10; accounts.max(2)];
+    let model = Bank::new((0..).map(Value::Int).zip(balances.iter().copied()));
+    (model, generate(BankObject(balances), settings))
+}
+
+/// A history of a store with the keys 0, 1, 2 … (at least one), which begin as [`Value::Nil`]: half puts of distinct values,
+/// half gets. A get misses at most the last `lag` puts, and none that its client has made or seen. So the history is
+/// sequentially consistent, and with a `lag` of 0 linearizable. A wrong get is far staler. O(n log n).
+///
+/// ```
+/// use checker::{KeyValue, Limits, Value, check_linearizable, check_sequential, generate};
+///
+/// let history = generate::stale_store(&generate::Settings::default(), 3, 3);
+/// let (model, limits) = (KeyValue::new(Value::Nil), Limits::default());
+/// assert!(!check_linearizable(&model, &history, &limits, &mut || true).holds());
+/// assert!(check_sequential(&model, &history, &limits, &mut || true).holds());
+/// ```
+#[must_use]
+pub fn stale_store(settings: &Settings, keys: usize, lag: usize) -> Operations<KeyValue> {
+    generate(StoreObject::new(settings, keys, lag), settings)
 }

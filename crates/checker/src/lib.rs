@@ -14,7 +14,7 @@ pub use error::Error;
 pub use objects::{
     CasRegister, Completion, Consistency, Limits, Linearization, Model, Moment, Nondeterministic,
     NondeterministicModel, Operation, OperationId, ProcessId, Register, RegisterCall,
-    RegisterInput, RegisterOutput, Role, Shape, UnknownReason, Value, Verdict, Violation,
+    RegisterInput, RegisterOutput, Role, Shape, Tally, UnknownReason, Value, Verdict, Violation,
 };
 
 mod history;

@@ -10,6 +10,7 @@ mod partition;
 mod replay;
 mod search;
 mod shrink;
+mod tally;
 
 pub(crate) use attempt::Attempt;
 pub(crate) use fast::order_of_events;
@@ -29,7 +30,8 @@ use crate::{Limits, Linearization, Model, Operation, UnknownReason, Verdict, Vio
 /// when it returns `false`. This crate has no clock: the caller's closure is the deadline.
 ///
 /// Time is exponential in the number of concurrently open operations in the worst case. Memory is O(open operations)
-/// for each configuration visited.
+/// for each configuration visited. For a counter or a bank ([`Model::tally`]) a beam search comes first, which finds an
+/// order of most valid histories in linear time.
 ///
 /// ```
 /// use checker::{CasRegister, Limits, ProcessId, Recorder, RegisterInput, RegisterOutput};

@@ -8,8 +8,13 @@
 //! **Not local** (Herlihy and Wing 1990, section 3.3): two objects may each be sequentially consistent, and their
 //! combination not. So the history is never split by key, and the search works on the states of all objects at once.
 
+mod budget;
+mod forced;
+mod graph;
 mod problem;
+mod registers;
 mod replay;
+mod schedule;
 mod search;
 mod shrink;
 mod tree;
@@ -23,7 +28,8 @@ use crate::{
     Anomaly, Judgement, Limits, Model, Operation, OperationId, UnknownReason, Verdict,
     check_linearizable, linearizable::Outcome,
 };
-use problem::Problem;
+use problem::{Problem, by_process};
+use registers::Registers;
 use search::Search;
 
 /// The bound on the effort for checking one object alone.
@@ -40,6 +46,10 @@ const STEPS_MIN: u64 = 20_000;
 /// NP-complete (Gibbons and Korach 1997): O(n^processes) configurations in the worst case, each O(log(keys ×
 /// processes)) bytes. Two cases are decided key by key, without that search: a linearizable history, and one with an
 /// object that is not sequentially consistent alone.
+///
+/// Registers and stores in which no value that was read is written twice have a search of their own. It derives the order
+/// of writes that the reads force, tries the real-time order of the writes first, and learns from its dead ends. It takes
+/// O(n log n) time as a rule and about 1 KiB for each operation, and stays exponential in the worst case.
 ///
 /// The result is [`Judgement::NotCheckable`] if a process has two operations open at once, because it then has no order
 /// of its own.
@@ -71,8 +81,8 @@ pub fn check_sequential<M: Model>(
     if !keep_going() {
         return Judgement::Unknown(UnknownReason::Interrupted);
     }
-    let problem = match Problem::new(model, history, None, None) {
-        Ok(problem) => problem,
+    let processes = match by_process(history) {
+        Ok(processes) => processes,
         Err(reason) => return Judgement::NotCheckable(reason),
     };
     match by_real_time(model, history, limits, keep_going) {
@@ -80,6 +90,17 @@ pub fn check_sequential<M: Model>(
         Ok(None) => {}
         Err(reason) => return Judgement::Unknown(reason),
     }
+    if let Some(registers) = Registers::new(model, history, &processes) {
+        match registers.decide(model, history, limits, keep_going) {
+            // The general search needs less memory for a long history of few processes.
+            Judgement::Unknown(UnknownReason::MemoryBound) => {}
+            judgement => return judgement,
+        }
+    }
+    let problem = match Problem::new(model, history, None, None) {
+        Ok(problem) => problem,
+        Err(reason) => return Judgement::NotCheckable(reason),
+    };
     if problem.keys.len() > 1 {
         match by_key(model, history, &problem, limits, keep_going) {
             Ok(Some(anomaly)) => return Judgement::Violated(anomaly.into()),

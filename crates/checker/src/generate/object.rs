@@ -22,6 +22,11 @@ pub(super) trait Object {
     /// Executes the operation.
     fn answer(&mut self, input: &Self::Input) -> Self::Output;
 
+    /// Executes the operation of this client. Default: as for any other.
+    fn answer_client(&mut self, _: usize, _: &mut Chance, input: &Self::Input) -> Self::Output {
+        self.answer(input)
+    }
+
     /// A wrong output in place of `output`; `other` is the output of a later operation. `None` if every output is
     /// correct.
     fn distort(

@@ -59,7 +59,7 @@ pub(super) fn generate<O: Object>(mut object: O, settings: &Settings) -> History
             }
             Client::Called(operation, is_heard_of) => match history.get(operation) {
                 Some(called) => {
-                    let output = object.answer(&called.input);
+                    let output = object.answer_client(place, &mut chance, &called.input);
                     match is_heard_of {
                         true => Client::Answered(operation, output),
                         false => Client::Gone,

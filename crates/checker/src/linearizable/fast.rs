@@ -230,7 +230,7 @@ fn convict<M: Model>(
     let mut search = Search::new(model, &partition, limits, steps_max);
     match search.run(keep_going) {
         Outcome::Violated(stuck) => {
-            Some(shrink::shrink(model, partition, stuck, limits, keep_going))
+            Some(shrink::shrink(model, &partition, stuck, limits, keep_going))
         }
         Outcome::Unknown(_) => Some(Violation {
             key: key.clone(),

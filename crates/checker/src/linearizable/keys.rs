@@ -8,7 +8,7 @@ use super::{
     fast::{self, Decision},
     partition::Partition,
     search::{Outcome, Search},
-    shrink,
+    shrink, tally,
 };
 use crate::{Model, Operation, OperationId, Shape};
 
@@ -235,7 +235,27 @@ impl<M: Model> Keys<'_, M> {
         keep_going: &mut dyn FnMut() -> bool,
     ) -> Decision<M::Key> {
         let partition = Partition::of(self.model, self.history, key, operations);
-        let mut search = Search::new(self.model, &partition, limits, None);
+        if !self.is_by_search {
+            let search = &mut |steps_max, keep_going: &mut dyn FnMut() -> bool| {
+                self.search_within(&partition, Some(steps_max), limits, keep_going)
+            };
+            if let Some(decision) =
+                tally::decide(self.model, &partition, limits, keep_going, search)
+            {
+                return decision;
+            }
+        }
+        self.search_within(&partition, None, limits, keep_going)
+    }
+
+    fn search_within(
+        &self,
+        partition: &Partition<'_, M>,
+        steps_max: Option<u64>,
+        limits: &Limits,
+        keep_going: &mut dyn FnMut() -> bool,
+    ) -> Decision<M::Key> {
+        let mut search = Search::new(self.model, partition, limits, steps_max);
         match search.run(keep_going) {
             Outcome::Holds(order) => Decision::Holds(order),
             Outcome::Violated(stuck) => {

@@ -31,7 +31,7 @@ const SMALL: usize = 16;
 
 pub(super) fn shrink<M: Model>(
     model: &M,
-    partition: Partition<'_, M>,
+    partition: &Partition<'_, M>,
     stuck: Stuck,
     limits: &Limits,
     keep_going: &mut dyn FnMut() -> bool,
@@ -40,10 +40,10 @@ pub(super) fn shrink<M: Model>(
     let order_bytes_max = limits.bytes_max / 2;
     let limits = &Limits { bytes_max: limits.bytes_max.min(ATTEMPT_BYTES_MAX), ..*limits };
     let mut steps_left = limits.shrink_steps_max;
-    let part = violated_part(model, &partition, &stuck, limits, &mut steps_left, keep_going);
+    let part = violated_part(model, partition, &stuck, limits, &mut steps_left, keep_going);
     let (object, its_stuck) = match &part {
         Some((object, stuck)) => (object, stuck),
-        None => (&partition, &stuck),
+        None => (partition, &stuck),
     };
     let shrinker = Shrinker { model, partition: object, limits };
     let mut core = shrinker.called_by(its_stuck.horizon);

@@ -9,7 +9,7 @@ use alloc::{
 
 use super::map_bytes;
 use crate::order::map_of;
-use crate::{Event, EventKind, Function, Model, Notation, Value};
+use crate::{Event, EventKind, Function, Model, Notation, Tally, Value};
 
 /// The input of a [`Bank`].
 ///
@@ -101,6 +101,26 @@ impl Bank {
         other.unwrap_or_else(|| name.clone())
     }
 
+    /// The index of an account among all, and its initial balance.
+    fn entry(&self, account: &Value) -> Option<(usize, i128)> {
+        Some((self.initial.range(..account).count(), *self.initial.get(account)?))
+    }
+
+    /// The tally of a read; `None` if it has other accounts or another total, or shows an overdraft that is not allowed.
+    fn tally_of_read(&self, balances: &[(Value, i64)]) -> Option<Tally> {
+        let shown =
+            map_of(balances.iter().map(|(account, balance)| (account, i128::from(*balance))));
+        let (mut tally, mut total) = (Tally::default(), 0);
+        for (entry, (account, initial)) in self.initial.iter().enumerate() {
+            let balance = shown
+                .get(account)
+                .filter(|it| self.is_overdraft_allowed || **it >= 0.min(*initial))?;
+            tally = tally.requiring(entry, balance - initial, balance - initial);
+            total += balance - initial;
+        }
+        (balances.len() == self.initial.len() && total == 0).then_some(tally)
+    }
+
     /// The balances after a transfer; `None` when it is not allowed.
     fn moved(
         &self,
@@ -165,6 +185,30 @@ impl Model for Bank {
 
     fn is_pure(&self, input: &BankInput, output: Option<&BankOutput>) -> bool {
         *input == BankInput::Read || output == Some(&BankOutput::Refused)
+    }
+
+    fn tally(&self, input: &BankInput, output: Option<&BankOutput>) -> Option<Tally> {
+        let (source, target, amount) = match (input, output) {
+            (BankInput::Read, None) => return Some(Tally::default()),
+            (BankInput::Read, Some(BankOutput::Balances(balances))) => {
+                return Some(self.tally_of_read(balances).unwrap_or_else(Tally::impossible));
+            }
+            (BankInput::Transfer { source, target, amount: amount @ 0.. }, _) => {
+                (self.entry(source)?, self.entry(target)?, i128::from(*amount))
+            }
+            _ => return None,
+        };
+        let (tally, enough) = (Tally::default(), amount - source.1);
+        let tally = match (output, self.is_overdraft_allowed) {
+            (None | Some(BankOutput::Done), true) => tally,
+            (None | Some(BankOutput::Done), false) => tally.requiring(source.0, enough, i128::MAX),
+            (Some(BankOutput::Refused), false) => {
+                return Some(tally.requiring(source.0, i128::MIN, enough - 1));
+            }
+            (Some(BankOutput::Refused), true) => return Some(Tally::impossible()),
+            (Some(BankOutput::Balances(_)), _) => return None,
+        };
+        Some(tally.adding(source.0, -amount).adding(target.0, amount))
     }
 
     fn state_bytes(&self, state: &Self::State) -> usize {

@@ -1,6 +1,6 @@
 //! A counter with add and read. A history with keys has one for each key.
 
-use crate::{Event, EventKind, Function, Model, Notation, Value};
+use crate::{Event, EventKind, Function, Model, Notation, Tally, Value};
 
 /// The input of a [`Counter`].
 ///
@@ -115,6 +115,20 @@ impl Model for Counter {
 
     fn is_pure(&self, input: &CounterInput, _: Option<&CounterOutput>) -> bool {
         matches!(input.call, CounterCall::Read | CounterCall::Add(0))
+    }
+
+    fn tally(&self, input: &CounterInput, output: Option<&CounterOutput>) -> Option<Tally> {
+        let added = match (input.call, output) {
+            (CounterCall::Read, Some(CounterOutput::Done)) => return Some(Tally::impossible()),
+            (CounterCall::Read, _) => 0,
+            (CounterCall::Add(number), _) => i128::from(number),
+        };
+        let tally = Tally::default().adding(0, added);
+        let Some(CounterOutput::Value(sum)) = output else {
+            return Some(tally);
+        };
+        let before = i128::from(*sum) - added - i128::from(self.initial);
+        Some(tally.requiring(0, before, before))
     }
 }
 

@@ -262,6 +262,19 @@ impl Model for KeyValue {
         }
     }
 
+    fn swap<'a>(
+        &self,
+        input: &'a KvInput,
+        output: Option<&KvOutput>,
+    ) -> Option<(&'a Value, &'a Value)> {
+        match (input, output) {
+            (KvInput::Cas { expected, new, .. }, None | Some(KvOutput::Done)) => {
+                Some((expected, new))
+            }
+            _ => None,
+        }
+    }
+
     fn grows(&self, input: &KvInput) -> bool {
         matches!(input, KvInput::Append { .. })
     }

@@ -6,7 +6,7 @@ use core::fmt;
 use crate::{
     Bank, CasRegister, Counter, Event, EventKind, FifoQueue, Function, InUse, KeyValue, Model,
     MultiRegister, Mutex, Notation, OwnedMutex, PriorityQueue, Register, Role, Set, Shape, Stack,
-    UniqueIds, UnorderedQueue, Value,
+    Tally, UniqueIds, UnorderedQueue, Value,
 };
 
 /// The key of a model as that of an [`Object`]: `None` for a model without keys.
@@ -207,6 +207,26 @@ macro_rules! objects {
             fn shape(&self) -> Option<Shape> {
                 match self {
                     $(Self::$name(model) => model.shape(),)*
+                }
+            }
+
+            fn swap<'a>(&self, input: &'a ObjectInput, output: Option<&ObjectOutput>) -> Option<(&'a Value, &'a Value)> {
+                match (self, input, output) {
+                    $((Self::$name(model), ObjectInput::$name(input), None) => model.swap(input, None),
+                    (Self::$name(model), ObjectInput::$name(input), Some(ObjectOutput::$name(output))) => {
+                        model.swap(input, Some(output))
+                    })*
+                    _ => None,
+                }
+            }
+
+            fn tally(&self, input: &ObjectInput, output: Option<&ObjectOutput>) -> Option<Tally> {
+                match (self, input, output) {
+                    $((Self::$name(model), ObjectInput::$name(input), None) => model.tally(input, None),
+                    (Self::$name(model), ObjectInput::$name(input), Some(ObjectOutput::$name(output))) => {
+                        model.tally(input, Some(output))
+                    })*
+                    _ => None,
                 }
             }
 

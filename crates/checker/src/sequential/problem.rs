@@ -196,7 +196,9 @@ impl<'a, M: Model> Problem<'a, M> {
 }
 
 /// The operations of each process in the order of its calls, without the failed ones.
-fn by_process<I, O>(history: &[Operation<I, O>]) -> Result<Vec<Vec<OperationId>>, NotCheckable> {
+pub(super) fn by_process<I, O>(
+    history: &[Operation<I, O>],
+) -> Result<Vec<Vec<OperationId>>, NotCheckable> {
     let mut processes: BTreeMap<ProcessId, Vec<OperationId>> = BTreeMap::new();
     for (place, operation) in history.iter().enumerate() {
         if !matches!(operation.completion, Completion::Fail { .. }) {

@@ -44,7 +44,16 @@ pub(super) fn shrink<M: Model>(
             let looked_at = history.len() as u64;
             Attempt::new(&outcome, search.steps().saturating_add(looked_at))
         });
-    let operations: Vec<OperationId> = core.into_iter().map(OperationId).collect();
+    anomaly(model, history, core.into_iter().map(OperationId).collect(), is_minimal)
+}
+
+/// The anomaly of this core (ascending).
+pub(super) fn anomaly<M: Model>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    operations: Vec<OperationId>,
+    is_minimal: bool,
+) -> Anomaly {
     Anomaly { rule: SEQUENTIAL, edges: edges(model, history, &operations), operations, is_minimal }
 }
 

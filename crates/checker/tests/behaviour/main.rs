@@ -17,5 +17,6 @@ mod report;
 mod results;
 mod sequential;
 mod space_time;
+mod tallies;
 mod traps;
 mod weak;

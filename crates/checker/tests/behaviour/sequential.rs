@@ -1,7 +1,9 @@
 //! Sequential consistency against the definition, and the traps of checking it.
 
 mod definition;
+mod distinct;
 
+use checker::generate::{self, Settings};
 use checker::{
     Completion, Error, Judgement, KeyValue, KvInput, KvOutput, Limits, Moment, NotCheckable,
     Operation, OperationId, ProcessId, Reason, Recorder, Register, RegisterInput, RegisterOutput,
@@ -253,4 +255,46 @@ fn a_hundred_thousand_operations_do_not_overflow_the_stack() {
     let (model, history) = (KeyValue::new(Value::Nil), recorder.finish());
     let limits = Limits::default();
     assert!(check_sequential(&model, &history, &limits, &mut || true).holds());
+}
+
+#[test]
+fn distinct_values_agree_with_the_definition() {
+    distinct::agree_with_the_definition(1_000);
+}
+
+#[test]
+fn distinct_values_agree_with_the_general_search() {
+    distinct::agree_with_the_general_search(300);
+}
+
+#[test]
+fn ten_clients_that_read_a_little_behind_are_decided_with_little_memory() {
+    let (model, limits) =
+        (KeyValue::new(Value::Nil), Limits { entries_max: 1_000, ..Limits::default() });
+    let settings =
+        Settings { operations: 2_000, clients: 10, unknown_per_mille: 20, ..Settings::default() };
+    let history = generate::stale_store(&settings, 3, 3);
+    let Judgement::Holds(order) = check_sequential(&model, &history, &limits, &mut || true) else {
+        panic!("it holds");
+    };
+    assert_eq!(replay_sequential(&model, &history, &order), Ok(()));
+    let history =
+        generate::stale_store(&Settings { faults: 1, faults_from: 1_800, ..settings }, 3, 3);
+    let judgement = check_sequential(&model, &history, &limits, &mut || true);
+    assert!(
+        judgement.anomaly().is_some_and(|it| it.is_minimal && it.operations.len() < 20),
+        "{judgement:?}"
+    );
+}
+
+#[test]
+fn a_read_of_a_value_with_two_writes_may_see_either() {
+    let model = KeyValue::new(Value::Int(0));
+    // The first two make the history not linearizable.
+    let stale = [put(2, "y", 1), get(3, "y", 0)];
+    let initial = [get(0, "x", 0), put(0, "x", 1), put(0, "x", 0), get(0, "x", 0)];
+    let twice = [put(0, "x", 1), get(0, "x", 1), put(0, "x", 2), put(0, "x", 1), get(0, "x", 1)];
+    for steps in [&initial[..], &twice] {
+        assert!(judge(&model, &recorded(&[&stale, steps].concat())));
+    }
 }

@@ -21,6 +21,7 @@ mod causal {
 
     mod agreement;
     mod definition;
+    mod few_keys;
 }
 mod fast {
     mod agreement;
@@ -47,6 +48,7 @@ mod map {
     mod transactions;
 }
 mod sequential;
+mod tallies;
 mod weak {
     #[path = "../../behaviour/weak/definition.rs"]
     mod definition;

@@ -2,10 +2,16 @@
 
 #[path = "../behaviour/sequential/definition.rs"]
 mod definition;
+#[path = "../behaviour/sequential/distinct.rs"]
+mod distinct;
 
 use std::collections::BTreeMap;
 
-use checker::{CasRegister, Completion, KeyValue, Operation, ProcessId, Value};
+use checker::generate::{self, Settings};
+use checker::{
+    CasRegister, Completion, Judgement, KeyValue, Limits, Operation, ProcessId, Value,
+    check_sequential, replay_sequential,
+};
 use quickcheck::Gen;
 
 use crate::common::{Toy, below, is_linearizable, random_history};
@@ -68,4 +74,36 @@ fn random_registers_agree_with_the_definition() {
 fn random_stores_of_two_keys_agree_with_the_definition() {
     let counts = campaign(&KeyValue::new(Value::Nil), 12, times(30_000));
     assert!(counts.iter().all(|count| *count > 300), "{counts:?}");
+}
+
+#[test]
+fn random_stores_of_distinct_values_agree_with_the_definition_and_the_general_search() {
+    distinct::agree_with_the_definition(times(30_000));
+    distinct::agree_with_the_general_search(times(10_000));
+}
+
+/// Also with the clocks of the clients so far apart that the order of the returns misleads.
+#[test]
+fn large_histories_with_stale_reads_are_decided() {
+    let (model, limits) =
+        (KeyValue::new(Value::Nil), Limits { entries_max: 100_000, ..Limits::default() });
+    for (clients, keys, lag, skew) in
+        [(10, 3, 3, 0), (50, 100, 50, 0), (10, 3, 3, 1_000), (20, 30, 100, 500)]
+    {
+        let settings =
+            Settings { operations: 20_000, clients, unknown_per_mille: 20, ..Settings::default() };
+        let mut history = generate::stale_store(&settings, keys, lag);
+        for operation in &mut history {
+            let offset = operation.process.0 % 10 * skew;
+            operation.call.position += offset;
+            if let Completion::Ok { at, .. } = &mut operation.completion {
+                at.position += offset;
+            }
+        }
+        let Judgement::Holds(order) = check_sequential(&model, &history, &limits, &mut || true)
+        else {
+            panic!("{clients} clients, {keys} keys, skew {skew}");
+        };
+        assert_eq!(replay_sequential(&model, &history, &order), Ok(()));
+    }
 }

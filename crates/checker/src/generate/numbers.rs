@@ -1,0 +1,99 @@
+//! A counter and a bank behind generated histories.
+
+use alloc::vec::Vec;
+
+use super::{
+    Settings,
+    chance::Chance,
+    object::{Distortion, Object},
+};
+use crate::{BankInput, BankOutput, CounterCall, CounterInput, CounterOutput, Value};
+
+/// An amount from 1 to 5.
+fn amount(chance: &mut Chance) -> i64 {
+    chance.below(5) as i64 + 1
+}
+
+#[derive(Default)]
+pub(super) struct CounterObject(i64);
+
+impl Object for CounterObject {
+    type Input = CounterInput;
+    type Output = CounterOutput;
+
+    fn ask(&mut self, chance: &mut Chance, _: &Settings) -> CounterInput {
+        match chance.below(2) {
+            0 => CounterInput::add(amount(chance)),
+            _ => CounterInput::read(),
+        }
+    }
+
+    fn answer(&mut self, input: &CounterInput) -> CounterOutput {
+        let CounterCall::Add(number) = input.call else {
+            return CounterOutput::Value(self.0);
+        };
+        self.0 += number;
+        CounterOutput::Done
+    }
+
+    fn distort(
+        &self,
+        _: &mut Chance,
+        _: &CounterInput,
+        output: &CounterOutput,
+        _: Option<&CounterOutput>,
+    ) -> Option<Distortion<CounterOutput>> {
+        let CounterOutput::Value(sum) = output else {
+            return None;
+        };
+        Some(Distortion::Instead(CounterOutput::Value(sum - sum / 10 - 1)))
+    }
+}
+
+/// The balances of the accounts 0, 1, 2 …, of which there are at least two.
+pub(super) struct BankObject(pub(super) Vec<i64>);
+
+impl Object for BankObject {
+    type Input = BankInput;
+    type Output = BankOutput;
+
+    fn ask(&mut self, chance: &mut Chance, _: &Settings) -> BankInput {
+        if chance.below(2) == 0 {
+            return BankInput::Read;
+        }
+        let source = chance.below(self.0.len());
+        let target = (source + 1 + chance.below(self.0.len() - 1)) % self.0.len();
+        BankInput::transfer(source as i64, target as i64, amount(chance))
+    }
+
+    fn answer(&mut self, input: &BankInput) -> BankOutput {
+        let BankInput::Transfer { source: Value::Int(source), target: Value::Int(target), amount } =
+            input
+        else {
+            return BankOutput::Balances(
+                (0..).map(Value::Int).zip(self.0.iter().copied()).collect(),
+            );
+        };
+        if self.0[*source as usize] < *amount {
+            return BankOutput::Refused;
+        }
+        self.0[*source as usize] -= amount;
+        self.0[*target as usize] += amount;
+        BankOutput::Done
+    }
+
+    fn distort(
+        &self,
+        chance: &mut Chance,
+        _: &BankInput,
+        output: &BankOutput,
+        _: Option<&BankOutput>,
+    ) -> Option<Distortion<BankOutput>> {
+        let BankOutput::Balances(balances) = output else {
+            return None;
+        };
+        let mut wrong = balances.clone();
+        wrong[chance.below(balances.len())].1 += amount(chance);
+        Some(Distortion::Instead(BankOutput::Balances(wrong)))
+    }
+}

@@ -1,0 +1,379 @@
+//! Beam search for a linearization of a [`Ledger`]. It finds an order or gives up; it never shows a violation.
+//!
+//! A depth-first search that takes one wrong update tries all subsets of the open updates before it returns to that choice.
+//! This search keeps the best few prefixes with the same number of updates, a *level*, and extends each by one update. A read
+//! is placed as soon as it is open and fits. A prefix is better if it has placed more reads, is nearer to an unplaced read,
+//! follows real time, and has taken fewer indeterminate updates. When no prefix can be extended, the search
+//! repeats the last levels with a wider beam.
+//!
+//! Of open updates with equal effects only the one that returns first is tried: in any order, two of them can be exchanged.
+
+use alloc::{
+    collections::{BTreeSet, VecDeque},
+    vec,
+    vec::Vec,
+};
+
+use super::ledger::{Ceiling, Item, Ledger};
+use crate::{Limits, UnknownReason};
+
+/// The width of the beam, and the factor by which each repetition widens it.
+const WIDTH: usize = 16;
+const WIDENING: usize = 4;
+/// Levels between two saved beams. Each repetition goes back twice as far as the one before.
+const STRIDE: usize = 24;
+const SAVED_MAX: usize = 16;
+/// The most indeterminate updates that a prefix keeps at hand. It drops the oldest.
+const SPARE_MAX: usize = 48;
+
+/// The weights of a prefix's cost, found by trial on counters and banks of 30 clients. The gain is for each placed read.
+const READ_GAIN: i64 = 256;
+/// For each unit of distance to the nearest open read, and to the one that returns first.
+const NEAREST_COST: i64 = 32;
+const URGENT_COST: i64 = 32;
+const UNITS_MAX: i64 = 64;
+/// For each level by which an update is placed before its rank, and by which an open read is past [`READ_DUE`] before its own.
+const DISORDER_COST: i64 = 8;
+const OVERDUE_COST: i64 = 32;
+const READ_DUE: i64 = 4;
+/// For an indeterminate update, and for each level of its age within [`AGES`]. Most take effect at once or never.
+const OPTIONAL_COST: i64 = 32;
+const AGE_COST: i64 = 8;
+const AGES: (i64, i64) = (8, 40);
+/// The same where the vector never falls: an update that is taken too soon is never undone, and shows only much later.
+const RISING_OPTIONAL_COST: i64 = 2_048;
+
+/// The end of the chain of [`Beam::trail`].
+const ROOT: usize = usize::MAX;
+
+#[derive(Clone, Debug)]
+struct Prefix {
+    vector: Vec<i64>,
+    /// The unplaced required operations that may be next, by return.
+    open: Vec<usize>,
+    /// The unplaced indeterminate updates that may be next, by call.
+    spare: Vec<usize>,
+    /// The first required and the first indeterminate operation that was never open.
+    next: usize,
+    next_optional: usize,
+    /// The number of placed required updates.
+    updates: i64,
+    /// What the placed indeterminate updates added to the first entry.
+    optional_sum: i64,
+    /// The cost without the distances to reads.
+    cost: i64,
+    /// Identifies the set of placed operations. A collision only loses a prefix.
+    hash: u64,
+    /// Its last update in the trail.
+    last: usize,
+}
+
+/// A prefix and an update to extend it by.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Extension {
+    cost: i64,
+    hash: u64,
+    prefix: usize,
+    update: usize,
+}
+
+/// A level to return to.
+struct Saved {
+    level: usize,
+    prefixes: Vec<Prefix>,
+    trail_length: usize,
+}
+
+pub(super) enum Progress {
+    /// Indices of items.
+    Order(Vec<usize>),
+    /// No prefix could be extended. These required operations may have stopped the best one.
+    Stuck(Vec<usize>),
+}
+
+pub(super) struct Beam<'a> {
+    ledger: &'a Ledger,
+    /// The mean magnitude of an update: the unit of distances.
+    unit: i64,
+    level: usize,
+    prefixes: Vec<Prefix>,
+    /// The updates of all prefixes, each with the index of the one before it.
+    trail: Vec<(usize, usize)>,
+    saved: VecDeque<Saved>,
+    /// The highest level at which it was stuck, and the number of repetitions since it last passed that by a stride.
+    stuck_level: usize,
+    repetitions: u32,
+    /// For each class, the number of the last expansion that tried it.
+    tried: Vec<u64>,
+    expansions: u64,
+}
+
+impl<'a> Beam<'a> {
+    pub(super) fn new(ledger: &'a Ledger) -> Self {
+        let changes = ledger.items.iter().flat_map(|it| &it.effect.changes);
+        let updates = ledger.items.iter().filter(|it| !it.effect.is_read()).count();
+        let magnitude: i64 = changes.map(|it| it.1.abs()).sum();
+        Self {
+            ledger,
+            unit: (magnitude / updates.max(1) as i64).max(1),
+            level: 0,
+            prefixes: vec![Prefix::empty(ledger, &mut |_| {})],
+            trail: Vec::new(),
+            saved: VecDeque::new(),
+            stuck_level: 0,
+            repetitions: 0,
+            tried: vec![0; ledger.items.len()],
+            expansions: 0,
+        }
+    }
+
+    /// Continues until it has an order or is stuck.
+    pub(super) fn run(
+        &mut self,
+        limits: &Limits,
+        keep_going: &mut dyn FnMut() -> bool,
+    ) -> Result<Progress, UnknownReason> {
+        let mut extensions = Vec::new();
+        loop {
+            if let Some(whole) = self.prefixes.iter().find(|it| it.open.is_empty()) {
+                return Ok(Progress::Order(self.order(whole.last)));
+            }
+            self.save();
+            extensions.clear();
+            for prefix in 0..self.prefixes.len() {
+                if self.expansions.is_multiple_of(WIDTH as u64) && !keep_going() {
+                    return Err(UnknownReason::Interrupted);
+                }
+                self.expand(prefix, &mut extensions);
+            }
+            if self.bytes() + size_of_val(extensions.as_slice()) > limits.bytes_max
+                || self.trail.len() >= limits.entries_max
+            {
+                return Err(UnknownReason::MemoryBound);
+            }
+            if extensions.is_empty() {
+                let best = &self.prefixes[0];
+                let soon = (best.next..self.ledger.required_count).take(best.open.len());
+                let suspects =
+                    best.open.iter().copied().chain(soon).chain(self.ledger.limiting(best.next));
+                return Ok(Progress::Stuck(suspects.collect()));
+            }
+            self.select(&mut extensions);
+        }
+    }
+
+    /// Goes back after it was stuck, and widens the beam. Returns the number of repetitions at this place.
+    pub(super) fn widen(&mut self) -> u32 {
+        self.stuck_level = self.stuck_level.max(self.level);
+        self.repetitions += 1;
+        let target = self.level.saturating_sub(STRIDE << (self.repetitions - 1));
+        while self.saved.len() > 1 && self.saved.back().is_some_and(|it| it.level > target) {
+            self.saved.pop_back();
+        }
+        if let Some(saved) = self.saved.pop_back() {
+            (self.level, self.prefixes) = (saved.level, saved.prefixes);
+            self.trail.truncate(saved.trail_length);
+        }
+        self.repetitions
+    }
+
+    fn save(&mut self) {
+        if self.level > self.stuck_level + STRIDE {
+            self.repetitions = 0;
+        }
+        if self.level.is_multiple_of(STRIDE) {
+            if self.saved.len() == SAVED_MAX {
+                self.saved.pop_front();
+            }
+            let (level, prefixes) = (self.level, self.prefixes.clone());
+            self.saved.push_back(Saved { level, prefixes, trail_length: self.trail.len() });
+        }
+    }
+
+    /// Lists the extensions of a prefix, with an estimate of their costs.
+    fn expand(&mut self, index: usize, extensions: &mut Vec<Extension>) {
+        self.expansions += 1;
+        let (ledger, prefix) = (self.ledger, &self.prefixes[index]);
+        let is_read = |item: &usize| ledger.items[*item].effect.is_read();
+        let reads: Vec<usize> = prefix.open.iter().copied().filter(is_read).collect();
+        let ceiling = prefix.ceiling(ledger);
+        let mut vector = prefix.vector.clone();
+        for update in prefix.open.iter().chain(&prefix.spare).copied() {
+            let effect = &ledger.items[update].effect;
+            let tried =
+                core::mem::replace(&mut self.tried[ledger.classes[update]], self.expansions);
+            if tried == self.expansions || effect.is_read() || !effect.fits(&prefix.vector) {
+                continue;
+            }
+            vector.copy_from_slice(&prefix.vector);
+            effect.changes.iter().for_each(|(entry, change)| vector[*entry] += change);
+            let is_optional = update >= ledger.required_count;
+            if vector[0] > ceiling.entry
+                || (is_optional && prefix.optional_sum + effect.change(0) > ceiling.optional)
+            {
+                continue;
+            }
+            let mut cost = prefix.cost + prefix.cost_of(ledger, update);
+            let mut hash = prefix.hash ^ hash_of(update);
+            let (mut nearest, mut urgent) = (None, None);
+            for read in &reads {
+                let effect = &ledger.items[*read].effect;
+                let distance = effect.distance(&vector);
+                if distance == 0 {
+                    cost -= READ_GAIN;
+                    hash ^= hash_of(*read);
+                } else if effect.bounds.len() == ledger.entries_count {
+                    cost += (prefix.updates + READ_DUE - ledger.ranks[*read]).max(0) * OVERDUE_COST;
+                    nearest = Some(distance.min(nearest.unwrap_or(distance)));
+                    urgent = urgent.or(Some(distance));
+                }
+            }
+            let weigh = |distance: Option<i64>, weight: i64| {
+                distance.unwrap_or(self.unit).min(self.unit * UNITS_MAX) * weight / self.unit
+            };
+            cost += weigh(nearest, NEAREST_COST) + weigh(urgent, URGENT_COST);
+            extensions.push(Extension { cost, hash, prefix: index, update });
+        }
+    }
+
+    /// Makes the best extensions the next level.
+    fn select(&mut self, extensions: &mut [Extension]) {
+        let width = WIDTH * WIDENING.pow(self.repetitions);
+        extensions.sort_unstable();
+        let mut seen = BTreeSet::new();
+        let mut prefixes = Vec::new();
+        for extension in extensions.iter().filter(|it| seen.insert(it.hash)).take(width) {
+            let mut prefix = self.prefixes[extension.prefix].clone();
+            prefix.extend(self.ledger, extension.update, &mut |_| {});
+            self.trail.push((extension.update, prefix.last));
+            prefix.last = self.trail.len() - 1;
+            prefixes.push(prefix);
+        }
+        self.prefixes = prefixes;
+        self.level += 1;
+    }
+
+    /// The order that ends with this update of the trail, with its reads.
+    fn order(&self, mut last: usize) -> Vec<usize> {
+        let mut updates = Vec::new();
+        while let Some((update, before)) = self.trail.get(last) {
+            updates.push(*update);
+            last = *before;
+        }
+        let mut order = Vec::new();
+        let mut prefix = Prefix::empty(self.ledger, &mut |item| order.push(item));
+        for update in updates.into_iter().rev() {
+            prefix.extend(self.ledger, update, &mut |item| order.push(item));
+        }
+        order
+    }
+
+    fn bytes(&self) -> usize {
+        let saved: usize = self.saved.iter().map(|it| it.prefixes.len()).sum();
+        let words = self.ledger.entries_count + self.prefixes[0].open.len() + SPARE_MAX;
+        let each = size_of::<Prefix>() + 2 * words * size_of::<usize>();
+        (saved + 2 * self.prefixes.len()) * each + size_of_val(self.trail.as_slice())
+    }
+}
+
+impl Prefix {
+    /// The prefix without an update. `placed` is called with each of its reads.
+    fn empty(ledger: &Ledger, placed: &mut dyn FnMut(usize)) -> Self {
+        let mut prefix = Self {
+            vector: vec![0; ledger.entries_count],
+            open: Vec::new(),
+            spare: Vec::new(),
+            next: 0,
+            next_optional: ledger.required_count,
+            updates: 0,
+            optional_sum: 0,
+            cost: 0,
+            hash: 0,
+            last: ROOT,
+        };
+        prefix.place_reads(ledger, placed);
+        prefix
+    }
+
+    /// Places an update, and the reads that fit after it.
+    fn extend(&mut self, ledger: &Ledger, update: usize, placed: &mut dyn FnMut(usize)) {
+        self.cost += self.cost_of(ledger, update);
+        self.hash ^= hash_of(update);
+        for (entry, change) in &ledger.items[update].effect.changes {
+            self.vector[*entry] += change;
+        }
+        let is_required = update < ledger.required_count;
+        self.updates += i64::from(is_required);
+        self.optional_sum += if is_required { 0 } else { ledger.items[update].effect.change(0) };
+        if is_required { &mut self.open } else { &mut self.spare }.retain(|it| *it != update);
+        placed(update);
+        self.place_reads(ledger, placed);
+    }
+
+    fn place_reads(&mut self, ledger: &Ledger, placed: &mut dyn FnMut(usize)) {
+        loop {
+            self.admit(ledger);
+            let count = self.open.len();
+            self.open.retain(|item| {
+                let effect = &ledger.items[*item].effect;
+                let fits = effect.is_read() && effect.fits(&self.vector);
+                if fits {
+                    self.cost -= READ_GAIN;
+                    self.hash ^= hash_of(*item);
+                    placed(*item);
+                }
+                !fits
+            });
+            if self.open.len() == count {
+                return;
+            }
+        }
+    }
+
+    /// Opens the operations that were called before the first return of an unplaced one.
+    fn admit(&mut self, ledger: &Ledger) {
+        let is_called = |item: &&Item, open: &[usize]| {
+            open.first().is_none_or(|first| item.call <= ledger.items[*first].end)
+        };
+        while let Some(item) =
+            ledger.required().get(self.next).filter(|it| is_called(it, &self.open))
+        {
+            let index = self.open.partition_point(|other| ledger.items[*other].end <= item.end);
+            self.open.insert(index, self.next);
+            self.next += 1;
+        }
+        while ledger.items.get(self.next_optional).is_some_and(|it| is_called(&it, &self.open)) {
+            if self.spare.len() == SPARE_MAX {
+                self.spare.remove(0);
+            }
+            self.spare.push(self.next_optional);
+            self.next_optional += 1;
+        }
+    }
+
+    fn cost_of(&self, ledger: &Ledger, update: usize) -> i64 {
+        let early = ledger.ranks[update] - self.updates;
+        if update < ledger.required_count {
+            return early * DISORDER_COST;
+        }
+        let cost = if ledger.ceilings.is_empty() { OPTIONAL_COST } else { RISING_OPTIONAL_COST };
+        cost + ((-early).clamp(AGES.0, AGES.1) - AGES.0) * AGE_COST
+    }
+
+    /// The sums beyond which an unplaced read can never fit.
+    fn ceiling(&self, ledger: &Ledger) -> Ceiling {
+        let Some(later) = ledger.ceilings.get(self.next) else {
+            return Ceiling::NONE;
+        };
+        let reads = self.open.iter().map(|it| &ledger.items[*it].effect).filter(|it| it.is_read());
+        let entry = reads.flat_map(|it| &it.bounds).map(|it| it.high).fold(later.entry, i64::min);
+        Ceiling { entry, ..*later }
+    }
+}
+
+/// A pseudorandom word for an item, of which sets are hashed by exclusive or (Zobrist 1970).
+const fn hash_of(item: usize) -> u64 {
+    let word = (item as u64 + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    let word = (word ^ (word >> 32)).wrapping_mul(0xd6e8_feb8_6659_fd93);
+    word ^ (word >> 32)
+}

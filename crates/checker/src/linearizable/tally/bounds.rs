@@ -1,0 +1,90 @@
+//! Refutes an operation by the least and the greatest value that an entry can have before it.
+//!
+//! The argument starts at a *base*: the initial vector, or a read that had returned before the operation was called. An update
+//! lies between the two *never* (it returned before the base was called, or was called after the operation had returned),
+//! *certainly* (it was called after the base had returned, and returned before the operation was called), or *possibly*. The
+//! entry is at most that of the base, plus the certain changes, plus the possible ones that are positive. The least value is
+//! the same with all signs reversed.
+
+use alloc::vec::Vec;
+
+use super::ledger::{Bound, Item, Ledger};
+
+/// The number of reads that are tried as the base, latest first.
+const BASES_MAX: usize = 16;
+
+/// Required operations (ascending) whose results contradict this one, itself included, whatever became of the other updates.
+/// O(n) for each bound and base.
+pub(super) fn refute(ledger: &Ledger, suspect: usize) -> Option<Vec<usize>> {
+    let item = &ledger.items[suspect];
+    if item.effect.bounds.iter().any(|bound| bound.low > bound.high) {
+        return Some([suspect].into());
+    }
+    let is_base = |base: &usize| {
+        let base = &ledger.items[*base];
+        base.effect.is_read() && base.end < item.call
+    };
+    let bases = (0..suspect).rev().filter(is_base).take(BASES_MAX).map(Some).chain([None]);
+    let sides = item.effect.bounds.iter().flat_map(|bound| [(*bound, 1), (*bound, -1)]);
+    let arguments = bases.flat_map(|base| {
+        sides.clone().map(move |(bound, sign)| Argument { ledger, suspect, base, bound, sign })
+    });
+    arguments.filter_map(|argument| argument.core()).min_by_key(Vec::len)
+}
+
+/// The claim that the entry, multiplied by `sign`, cannot rise far enough to meet the bound.
+struct Argument<'a> {
+    ledger: &'a Ledger,
+    suspect: usize,
+    base: Option<usize>,
+    bound: Bound,
+    sign: i64,
+}
+
+impl Argument<'_> {
+    /// The operations that the claim needs, if it is true.
+    fn core(&self) -> Option<Vec<usize>> {
+        let items = &self.ledger.items;
+        let (suspect, base) = (&items[self.suspect], self.base.map(|base| &items[base]));
+        let start = match base {
+            Some(base) => {
+                self.range(base.effect.bounds.iter().find(|it| it.entry == self.bound.entry)?).1
+            }
+            None => 0,
+        };
+        // By how much the entry may exceed the bound while all updates are forgotten, and what each known one takes from that.
+        let mut excess = start - self.range(&self.bound).0;
+        let mut gains = Vec::new();
+        let is_before = |one: &Item, other: &Item| one.end < other.call;
+        for (index, update) in items.iter().enumerate() {
+            if index == self.suspect || is_before(suspect, update) {
+                continue;
+            }
+            let change = self.sign * update.effect.change(self.bound.entry);
+            excess += change.max(0);
+            let is_never = base.is_some_and(|base| is_before(update, base));
+            let is_certain =
+                base.is_none_or(|base| is_before(base, update)) && is_before(update, suspect);
+            if (change > 0 && is_never) || (change < 0 && is_certain) {
+                gains.push((change.abs(), index));
+            }
+        }
+        if excess >= gains.iter().map(|(gain, _)| gain).sum() {
+            return None;
+        }
+        gains.sort_unstable();
+        let mut core: Vec<usize> = self.base.into_iter().chain([self.suspect]).collect();
+        while excess >= 0 {
+            let (gain, index) = gains.pop()?;
+            excess -= gain;
+            core.push(index);
+        }
+        core.sort_unstable();
+        Some(core)
+    }
+
+    /// The least and the greatest value of a bound, multiplied by the sign.
+    const fn range(&self, bound: &Bound) -> (i64, i64) {
+        if self.sign > 0 { (bound.low, bound.high) } else { (-bound.high, -bound.low) }
+    }
+}
