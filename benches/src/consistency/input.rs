@@ -8,8 +8,8 @@ use checker::generate::{self, Settings};
 use checker::transactions::{self, MicroOperation, Plan, Transactions};
 use checker::{
     CasRegister, Consistency, Format, History, KeyValue, KvInput, KvOutput, Notation, Operation,
-    OperationId, Operations, Register, RegisterInput, RegisterOutput, Value, parse,
-    write_json_lines,
+    OperationId, Operations, ProcessId, Register, RegisterInput, RegisterOutput, Value, causal,
+    parse, write_json_lines,
 };
 
 use super::Done;
@@ -92,6 +92,21 @@ pub(super) fn register(work: &str) -> Registers {
         "search-40k" => settings(40_000, 5),
         _ => settings(1_000, 20),
     })
+}
+
+/// A million operations of an up-to-date store, one at a time, each by any of 1,000 sessions.
+pub(super) fn sessions(keys: usize) -> Result<Transactions, Error> {
+    let mut history = generate::stale_store(&settings(1_000_000, 1), keys, 0);
+    let mut word = 88_172_645_463_325_252_u64;
+    for operation in &mut history {
+        // Marsaglia's xorshift.
+        word ^= word << 13;
+        word ^= word >> 7;
+        word ^= word << 17;
+        operation.process = ProcessId((word >> 11) % 1_000);
+    }
+    causal::of_operations(&KeyValue::new(Value::Nil), &history)
+        .map_err(|error| refused("the generator", error))
 }
 
 /// A register's history as JSON lines, some 100 MB.

@@ -7,9 +7,10 @@ use std::path::Path;
 use checker::generate::{self, Settings};
 use checker::transactions::{self, Transactions};
 use checker::{
-    CasRegister, Consistency, Event, FifoQueue, Format, Judgement, KeyValue, Limits, Model,
-    Operation, OperationsBuilder, PriorityQueue, Reader, Recorded, RecordedReader, Register, Set,
-    Stack, Value, Verdict, Whole, check_linearizable, check_linearizable_by_search,
+    CasRegister, Consistency, Counter, Event, FifoQueue, Format, Judgement, KeyValue, Limits,
+    Model, Operation, OperationsBuilder, PriorityQueue, Reader, Recorded, RecordedReader, Register,
+    Set, Stack, Value, Verdict, Whole, causal, check_linearizable, check_linearizable_by_search,
+    check_sequential,
 };
 
 use super::{Done, input};
@@ -47,6 +48,17 @@ pub(super) fn run(work: &str, input: Option<&Path>) -> Result<Done, Error> {
             let history = generate::priority_queue(&MILLION);
             Ok(full(&PriorityQueue, &history))
         }
+        "counter-2k" => Ok(full(&Counter::new(0), &generate::counter(&CROWDED))),
+        "bank-2k" => {
+            let (bank, history) = generate::bank(&CROWDED, 8);
+            Ok(full(&bank, &history))
+        }
+        "sequential-100k" => Ok(sequential(0)),
+        "sequential-100k-bad" => Ok(sequential(1)),
+        "causal-10k-keys" => sessions(10_000, Consistency::Causal),
+        "causal-10-keys" => sessions(10, Consistency::Causal),
+        "convergence-10k-keys" => sessions(10_000, Consistency::CausalConvergence),
+        "convergence-10-keys" => sessions(10, Consistency::CausalConvergence),
         "read-committed" => weak(input, Consistency::StrongSessionMonotonicAtomicView),
         "read-atomic" => weak(input, Consistency::StrongSessionReadAtomic),
         "causal" => weak(input, Consistency::StrongSessionCausalTransactions),
@@ -62,6 +74,7 @@ pub(super) fn run(work: &str, input: Option<&Path>) -> Result<Done, Error> {
 }
 
 const MILLION: Settings = input::settings(1_000_000, 20);
+const CROWDED: Settings = Settings { unknown_per_mille: 20, ..input::settings(2_000, 30) };
 
 /// With whatever decides fastest, and the verifier of witnesses not counted.
 fn full<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> Done {
@@ -69,6 +82,21 @@ fn full<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> Done
         let verdict = check_linearizable(model, history, &Limits::default(), &mut || true);
         said(&verdict).to_owned()
     })
+}
+
+fn sequential(faults: usize) -> Done {
+    let settings = Settings { faults, faults_from: 90_000, ..input::settings(100_000, 10) };
+    let (model, history) = (KeyValue::new(Value::Nil), generate::stale_store(&settings, 3, 3));
+    Done::of(history.len() as u64, || {
+        judged(&check_sequential(&model, &history, &Limits::default(), &mut || true)).to_owned()
+    })
+}
+
+fn sessions(keys: usize, level: Consistency) -> Result<Done, Error> {
+    let history = input::sessions(keys)?;
+    Ok(Done::of(history.len() as u64, || {
+        judged(&causal::check(&history, level, &Limits::default(), &mut || true)).to_owned()
+    }))
 }
 
 /// Reading the file in pieces, and the check.
@@ -113,7 +141,11 @@ fn read(file: &mut File) -> Result<Transactions, Error> {
 }
 
 fn isolation(history: &Transactions, level: Consistency) -> &'static str {
-    match transactions::check(history, level, &Limits::default(), &mut || true) {
+    judged(&transactions::check(history, level, &Limits::default(), &mut || true))
+}
+
+const fn judged<T>(judgement: &Judgement<T>) -> &'static str {
+    match judgement {
         Judgement::Holds(_) => "holds",
         Judgement::Violated(_) => "violated",
         _ => "unknown",

@@ -77,7 +77,7 @@ const QUOTED_QUEUE: &str =
 /// Everything that is measured, in the order of the page.
 #[must_use]
 pub fn works() -> Vec<Work> {
-    [searches(), fast_paths(), transactions(), parsers()].concat()
+    [searches(), fast_paths(), tallies(), weaker_models(), transactions(), parsers()].concat()
 }
 
 fn searches() -> Vec<Work> {
@@ -133,6 +133,48 @@ fn fast_paths() -> Vec<Work> {
             "priority-queue-1m",
             "a priority queue, 1,000,000 operations, 20 clients",
             Bar::default(),
+        ),
+    ]
+}
+
+fn tallies() -> Vec<Work> {
+    let second = Bar { seconds_max: Some(1.0), ..Bar::default() };
+    [
+        ("counter-2k", "a counter, 2,000 operations, 30 clients, 2 % timeouts"),
+        ("bank-2k", "a bank of 8 accounts, 2,000 operations, 30 clients, 2 % timeouts"),
+    ]
+    .map(|(name, about)| Work { is_quick: true, ..work(name, about, second) })
+    .into()
+}
+
+fn weaker_models() -> Vec<Work> {
+    let seconds = |most| Bar { seconds_max: Some(most), ..Bar::default() };
+    vec![
+        work(
+            "sequential-100k",
+            "sequential consistency, 100,000 operations, 10 clients, 3 keys, reads up to 3 writes behind",
+            seconds(5.0),
+        ),
+        work("sequential-100k-bad", "the same with one far staler read near the end", seconds(5.0)),
+        work(
+            "causal-10k-keys",
+            "causal consistency, 1,000,000 operations, 1,000 sessions, 10,000 keys",
+            Bar::default(),
+        ),
+        work(
+            "causal-10-keys",
+            "the same on 10 keys; the aim is at most three times as long",
+            seconds(15.0),
+        ),
+        work(
+            "convergence-10k-keys",
+            "causal convergence of the history on 10,000 keys",
+            Bar::default(),
+        ),
+        work(
+            "convergence-10-keys",
+            "the same on 10 keys; the aim is at most three times as long",
+            seconds(15.0),
         ),
     ]
 }
