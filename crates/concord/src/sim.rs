@@ -63,6 +63,7 @@ use crate::share::Share;
 Examples:
   concord sim                   six protocols, 5 nodes, all faults
   concord sim --seeds 10000     the same, longer: rare faults need more seeds
+  concord sim --protocol redis  the node of `concord serve`
   concord sim --protocol all    also CRDT counters and causal sessions
   concord sim --list            the protocols, their promises and checks
   concord sim --nodes 3 --seeds 500 --faults crash,partition
@@ -82,7 +83,7 @@ torn, slow-disk, disk-failure, pause, clock-offset, clock-drift, clock-jump,
 and lost-disk for paxos and strong, whose nodes return without their disks.
 With `all`, each seed draws a random part of them (swarm testing). A list turns
 on exactly those, in every seed. The result is unknown when a fault was on and
-never happened (with `all`, from 40 seeds on), or when 1000 seeds of redis with
+never happened (with `all`, from 40 seeds on), or when 500 seeds of redis with
 all faults miss one of its rare situations. Faults that a protocol assumes not
 to happen are left out and named.
 
@@ -95,7 +96,7 @@ results.
 Exit codes: 0 everything held, 1 something was violated, 2 bad usage,
 3 something is unknown.")]
 pub(crate) struct Sim {
-    /// The protocol to run. `default` is all but counter and causal.
+    /// The protocol to run. `core` is the first five, and `default` adds redis.
     #[arg(long, value_name = "NAME", default_value = "default", value_parser = protocols_named())]
     protocol: Protocols,
     /// Nodes of the cluster.
@@ -108,7 +109,7 @@ pub(crate) struct Sim {
     /// Operations of one seed while faults happen, at most: a client waits for each answer.
     #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     ops: u64,
-    /// Seeds of each protocol: 0, 1, 2, … Default: 3000, and 1000 for redis.
+    /// Seeds of each protocol: 0, 1, 2, … Default: 3000, and 500 for redis.
     #[arg(long, value_name = "K", value_parser = clap::value_parser!(u64).range(1..=1_000_000_000_000))]
     seeds: Option<u64>,
     /// Run one part of the seeds, and leave the others to other machines: `concord merge` puts the
@@ -164,6 +165,7 @@ pub(crate) struct Sim {
 #[derive(Clone, Copy, Debug)]
 enum Protocols {
     One(Protocol),
+    Core,
     Default,
     All,
 }
@@ -172,6 +174,7 @@ impl Protocols {
     fn chosen(self) -> Vec<Protocol> {
         match self {
             Self::One(protocol) => vec![protocol],
+            Self::Core => Protocol::CORE.to_vec(),
             Self::Default => Protocol::DEFAULT.to_vec(),
             Self::All => Protocol::ALL.to_vec(),
         }
@@ -180,8 +183,12 @@ impl Protocols {
 
 fn protocols_named() -> impl TypedValueParser<Value = Protocols> {
     let names = Protocol::ALL.iter().map(|protocol| protocol.name());
-    PossibleValuesParser::new(names.chain(["default", "all"])).map(|name| {
-        let group = if name == "default" { Protocols::Default } else { Protocols::All };
+    PossibleValuesParser::new(names.chain(["core", "default", "all"])).map(|name| {
+        let group = match name.as_str() {
+            "core" => Protocols::Core,
+            "default" => Protocols::Default,
+            _ => Protocols::All,
+        };
         let named = Protocol::ALL.into_iter().find(|protocol| protocol.name() == name);
         named.map_or(group, Protocols::One)
     })

@@ -13,6 +13,9 @@ const OTHER_SIZES: [&str; 5] = ["2", "3", "4", "6", "8"];
 /// Seeds of the gate's run on each of them.
 const SEEDS_OF_OTHERS: u64 = 1_000;
 
+/// Nodes and seeds of the campaigns of the Redis node, whose seeds take far longer.
+const REDIS: [(&str, &str); 4] = [("1", "150"), ("2", "150"), ("4", "200"), ("5", "700")];
+
 /// Seeds of the short campaign, on each of its sizes.
 const SEEDS_OF_SHORT: u64 = 500;
 
@@ -23,7 +26,8 @@ pub(super) fn short(workspace: &Workspace) -> Findings {
         let program = build(workspace, Profile::Release)?;
         let seeds = SEEDS_OF_SHORT.to_string();
         for nodes in ["5", "2"] {
-            let campaigns = program.sim(&["--nodes", nodes, "--seeds", &seeds])?;
+            let campaigns =
+                program.sim(&["--protocol", "core", "--nodes", nodes, "--seeds", &seeds])?;
             judge(&campaigns, &format!("{nodes} nodes"), &mut findings);
             let answered = campaigns.iter().map(|campaign| campaign.operations.ok).sum();
             findings.note(format!("{nodes} nodes: {} operations", thousands(answered)));
@@ -52,11 +56,17 @@ pub(super) fn step(workspace: &Workspace) -> Findings {
 fn main_job(workspace: &Workspace) -> Result<Findings, String> {
     let mut findings = Findings::default();
     let program = build(workspace, Profile::Release)?;
-    let main = program.sim(&["--seeds", &SEEDS_OF_FIVE.to_string()])?;
+    let main = program.sim(&["--protocol", "core", "--seeds", &SEEDS_OF_FIVE.to_string()])?;
     judge(&main, "5 nodes", &mut findings);
     let seeds = SEEDS_OF_OTHERS.to_string();
     for nodes in OTHER_SIZES {
-        let campaigns = program.sim(&["--nodes", nodes, "--seeds", &seeds])?;
+        let campaigns =
+            program.sim(&["--protocol", "core", "--nodes", nodes, "--seeds", &seeds])?;
+        judge(&campaigns, &format!("{nodes} nodes"), &mut findings);
+    }
+    for (nodes, seeds) in REDIS {
+        let campaigns =
+            program.sim(&["--protocol", "redis", "--nodes", nodes, "--seeds", seeds])?;
         judge(&campaigns, &format!("{nodes} nodes"), &mut findings);
     }
     for campaign in &main {

@@ -38,6 +38,9 @@ pub(crate) struct Setup {
     pub(crate) limits: serde_json::Value,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) slow_steps: Option<SlowSteps>,
+    /// Whether messages and records pass through the runtime's codec.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) codec: bool,
     /// Draws the run, which stays the same.
     #[serde(skip)]
     pub(crate) drawn: Option<Drawn>,

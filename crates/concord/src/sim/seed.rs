@@ -8,6 +8,9 @@ use super::system::SeedRun;
 use super::systems::Protocol;
 use crate::exit::BadInput;
 
+/// One of so many seeds encodes and decodes its messages and records, which takes time.
+const SEEDS_PER_CODEC: u64 = 10;
+
 /// The options of a campaign. Together with a seed they decide everything in a run.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
@@ -64,7 +67,8 @@ impl Scenario {
         let limits = (system.limits)(&mut Tape::seeded_stream(seed, 2)).map_err(BadInput::new)?;
         // Some steps exceed the limit.
         let slow = SlowSteps::new(system.chaos / 5).random(system.chaos / 2, system.chaos / 4);
-        Ok(Setup { plan, limits, slow_steps: self.slow_steps.then_some(slow), drawn: None })
+        let codec = seed % SEEDS_PER_CODEC == SEEDS_PER_CODEC - 1;
+        Ok(Setup { plan, limits, slow_steps: self.slow_steps.then_some(slow), codec, drawn: None })
     }
 
     /// Runs one seed with these faults and limits, its choices taken from `tape`.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use simulator::{
     Environment, Fault, FaultSet, Observer, Outcome, Settings, Simulated, Tape, Workload,
 };
-use transport::{Choose, NodeId, Recover, Words};
+use transport::{Choose, NodeId, Process, Recover, Words};
 
 use super::campaign::SEEDS_DEFAULT;
 use super::case::{Case, Setup, nanos};
@@ -28,7 +28,9 @@ const EVENTS_MAX: u64 = 20_000_000;
 /// A protocol as `concord sim` runs it. One file in `systems/` each.
 pub(crate) trait System {
     /// The machine that is run on every node.
-    type Process: Simulated + Words;
+    type Process: Simulated
+        + Words
+        + Process<Message: DeserializeOwned + Serialize, Record: DeserializeOwned + Serialize>;
     /// The limits of the nodes. A seed draws them, small ones too, because code at a limit
     /// never runs far below it.
     type Limits: DeserializeOwned + Serialize;
@@ -173,6 +175,9 @@ fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedR
     let mut environment = S::environment(&limits, &mut settings);
     if let Some(slow) = setup.slow_steps {
         environment = environment.slow_steps(slow);
+    }
+    if setup.codec {
+        environment = environment.codec();
     }
     let Some(drawn) = setup.drawn else {
         let outcome = environment.run(&settings, &configs, &mut clients, &mut invariants, tape);

@@ -51,6 +51,10 @@ impl Protocol {
         Self::Causal,
     ];
 
+    /// Those of the core crates.
+    pub(crate) const CORE: [Self; 5] =
+        [Self::Raft, Self::Paxos, Self::Strong, Self::Eventual, Self::Snapshot];
+
     /// Those of a campaign that names none. The others are further workloads of the eventual store.
     pub(crate) const DEFAULT: [Self; 6] =
         [Self::Raft, Self::Paxos, Self::Strong, Self::Eventual, Self::Snapshot, Self::Redis];

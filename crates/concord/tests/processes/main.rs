@@ -10,6 +10,7 @@ mod page;
 mod paxos;
 mod plan;
 mod plan_page;
+mod redis;
 mod run_page;
 mod serve;
 mod sim;

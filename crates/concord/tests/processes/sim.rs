@@ -9,7 +9,7 @@ const PROTOCOLS: [&str; 5] = ["raft", "paxos", "strong", "eventual", "snapshot"]
 #[test]
 fn a_campaign_of_every_protocol_under_every_fault_holds_and_counts_what_it_delivered() {
     let here = folder("campaign");
-    let ran = concord(&here, &["sim", "--seeds", "60", "--json"]);
+    let ran = concord(&here, &["sim", "--protocol", "core", "--seeds", "60", "--json"]);
     assert_eq!(ran.code, 0, "{ran:?}");
     let objects = ran.json();
     let names: Vec<_> = objects.iter().map(|object| &object["protocol"]).collect();
@@ -86,7 +86,7 @@ fn a_client_that_asks_for_the_decision_in_a_loop_is_counted() {
 fn the_list_tells_what_each_protocol_promises_and_how_that_is_checked() {
     let ran = concord(&folder("list"), &["sim", "--list"]);
     assert_eq!(ran.code, 0, "{ran:?}");
-    let protocols = [&PROTOCOLS[..], &["counter", "causal"]].concat();
+    let protocols = [&PROTOCOLS[..], &["redis", "counter", "causal"]].concat();
     for protocol in &protocols {
         assert!(ran.out.contains(&format!("{protocol}: ")), "{}", ran.out);
     }
@@ -108,7 +108,7 @@ fn the_same_seed_gives_the_same_hash_on_one_core_and_on_all() {
     let here = folder("hash");
     let hashes = |cores: &str, seeds: &str| -> Vec<String> {
         let ran = std::process::Command::new(env!("CARGO_BIN_EXE_concord"))
-            .args(["sim", "--json", "--seeds", seeds])
+            .args(["sim", "--protocol", "core", "--json", "--seeds", seeds])
             .env("RAYON_NUM_THREADS", cores)
             .current_dir(&here)
             .output()
@@ -132,7 +132,7 @@ fn the_same_seed_gives_the_same_hash_on_one_core_and_on_all() {
 #[test]
 fn golden_hashes_of_one_seed() {
     let here = folder("golden");
-    let ran = concord(&here, &["sim", "--seed", "7", "--json"]);
+    let ran = concord(&here, &["sim", "--protocol", "core", "--seed", "7", "--json"]);
     let objects = ran.json();
     let hashes: Vec<_> = objects.iter().map(|object| &object["trace_hash"]).collect();
     assert_eq!(hashes, GOLDEN_SEED_7, "{PROTOCOLS:?}");
@@ -149,7 +149,10 @@ const GOLDEN_SEED_7: [&str; 5] = [
 #[test]
 fn without_faults_no_operation_is_left_unknown() {
     let here = folder("calm");
-    let ran = concord(&here, &["sim", "--seeds", "5", "--faults", "none", "--json"]);
+    let ran = concord(
+        &here,
+        &["sim", "--protocol", "core", "--seeds", "5", "--faults", "none", "--json"],
+    );
     assert_eq!(ran.code, 0, "{ran:?}");
     let objects = ran.json();
     for object in &objects {
@@ -170,7 +173,8 @@ fn without_faults_no_operation_is_left_unknown() {
 fn a_seed_alone_has_the_verdict_it_has_in_a_campaign() {
     let here = folder("alone");
     for seed in 0..40 {
-        let ran = concord(&here, &["sim", "--json", "--seed", &seed.to_string()]);
+        let ran =
+            concord(&here, &["sim", "--protocol", "core", "--json", "--seed", &seed.to_string()]);
         assert_eq!(ran.code, 0, "seed {seed}: {ran:?}");
     }
 }
@@ -182,8 +186,20 @@ fn a_fault_asked_for_by_name_that_never_happens_is_not_success() {
     let codes: Vec<i32> = (0..12)
         .map(|seed| {
             let seed = seed.to_string();
-            let ran =
-                concord(&here, &["sim", "--seed", &seed, "--ops", "1", "--faults", "duplicate"]);
+            let ran = concord(
+                &here,
+                &[
+                    "sim",
+                    "--protocol",
+                    "core",
+                    "--seed",
+                    &seed,
+                    "--ops",
+                    "1",
+                    "--faults",
+                    "duplicate",
+                ],
+            );
             ran.code
         })
         .collect();

@@ -35,7 +35,7 @@ fn counters_and_sessions_hold_on_clusters_of_every_small_size() {
 #[test]
 fn all_runs_both_after_the_core_protocols() {
     let ran = concord(&folder("typed-all"), &["sim", "--protocol", "all", "--seed", "7", "--json"]);
-    let [_, _, _, _, _, counter, causal] = &ran.json()[..] else { panic!("{ran:?}") };
+    let [_, _, _, _, _, _, counter, causal] = &ran.json()[..] else { panic!("{ran:?}") };
     assert_eq!(counter["protocol"], "counter");
     assert_eq!(causal["protocol"], "causal");
 }

@@ -57,7 +57,7 @@ impl System for Redis {
         gives_up: None,
     };
 
-    const SEEDS: u64 = 1_000;
+    const SEEDS: u64 = 500;
 
     const SITUATIONS: &[&str] = coverage::ALL;
 

@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | `eviction` | 5 | a key without a deadline goes only by a command that names it, or under an `allkeys` policy |
 //! | `return` | 5 | a returned element changes no score, and revives no key that was deleted since its pop |
+//! | `revision` | 5 | a key whose value changes gets another revision, so that `WATCH` notices |
 //! | `atomicity` | 5 | a script or a transaction that our limits reject changes nothing, and no transaction continues after one |
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,6 +25,8 @@ pub(super) struct Effects {
     evicts_any_key: bool,
     /// The keys, and the time that each had left. `None`: it has no deadline.
     keys: BTreeMap<&'static str, Option<u64>>,
+    /// The revision and the `DUMP` of each key, as of the last entry that named it.
+    values: BTreeMap<&'static str, (String, String)>,
     time_ms: u64,
     /// The keys that the last entry named.
     named: BTreeSet<&'static str>,
@@ -59,6 +62,7 @@ impl Effects {
             has_limit: features.memory.is_some(),
             evicts_any_key: features.evicts_any_key(),
             keys,
+            values: BTreeMap::new(),
             time_ms: 0,
             named,
             deleted,
@@ -107,6 +111,18 @@ impl Effects {
             }
             situations.add(coverage::EVICTION, 1);
             situations.add(coverage::EVICTION_BESIDE_WRITE, named_before.contains(key).into());
+        }
+        // As in Redis, reading for a group changes a stream without touching it.
+        for &key in self.named.iter().filter(|key| {
+            self.keys.contains_key(*key) && !read(after, &["TYPE", key]).contains("stream")
+        }) {
+            let new = (read(after, &["OBJECT", "REVISION", key]), read(after, &["DUMP", key]));
+            if self.values.get(key).is_some_and(|old| old.0 == new.0 && old.1 != new.1) {
+                violation("revision", format!("changes {key}, which keeps its revision"))?;
+            }
+            if is_exact {
+                self.values.insert(key, new);
+            }
         }
         situations.add(coverage::OUT_OF_MEMORY, reply.starts_with(b"-OOM").into());
         let outcome = match calls.first().map_or(&b""[..], |call| call[0]) {
