@@ -26,6 +26,7 @@ use crate::{GlobalSnapshot, Stamped, Timed};
 /// # Ok::<(), transport::cluster::ClusterError>(())
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Bank {
     balance: u64,
     refused: u64,
