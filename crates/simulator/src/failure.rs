@@ -115,8 +115,8 @@ impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
             return;
         }
         let wire = &mut self.world.wire;
-        if let Some(config) = self.workload.reconfigure(NodeId(node)) {
-            self.configs.replace(node as usize, config);
+        if let Some(upgraded) = self.workload.reconfigure(NodeId(node)) {
+            self.configs.replace(node as usize, upgraded);
         }
         let records = state.disk.durable().to_vec();
         wire.mark(Mark::Restart, node, 0);

@@ -396,6 +396,10 @@ impl Keyspace {
             }
             return Ok(result);
         }
+        // An undo record would share a string, whose next change would then be copied without a charge.
+        if self.rules >= super::METERED {
+            self.value::<T>(key)?;
+        }
         self.save(key);
         let mut is_empty = false;
         let result = self.edit(key, |entry| match entry.of_mut::<T>() {
@@ -505,6 +509,7 @@ impl Keyspace {
         self.buckets = vec![Bucket::default(); BUCKETS];
         self.deadlines.clear();
         (self.len, self.weight_bytes) = (0, 0);
+        self.waits.signal_streams();
     }
 
     /// Whether a key is there. An expired one is removed.

@@ -103,6 +103,12 @@ impl Waits {
         self.clients.is_empty()
     }
 
+    /// Records that all keys are gone, which ends the waits of consumer groups.
+    pub(super) fn signal_streams(&mut self) {
+        let streams = self.queues.iter().filter(|(_, queue)| queue.of_streams > 0);
+        self.changed = streams.map(|(key, _)| key.clone()).collect();
+    }
+
     fn add(&mut self, client: Client, wait: Wait) {
         if self.clients.len() >= CLIENTS_MAX {
             (self.clients, self.queues, self.timeouts) = Default::default();

@@ -82,6 +82,8 @@ pub(super) struct Service {
     /// This node, in the names of long replies.
     node: u32,
     options: Options,
+    /// The excess that this leader last left to later entries, and the limit then.
+    backlog: Cell<(Memory, usize)>,
     pub(super) long: RefCell<LongReplies>,
 }
 
@@ -170,13 +172,17 @@ impl Service {
         let growth = 4 * calls.bytes_len() + KEY_BYTES * calls.names().count();
         // The margin is for entries that are in the log and not applied yet.
         if weight + growth < limit.bytes_max - limit.bytes_max / 8 {
-            return;
+            return self.backlog.set((limit, 0));
         }
         let excess = weight.saturating_sub(limit.bytes_max);
         let wanted = 2 * excess + growth;
         let (keys, covered) = self.uses.borrow_mut().choose(&self.machine, limit.eviction, wanted);
         // Without a backlog, a limit that was lowered would be reached at once, by evicting random keys.
         let backlog = if covered < wanted { excess.saturating_sub(covered) } else { 0 };
+        // It only shrinks under one limit, or large writes would raise it.
+        let (last_limit, last_backlog) = self.backlog.get();
+        let backlog = if last_limit == limit { backlog.min(last_backlog) } else { backlog };
+        self.backlog.set((limit, backlog));
         let (index, backlog) = (self.machine.applied().0.to_string(), backlog.to_string());
         first.push(
             [&[&b"CANDIDATES"[..], index.as_bytes(), backlog.as_bytes()], &keys[..]].concat(),

@@ -166,6 +166,15 @@ fn one_entry_for_200_consumers_of_a_group_costs_two_log_entries() {
 }
 
 #[test]
+fn a_consumer_hears_of_a_flush_at_once() {
+    let mut clients = Clients::new();
+    clients.ask("XGROUP CREATE s g $ MKSTREAM");
+    let consumer = clients.block(IDS[1], "XREADGROUP GROUP g c BLOCK 0 STREAMS s >");
+    clients.ask("FLUSHALL");
+    assert!(clients.reply(consumer).starts_with("-UNBLOCKED"));
+}
+
+#[test]
 fn readers_get_an_entry_from_the_command_that_adds_it() {
     let mut clients = Clients::new();
     clients.ask("XADD s 1-0 old entry");

@@ -3,10 +3,8 @@
 mod backup;
 mod blocked;
 mod commands;
-mod costs;
 mod deadlines;
 mod dump;
-mod events;
 mod forwarding;
 mod functions;
 mod long_steps;
