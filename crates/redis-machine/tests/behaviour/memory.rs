@@ -31,7 +31,11 @@ fn a_transaction_that_needs_memory_is_discarded_whole() {
     let mut store = full();
     let discarded = format!("-EXECABORT Transaction discarded because of: {}", &OOM[1..]);
     let exec: &[&str] = &["EXEC", "2"];
-    for second in [&["SET", "k", "v"][..], &["EVAL", "#!lua\nreturn 1", "0"]] {
+    for second in [
+        &["SET", "k", "v"][..],
+        &["EVAL", "#!lua\nreturn 1", "0"],
+        &["EVAL", "redis.call('set', 'k', 'v')", "0"],
+    ] {
         assert_eq!(store.pipeline(&[exec, &["DEL", "lock"], second]), discarded, "{second:?}");
     }
     let release: &[&str] = &["EVAL", "return redis.call('del', 'lock')", "0"];
@@ -151,4 +155,20 @@ fn keys_that_scripts_read_stay_in_a_cache() {
     }
     let machines = IDS.map(|id| cluster.process(id).unwrap().machine());
     assert!(machines.iter().all(|machine| (90..100).contains(&machine.keys_len())));
+}
+
+#[test]
+fn large_writes_do_not_pass_the_limit_of_a_cache_of_small_keys() {
+    let mut cluster = cluster(|config| config.eviction(Eviction::AllLru));
+    let fill = "for i = 1, 12000 do redis.call('set', i, 1) end";
+    ask(&mut cluster, &["EVAL", fill, "0"]);
+    let weight =
+        |cluster: &Cluster<Node>| cluster.process(IDS[0]).unwrap().machine().weight_bytes();
+    let limit = weight(&cluster);
+    ask(&mut cluster, &["SETTINGS", "maxmemory", &limit.to_string()]);
+    let value = "x".repeat(limit / 3);
+    for key in ["a", "b", "c", "d"] {
+        assert_eq!(ask(&mut cluster, &["SET", key, &value]), "+OK\r\n");
+        assert!(weight(&cluster) <= limit + 2 * value.len() + 1_000, "{key}");
+    }
 }
