@@ -39,6 +39,8 @@ pub struct Environment<P: Process> {
     pub(crate) slow: SlowSteps,
     pub(crate) bandwidth: Option<Bandwidth<P::Message>>,
     pub(crate) codec: Option<RoundTrips<P>>,
+    /// Whether every step is told to yield, so that it applies at most one log entry.
+    pub(crate) always_yields: bool,
 }
 
 pub(crate) struct Bandwidth<M> {
@@ -58,7 +60,7 @@ impl<P: Process> Environment<P> {
     /// An environment that adds nothing.
     #[must_use]
     pub fn new() -> Self {
-        Self { slow: SlowSteps::default(), bandwidth: None, codec: None }
+        Self { slow: SlowSteps::default(), bandwidth: None, codec: None, always_yields: false }
     }
 
     /// Lets steps take long.
@@ -163,7 +165,7 @@ impl<P: Process> Clone for Environment<P> {
     fn clone(&self) -> Self {
         let bandwidth = self.bandwidth.as_ref().map(|it| Bandwidth { ..*it });
         let codec = self.codec.as_ref().map(|it| RoundTrips { ..*it });
-        Self { slow: self.slow, bandwidth, codec }
+        Self { slow: self.slow, bandwidth, codec, always_yields: self.always_yields }
     }
 }
 
@@ -173,6 +175,6 @@ impl<P: Process> fmt::Debug for Environment<P> {
             .field("slow_steps", &self.slow)
             .field("bytes_per_s", &self.bandwidth.as_ref().map(|it| it.bytes_per_s))
             .field("codec", &self.codec.is_some())
-            .finish()
+            .finish_non_exhaustive()
     }
 }

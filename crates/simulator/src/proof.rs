@@ -8,9 +8,15 @@
 //! | not executed | failed: it had no effect | at another node |
 //! | of unknown fate, at a node that crashes, or without an answer for two seconds | open: it may have its effect at any later time | at another node |
 //!
+//! With [`Campaign::retry_requests`], an operation of unknown fate stays open while its request is sent again.
+//!
 //! The clients stop when the faults have ended and each has been served once more.
 
+mod campaign;
+pub use campaign::Campaign;
+
 mod clients;
+mod replicas;
 
 use std::fmt::{self, Debug};
 use std::hash::Hash;
@@ -23,11 +29,7 @@ use checker::{
 };
 use transport::{Choose, Ended, Ends, Process, RequestId};
 
-use crate::{
-    FaultCounts, FaultPlan, FaultSet, Outcome, Settings, Simulated, SimulatorError, SlowSteps,
-    Tape, Violation,
-};
-use clients::Clients;
+use crate::{FaultCounts, FaultSet, Outcome, Simulated, SimulatorError, Violation};
 
 /// How often the checker may ask whether to go on (every 64 steps of the model) before it gives up on a seed. A count, not
 /// a clock: the verdict must not depend on the machine.
@@ -41,7 +43,7 @@ const QUESTIONS_MAX: u64 = 50_000;
 /// - `ask` draws an operation. It returns the input for the model, and the request of this name for a node.
 /// - `hear` reads an event: `None` if it ends no request.
 ///
-/// [`Trial`] has the settings. The crate's page has an example.
+/// [`Trial`] has the settings, and [`Campaign`] also compares replicas and retries requests. The crate's page has an example.
 ///
 /// # Errors
 ///
@@ -105,49 +107,7 @@ impl Trial {
         P: Simulated + Process<Event: Ends>,
         M: Model,
     {
-        self.prove_with::<P, M>(SlowSteps::default(), configs, model, ask, hear, seeds)
-    }
-
-    /// As [`prove`](Self::prove), with slow steps besides the faults.
-    ///
-    /// # Errors
-    ///
-    /// Those of [`SlowSteps::run`].
-    pub fn prove_with<P, M>(
-        &self,
-        slow: SlowSteps,
-        configs: &[P::Config],
-        model: &M,
-        ask: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
-        hear: impl Fn(P::Event) -> Option<Ended<M::Output>>,
-        seeds: Range<u64>,
-    ) -> Result<Proof, SimulatorError>
-    where
-        P: Simulated + Process<Event: Ends>,
-        M: Model,
-    {
-        let chaos_ns = u64::try_from(self.chaos.as_nanos()).unwrap_or(u64::MAX);
-        let mut proof = Proof::default();
-        for seed in seeds {
-            // Stream 1 of the seed draws the plan, so that the run's own tape holds only the run.
-            let mut stream = Tape::seeded_stream(seed, 1);
-            let plan = FaultPlan::swarm(&mut stream, self.faults, chaos_ns);
-            let settings = Settings { plan, chaos_ns, ..Settings::new(configs.len() as u32) };
-            let pause_ns = 2 * chaos_ns / u64::from(self.operations.max(1));
-            let attempt = |tape| {
-                let mut clients = Clients::new(self.clients, pause_ns, &ask, &hear);
-                let outcome =
-                    slow.run::<P, _, _>(&settings, configs, &mut clients, &mut (), tape)?;
-                Ok((outcome, clients.into_recorder()))
-            };
-            let (outcome, recorder) = attempt(Tape::seeded(seed))?;
-            proof.add(seed, outcome, model, recorder);
-            if let Some(failure) = &mut proof.failure {
-                (failure.outcome, _) = attempt(Tape::seeded(seed).with_clients())?;
-                break;
-            }
-        }
-        Ok(proof)
+        Campaign::<P>::new(configs).trial(self.clone()).prove(model, ask, hear, seeds)
     }
 }
 
@@ -172,7 +132,7 @@ pub struct Proof {
 pub struct Failure {
     /// The seed. The same call with this one alone gives the same run.
     pub seed: u64,
-    /// The rule: `linearizability`, or one of the simulator.
+    /// The rule: `linearizability`, `divergence`, `snapshot`, or one of the simulator.
     pub violation: Violation,
     /// The operations that no order explains, in words.
     pub operations: Vec<String>,

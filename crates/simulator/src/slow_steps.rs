@@ -8,6 +8,7 @@
 //! | is busy | the step's time is over, and the node is not paused | its effects are carried out; it takes the waiting inputs, and then a wake-up |
 //! | is busy | it crashes | the effects of the step are lost |
 
+use core::sync::atomic::{AtomicU64, Ordering};
 use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -122,21 +123,36 @@ pub(crate) struct Monitor {
     busy: Duration,
     pub(crate) backlog_since: Option<Time>,
     is_slow: bool,
+    always_yields: bool,
+    /// One more than the index of the last entry that the process has named, or zero. Atomic, so that a `Cluster` is `Sync`.
+    applied: AtomicU64,
+}
+
+impl Monitor {
+    fn new(limit: Duration, always_yields: bool) -> Self {
+        Self { limit, always_yields, ..Self::default() }
+    }
+
+    /// The last log entry that the process has applied since the previous call.
+    #[cfg(feature = "checker")]
+    pub(crate) fn take_applied(&self) -> Option<u64> {
+        self.applied.swap(0, Ordering::Relaxed).checked_sub(1)
+    }
 }
 
 impl<M> Pace<M> {
-    pub(crate) fn new(slow: SlowSteps, tape: &mut Tape) -> Self {
+    pub(crate) fn new(slow: SlowSteps, always_yields: bool, tape: &mut Tape) -> Self {
         Self {
             next: (slow.draw_next(0, tape), None),
             busy: None,
             keepalives: Keepalives::default(),
-            monitor: Monitor { limit: Duration::from_nanos(slow.limit_ns), ..Monitor::default() },
+            monitor: Monitor::new(Duration::from_nanos(slow.limit_ns), always_yields),
         }
     }
 
     pub(crate) fn crash(&mut self) {
         (self.busy, self.keepalives) = (None, Keepalives::default());
-        self.monitor = Monitor { limit: self.monitor.limit, ..Monitor::default() };
+        self.monitor = Monitor::new(self.monitor.limit, self.monitor.always_yields);
     }
 }
 
@@ -154,7 +170,13 @@ impl StepMonitor for Monitor {
     }
 
     fn should_yield(&self) -> bool {
-        self.is_slow
+        self.is_slow || self.always_yields
+    }
+
+    fn applying(&self, index: Option<u64>, _: bool) {
+        if let Some(index) = index {
+            self.applied.store(index.saturating_add(1), Ordering::Relaxed);
+        }
     }
 }
 

@@ -325,7 +325,11 @@ impl<P: Simulated> World<P> {
             counts.add(Fault::ClockOffset, u64::from(start_ns > 0 || wall_ns != 0));
             counts.add(Fault::ClockDrift, u64::from(drift_ppm != 0));
             let clock = Clock::new(start_ns, drift_ppm, wall_ns);
-            nodes.push(Node::new(clock, settings.gated_max, Pace::new(slow, &mut tape)));
+            nodes.push(Node::new(
+                clock,
+                settings.gated_max,
+                Pace::new(slow, environment.always_yields, &mut tape),
+            ));
         }
         let (has_every_step, is_traced) = (settings.is_traced, tape.tells_clients());
         let wire = Wire {

@@ -6,7 +6,8 @@ use std::time::Duration;
 use raft_core::Term;
 use replica::{Config, Event, EventOf, Routed};
 use simulator::{
-    Cluster, Observer, Settings, SlowSteps, Tape, Trial, Violation, Workload, WorkloadContext,
+    Campaign, Cluster, Environment, Observer, Settings, SlowSteps, Tape, Trial, Violation,
+    Workload, WorkloadContext,
 };
 use transport::{Ends, NodeId, Time};
 
@@ -212,8 +213,10 @@ fn clients_see_one_queue_with_slow_steps_and_faults() {
     let slow = SlowSteps::new(second / 4).random(second / 2, second / 3);
     let config = |id| config(id).snapshots(10, 1 << 20);
     let trial = Trial { operations: 20, ..Trial::default() };
-    let proof = trial
-        .prove_with::<Node, _>(slow, &IDS.map(config), &correct(), ask, Event::ended, 0..24)
+    let proof = Campaign::<Node>::new(&IDS.map(config))
+        .trial(trial)
+        .environment(Environment::new().slow_steps(slow))
+        .prove(&correct(), ask, Event::ended, 0..24)
         .unwrap();
     assert!(proof.holds() && proof.operations > 200, "{proof}");
 }

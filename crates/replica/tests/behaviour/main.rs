@@ -1,5 +1,6 @@
 //! The behaviour of replicated machines, alone and in every environment.
 
+mod campaign;
 mod encoding;
 mod environments;
 mod identity;

@@ -1,5 +1,6 @@
 //! The clients of a service on trial, and their history.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use checker::{OperationId, ProcessId, Recorder};
@@ -10,10 +11,19 @@ use crate::{Simulated, Violation, Workload, WorkloadContext};
 /// How long a client waits for an answer.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-pub(super) struct Clients<I, O, A, H> {
+/// How often a request is sent again before its operation is left open.
+const RETRIES_MAX: u32 = 8;
+
+/// A client that retries loses one in so many responses while faults happen.
+const RESPONSES_PER_LOSS: u64 = 4;
+
+pub(super) struct Clients<'a, P: Simulated, I, O, A, H> {
     recorder: Recorder<I, O>,
-    clients: Vec<Client>,
-    requests: u64,
+    clients: Vec<Client<P::Request>>,
+    /// How many requests were sent, including retries.
+    attempts: u64,
+    has_retries: bool,
+    reopen: Option<Reopen<'a, P::Config>>,
     /// The longest pause between two operations.
     pause_ns: u64,
     ask: A,
@@ -21,11 +31,24 @@ pub(super) struct Clients<I, O, A, H> {
     is_healed: bool,
 }
 
-#[derive(Default)]
-struct Client {
+/// The source of a new configuration for each restart.
+pub(super) struct Reopen<'a, C> {
+    open: &'a dyn Fn(NodeId, u32) -> C,
+    restarts: BTreeMap<NodeId, u32>,
+}
+
+impl<'a, C> Reopen<'a, C> {
+    pub(super) fn new(open: &'a dyn Fn(NodeId, u32) -> C) -> Self {
+        Self { open, restarts: BTreeMap::new() }
+    }
+}
+
+struct Client<Q> {
     /// Where it asks: another node after each operation that was not executed.
     node: u32,
     open: Option<Open>,
+    /// The request of its operation, if clients retry.
+    retry: Option<Retry<Q>>,
     /// Whether it was served after the faults.
     is_done: bool,
 }
@@ -34,14 +57,33 @@ struct Open {
     request: RequestId,
     operation: OperationId,
     node: NodeId,
+    attempt: u64,
 }
 
-impl<I, O, A, H> Clients<I, O, A, H> {
-    pub(super) fn new(count: u32, pause_ns: u64, ask: A, hear: H) -> Self {
+struct Retry<Q> {
+    request: RequestId,
+    operation: OperationId,
+    ask: Q,
+    /// How often it was sent again. Above zero, an earlier attempt may have been executed.
+    count: u32,
+}
+
+impl<'a, P: Simulated, I, O, A, H> Clients<'a, P, I, O, A, H> {
+    pub(super) fn new(
+        count: u32,
+        pause_ns: u64,
+        has_retries: bool,
+        reopen: Option<Reopen<'a, P::Config>>,
+        ask: A,
+        hear: H,
+    ) -> Self {
+        let client = |node| Client { node, open: None, retry: None, is_done: false };
         Self {
             recorder: Recorder::new(),
-            clients: (0..count).map(|node| Client { node, ..Client::default() }).collect(),
-            requests: 0,
+            clients: (0..count).map(client).collect(),
+            attempts: 0,
+            has_retries,
+            reopen,
             pause_ns,
             ask,
             hear,
@@ -53,10 +95,9 @@ impl<I, O, A, H> Clients<I, O, A, H> {
         self.recorder
     }
 
-    /// Begins an operation.
-    fn begin<P>(&mut self, at: usize, cx: &mut WorkloadContext<'_, P>)
+    /// Begins an operation, or sends its request again.
+    fn begin(&mut self, at: usize, cx: &mut WorkloadContext<'_, P>)
     where
-        P: Simulated,
         A: Fn(RequestId, &mut dyn Choose) -> (I, P::Request),
     {
         let count = cx.nodes().count() as u32;
@@ -66,29 +107,51 @@ impl<I, O, A, H> Clients<I, O, A, H> {
             client.node = node.0 + 1;
             return self.pause(at, cx);
         }
-        self.requests += 1;
-        let request = RequestId(self.requests);
-        let (input, ask) = (self.ask)(request, &mut cx.world.wire.tape);
-        let process = ProcessId(at as u64);
-        match self.recorder.invoke(process, input, cx.now().as_nanos()) {
-            Ok(operation) => client.open = Some(Open { request, operation, node }),
-            Err(refused) => cx.violate(Violation::new("workload", refused.error.to_string())),
-        }
+        self.attempts += 1;
+        let attempt = self.attempts;
+        let (request, operation, ask) = if let Some(retry) = &client.retry {
+            (retry.request, retry.operation, retry.ask.clone())
+        } else {
+            let request = RequestId(attempt);
+            let (input, ask) = (self.ask)(request, &mut cx.world.wire.tape);
+            let process = ProcessId(at as u64);
+            let operation = match self.recorder.invoke(process, input, cx.now().as_nanos()) {
+                Ok(operation) => operation,
+                Err(refused) => {
+                    return cx.violate(Violation::new("workload", refused.error.to_string()));
+                }
+            };
+            if self.has_retries {
+                client.retry = Some(Retry { request, operation, ask: ask.clone(), count: 0 });
+            }
+            (request, operation, ask)
+        };
+        client.open = Some(Open { request, operation, node, attempt });
         cx.request(node, ask);
-        cx.set_timer(PATIENCE, self.requests * self.clients.len() as u64 + at as u64);
+        cx.set_timer(PATIENCE, attempt * self.clients.len() as u64 + at as u64);
     }
 
     /// Timers below the number of clients begin an operation.
-    fn pause<P: Simulated>(&self, at: usize, cx: &mut WorkloadContext<'_, P>) {
+    fn pause(&self, at: usize, cx: &mut WorkloadContext<'_, P>) {
         let pause = Duration::from_nanos(1_000_000 + cx.choose(self.pause_ns.max(1)));
         cx.set_timer(pause, at as u64);
     }
 
-    fn end<P: Simulated>(&mut self, at: usize, ended: Ended<O>, cx: &mut WorkloadContext<'_, P>) {
+    fn end(&mut self, at: usize, ended: Ended<O>, cx: &mut WorkloadContext<'_, P>) {
         let now_ns = cx.now().as_nanos();
         let client = &mut self.clients[at];
         let Some(Open { operation, .. }) = client.open.take() else {
             return;
+        };
+        let ended = match (ended, client.retry.take()) {
+            (Ended::NotExecuted, Some(Retry { count: 0, .. })) => Ended::NotExecuted,
+            (Ended::NotExecuted | Ended::Unknown, Some(retry)) if retry.count < RETRIES_MAX => {
+                client.retry = Some(Retry { count: retry.count + 1, ..retry });
+                client.node += 1;
+                return self.pause(at, cx);
+            }
+            (Ended::NotExecuted, Some(_)) => Ended::Unknown,
+            (ended, _) => ended,
         };
         let recorded = match ended {
             Ended::Done(output) => {
@@ -114,7 +177,7 @@ impl<I, O, A, H> Clients<I, O, A, H> {
     }
 }
 
-impl<P, I, O, A, H> Workload<P> for Clients<I, O, A, H>
+impl<P, I, O, A, H> Workload<P> for Clients<'_, P, I, O, A, H>
 where
     P: Simulated + Process<Event: Ends>,
     A: Fn(RequestId, &mut dyn Choose) -> (I, P::Request),
@@ -126,11 +189,11 @@ where
 
     fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, P>) {
         let count = self.clients.len() as u64;
-        let (request, at) = (RequestId(timer / count), (timer % count) as usize);
-        if request == RequestId(0) {
+        let (attempt, at) = (timer / count, (timer % count) as usize);
+        if attempt == 0 {
             return self.begin(at, cx);
         }
-        if self.clients[at].open.as_ref().is_some_and(|open| open.request == request) {
+        if self.clients[at].open.as_ref().is_some_and(|open| open.attempt == attempt) {
             self.end(at, Ended::Unknown, cx);
         }
     }
@@ -139,13 +202,15 @@ where
         let Some(request) = event.ends() else {
             return;
         };
-        let is_asked = |client: &Client| {
+        let is_asked = |client: &Client<P::Request>| {
             client.open.as_ref().is_some_and(|open| (open.request, open.node) == (request, node))
         };
         if let Some(at) = self.clients.iter().position(is_asked)
             && let Some(ended) = (self.hear)(event)
         {
-            self.end(at, ended, cx);
+            // The choice zero loses nothing.
+            let is_lost = self.has_retries && !self.is_healed && cx.choose(RESPONSES_PER_LOSS) == 1;
+            self.end(at, if is_lost { Ended::Unknown } else { ended }, cx);
         }
     }
 
@@ -155,6 +220,13 @@ where
                 self.end(at, Ended::Unknown, cx);
             }
         }
+    }
+
+    fn reconfigure(&mut self, node: NodeId) -> Option<P::Config> {
+        let Reopen { open, restarts } = self.reopen.as_mut()?;
+        let restarts = restarts.entry(node).or_default();
+        *restarts += 1;
+        Some(open(node, *restarts))
     }
 
     fn on_heal(&mut self, _: &mut WorkloadContext<'_, P>) {

@@ -3,6 +3,7 @@
 mod allocations;
 mod common;
 mod determinism;
+mod environment;
 mod faults;
 mod proof;
 mod record;

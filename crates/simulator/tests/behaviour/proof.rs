@@ -1,9 +1,11 @@
 //! A service on trial: what `prove` finds, and what it must not find.
 #![cfg(feature = "checker")]
 
+use std::cell::RefCell;
 use std::convert::Infallible;
+use std::fmt::Debug;
 
-use simulator::{Proof, Specification, Trial};
+use simulator::{Campaign, Proof, Specification, Trial};
 use transport::{Choose, Context, Ended, Ends, Input, Process, Recover, RequestId, Stored, Time};
 
 /// Adds numbers on one node, in one of these ways.
@@ -79,6 +81,10 @@ impl Recover for Sum {
 }
 
 fn prove(way: Way) -> Proof {
+    prove_in(Campaign::new(&[way]))
+}
+
+fn prove_in<S: Debug + PartialEq>(campaign: Campaign<'_, Sum, S>) -> Proof {
     let right = Specification::new(0, |sum: &mut u64, (): &()| {
         *sum += 1;
         *sum
@@ -86,7 +92,7 @@ fn prove(way: Way) -> Proof {
     let ask = |id: RequestId, _: &mut dyn Choose| ((), id);
     let hear = |Told(_, sum)| Some(sum.map_or(Ended::NotExecuted, Ended::Done));
     let trial = Trial { operations: 15, ..Trial::default() };
-    trial.prove::<Sum, _>(&[way], &right, ask, hear, 0..20).unwrap()
+    campaign.trial(trial).prove(&right, ask, hear, 0..20).unwrap()
 }
 
 #[test]
@@ -113,4 +119,30 @@ fn a_lost_answer_and_a_false_refusal_are_found_and_shown() {
 fn a_service_that_never_answers_makes_no_progress() {
     let failure = prove(Way::Mute).failure.expect("no answer came");
     assert_eq!((failure.seed, failure.violation.rule.as_str()), (0, "progress"));
+}
+
+#[test]
+fn retries_find_a_service_that_executes_a_request_twice() {
+    let proof = prove_in(Campaign::new(&[Way::Right]).retry_requests());
+    assert_eq!(proof.failure.expect("it counts retries").violation.rule, "linearizability");
+}
+
+#[test]
+fn a_comparison_without_any_entry_is_unknown() {
+    let proof = prove_in(Campaign::<Sum>::new(&[Way::Right]).compare_replicas(|node| node.sum));
+    assert!(!proof.holds() && proof.to_string().contains("no state was compared"), "{proof}");
+}
+
+#[test]
+fn a_node_is_opened_for_each_run_and_each_restart() {
+    let opened = RefCell::new(Vec::new());
+    let proof = prove_in(Campaign::open(1, |_, restarts| {
+        opened.borrow_mut().push(restarts);
+        Way::Right
+    }));
+    assert!(proof.holds(), "{proof}");
+    let opened = opened.into_inner();
+    assert_eq!(opened.iter().filter(|restarts| **restarts == 0).count(), 20);
+    assert!(opened.contains(&2), "{opened:?}");
+    assert!(opened.windows(2).all(|pair| pair[1] == 0 || pair[1] == pair[0] + 1), "{opened:?}");
 }

@@ -1,0 +1,259 @@
+//! `simulator::Campaign` on a machine: it finds bugs that no client reads, and names their entry.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, HashMap};
+use std::ops::Range;
+use std::rc::Rc;
+use std::time::{Duration, SystemTime};
+
+use raft_core::{Command, Index, Raft};
+use replica::{Config, Event, Machine, Plan, Request, Routed};
+use serde::{Deserialize, Serialize};
+use simulator::{Campaign, Environment, Proof, SlowSteps, Specification, Trial, Violation};
+use transport::{Choose, NodeId, RequestId, Time};
+
+use crate::queue::IDS;
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Bug {
+    HashOrder,
+    WallClock,
+    SnapshotWithoutCounter,
+    SnapshotWithoutKeys,
+    /// Node 2 stamps its first entry from this index on.
+    StampFrom(u64),
+}
+
+/// Sells numbered tickets, once for each key. No client reads `payers`, `fees` or `stamp`.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+struct Books {
+    sold: u64,
+    fees: u64,
+    payers: [u64; 3],
+    stamp: u64,
+    keys: BTreeMap<u64, u64>,
+}
+
+#[derive(Clone, Debug, Deserialize, Hash, Serialize)]
+enum Entry {
+    Buy { key: u64 },
+    Totals { sold: u64, fees: u64, payers: [u64; 3], stamp: u64 },
+    Key { key: u64, ticket: u64 },
+}
+
+impl Command for Entry {}
+
+#[derive(Clone, Debug)]
+struct Shop {
+    books: Books,
+    bug: Option<Bug>,
+}
+
+impl Machine for Shop {
+    type Request = u64;
+    type Command = Entry;
+    type Reply = u64;
+
+    fn plan(&self, key: &u64, _: Time, _: &Raft<Entry>) -> Plan<Self> {
+        Plan::Write(Entry::Buy { key: *key })
+    }
+
+    fn apply(&mut self, index: Index, entry: &Entry) -> Option<u64> {
+        let books = &mut self.books;
+        match *entry {
+            Entry::Buy { key } if books.keys.contains_key(&key) => return Some(books.keys[&key]),
+            Entry::Buy { key } => {
+                let mut payer = 0;
+                match self.bug {
+                    Some(Bug::HashOrder) => {
+                        let accounts: HashMap<usize, u64> = (0..).zip(books.payers).collect();
+                        payer = accounts.into_keys().next().unwrap();
+                    }
+                    Some(Bug::WallClock) => {
+                        books.stamp = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_micros() as u64;
+                    }
+                    Some(Bug::StampFrom(first)) if index.0 >= first && books.stamp == 0 => {
+                        books.stamp = index.0;
+                    }
+                    _ => {}
+                }
+                books.payers[payer] += 1;
+                books.fees += 2;
+                books.sold += 1;
+                books.keys.insert(key, books.sold);
+            }
+            Entry::Totals { sold, fees, payers, stamp } => {
+                *books = Books { sold, fees, payers, stamp, keys: BTreeMap::new() };
+            }
+            Entry::Key { key, ticket } => drop(books.keys.insert(key, ticket)),
+        }
+        Some(books.sold)
+    }
+
+    fn read(&self, _: &u64) -> u64 {
+        self.books.sold
+    }
+
+    fn snapshot(&self) -> Vec<Entry> {
+        let Books { sold, fees, payers, stamp, .. } = self.books;
+        let fees = if self.bug == Some(Bug::SnapshotWithoutCounter) { 0 } else { fees };
+        let keys = self.books.keys.iter().filter(|_| self.bug != Some(Bug::SnapshotWithoutKeys));
+        let keys = keys.map(|(&key, &ticket)| Entry::Key { key, ticket });
+        [Entry::Totals { sold, fees, payers, stamp }].into_iter().chain(keys).collect()
+    }
+
+    fn clear(&mut self) {
+        self.books = Books::default();
+    }
+}
+
+/// A machine whose clones share their state, like a database handle.
+#[derive(Clone, Debug)]
+struct Shared(Rc<RefCell<Shop>>);
+
+impl Machine for Shared {
+    type Request = u64;
+    type Command = Entry;
+    type Reply = u64;
+
+    fn plan(&self, key: &u64, _: Time, _: &Raft<Entry>) -> Plan<Self> {
+        Plan::Write(Entry::Buy { key: *key })
+    }
+
+    fn apply(&mut self, index: Index, entry: &Entry) -> Option<u64> {
+        self.0.borrow_mut().apply(index, entry)
+    }
+
+    fn read(&self, key: &u64) -> u64 {
+        self.0.borrow().read(key)
+    }
+
+    fn snapshot(&self) -> Vec<Entry> {
+        self.0.borrow().snapshot()
+    }
+
+    fn clear(&mut self) {
+        self.0.borrow_mut().clear();
+    }
+}
+
+fn shop(bug: Option<Bug>) -> Shop {
+    Shop { books: Books::default(), bug }
+}
+
+fn config<M>(node: NodeId, machine: M) -> Config<M> {
+    let raft = raft_core::Config::new(node, IDS).unwrap().kept_bytes_max(0);
+    Config::new(raft, machine).snapshots(5, 1 << 20)
+}
+
+fn replicas(bug: Option<Bug>) -> Campaign<'static, Routed<Shop>, Books> {
+    let open = move |node, _| match bug {
+        Some(Bug::StampFrom(_)) if node != NodeId(2) => config(node, shop(None)),
+        _ => config(node, shop(bug)),
+    };
+    Campaign::<Routed<Shop>>::open(3, open).compare_replicas(|node| node.machine().books.clone())
+}
+
+fn replicas_and_snapshots(bug: Option<Bug>) -> Campaign<'static, Routed<Shop>, Books> {
+    replicas(bug).compare_snapshots(|node, index| {
+        let mut empty = shop(None);
+        node.machine().snapshot().iter().for_each(|command| empty.load(Index(index), command));
+        empty.loaded(Index(index));
+        empty.books
+    })
+}
+
+fn prove<M, S>(campaign: Campaign<'_, Routed<M>, S>, seeds: Range<u64>) -> Proof
+where
+    M: Clone + Machine<Request = u64, Command = Entry, Reply = u64>,
+    S: std::fmt::Debug + PartialEq,
+{
+    let model = Specification::new(0, |sold: &mut u64, (): &()| {
+        *sold += 1;
+        *sold
+    });
+    let ask = |id: RequestId, _: &mut dyn Choose| ((), Request { id, ask: id.0 });
+    let trial = Trial { operations: 15, ..Trial::default() };
+    campaign.trial(trial).prove(&model, ask, Event::ended, seeds).unwrap()
+}
+
+/// The entry that a violation of `rule` names, and the two states that it shows.
+fn difference(proof: Proof, rule: &str) -> (u64, [String; 2]) {
+    println!("{proof}");
+    let Violation { rule: broken, detail } = proof.failure.expect("the bug is found").violation;
+    assert_eq!(broken, rule);
+    let (_, rest) = detail.split_once("after entry ").expect("an entry");
+    let entry = rest.split([' ', ';', '\n']).next().unwrap().parse().unwrap();
+    let states = detail.lines().filter_map(|line| Some(line.split_once(": Books ")?.1.to_owned()));
+    let states: [String; 2] = states.collect::<Vec<_>>().try_into().expect("two states");
+    assert_ne!(states[0], states[1]);
+    (entry, states)
+}
+
+#[test]
+fn a_correct_machine_holds_with_every_check() {
+    let second = Duration::from_secs(1);
+    let slow = SlowSteps::new(second / 4).random(second / 2, second / 3);
+    for environment in [Environment::new(), Environment::new().slow_steps(slow).codec()] {
+        let campaign = replicas_and_snapshots(None).retry_requests().environment(environment);
+        let proof = prove(campaign, 0..12);
+        assert!(proof.holds() && proof.operations > 100, "{proof}");
+    }
+}
+
+#[test]
+fn a_difference_names_its_first_entry_although_nodes_receive_batches() {
+    for seed in 0..12 {
+        let first = 3 + seed / 2;
+        let proof = prove(replicas(Some(Bug::StampFrom(first))), seed..seed + 12);
+        let (entry, states) = difference(proof, "divergence");
+        assert!(states.iter().any(|it| it.contains(&format!("stamp: {entry},"))), "seed {seed}");
+    }
+}
+
+#[test]
+fn hash_order_and_the_wall_clock_make_replicas_differ() {
+    for bug in [Bug::HashOrder, Bug::WallClock] {
+        difference(prove(replicas(Some(bug)), 0..5), "divergence");
+    }
+}
+
+#[test]
+fn a_snapshot_that_omits_state_is_found_at_the_first_command() {
+    for (bug, kept, lost) in [
+        (Bug::SnapshotWithoutCounter, "fees: 2", "fees: 0"),
+        (Bug::SnapshotWithoutKeys, ": 1}", "keys: {}"),
+    ] {
+        let proof = prove(replicas_and_snapshots(Some(bug)), 0..1);
+        let (_, [state, restored]) = difference(proof, "snapshot");
+        assert!(state.contains("sold: 1,") && state.contains(kept) && restored.contains(lost));
+    }
+}
+
+#[test]
+fn a_node_that_differs_after_loading_a_snapshot_is_reported_as_such() {
+    let proof = prove(replicas(Some(Bug::SnapshotWithoutCounter)), 0..50);
+    assert!(proof.to_string().contains("from a snapshot"), "{proof}");
+    difference(proof, "divergence");
+}
+
+#[test]
+fn retries_show_clients_that_a_snapshot_omits_the_keys() {
+    let configs = IDS.map(|node| config(node, shop(Some(Bug::SnapshotWithoutKeys))));
+    let proof = prove(Campaign::new(&configs).retry_requests(), 0..200);
+    let failure = proof.failure.expect("a ticket is sold twice");
+    assert_eq!(failure.violation.rule, "linearizability");
+    assert!(prove(Campaign::new(&configs), failure.seed..failure.seed + 1).holds());
+}
+
+#[test]
+fn a_machine_whose_clones_share_state_holds_only_if_it_is_opened_anew() {
+    let open = |node, _| config(node, Shared(Rc::new(RefCell::new(shop(None)))));
+    let state = |node: &Routed<Shared>| node.machine().0.borrow().books.clone();
+    let configs = IDS.map(|node| open(node, 0));
+    let campaign = Campaign::new(&configs).compare_replicas(state);
+    let proof = prove(campaign, 0..12);
+    difference(proof, "divergence");
+    let proof = prove(Campaign::open(3, open).compare_replicas(state), 0..12);
+    assert!(proof.holds(), "{proof}");
+}

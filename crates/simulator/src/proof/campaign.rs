@@ -1,0 +1,224 @@
+//! `Campaign`: the options of `prove`, and its loop over the seeds.
+
+use std::fmt::{self, Debug};
+use std::ops::Range;
+
+use checker::Model;
+use transport::{Choose, Ended, Ends, NodeId, Process, RequestId};
+
+use super::clients::{Clients, Reopen};
+use super::replicas::{Comparison, Replicas};
+use super::{Proof, Trial};
+use crate::{Environment, FaultPlan, Settings, Simulated, SimulatorError, Tape};
+
+/// [`prove`](crate::prove) with options: it can compare replicas and snapshots, retry requests, open each node anew, and run in an
+/// [`Environment`]. `S` is the state that it compares.
+///
+/// ```
+/// use simulator::{Campaign, Specification};
+/// # use transport::*;
+/// # #[derive(Clone, Debug, Hash)]
+/// # struct Answer(RequestId, u64);
+/// # impl Ends for Answer { fn ends(&self) -> Option<RequestId> { Some(self.0) } }
+/// # struct Counter { count: u64 }
+/// # impl Counter { fn snapshot(&self) -> u64 { self.count % 8 } }
+/// # impl Process for Counter {
+/// #     type Message = (); type Request = RequestId; type Event = Answer; type Record = u64;
+/// #     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
+/// #         let Input::Request(id) = input else { return };
+/// #         self.count += 1;
+/// #         cx.applying(Some(self.count), false);
+/// #         cx.persist(self.count);
+/// #         cx.emit(Answer(id, self.count));
+/// #     }
+/// #     fn deadline(&self) -> Option<Time> { None }
+/// # }
+/// # impl Recover for Counter {
+/// #     type Config = (); type Error = std::convert::Infallible;
+/// #     fn recover(_: &(), records: Vec<Stored<u64>>) -> Result<Self, Self::Error> {
+/// #         Ok(Self { count: records.last().map_or(0, |stored| stored.record) })
+/// #     }
+/// # }
+/// # let model = Specification::new(0, |count: &mut u64, (): &()| { *count += 1; *count });
+/// # let ask = |id: RequestId, _: &mut dyn Choose| ((), id);
+/// # let hear = |Answer(_, count)| Some(Ended::Done(count));
+/// // The snapshot of this counter has only three bits.
+/// let proof = Campaign::<Counter>::new(&[()])
+///     .compare_replicas(|counter| counter.count)
+///     .compare_snapshots(|counter, _| counter.snapshot())
+///     .prove(&model, ask, hear, 0..20)?;
+/// assert_eq!(
+///     proof.failure.unwrap().violation.detail,
+///     "the snapshot of n0 after entry 8 does not restore its state\n  state: 8\n  restored: 0"
+/// );
+/// # Ok::<(), simulator::SimulatorError>(())
+/// ```
+#[must_use]
+pub struct Campaign<'a, P: Simulated, S = ()> {
+    nodes: Nodes<'a, P::Config>,
+    trial: Trial,
+    environment: Environment<P>,
+    has_retries: bool,
+    comparison: Comparison<'a, P, S>,
+}
+
+enum Nodes<'a, C> {
+    Fixed(&'a [C]),
+    Opened(u32, Box<dyn Fn(NodeId, u32) -> C + 'a>),
+}
+
+impl<'a, P: Simulated> Campaign<'a, P> {
+    /// A campaign in which `configs[i]` configures `NodeId(i)`, in every run and after every restart.
+    pub fn new(configs: &'a [P::Config]) -> Self {
+        Self::with_nodes(Nodes::Fixed(configs))
+    }
+
+    /// A campaign that calls `open` for a new configuration whenever one of its nodes starts. Use it for a machine whose clones
+    /// share state, such as a database handle.
+    ///
+    /// `open` receives the node, and how often it has restarted in this run. At zero its log is empty, so its machine must be empty
+    /// too. Earlier configurations of the node may still exist during the call.
+    pub fn open(nodes: u32, open: impl Fn(NodeId, u32) -> P::Config + 'a) -> Self {
+        Self::with_nodes(Nodes::Opened(nodes, Box::new(open)))
+    }
+
+    fn with_nodes(nodes: Nodes<'a, P::Config>) -> Self {
+        Self {
+            nodes,
+            trial: Trial::default(),
+            environment: Environment::new(),
+            has_retries: false,
+            comparison: Comparison { state: None, restored: None },
+        }
+    }
+
+    /// Compares the nodes after each log entry. Two different states violate the rule `divergence`, which names the first such entry
+    /// and shows both. `state` returns a copy or a digest of the replicated state, which shares nothing mutable with the node.
+    ///
+    /// The process has one log, and names each committed entry that it applies with
+    /// [`Context::applying`](transport::Context::applying), as the crate `replica` does. If it names none, the result is unknown.
+    /// [`Context::should_yield`](transport::Context::should_yield) is always true in these runs, so that a step applies one entry.
+    pub fn compare_replicas<S>(self, state: impl Fn(&P) -> S + 'a) -> Campaign<'a, P, S> {
+        let Self { nodes, trial, environment, has_retries, .. } = self;
+        let comparison = Comparison { state: Some(Box::new(state)), restored: None };
+        Campaign { nodes, trial, environment, has_retries, comparison }
+    }
+}
+
+impl<'a, P: Simulated, S> Campaign<'a, P, S> {
+    /// Checks a snapshot after each log entry; call [`compare_replicas`](Campaign::compare_replicas) first. `restored` receives a node
+    /// and the index of the entry, loads a snapshot of the node into an empty machine, and returns that machine's state. A state that
+    /// differs from the node's violates the rule `snapshot`.
+    pub fn compare_snapshots(mut self, restored: impl Fn(&P, u64) -> S + 'a) -> Self {
+        self.comparison.restored = Some(Box::new(restored));
+        self
+    }
+
+    /// Lets a client whose request has an unknown outcome send the same request to the next node, up to eight times. While faults
+    /// happen, clients also lose one response in four. The history has one operation for all attempts, so a service that executes
+    /// a request twice is not linearizable.
+    pub const fn retry_requests(mut self) -> Self {
+        self.has_retries = true;
+        self
+    }
+
+    /// Sets the number of clients and operations, and the faults.
+    pub fn trial(mut self, trial: Trial) -> Self {
+        self.trial = trial;
+        self
+    }
+
+    /// Sets the environment of each run.
+    pub fn environment(mut self, environment: Environment<P>) -> Self {
+        self.environment = environment;
+        self
+    }
+
+    /// As [`prove`](crate::prove), with these options.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Environment::run`].
+    pub fn prove<M: Model>(
+        &self,
+        model: &M,
+        ask: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
+        hear: impl Fn(P::Event) -> Option<Ended<M::Output>>,
+        seeds: Range<u64>,
+    ) -> Result<Proof, SimulatorError>
+    where
+        P: Process<Event: Ends>,
+        S: Debug + PartialEq,
+    {
+        let Trial { clients, operations, chaos, faults } = self.trial;
+        let chaos_ns = u64::try_from(chaos.as_nanos()).unwrap_or(u64::MAX);
+        let pause_ns = chaos_ns.saturating_mul(2) / u64::from(operations.max(1));
+        let compares = self.comparison.state.is_some();
+        let mut environment = self.environment.clone();
+        environment.always_yields = compares;
+        let (mut proof, mut has_compared) = (Proof::default(), false);
+        for seed in seeds.clone() {
+            // Stream 1 of the seed draws the plan, so that the run's own tape holds only the run.
+            let plan = FaultPlan::swarm(&mut Tape::seeded_stream(seed, 1), faults, chaos_ns);
+            let settings = Settings { plan, chaos_ns, ..Settings::new(self.nodes.count()) };
+            settings.check()?;
+            let mut attempt = |tape| {
+                let opened: Vec<P::Config>;
+                let (configs, reopen) = match &self.nodes {
+                    Nodes::Fixed(configs) => (*configs, None),
+                    Nodes::Opened(count, open) => {
+                        opened = (0..*count).map(|node| open(NodeId(node), 0)).collect();
+                        (&opened[..], Some(Reopen::new(&**open)))
+                    }
+                };
+                let mut clients =
+                    Clients::new(clients, pause_ns, self.has_retries, reopen, &ask, &hear);
+                let mut replicas = Replicas::new(&self.comparison);
+                let outcome = environment.clone().run(
+                    &settings,
+                    configs,
+                    &mut clients,
+                    &mut replicas,
+                    tape,
+                )?;
+                has_compared |= replicas.has_states();
+                Ok::<_, SimulatorError>((outcome, clients.into_recorder()))
+            };
+            let (outcome, recorder) = attempt(Tape::seeded(seed))?;
+            proof.add(seed, outcome, model, recorder);
+            if let Some(failure) = &mut proof.failure {
+                let (again, _) = attempt(Tape::seeded(seed).with_clients())?;
+                // The second run of a nondeterministic process would not explain the violation.
+                if again.violation == failure.outcome.violation {
+                    failure.outcome = again;
+                }
+                return Ok(proof);
+            }
+        }
+        if compares && !has_compared && !seeds.is_empty() {
+            let reason = "no state was compared: no node named an entry with `Context::applying`";
+            proof.unknown.push((seeds.start, reason.to_owned()));
+        }
+        Ok(proof)
+    }
+}
+
+impl<C> Nodes<'_, C> {
+    fn count(&self) -> u32 {
+        match self {
+            Self::Fixed(configs) => configs.len() as u32,
+            Self::Opened(count, _) => *count,
+        }
+    }
+}
+
+impl<P: Simulated, S> Debug for Campaign<'_, P, S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Campaign")
+            .field("nodes", &self.nodes.count())
+            .field("trial", &self.trial)
+            .field("environment", &self.environment)
+            .field("has_retries", &self.has_retries)
+            .finish_non_exhaustive()
+    }
+}

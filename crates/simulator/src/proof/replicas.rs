@@ -1,0 +1,155 @@
+//! Comparison of replicas and snapshots, after each step in which a node has applied a log entry.
+//!
+//! | rule | holds if |
+//! |---|---|
+//! | `divergence` | the node's state equals that of the first node that applied the entry |
+//! | `snapshot` | the node's snapshot, loaded into an empty machine, gives the node's state |
+//!
+//! A step applies one entry, so the first violation names the first entry after which the node differs. A node that loads a
+//! snapshot is compared after its next entry, and the violation says that it has skipped entries.
+
+use std::collections::BTreeMap;
+use std::fmt::{self, Debug};
+
+use transport::NodeId;
+
+use crate::{Cluster, Observer, Simulated, Violation};
+
+/// The most states that are kept. A node that is further behind is compared when it has caught up.
+const STATES_MAX: usize = 4_096;
+
+/// The most characters of a state that a violation shows.
+const SHOWN_MAX: usize = 2_000;
+
+type State<'a, P, S> = Box<dyn Fn(&P) -> S + 'a>;
+type Restored<'a, P, S> = Box<dyn Fn(&P, u64) -> S + 'a>;
+
+/// The user's views of a node. Without `state`, nothing is compared.
+pub(super) struct Comparison<'a, P, S> {
+    pub(super) state: Option<State<'a, P, S>>,
+    pub(super) restored: Option<Restored<'a, P, S>>,
+}
+
+pub(super) struct Replicas<'a, P, S> {
+    comparison: &'a Comparison<'a, P, S>,
+    /// The first state that was seen after each entry.
+    states: BTreeMap<u64, (Replica, S)>,
+    nodes: BTreeMap<NodeId, Replica>,
+}
+
+/// A node since its last start.
+#[derive(Clone, Copy)]
+struct Replica {
+    node: NodeId,
+    restarts: u32,
+    applied: u64,
+    /// The entry before `applied`, if the node has not applied it itself.
+    skipped_to: Option<u64>,
+}
+
+impl<'a, P, S> Replicas<'a, P, S> {
+    pub(super) const fn new(comparison: &'a Comparison<'a, P, S>) -> Self {
+        Self { comparison, states: BTreeMap::new(), nodes: BTreeMap::new() }
+    }
+
+    pub(super) fn has_states(&self) -> bool {
+        !self.states.is_empty()
+    }
+
+    fn replica(&mut self, node: NodeId) -> &mut Replica {
+        self.nodes.entry(node).or_insert(Replica {
+            node,
+            restarts: 0,
+            applied: 0,
+            skipped_to: None,
+        })
+    }
+}
+
+impl<P: Simulated, S: Debug + PartialEq> Observer<P> for Replicas<'_, P, S> {
+    fn after_step(&mut self, node: NodeId, cluster: &Cluster<'_, P>) -> Result<(), Violation> {
+        let Comparison { state, restored } = self.comparison;
+        let (Some(state), Some(process)) = (state, cluster.process(node)) else {
+            return Ok(());
+        };
+        let Some(index) = cluster.world.nodes[node.0 as usize].pace.monitor.take_applied() else {
+            return Ok(());
+        };
+        let previous = self.states.range(..index).next_back().map(|(previous, _)| *previous);
+        let replica = self.replica(node);
+        replica.skipped_to = previous.filter(|previous| *previous > replica.applied);
+        replica.applied = index;
+        let (state, replica) = (state(process), *replica);
+        if let Some((first, expected)) = self.states.get(&index)
+            && *expected != state
+        {
+            let mut detail = format!("{first} and {replica} differ after entry {index}");
+            for Replica { node, skipped_to, .. } in [first, &replica] {
+                if let Some(last) = skipped_to {
+                    detail += &format!("; {node} has the entries up to {last} from a snapshot");
+                    detail += " or from its own storage";
+                }
+            }
+            let [expected, state] = show(expected, &state);
+            detail += &format!("\n  {first}: {expected}\n  {replica}: {state}");
+            return Err(Violation::new("divergence", detail));
+        }
+        if let Some(restored) = restored.as_ref().map(|restored| restored(process, index))
+            && restored != state
+        {
+            let [state, restored] = show(&state, &restored);
+            let detail = format!(
+                "the snapshot of {replica} after entry {index} does not restore its state\n  state: {state}\n  restored: {restored}"
+            );
+            return Err(Violation::new("snapshot", detail));
+        }
+        self.states.entry(index).or_insert((replica, state));
+        if self.states.len() > STATES_MAX {
+            self.states.pop_first();
+        }
+        Ok(())
+    }
+
+    fn after_restart(&mut self, node: NodeId, _: &Cluster<'_, P>) -> Result<(), Violation> {
+        let replica = self.replica(node);
+        (replica.restarts, replica.applied) = (replica.restarts + 1, 0);
+        Ok(())
+    }
+}
+
+impl fmt::Display for Replica {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.restarts {
+            0 => write!(f, "{}", self.node),
+            restarts => write!(f, "{} (restart {restarts})", self.node),
+        }
+    }
+}
+
+/// Both states as text. Long ones are cut to the part around their first difference.
+fn show<S: Debug>(one: &S, other: &S) -> [String; 2] {
+    let texts = [format!("{one:?}"), format!("{other:?}")];
+    let common = texts[0].chars().zip(texts[1].chars()).take_while(|(a, b)| a == b).count();
+    let is_long = texts.iter().any(|text| text.chars().count() > SHOWN_MAX);
+    let start = if is_long { common.saturating_sub(SHOWN_MAX / 2) } else { 0 };
+    texts.map(|text| {
+        let mut rest = text.chars().skip(start);
+        let shown: String = rest.by_ref().take(SHOWN_MAX).collect();
+        let dots = |is_cut: bool| if is_cut { "…" } else { "" };
+        format!("{}{shown}{}", dots(start > 0), dots(rest.next().is_some()))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{SHOWN_MAX, show};
+
+    #[test]
+    fn long_states_are_shown_around_their_first_difference() {
+        let state = |middle| format!("{0}{middle}{0}", "é".repeat(10 * SHOWN_MAX));
+        let [one, other] = show(&state("one"), &state("two"));
+        assert!(one.contains("éoneé") && other.contains("étwoé"));
+        assert!(one.starts_with('…') && one.ends_with('…'));
+        assert_eq!(one.chars().count(), SHOWN_MAX + 2);
+    }
+}
