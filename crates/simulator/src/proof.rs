@@ -47,7 +47,7 @@ const QUESTIONS_MAX: u64 = 50_000;
 ///
 /// # Errors
 ///
-/// Those of [`run`].
+/// Those of [`run`](crate::run).
 pub fn prove<P, M>(
     configs: &[P::Config],
     model: &M,
@@ -94,7 +94,7 @@ impl Trial {
     ///
     /// # Errors
     ///
-    /// Those of [`run`].
+    /// Those of [`run`](crate::run).
     pub fn prove<P, M>(
         &self,
         configs: &[P::Config],
