@@ -91,6 +91,8 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     clock: Option<(Time, Time)>,
     /// Only while this node leads a machine with a wall clock.
     wall_clocks: Option<WallClocks>,
+    /// The voters that are known to run a release with clock probes.
+    answers_probes: BTreeSet<NodeId>,
     /// The term of the last entry applied.
     applied_term: Term,
     pub(crate) agreement: Agreement,
@@ -622,6 +624,7 @@ impl<M: Machine + Clone, W: Wire<M>> Recover for Replica<M, W> {
             alarm_from: Time::ZERO,
             clock: None,
             wall_clocks: None,
+            answers_probes: BTreeSet::new(),
             applied_term: Term(0),
             agreement: Agreement::default(),
             link_limits: Unhashed(None),

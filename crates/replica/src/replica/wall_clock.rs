@@ -8,7 +8,7 @@
 //! | a majority that agrees with it | continues | its own clock |
 //! | a majority that agrees with another voter | hands over to that voter if the next poll, a second later, confirms it | that voter's clock |
 //! | no majority for any clock | warns, and continues | nothing |
-//! | a live majority of an earlier release, which does not answer | continues | its own clock |
+//! | a live majority of an earlier release, which has never sent a probe or an answer | continues | its own clock |
 //!
 //! The confirmation spares a handover when all clocks are set at about the same time. Handovers end: a successor needs a closer majority than a leader needs to stay, by more than the error of a reading.
 //!
@@ -65,7 +65,7 @@ struct Poll {
     stalled: Duration,
     /// How far each voter's clock is ahead of this one.
     ahead_ms: BTreeMap<NodeId, i64>,
-    /// The nodes that sent other messages after the patience had ended.
+    /// The nodes that sent other messages after the patience had ended, except those whose answer is only late.
     silent: BTreeSet<NodeId>,
 }
 
@@ -172,6 +172,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         cx: &mut Context<'_, P>,
     ) -> bool {
         if let raft_core::Message::ReadIndexReply { term: Term(0), number, index } = *message {
+            if self.raft.members().is_some_and(|members| members.is_voter(from)) {
+                self.answers_probes.insert(from);
+            }
             match index.0 {
                 0 => self.send_probe(from, number, cx.wall().as_nanos().max(1), cx),
                 wall => {
@@ -204,10 +207,14 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let round_trip = cx.now().since(asked);
         if let Some(WallClocks { poll: Some(poll), skew_ms, .. }) = &mut self.wall_clocks
             && (poll.began..=cx.now()).contains(&asked)
-            && round_trip <= ROUND_TRIP_MAX
         {
-            poll.ahead_ms.insert(from, millis(wall) - millis(asked + round_trip / 2) - *skew_ms);
-            self.judge_wall_clocks(cx);
+            let ahead_ms = millis(wall) - millis(asked + round_trip / 2) - *skew_ms;
+            // A slow answer counts only if it shows agreement whatever its error is.
+            let worst_ms = u128::from(ahead_ms.unsigned_abs()) + round_trip.as_millis() / 2;
+            if round_trip <= ROUND_TRIP_MAX || worst_ms <= LEADER_ERROR_MS.into() {
+                poll.ahead_ms.insert(from, ahead_ms);
+                self.judge_wall_clocks(cx);
+            }
         }
     }
 
@@ -216,6 +223,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let stalled = self.stalled(cx);
         if let Some(WallClocks { poll: Some(poll), .. }) = &mut self.wall_clocks
             && cx.now() >= poll.began + PATIENCE + stalled.saturating_sub(poll.stalled)
+            && (poll.ahead_ms.contains_key(&from) || !self.answers_probes.contains(&from))
             && poll.silent.insert(from)
         {
             self.judge_wall_clocks(cx);

@@ -163,12 +163,10 @@ fn without_a_majority_for_any_clock_the_leader_stays_and_serves() {
     }
 }
 
-#[test]
-fn a_leader_among_nodes_of_an_earlier_release_corrects_the_log_by_its_own_clock() {
-    let mut cluster = cluster(&[5, 5, 5]);
-    ask(&mut cluster);
-    while cluster.now() < Time::ZERO + 3 * SECOND {
-        // An earlier release drops the probes.
+/// Runs for three seconds with node 0 as the leader, and drops all probes, as an earlier release does.
+fn run_without_probes(cluster: &mut Nodes) {
+    let end = cluster.now() + 3 * SECOND;
+    while cluster.now() < end {
         cluster.wire.retain(|it| !matches!(&it.message, Message::Raft(it) if it.term() == Term(0)));
         if !cluster.wire.is_empty() {
             cluster.deliver(0).unwrap();
@@ -178,5 +176,21 @@ fn a_leader_among_nodes_of_an_earlier_release_corrects_the_log_by_its_own_clock(
             cluster.wake(NodeId(0)).unwrap();
         }
     }
+}
+
+#[test]
+fn a_leader_among_nodes_of_an_earlier_release_corrects_the_log_by_its_own_clock() {
+    let mut cluster = cluster(&[5, 5, 5]);
+    ask(&mut cluster);
+    run_without_probes(&mut cluster);
     assert_eq!(answer(&mut cluster), Some(vec![5]));
+}
+
+#[test]
+fn a_node_that_has_answered_once_is_not_taken_for_an_earlier_release() {
+    let mut cluster = cluster(&[5, 5]);
+    assert_eq!(corrections(&mut cluster), [5]);
+    set_clock(&mut cluster, NodeId(0), 9);
+    run_without_probes(&mut cluster);
+    assert_eq!(corrections(&mut cluster), [5]);
 }
