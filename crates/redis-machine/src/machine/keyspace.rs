@@ -397,7 +397,7 @@ impl Keyspace {
             return Ok(result);
         }
         // An undo record would share a string, whose next change would then be copied without a charge.
-        if self.rules >= super::METERED {
+        if self.rules >= METERED {
             self.value::<T>(key)?;
         }
         self.save(key);
