@@ -3,7 +3,7 @@
 //! | phase | clients | ends |
 //! |---|---|---|
 //! | faults | send bursts of requests to any nodes, except in the quiet period; blocked ones may leave | with the faults |
-//! | recovery | wait, while the remaining nodes are upgraded | when old requests and attempts have timed out |
+//! | recovery | wait, while the remaining nodes are upgraded and the operator finishes | when old requests and attempts have timed out |
 //! | calm | send a burst, and then nothing for a moment: no client may stay blocked beside its element | after [`CALM_ROUNDS`] |
 //! | end | write until every member has taken another snapshot and applied the whole log, and blocked clients are served | |
 
@@ -35,7 +35,7 @@ const OPERATOR: u64 = 3;
 const LEAVE: u64 = 4;
 
 const RECOVERY: Duration = Duration::from_secs(6);
-const CALM_ROUNDS: u32 = 5;
+const CALM_ROUNDS: u32 = 10;
 /// How long a blocked client may lie beside its element in a healthy cluster.
 const WAKE_MAX: Duration = Duration::from_millis(600);
 /// How long the end may take.
@@ -61,6 +61,7 @@ pub(crate) struct Clients {
     operator: Operator,
     messages: Messages,
     phase: Phase,
+    healed_at: Option<Time>,
     operations_left: u64,
     /// The open `WATCH` requests, and their keys.
     watching: BTreeMap<usize, &'static str>,
@@ -80,6 +81,7 @@ impl Clients {
             operator: Operator::new(features, case.nodes),
             messages: Messages::default(),
             phase: Phase::Faults,
+            healed_at: None,
             operations_left: case.operations,
             watching: BTreeMap::new(),
             setting: None,
@@ -127,7 +129,7 @@ impl Clients {
             let setting = call(&["SETTINGS", "script-max-steps", &SCRIPT_STEPS.to_string()]);
             self.setting = self.send(Kind::Write, vec![setting], cx);
         }
-        match cx.choose(12) {
+        match cx.choose(if self.features.drains { 20 } else { 12 }) {
             6 | 7 => drop(self.send(Kind::Read, vec![self.generator.read(cx)], cx)),
             8 if self.features.transactions => self.transact(&[], cx),
             9 if self.features.transactions => {
@@ -135,9 +137,9 @@ impl Clients {
                 let request = self.send(Kind::Read, vec![call(&["WATCH", key])], cx);
                 self.watching.extend(request.map(|request| (request, key)));
             }
-            10 | 11 if self.features.blocking && blocked < BLOCKED_MAX => self.block(cx),
+            10.. if self.features.blocking && blocked < BLOCKED_MAX => self.block(cx),
             kind => {
-                let len = if kind == 5 { 2 + cx.choose(3) } else { 1 };
+                let len = if kind == 5 || kind >= 16 { 2 + cx.choose(3) } else { 1 };
                 let pipeline = (0..len).map(|_| self.generator.command(cx)).collect();
                 self.send(Kind::Write, pipeline, cx);
             }
@@ -268,7 +270,8 @@ impl Workload<Node> for Clients {
     fn on_timer(&mut self, timer: u64, cx: &mut Cx<'_>) {
         match timer {
             _ if self.model.borrow().has_lost_time => cx.stop(),
-            BURST | OPERATOR if cx.is_healed() => {}
+            BURST if cx.is_healed() => {}
+            OPERATOR if self.healed_at.is_some_and(|at| at + RECOVERY / 2 < cx.now()) => {}
             BURST => self.burst_under_faults(cx),
             OPERATOR => {
                 let pause = self.operator.act(&self.model.borrow(), cx);
@@ -324,6 +327,7 @@ impl Workload<Node> for Clients {
         for node in cx.nodes() {
             self.operator.upgrade(node, cx);
         }
+        self.healed_at = Some(cx.now());
         cx.set_timer(RECOVERY, PHASE);
     }
 

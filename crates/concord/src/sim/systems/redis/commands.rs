@@ -209,7 +209,7 @@ impl Generator {
             let options: Vec<&str> = word.split('|').collect();
             match *any(&options, choices) {
                 "K" => (*any(&TYPES[kind].0, choices)).to_owned(),
-                "V" if choices.choose(4) == 3 => {
+                "V" if choices.choose(2) == 1 => {
                     let most =
                         if self.features.large_values { COMMAND_BYTES_MAX + 200 } else { 1_500 };
                     "v".repeat(most - choices.choose(500) as usize)
@@ -232,6 +232,7 @@ impl Generator {
             6 if self.features.messages => "PUBLISH N N",
             7 if kind == 3 => "XGROUP CREATE K g 0 MKSTREAM",
             7 => "DEL K",
+            8 if kind == 0 => "APPEND K N",
             _ => {
                 let form = any(&self.forms, choices);
                 let own = self.types.iter().copied().filter(|at| form.types >> at & 1 == 1);
@@ -277,7 +278,12 @@ impl Generator {
             14 => return call(&["SCRIPT", "LOAD", RELEASE]),
             _ => return call(&[*any(&["SCRIPT", "FUNCTION"], choices), "FLUSH"]),
         };
-        let count = choices.choose(if self.has_budget { SCRIPT_STEPS * 4 / 3 } else { 10 });
+        // Close to the budget, a small difference in costs decides whether a script is rejected.
+        let count = match choices.choose(3) {
+            _ if !self.has_budget => 0,
+            0 => choices.choose(SCRIPT_STEPS * 4 / 3),
+            _ => SCRIPT_STEPS - 500 - choices.choose(400),
+        };
         [call(&head), vec![count.to_string()], self.plain(choices)].concat()
     }
 

@@ -34,6 +34,8 @@ pub(crate) struct Features {
     pub(super) scripts: bool,
     pub(super) transactions: bool,
     pub(super) blocking: bool,
+    /// Clients take more than they add, so that keys are mostly empty.
+    pub(super) drains: bool,
     pub(super) messages: bool,
     /// Keys get deadlines, and clients take leases.
     pub(super) expiry: bool,
@@ -64,17 +66,24 @@ impl Features {
         let [scripts, transactions, blocking, messages, expiry, transfers] =
             [2, 2, 2, 4, 2, 2].map(&mut one_in);
         let [large_values, membership, slow_steps, codec, is_quiet, is_old, is_narrow] =
-            [6, 4, 6, 4, 5, 5, 4].map(&mut one_in);
-        let policy = one_in(3).then(|| POLICIES[choices.choose(5) as usize].0.to_owned());
+            [6, 4, 4, 4, 6, 5, 4].map(&mut one_in);
+        let drains = blocking && one_in(2);
+        // Under LRU the leader takes part in the choice, so more can go wrong.
+        let policy = one_in(3)
+            .then(|| POLICIES[[0, 1, 2, 2, 2, 3, 4][choices.choose(7) as usize]].0.to_owned());
+        let is_volatile = policy.as_ref().is_some_and(|policy| policy.starts_with("volatile"));
         Self {
-            types_left_out: (choices.choose(128) | choices.choose(128)) as u8,
+            // Large values are strings.
+            types_left_out: (choices.choose(128) | choices.choose(128)) as u8
+                & !u8::from(large_values),
             scripts,
             transactions,
             blocking,
+            drains,
             messages,
-            expiry,
+            expiry: expiry || is_volatile,
             quiet_s: if is_quiet { [8, 8, 25, 25, 25, 125][choices.choose(6) as usize] } else { 0 },
-            memory: policy.map(|policy| (pick(choices, [1_500, 800, 400]), policy)),
+            memory: policy.map(|policy| (pick(choices, [1_500, 600, 300]), policy)),
             snapshot_entries: pick(choices, [None, Some(40), Some(12)]),
             part_bytes: pick(choices, [None, Some(200), Some(1)]),
             large_values,

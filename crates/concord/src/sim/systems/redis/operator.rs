@@ -1,4 +1,4 @@
-//! The operator: leader transfers, a join, a removal and upgrades, while faults happen.
+//! The operator: leader transfers, a join, a removal and upgrades, while faults happen and shortly after.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
