@@ -34,7 +34,7 @@ use object::{PoolObject, RegisterObject, SetObject};
 use run::generate;
 use store::StoreObject;
 
-/// A history of one register with the initial value [`Value::Nil`](crate::Value::Nil): half writes of 1, 2, 3 …, half
+/// A history of one register with the initial value [`Value::Nil`]: half writes of 1, 2, 3 …, half
 /// reads. O(operations).
 ///
 /// ```

@@ -21,6 +21,7 @@ mod times;
 
 #[path = "../behaviour/random_scripts.rs"]
 mod random_scripts;
+#[expect(dead_code, reason = "the behaviour tests use more of it")]
 #[path = "../behaviour/store.rs"]
 mod store;
 
