@@ -50,7 +50,7 @@ pub enum Format {
     /// `value` and `error` are any values, `time` is nanoseconds, `index` rises. Bytes are `{"bytes":"<hex>"}`. A
     /// transaction has the `f` `txn` (or none) and a list of steps as its value: `["append",key,element]`,
     /// `["r",key,value]`, `["w",key,value]`. An `ok` without a `value`, and a step `["r",key]`, have no recorded result.
-    /// A `time` may be text, a whole number may end in `.0`, and `final?` marks a read after the recovery from all faults.
+    /// A `time` may be text, an integer may end in `.0`, and `final?` marks a read after the recovery from all faults.
     JsonLines,
     /// One vector of maps, or maps one after another: `:process :type :f :value`, optional `:key :error :time :index`;
     /// other fields are ignored. Events of processes that are not numbers (a nemesis) are skipped. A transaction has

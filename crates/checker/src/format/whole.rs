@@ -106,7 +106,7 @@ pub(super) fn taken(
     Ok(Taken::Both(Box::new([Taken::event(line, call, true, false), end])))
 }
 
-/// A time in nanoseconds: a whole number of them, or seconds with a decimal point. A file has one of the two. Either may be
+/// A time in nanoseconds: an integer, or seconds with a decimal point. A file has one of the two. Either may be
 /// text, as JavaScript writes numbers of 64 bits.
 pub(super) fn time_ns(
     cursor: &Cursor<'_>,

@@ -11,7 +11,7 @@ pub(super) const NONE: u32 = u32::MAX;
 /// An upper bound on the memory of a node in the graph and in the search, without nogoods.
 const NODE_BYTES: usize = 256;
 
-/// What an operation read.
+/// The source of the value that an operation read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Source {
     /// It only writes.

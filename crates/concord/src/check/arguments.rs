@@ -57,8 +57,8 @@ Examples:
   concord check big.jsonl --model kv --shard 3/40 --json > shard-3.json
   concord merge shard-*.json
 
-A folder stands for its files in the order of their names, without hidden ones;
-a run of Jepsen, and the folders above it, for its history: history.edn, or
+A directory stands for its files in the order of their names, without hidden ones;
+a run of Jepsen, and the directories above it, for its history: history.edn, or
 history.txt if that has results which the former lacks. - is standard input.
 
 Consistency models of single operations (--consistency), strongest first:

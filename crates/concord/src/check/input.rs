@@ -31,7 +31,7 @@ const LOG: &str = "history.txt";
 /// A file to be checked.
 pub(super) struct Candidate {
     pub(super) path: PathBuf,
-    /// The same run as a log, if a folder was named that has both.
+    /// The same run as a log, if a directory was named that has both.
     pub(super) log: Option<PathBuf>,
 }
 

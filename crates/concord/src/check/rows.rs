@@ -1,4 +1,4 @@
-//! What the notation of transactions leaves open: rows that were there before, and levels that other tools name differently.
+//! Hints for transaction histories: rows that were there before, and levels that other tools name differently.
 
 use checker::transactions::{Ending as End, MicroOperation, Transactions, check};
 use checker::{Consistency, Format, ModelMap, OperationId, Value};

@@ -1,4 +1,4 @@
-//! What a history that holds can show: nothing if no operation succeeded or every write failed, and little if no read succeeded.
+//! Vacuous verdicts: a history that holds shows nothing if no operation succeeded or every write failed, and little if no read succeeded.
 //!
 //! A write that timed out has not failed: it may have taken effect.
 

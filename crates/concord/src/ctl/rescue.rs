@@ -1,4 +1,4 @@
-//! `concord ctl rescue`: a node goes on alone when the majority of its cluster is lost for good, or when no node can apply an entry.
+//! `concord ctl rescue`: forced recovery on one node, after quorum loss or when no node can apply an entry.
 //!
 //! It works on the folder of a stopped node, because no leader can carry out an order. `raft_core::Rescue` has the rules.
 

@@ -58,7 +58,7 @@ struct Prefix {
     next_optional: usize,
     /// The number of placed required updates.
     updates: i64,
-    /// What the placed indeterminate updates added to the first entry.
+    /// The sum that the placed indeterminate updates added to the first entry.
     optional_sum: i64,
     /// The cost without the distances to reads.
     cost: i64,

@@ -13,7 +13,7 @@ pub(super) struct Bound {
     pub(super) high: i64,
 }
 
-/// What an operation requires and does. The vector begins as zeros.
+/// The precondition and the effect of an operation. The vector begins as zeros.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Effect {
     pub(super) bounds: Vec<Bound>,

@@ -6,7 +6,7 @@
 //! | `commands` | random commands from the command table, scripts and transactions |
 //! | `clients`, `operator` | the phases of a run, its requests, and membership changes and upgrades |
 //! | `model` | one sequential machine that applies the committed log, and the check of each reply against it |
-//! | `effects` | what an entry may do to the keys, without trusting that machine |
+//! | `effects` | invariants on the effects of each entry, which do not trust that machine |
 //! | `replicas` | Raft's invariants; replicas and snapshots against the model |
 //! | `messages` | the published messages that the nodes report |
 //! | `leases` | log time against the simulator's true time |

@@ -227,7 +227,7 @@ impl Clients {
         Ok(())
     }
 
-    /// What keeps the run from ending. It writes while snapshots after `index` are missing.
+    /// The reason why the run cannot end yet. It writes while snapshots after `index` are missing.
     fn unfinished(&self, index: Index, cx: &mut Cx<'_>) -> Option<Violation> {
         let progress = |what: String| Some(Violation::new("progress", what));
         let (without_snapshot, is_written) = {

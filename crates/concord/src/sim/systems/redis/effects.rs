@@ -1,4 +1,4 @@
-//! What an entry may do to the keys. These rules compare the keys before and after it, and do not trust the machine's replies.
+//! Invariants on the effects of an entry. They compare the keys before and after it, and do not trust the machine's replies.
 //!
 //! | rule | from cluster version | holds if |
 //! |---|---|---|
