@@ -137,7 +137,7 @@ struct Offer<V> {
     own_acceptance: Option<Token>,
 }
 
-/// The activity of a node. The table at the top of `src/paxos/mod.rs` has the transitions.
+/// The activity of a node. The table at the top of `src/paxos.rs` has the transitions.
 ///
 /// ```
 /// use paxos_core::{Config, Paxos, Phase};

@@ -3,7 +3,7 @@
 //! | file | contents |
 //! |---|---|
 //! | `set.rs` | the value |
-//! | `mod.rs` | the table of commands; members, scores and ranks |
+//! | this one | the table of commands; members, scores and ranks |
 //! | `ranges.rs` | ranges by rank, score and text |
 //! | `combine.rs` | unions, intersections and differences |
 //! | `geo.rs`, `geohash.rs` | places on the earth |

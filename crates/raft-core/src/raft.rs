@@ -169,7 +169,7 @@ impl Votes {
     }
 }
 
-/// The role of a node, §5.1. The table at the top of `src/raft/mod.rs` has the transitions.
+/// The role of a node, §5.1. The table at the top of `src/raft.rs` has the transitions.
 ///
 /// ```
 /// use raft_core::{Config, Raft, Role};

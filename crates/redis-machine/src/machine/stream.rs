@@ -6,7 +6,7 @@
 //! | `entries.rs` | the entries, packed in blocks |
 //! | `group.rs` | a group of consumers, and what these have not acknowledged |
 //! | `value.rs` | the value: entries and groups; its part of snapshots and backups |
-//! | `mod.rs` | the table of commands; commands on entries |
+//! | this one | the table of commands; commands on entries |
 //! | `trim.rs` | `MAXLEN` and `MINID` |
 //! | `read.rs` | `XREAD` and `XREADGROUP` |
 //! | `groups.rs` | `XGROUP`, `XACK` and `XPENDING` |
