@@ -15,7 +15,7 @@ pub(crate) mod alone;
 mod campaigns;
 mod cargo;
 mod examples;
-mod floors;
+mod layers;
 mod no_std;
 mod stop;
 mod tidy;
@@ -82,7 +82,7 @@ type Group = &'static [Step];
 const FIRST: &[Group] = &[
     &[
         step("format", "rustfmt would change nothing", cargo::format),
-        step("floors", "no crate imports its own floor or above", floors::step),
+        step("floors", "each crate depends on lower layers only", layers::step),
         step("tidy", "the house rules on files and their text", tidy::step),
         step(
             "mutants-apply",

@@ -3,8 +3,8 @@
 //! | about | rule |
 //! |---|---|
 //! | the top level | only the entries of [`TOP_LEVEL`], files with a dot, and `Cargo.lock` |
-//! | a member | README, changelog, both licences; the workspace's lints; never published |
-//! | a library's `lib.rs` | a table of contents; on floors 0 and 1 with the denied lints |
+//! | a member | README, both licences; the workspace's lints; never published |
+//! | a library's `lib.rs` | a table of contents; in the sans-IO layers with the denied lints |
 //! | a process around another | passes on all that its environment asks and says |
 //! | a Rust file | opens with what it is for, at most [`LINES_MAX`] lines, every exception explained |
 //! | every text | no path of one machine, no registry's host, no note to oneself |
@@ -13,16 +13,16 @@
 
 use std::path::Path;
 
-use super::floors;
+use super::layers;
 use crate::findings::Findings;
 use crate::workspace::{Package, Workspace, read};
 
 const TOP_LEVEL: &[&str] = &["Cargo.lock", "Cargo.toml", "README.md", "benches", "crates", "xtask"];
-const MEMBER_FILES: &[&str] = &["CHANGELOG.md", "LICENSE-APACHE", "LICENSE-MIT", "README.md"];
+const MEMBER_FILES: &[&str] = &["LICENSE-APACHE", "LICENSE-MIT", "README.md"];
 const LINES_MAX: usize = 800;
 
 /// Spaces are left out before these are looked for.
-const DENIED_ON_LOW_FLOORS: &[&str] = &[
+const DENIED_IN_SANS_IO_LAYERS: &[&str] = &[
     "cfg_attr(not(test),deny(clippy::unwrap_used,clippy::expect_used,clippy::panic))",
     "deny(clippy::disallowed_methods,clippy::disallowed_types)",
 ];
@@ -104,7 +104,8 @@ fn member(root: &Path, files: &[String], package: &Package) -> Result<Vec<String
         {
             let source = read(library)?;
             breaches.extend(contents_only(&source));
-            if floors::floor(&package.name).is_some_and(|floor| floor <= 1) {
+            if layers::layer(&package.name).is_some_and(|layer| layer < layers::ENVIRONMENTS_LAYER)
+            {
                 breaches.extend(denied_lints(&source));
             }
         }
@@ -130,7 +131,7 @@ fn manifest_breaches(manifest: &str, publish: Option<&[String]>) -> Vec<String> 
 fn denied_lints(source: &str) -> Vec<String> {
     let dense: String = source.chars().filter(|c| !c.is_whitespace()).collect();
     let dense = dense.replace(",)", ")");
-    DENIED_ON_LOW_FLOORS
+    DENIED_IN_SANS_IO_LAYERS
         .iter()
         .filter(|attribute| !dense.contains(&format!("#![{attribute}]")))
         .map(|attribute| format!("lib.rs of a pure crate lacks #![{attribute}]"))

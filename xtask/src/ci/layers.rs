@@ -1,0 +1,312 @@
+//! Layering: which crate may depend on which.
+//!
+//! 1. Every member is listed in [`LAYERS`].
+//! 2. Normal and build dependencies go to lower layers only.
+//! 3. An environment (simulator, model checker, runtime) depends on no protocol.
+//! 4. Tests may also depend on any layer up to that of the environments, as long as the
+//!    dependencies of all kinds together form no cycle.
+//! 5. The libraries that benchmarks compare with appear in the top layer only.
+//! 6. A dependency with the name of a member is that member, by path: some of these names belong
+//!    to unrelated packages in the Rust registry.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::findings::Findings;
+use crate::workspace::{Dependency, Package, Workspace, read};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Role {
+    Protocol,
+    Environment,
+    Other,
+}
+
+/// The lower layers are sans-IO.
+pub(super) const ENVIRONMENTS_LAYER: u8 = 3;
+const TOP_LAYER: u8 = 8;
+
+const LAYERS: &[(u8, &str, Role)] = &[
+    (8, "xtask", Role::Other),
+    (8, "benches", Role::Other),
+    (7, "concord", Role::Other),
+    (6, "concord-server", Role::Other),
+    (6, "concord-testbed", Role::Other),
+    (5, "redis-machine", Role::Other),
+    (4, "checker", Role::Other),
+    (4, "kv", Role::Other),
+    (4, "planner", Role::Environment),
+    (4, "redis-commands", Role::Other),
+    (4, "service", Role::Other),
+    (3, "cap-model", Role::Environment),
+    (3, "consistency", Role::Other),
+    (3, "explorer", Role::Environment),
+    (3, "replica", Role::Other),
+    (3, "runtime", Role::Environment),
+    (3, "simulator", Role::Environment),
+    (2, "consistency-isolation", Role::Other),
+    (2, "consistency-linearizable", Role::Other),
+    (1, "consistency-history", Role::Other),
+    (1, "paxos-core", Role::Protocol),
+    (1, "raft-core", Role::Protocol),
+    (1, "snapshot", Role::Protocol),
+    (1, "stores", Role::Protocol),
+    (1, "strategy", Role::Other),
+    (0, "clocks", Role::Other),
+    (0, "diagram", Role::Other),
+    (0, "objects", Role::Other),
+    (0, "quorum", Role::Other),
+    (0, "redis-lua", Role::Other),
+    (0, "staleness", Role::Other),
+    (0, "transport", Role::Other),
+];
+
+/// The libraries that the benchmarks compare with.
+const PEERS: &[&str] = &[
+    "madsim",
+    "noraft",
+    "omnipaxos",
+    "openraft",
+    "quepaxa",
+    "quoracle",
+    "raft",
+    "stateright",
+    "tikv-raft",
+    "turmoil",
+    "vclock",
+];
+
+/// The layer of a member.
+pub(super) fn layer(name: &str) -> Option<u8> {
+    entry(name).map(|(layer, _)| layer)
+}
+
+fn entry(name: &str) -> Option<(u8, Role)> {
+    let entry = LAYERS.iter().find(|(_, member, _)| *member == name)?;
+    Some((entry.0, entry.2))
+}
+
+pub(super) fn step(workspace: &Workspace) -> Findings {
+    let lock = read(&workspace.root.join("Cargo.lock"));
+    lock.map(|lock| {
+        let mut failures = check(&workspace.packages);
+        failures.extend(foreign_in_lock(&lock));
+        let notes = vec![format!("{} crates", workspace.packages.len())];
+        Findings { failures, notes, ..Findings::default() }
+    })
+    .into()
+}
+
+/// Every violation of the rules, one sentence each.
+fn check(packages: &[Package]) -> Vec<String> {
+    let mut violations = Vec::new();
+    for package in packages {
+        let Some((layer, role)) = entry(&package.name) else {
+            violations.push(format!("{} is in no layer: add it to `LAYERS`", package.name));
+            continue;
+        };
+        for dependency in &package.dependencies {
+            let violation = foreign_package(packages, dependency)
+                .or_else(|| forbidden_edge(layer, role, dependency))
+                .map(|violation| format!("{} -> {}: {violation}", package.name, dependency.name));
+            violations.extend(violation);
+        }
+    }
+    violations.extend(cycle(packages));
+    violations
+}
+
+fn foreign_package(packages: &[Package], dependency: &Dependency) -> Option<String> {
+    let names = [Some(&dependency.name), dependency.rename.as_ref()];
+    let own = names.into_iter().flatten().find(|name| entry(name).is_some())?;
+    let member = packages.iter().find(|package| package.name == *own);
+    let is_member = member.is_some_and(|member| {
+        dependency.name == *own && dependency.path.as_deref() == Some(member.folder())
+    });
+    (!is_member).then(|| format!("{own} is the name of a member and must refer to it by path"))
+}
+
+fn forbidden_edge(layer: u8, role: Role, dependency: &Dependency) -> Option<String> {
+    let name = &dependency.name;
+    if PEERS.contains(&name.as_str()) && layer < TOP_LAYER {
+        return Some(format!("peers belong in layer {TOP_LAYER}, not in layer {layer}"));
+    }
+    let (below, target) = entry(name)?;
+    if dependency.kind.as_deref() == Some("dev") {
+        let too_high = below >= layer && below > ENVIRONMENTS_LAYER;
+        return too_high.then(|| {
+            format!("tests may depend on layer {ENVIRONMENTS_LAYER} at most, not {below}")
+        });
+    }
+    if below >= layer {
+        return Some(format!("layer {layer} may import lower layers only, not layer {below}"));
+    }
+    let leaks = role == Role::Environment && target == Role::Protocol;
+    leaks.then(|| "an environment depends on no protocol".to_owned())
+}
+
+/// One cycle in the dependencies of all kinds, if there is any.
+fn cycle(packages: &[Package]) -> Option<String> {
+    let mut open: BTreeMap<&str, BTreeSet<&str>> = packages
+        .iter()
+        .map(|package| {
+            let names = package.dependencies.iter().map(|dependency| dependency.name.as_str());
+            let members = names.filter(|name| packages.iter().any(|p| p.name == *name));
+            (package.name.as_str(), members.collect())
+        })
+        .collect();
+    // Take away what depends on nothing that is left; a cycle never goes.
+    loop {
+        let names: BTreeSet<&str> = open.keys().copied().collect();
+        let before = open.len();
+        open.retain(|_, dependencies| dependencies.iter().any(|name| names.contains(name)));
+        if open.is_empty() {
+            return None;
+        }
+        if open.len() == before {
+            let names: Vec<_> = names.into_iter().collect();
+            return Some(format!("a cycle of dependencies within {}", names.join(", ")));
+        }
+    }
+}
+
+/// Names of members that the lock file takes from a registry or a repository.
+fn foreign_in_lock(lock: &str) -> Vec<String> {
+    let field = |entry: &str, key: &str| {
+        let line = entry.lines().find_map(|line| line.strip_prefix(key))?;
+        Some(line.trim_matches(['"', ' ', '=']).to_owned())
+    };
+    lock.split("[[package]]")
+        .filter_map(|entry| Some((field(entry, "name")?, field(entry, "source")?)))
+        .filter(|(name, _)| entry(name).is_some())
+        .map(|(name, source)| format!("Cargo.lock takes {name} from {source}, not from its path"))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn package(name: &str, dependencies: &[(&str, &str)]) -> Package {
+        Package {
+            name: name.to_owned(),
+            manifest_path: format!("/workspace/{name}/Cargo.toml").into(),
+            dependencies: dependencies.iter().map(|(kind, name)| by_path(kind, name)).collect(),
+            features: BTreeMap::new(),
+            targets: Vec::new(),
+            publish: Some(Vec::new()),
+        }
+    }
+
+    fn by_path(kind: &str, name: &str) -> Dependency {
+        Dependency {
+            name: name.to_owned(),
+            kind: (kind != "normal").then(|| kind.to_owned()),
+            path: Some(format!("/workspace/{name}").into()),
+            rename: None,
+        }
+    }
+
+    fn from_registry(name: &str) -> Dependency {
+        Dependency { name: name.to_owned(), ..Dependency::default() }
+    }
+
+    #[test]
+    fn a_graph_that_only_goes_down_is_accepted() {
+        let members = [
+            package("transport", &[]),
+            package("simulator", &[("normal", "transport")]),
+            package("raft-core", &[("normal", "transport"), ("dev", "simulator")]),
+            package("kv", &[("build", "raft-core"), ("normal", "transport")]),
+        ];
+        assert_eq!(check(&members), Vec::<String>::new());
+    }
+
+    #[test]
+    fn a_dependency_on_a_higher_layer_is_rejected() {
+        for kind in ["normal", "build"] {
+            let members = [package("transport", &[(kind, "kv")]), package("kv", &[])];
+            assert_eq!(check(&members).len(), 1, "{kind}");
+        }
+    }
+
+    #[test]
+    fn crates_of_one_layer_do_not_import_each_other() {
+        let members = [package("raft-core", &[]), package("snapshot", &[("normal", "raft-core")])];
+        assert_eq!(
+            check(&members),
+            ["snapshot -> raft-core: layer 1 may import lower layers only, not layer 1"]
+        );
+    }
+
+    #[test]
+    fn an_environment_that_depends_on_a_protocol_is_rejected() {
+        let members = [package("raft-core", &[]), package("simulator", &[("normal", "raft-core")])];
+        assert_eq!(
+            check(&members),
+            ["simulator -> raft-core: an environment depends on no protocol"]
+        );
+    }
+
+    #[test]
+    fn tests_may_depend_on_the_environments_and_nothing_higher() {
+        let members = [package("kv", &[]), package("clocks", &[("dev", "kv")])];
+        assert_eq!(check(&members), ["clocks -> kv: tests may depend on layer 3 at most, not 4"]);
+    }
+
+    #[test]
+    fn tests_that_close_a_cycle_are_rejected() {
+        let members = [
+            package("transport", &[("dev", "simulator")]),
+            package("simulator", &[("normal", "transport")]),
+        ];
+        let violations = check(&members);
+        assert_eq!(violations, ["a cycle of dependencies within simulator, transport"]);
+    }
+
+    #[test]
+    fn a_crate_without_a_layer_is_rejected() {
+        assert_eq!(check(&[package("attic", &[])]).len(), 1);
+    }
+
+    #[test]
+    fn a_peer_below_the_top_layer_is_rejected() {
+        let mut kv = package("kv", &[]);
+        kv.dependencies.push(from_registry("raft"));
+        let mut benches = package("benches", &[]);
+        benches.dependencies.push(from_registry("raft"));
+        let violations = check(&[kv, benches]);
+        assert_eq!(violations, ["kv -> raft: peers belong in layer 8, not in layer 4"]);
+    }
+
+    #[test]
+    fn a_member_s_name_from_a_registry_is_rejected() {
+        let mut kv = package("kv", &[]);
+        kv.dependencies.push(from_registry("transport"));
+        assert_eq!(check(&[package("transport", &[]), kv]).len(), 1);
+    }
+
+    #[test]
+    fn a_foreign_package_renamed_to_a_member_is_rejected() {
+        let mut kv = package("kv", &[]);
+        kv.dependencies.push(Dependency {
+            rename: Some("transport".to_owned()),
+            ..from_registry("something-else")
+        });
+        assert_eq!(check(&[package("transport", &[]), kv]).len(), 1);
+    }
+
+    #[test]
+    fn a_lock_file_with_a_foreign_package_is_rejected() {
+        let own = "[[package]]\nname = \"kv\"\nversion = \"0.1.0\"\n";
+        let foreign = "[[package]]\nname = \"kv\"\nsource = \"registry+somewhere\"\n";
+        let other = "[[package]]\nname = \"serde\"\nsource = \"registry+somewhere\"\n";
+        assert!(foreign_in_lock(&format!("{own}{other}")).is_empty());
+        assert_eq!(foreign_in_lock(&format!("{own}{foreign}")).len(), 1);
+    }
+
+    #[test]
+    fn no_crate_is_listed_twice() {
+        let names: BTreeSet<_> = LAYERS.iter().map(|(_, name, _)| name).collect();
+        assert_eq!(names.len(), LAYERS.len());
+    }
+}
