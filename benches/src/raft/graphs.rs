@@ -5,8 +5,6 @@
 //! such a proposal within ten election timeouts after every history. Messages take no time, and every library has the same
 //! election timeout.
 
-#[path = "../../../crates/raft-core/tests/long/links.rs"]
-mod links;
 #[cfg(feature = "consensus")]
 mod noraft;
 #[cfg(feature = "consensus")]
@@ -15,7 +13,7 @@ mod ours;
 #[cfg(feature = "consensus")]
 mod raft_rs;
 
-use links::{Links, graphs_with_a_hub};
+use transport::testing::{Links, graphs_with_a_hub};
 
 use crate::Error;
 

@@ -82,6 +82,10 @@ pub use standing::{Founding, Standing};
 mod step_monitor;
 pub use step_monitor::StepMonitor;
 
+#[cfg(feature = "std")]
+#[doc(hidden)]
+pub mod testing;
+
 mod time;
 pub use time::Time;
 

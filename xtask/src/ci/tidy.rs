@@ -297,7 +297,7 @@ mod tests {
         let complete: Vec<_> = MEMBER_FILES.iter().map(|file| format!("xtask/{file}")).collect();
         let found = |files: &[String], name| member(root, files, &package(name)).unwrap();
         assert_eq!(found(&complete, "xtask"), Vec::<String>::new());
-        assert_eq!(found(&complete[1..], "xtask"), ["xtask: xtask/CHANGELOG.md: is missing"]);
+        assert_eq!(found(&complete[1..], "xtask"), ["xtask: xtask/LICENSE-APACHE: is missing"]);
         assert_eq!(found(&complete, "ytask"), ["ytask: the folder must have the package's name"]);
     }
 

@@ -1,13 +1,13 @@
 //! The search against the definition: every order tried, on every tiny history and on many random small ones.
 
 use crate::common::{Toy, below, is_linearizable, keep_only, random_history};
-use crate::times::times;
 use checker::{
     CasRegister, Completion, KeyValue, KvInput, KvOutput, Limits, Model, Moment, Operation,
     OperationId, ProcessId, Recorder, RegisterInput, RegisterOutput, Value, Verdict, Violation,
     Whole, check_linearizable, check_linearizable_by_search, replay,
 };
 use quickcheck::Gen;
+use transport::testing::times;
 
 /// Compares the verdict with the definition, and checks the certificate that comes with it.
 fn judge<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> bool {

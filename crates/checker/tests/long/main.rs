@@ -3,8 +3,6 @@
 
 #[path = "../behaviour/common.rs"]
 mod common;
-#[path = "../../../transport/tests/common/times.rs"]
-mod times;
 
 mod agreement;
 mod arguments {

@@ -15,8 +15,8 @@ use checker::{
 use quickcheck::Gen;
 
 use crate::common::{Toy, below, is_linearizable, random_history};
-use crate::times::times;
 use definition::judge;
+use transport::testing::times;
 
 /// Gives the operations to processes so that none overlaps with itself; an indeterminate one frees its process.
 fn deal<I, O>(history: &mut [Operation<I, O>], g: &mut Gen, processes: u64) {

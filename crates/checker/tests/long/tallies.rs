@@ -6,7 +6,7 @@ mod campaign;
 use checker::generate::{self, Settings};
 use checker::{Counter, Limits, Model, Operation, Verdict, check_linearizable, replay};
 
-use crate::times::times;
+use transport::testing::times;
 
 #[test]
 fn random_counters_and_banks_agree_with_the_general_search() {

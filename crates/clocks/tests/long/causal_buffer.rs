@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use crate::broadcast::{Said, below, broadcast, check_next, listener};
-use crate::times::times;
 use clocks::{CausalBuffer, Receipt};
 use quickcheck::Gen;
+use transport::testing::times;
 
 /// What the buffer says it is waiting for, against the definition.
 fn check_missing(buffer: &CausalBuffer<usize>, all: &[Said], here: &BTreeSet<(usize, u64)>) {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use clocks::{Causality, ClockError, Dot, DotContext, DotSet, Span, VersionVector};
 use quickcheck::{Arbitrary, Gen};
 
-use crate::times::times;
+use transport::testing::times;
 
 const SEEDS: u64 = 3_000;
 

@@ -3,8 +3,6 @@
 
 #[path = "../common/broadcast.rs"]
 mod broadcast;
-#[path = "../../../transport/tests/common/times.rs"]
-mod times;
 
 mod bloom;
 mod causal_buffer;

@@ -8,7 +8,7 @@ use clocks::{
 };
 use quickcheck::{Arbitrary, Gen};
 
-use crate::times::times;
+use transport::testing::times;
 
 const SEEDS: u64 = 2_000;
 

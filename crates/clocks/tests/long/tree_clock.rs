@@ -5,7 +5,7 @@
 use clocks::{TreeClock, VectorClock};
 use quickcheck::{Arbitrary, Gen};
 
-use crate::times::times;
+use transport::testing::times;
 
 fn below(source: &mut Gen, bound: usize) -> usize {
     usize::arbitrary(source) % bound

@@ -9,8 +9,8 @@ use quickcheck::{Arbitrary, Gen, QuickCheck};
 use raft_core::{Batch, Entries, Index, Message, Position, Term, Verdict};
 use transport::{Bytes, Choose, Input, NodeId, RequestId};
 
-use crate::times::times;
 use crate::world::{KvMessage, World, append, get};
+use transport::testing::times;
 
 /// One disturbance, and how long the world runs after it.
 #[derive(Clone, Copy, Debug)]

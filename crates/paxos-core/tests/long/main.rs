@@ -6,5 +6,3 @@ mod common;
 mod explore;
 mod explore_loss;
 mod random;
-#[path = "../../../transport/tests/common/times.rs"]
-mod times;

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use crate::common::{Net, ballot, majority};
-use crate::times::times;
 use paxos_core::{Config, Message};
 use quorum::QuorumSystem;
+use transport::testing::times;
 use transport::{Choose, Envelope, NodeId, Seeded};
 
 /// Short waits and tight limits, so that every bound is met.

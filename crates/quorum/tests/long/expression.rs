@@ -1,9 +1,9 @@
 //! Expressions against their definitions, tried on every set of nodes.
 
 use crate::common::{bits, expression, for_each_expression, quorums};
-use crate::times::times;
 use quickcheck::{Arbitrary, Gen};
 use quorum::{Expression, QuorumError, QuorumSystem, Side};
+use transport::testing::times;
 
 const NODES: u32 = 10;
 

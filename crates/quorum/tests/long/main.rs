@@ -2,8 +2,6 @@
 
 #[path = "../common/mod.rs"]
 mod common;
-#[path = "../../../transport/tests/common/times.rs"]
-mod times;
 
 mod constructions;
 mod exhaustive;

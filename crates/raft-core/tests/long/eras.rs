@@ -2,8 +2,8 @@
 //! is cut off, another stands for election, and the entries that are sent may stay in the network for a later era.
 
 use crate::common::{Net, records};
-use crate::times::times;
 use raft_core::{Message, Role};
+use transport::testing::times;
 use transport::{Choose, Envelope, Seeded};
 
 /// Messages with entries that have not arrived: appends and loans.

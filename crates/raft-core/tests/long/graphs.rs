@@ -5,9 +5,9 @@
 
 use std::time::Duration;
 
-use crate::links::{Links, graphs_with_a_hub};
 use raft_core::{Config, Event, Outcome, Raft, Request, Role};
 use transport::cluster::Cluster;
+use transport::testing::{Links, graphs_with_a_hub};
 use transport::{NodeId, RequestId};
 
 /// Ten election timeouts.

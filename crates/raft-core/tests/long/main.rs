@@ -6,7 +6,4 @@ mod common;
 mod eras;
 mod explored;
 mod graphs;
-mod links;
 mod random;
-#[path = "../../../transport/tests/common/times.rs"]
-mod times;

@@ -8,10 +8,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use crate::common::Net;
-use crate::times::times;
 use quickcheck::{Arbitrary, Gen, QuickCheck, TestResult};
 use quorum::QuorumSystem;
 use raft_core::{Config, Index, Message, Role};
+use transport::testing::times;
 use transport::{Choose, Envelope, NodeId, Seeded};
 
 /// One move of the adversary. Numbers are reduced to what there is.

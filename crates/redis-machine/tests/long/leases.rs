@@ -121,7 +121,7 @@ impl Observer<Node> for Rules {
 
 #[test]
 fn a_lease_is_kept_and_ends_whatever_wall_clocks_show() {
-    let seeds = times::times(60);
+    let seeds = transport::testing::times(60);
     let mut leases = 0;
     for seed in 0..seeds {
         let faults = FaultSet::all();

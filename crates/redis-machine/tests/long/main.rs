@@ -16,9 +16,6 @@ use simulator::{
 };
 use transport::{Ends, NodeId, RequestId, Time};
 
-#[path = "../../../transport/tests/common/times.rs"]
-mod times;
-
 #[path = "../behaviour/random_scripts.rs"]
 mod random_scripts;
 #[expect(dead_code, reason = "the behaviour tests use more of it")]
@@ -259,7 +256,7 @@ fn judge_seed(seed: u64, snapshots: &mut Snapshots) -> usize {
 #[test]
 fn lists_are_linearizable_under_all_faults() {
     let mut snapshots = Snapshots::default();
-    let seeds = times::times(SEEDS);
+    let seeds = transport::testing::times(SEEDS);
     let answered = (0..seeds).map(|seed| judge_seed(seed, &mut snapshots));
     let answered: usize = answered.sum();
     assert!(answered as u64 > 100 * seeds, "{answered} answers");

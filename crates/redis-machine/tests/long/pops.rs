@@ -200,7 +200,7 @@ impl Observer<Node> for Left {
 
 #[test]
 fn every_element_is_taken_once_whatever_fails() {
-    let seeds = times::times(100);
+    let seeds = transport::testing::times(100);
     let (mut popped, mut timeouts, mut abandoned) = (0, 0, 0);
     for seed in 0..seeds {
         let plan = FaultPlan::swarm(&mut Tape::seeded_stream(seed, 1), FaultSet::all(), CHAOS_NS);

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use crate::store::{REFUSED, Store};
-use crate::times::times;
+use transport::testing::times;
 
 #[test]
 fn restarted_nodes_give_the_same_replies_to_many_scripts() {

@@ -3,9 +3,6 @@
 #[path = "../behaviour/registers.rs"]
 mod registers;
 
-#[path = "../../../transport/tests/common/times.rs"]
-mod times;
-
 mod eventual {
     #[path = "../../behaviour/eventual/world.rs"]
     mod world;

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::campaign::{LISTS, campaign};
 use crate::isolation::histories::Shape;
-use crate::times::times;
+use transport::testing::times;
 
 #[test]
 fn every_step_of_many_arguments_is_true() {

@@ -7,7 +7,7 @@ use quickcheck::Gen;
 
 use super::definition::Facts;
 use super::toy::{LEVELS, Op, cas, failed, history, judge, keep_only, r, timed_out, w};
-use crate::times::times;
+use transport::testing::times;
 
 /// Compares the verdicts of all levels with the definitions; which of them hold.
 fn agree(ops: &[Op], levels: &[Consistency]) -> Vec<Consistency> {

@@ -7,7 +7,7 @@ use quickcheck::Gen;
 use super::definition::Facts;
 use super::toy::{Op, history, judge, keep_only, r, w};
 use crate::common::below;
-use crate::times::times;
+use transport::testing::times;
 
 /// Sessions that exchange all that they know at random. The write with the greatest skewed timestamp wins, which keeps causal
 /// convergence. With `is_faulty`, one read returns an earlier write of its key.

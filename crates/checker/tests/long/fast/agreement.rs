@@ -12,7 +12,7 @@ use checker::{
     check_linearizable_in_full, generate, replay,
 };
 
-use crate::times::times;
+use transport::testing::times;
 
 /// Verdicts of the fast check, and how often it did not apply.
 #[derive(Debug, Default)]

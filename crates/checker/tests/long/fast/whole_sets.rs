@@ -5,7 +5,7 @@ use checker::{
 };
 
 use super::agreement::{Dice, History, Tally, judge, shuffle, wild};
-use crate::times::times;
+use transport::testing::times;
 
 fn wild_whole_set(dice: &mut Dice) -> History<SetInput, SetOutput> {
     let values = 1 + dice.below(3) as i64;

@@ -11,7 +11,7 @@ use super::{
     definition::{is_kept, is_witness, keep_only},
     histories::{Random, Shape, built, random},
 };
-use crate::times::times;
+use transport::testing::times;
 
 const LEVELS: [Consistency; 5] = [
     Consistency::StrongSnapshotIsolation,

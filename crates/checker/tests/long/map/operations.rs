@@ -9,7 +9,7 @@ use quickcheck::Gen;
 
 use super::lattice::{Answer, Counts, answer, check_lattice, check_map};
 use crate::common::below;
-use crate::times::times;
+use transport::testing::times;
 
 type History = Vec<Operation<RegisterInput, RegisterOutput>>;
 

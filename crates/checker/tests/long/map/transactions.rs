@@ -8,7 +8,7 @@ use quickcheck::Gen;
 
 use super::lattice::{Answer, Counts, answer, check_lattice, check_map};
 use crate::common::below;
-use crate::times::times;
+use transport::testing::times;
 
 /// A store with several snapshots: a transaction reads a random one of the last few, or, when torn, another for each
 /// step, so every level occurs.

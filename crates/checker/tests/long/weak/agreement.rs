@@ -4,7 +4,7 @@ use checker::transactions::{Ending, check, verify};
 use checker::{Consistency, Judgement, Limits, UnknownReason};
 
 use super::definition::{Op, Txn, WEAK, history, holds};
-use crate::times::times;
+use transport::testing::times;
 
 pub(crate) struct Random(u64);
 

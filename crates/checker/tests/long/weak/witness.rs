@@ -5,7 +5,7 @@ use checker::{Consistency, Error, Judgement, Limits, OperationId};
 
 use super::agreement::{Random, random};
 use super::definition::{WEAK, explains, history, txns};
-use crate::times::times;
+use transport::testing::times;
 
 const ALL: [Consistency; 7] = [
     Consistency::StrictSerializable,

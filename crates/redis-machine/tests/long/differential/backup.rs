@@ -91,7 +91,7 @@ fn assert_restored(
 #[test]
 fn a_backup_is_restored_after_an_interruption_at_any_request() {
     let mut with_orphans = 0;
-    for seed in 0..times::times(100) {
+    for seed in 0..transport::testing::times(100) {
         let mut original = random_state(seed);
         let (backup, expected) = (original.backup(), state(|call| original.reply(call)));
         let (first, repeated) = (requests(&backup, false), requests(&backup, true));

@@ -161,7 +161,7 @@ fn every_reply_is_the_one_of_redis_server() {
     let Some(mut real) = Real::start() else { return };
     // `SEED=46` tries a few sequences from there on.
     let first: Option<u64> = std::env::var("SEED").ok().and_then(|seed| seed.parse().ok());
-    let seeds = first.map_or(0..times::times(SEQUENCES), |first| first..first + 200);
+    let seeds = first.map_or(0..transport::testing::times(SEQUENCES), |first| first..first + 200);
     let found = campaign(seeds, &mut real);
     println!("redis-server tested: {} with {} random calls", real.version(), found.calls_len);
     let texts: Vec<String> = found.differences.into_values().collect();

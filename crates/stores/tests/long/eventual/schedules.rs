@@ -8,7 +8,7 @@ use stores::eventual::{CausalContext, Event, Refusal, Request};
 use transport::{Choose, NodeId, RequestId};
 
 use super::world::World;
-use crate::times::times;
+use transport::testing::times;
 
 const KEYS: [&str; 3] = ["a", "b", "c"];
 

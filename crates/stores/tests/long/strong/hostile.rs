@@ -4,7 +4,7 @@ use stores::strong::{Answer, Message, Wanted};
 use transport::{Process, Seeded};
 
 use super::world::{Draw, World};
-use crate::times::times;
+use transport::testing::times;
 
 fn any_message(random: &mut Seeded) -> Message {
     let (operation, key) = random.question();

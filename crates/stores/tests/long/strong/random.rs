@@ -7,7 +7,7 @@ use std::time::Duration;
 use stores::strong::{Config, Event};
 use transport::{NodeId, Seeded};
 
-use crate::times::times;
+use transport::testing::times;
 
 use super::world::{Draw, World, majority};
 

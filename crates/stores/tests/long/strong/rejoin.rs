@@ -6,7 +6,7 @@ use stores::strong::{Event, Standing, Store};
 use transport::{Recover, Seeded};
 
 use super::world::{Draw, World, majority};
-use crate::times::times;
+use transport::testing::times;
 
 #[test]
 fn clusters_that_lose_disks_are_linearizable_under_faults() {

@@ -1,8 +1,11 @@
-//! Link graphs: which nodes hear which others after links have failed in part. `benches` uses the same ones.
+//! Link graphs of partial partitions, for the tests of `raft-core` and for `benches`.
+
+use alloc::vec;
+use alloc::vec::Vec;
 
 /// Directed links between the nodes 1 to `nodes`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) struct Links {
+pub struct Links {
     nodes: u32,
     /// One bit a link, in the order of [`Self::all`].
     bits: u32,
@@ -21,17 +24,17 @@ impl Links {
     }
 
     /// Whether the second node hears the first.
-    pub(crate) fn has(self, from: u32, to: u32) -> bool {
+    pub fn has(self, from: u32, to: u32) -> bool {
         self.bits >> Self::place(self.nodes, from, to) & 1 == 1
     }
 
     /// The links that failed.
-    pub(crate) fn broken(self) -> impl Iterator<Item = (u32, u32)> {
+    pub fn broken(self) -> impl Iterator<Item = (u32, u32)> {
         Self::all(self.nodes).filter(move |&(from, to)| !self.has(from, to))
     }
 
     /// Whether a node exchanges messages with so many others that they are a majority with it. `without` is down.
-    pub(crate) fn has_hub(self, without: Option<u32>) -> bool {
+    pub fn has_hub(self, without: Option<u32>) -> bool {
         let is_up = |node: &u32| Some(*node) != without;
         let partners = |hub: u32| {
             let others = (1..=self.nodes).filter(is_up).filter(move |&it| it != hub);
@@ -79,7 +82,7 @@ fn orders(nodes: u32) -> Vec<Vec<u32>> {
 }
 
 /// Every connected graph in which one node exchanges messages with a majority; of those that differ in names only, one.
-pub(crate) fn graphs_with_a_hub(nodes: u32) -> Vec<Links> {
+pub fn graphs_with_a_hub(nodes: u32) -> Vec<Links> {
     let orders = orders(nodes);
     let mut is_known = vec![false; 1 << (nodes * (nodes - 1))];
     let mut graphs = Vec::new();
