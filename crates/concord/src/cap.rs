@@ -1,20 +1,15 @@
 //! `concord cap`: measures the consistency and availability of each protocol in partitions.
 
 mod report;
-mod shapes;
-pub(crate) mod subjects;
 mod table;
-mod trial;
 
 use clap::ValueEnum;
+use concord_testbed::cap::{self, Protocol};
+use indicatif::ProgressBar;
 
 use crate::exit::{BadInput, Ending};
 use crate::say::say;
 use report::Report;
-use subjects::{
-    AnySubject, BankSnapshots, EventualSubject, PartialSubject, PaxosSubject, RaftSubject,
-    StrongSubject, any,
-};
 
 /// Measures the consistency and availability of each protocol in partitions.
 ///
@@ -83,34 +78,24 @@ enum Choice {
 }
 
 impl Choice {
-    const EACH: [Self; 6] =
-        [Self::Raft, Self::Paxos, Self::Strong, Self::Partial, Self::Eventual, Self::Snapshot];
-
-    fn put_on_trial(self, nodes: u32, seed: u64) -> Result<Vec<Report>, BadInput> {
-        let run = |name, subject: &dyn Fn(u32) -> Result<AnySubject, BadInput>| {
-            trial::run(name, nodes, seed, subject)
-        };
-        let report = match self {
-            Self::Raft => run("raft", &|nodes| Ok(any(RaftSubject::new(nodes)?)))?,
-            Self::Paxos => run("paxos", &|nodes| Ok(any(PaxosSubject::new(nodes)?)))?,
-            Self::Strong => run("strong", &|nodes| Ok(any(StrongSubject::new(nodes)?)))?,
-            Self::Partial => run("partial", &|nodes| Ok(any(PartialSubject::new(nodes)?)))?,
-            Self::Eventual => run("eventual", &|nodes| Ok(any(EventualSubject::new(nodes)?)))?,
-            Self::Snapshot => run("snapshot", &|nodes| Ok(any(BankSnapshots::new(nodes)?)))?,
-            Self::All => {
-                let reports = Self::EACH.map(|protocol| protocol.put_on_trial(nodes, seed));
-                let reports: Vec<Vec<Report>> = reports.into_iter().collect::<Result<_, _>>()?;
-                return Ok(reports.into_iter().flatten().collect());
-            }
-        };
-        Ok(vec![report])
+    const fn protocols(self) -> &'static [Protocol] {
+        match self {
+            Self::Raft => &[Protocol::Raft],
+            Self::Paxos => &[Protocol::Paxos],
+            Self::Strong => &[Protocol::Strong],
+            Self::Partial => &[Protocol::Partial],
+            Self::Eventual => &[Protocol::Eventual],
+            Self::Snapshot => &[Protocol::Snapshot],
+            Self::All => &Protocol::ALL,
+        }
     }
 }
 
 impl Cap {
     /// Puts every chosen protocol on trial; the ending is the worst verdict.
     pub(crate) fn run(&self) -> Result<Ending, BadInput> {
-        let reports = self.protocol.put_on_trial(self.nodes, self.seed)?;
+        let reports = self.protocol.protocols().iter().map(|&protocol| self.measure(protocol));
+        let reports: Vec<Report> = reports.collect::<Result<_, _>>()?;
         if self.json {
             for report in &reports {
                 say!("{}", report.json(self.explain));
@@ -126,5 +111,15 @@ impl Cap {
         }
         let endings = reports.iter().map(Report::ending);
         Ok(endings.max().unwrap_or(Ending::Holds))
+    }
+
+    fn measure(&self, protocol: Protocol) -> Result<Report, BadInput> {
+        let bar = ProgressBar::no_length();
+        let results = cap::run(protocol, self.nodes, self.seed, &|jobs| {
+            bar.set_length(jobs);
+            bar.inc(1);
+        });
+        bar.finish_and_clear();
+        Ok(Report { name: protocol.name(), nodes: self.nodes, results: results? })
     }
 }

@@ -2,19 +2,13 @@
 
 mod limits;
 mod page;
-mod paxos;
-mod raft;
-mod registers;
 mod report;
-mod run;
-mod snapshot;
-mod systems;
 mod weaken;
-mod weaknesses;
 
 use std::path::PathBuf;
 use std::time::Duration;
 
+use concord_testbed::explore::{Bounds, Found, Run, System};
 use explorer::{Counts, ExploreError};
 use indicatif::ProgressBar;
 
@@ -22,9 +16,7 @@ use crate::exit::{BadInput, Ending};
 use crate::say::log;
 use limits::{Limits, Watch};
 use page::Page;
-use report::{Report, print};
-use run::{Bounds, Found, Run};
-use systems::System;
+use report::{Report, ending_of, print};
 
 /// Visits every state of small clusters, and prints the shortest run that violates an invariant.
 ///
@@ -187,7 +179,7 @@ impl Explore {
                     continue;
                 }
                 let found = self.explore(system, run, &mut watch)?;
-                worst = worst.max(found.ending);
+                worst = worst.max(ending_of(&found));
                 if !self.json {
                     print(&mut report, run, &found);
                 }

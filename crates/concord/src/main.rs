@@ -5,26 +5,20 @@
 
 mod cap;
 mod check;
-mod ctl;
-mod exit;
 mod explore;
-mod journal;
 mod manual;
 mod merge;
 mod paint;
 mod plan;
 mod replay;
 mod report_file;
-mod say;
-mod serve;
 mod share;
 mod sim;
 
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser};
-
-use say::log;
+use concord_server::{Ctl, Serve, exit, say};
 
 /// Build, break, prove and run distributed systems.
 #[derive(Debug, Parser)]
@@ -50,8 +44,8 @@ enum Command {
     Explore(explore::Explore),
     Cap(cap::Cap),
     Plan(plan::Command),
-    Serve(Box<serve::Serve>),
-    Ctl(ctl::Ctl),
+    Serve(Box<Serve>),
+    Ctl(Ctl),
     Manual(manual::Manual),
 }
 
@@ -68,13 +62,5 @@ fn main() -> ExitCode {
         Command::Ctl(ctl) => ctl.run(),
         Command::Manual(manual) => manual.run(Command::command()),
     };
-    let code = match ending {
-        Ok(ending) => ending.into(),
-        Err(error) => {
-            log!("error: {error}");
-            ExitCode::from(exit::BAD_INPUT)
-        }
-    };
-    say::end_server();
-    code
+    concord_server::finish(ending)
 }

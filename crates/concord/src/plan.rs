@@ -1,6 +1,5 @@
 //! `concord plan`: compares ways to replicate by load, latency, staleness, fault tolerance and partitions.
 
-mod evidence;
 mod meet;
 mod object;
 mod page;
@@ -14,7 +13,7 @@ use std::path::PathBuf;
 use crate::check::positive_seconds;
 use crate::exit::{BadInput, Ending};
 use crate::say::say;
-use meet::simulated::Simulated;
+use concord_testbed::plan::{Simulated, simulate};
 use object::Object;
 use page::Page;
 use planner::Plan;
@@ -117,7 +116,7 @@ impl Command {
         if self.simulate {
             let each = outcomes.iter_mut().zip(&mut simulated);
             for (candidate, (outcome, simulated)) in plan.candidates().iter().zip(each) {
-                match meet::simulate(&plan, candidate) {
+                match simulate(&plan, candidate) {
                     Ok(compared) => *simulated = Some(compared),
                     Err(why) => outcome.unknown.push(format!("simulation: {why}")),
                 }

@@ -4,11 +4,13 @@ use std::path::PathBuf;
 
 use serde_json::json;
 
+use concord_testbed::sim::{Artefact, outline, replay_of};
+
 use crate::exit::{BadInput, Ending};
 use crate::paint::{Tone, paint};
 use crate::report_file::ReportFile;
 use crate::say::say;
-use crate::sim::{Artefact, Shown, outline, replay_of};
+use crate::sim::Shown;
 
 /// Repeats a failing run from the file that `concord sim` wrote, and compares the hash of all events and
 /// the violation with the recorded ones.

@@ -2,49 +2,25 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `systems` | the protocols, one file and folder each: limits, clients, observer, verdict |
-//! | `system` | the trait that a protocol implements, and its run without its types |
-//! | `clients`, `answers`, `tally` | the schedule of the clients, open requests, and the count of operations |
-//! | `situations` | what happens besides faults, counted |
-//! | `disks` | recovery from all disks, for the invariants, and the replacement of lost ones |
-//! | `linearizable` | the history of a key-value store, and its verdict |
-//! | `seed`, `campaign`, `report` | one run, many runs, their table and JSON |
+//! | `list` | the protocols with their guarantees and checks |
+//! | `campaign`, `report` | many runs, their table and JSON |
 //! | `shard` | a campaign in parts, and the parts put together |
 //! | `trace` | one run to read: as text, and as a page |
-//! | `lessons` | the scripted runs of Raft |
-//! | `artefact`, `simplify` | the file of a failing run, and the search for a simpler one |
 
-mod answers;
-mod artefact;
 mod campaign;
-mod case;
-mod clients;
-mod disks;
-mod lessons;
-mod limits;
-mod linearizable;
-mod quorums;
+mod list;
 mod report;
-mod seed;
 mod shard;
-mod simplify;
-mod situations;
-mod system;
-mod systems;
-mod tally;
 mod trace;
 
 use std::path::PathBuf;
 
-use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use concord_testbed::sim::{Faults, Lesson, Protocol, Scenario};
 use simulator::FaultSet;
 
-pub(crate) use artefact::{Artefact, outline, replay_of};
-use lessons::Lesson;
 pub(crate) use report::{Report, print_header};
-use seed::{Faults, Scenario};
 pub(crate) use shard::{Shard, Shards};
-use systems::Protocol;
 pub(crate) use trace::Shown;
 
 use crate::exit::{BadInput, Ending};
@@ -152,6 +128,7 @@ pub(crate) struct Sim {
     from_ms: u64,
     /// Play a scripted run of Raft, which explains one situation.
     #[arg(long, value_name = "NAME", group = "one-run", conflicts_with_all = ["seeds", "json", "history", "artefact"])]
+    #[arg(value_parser = lessons_named())]
     scenario: Option<Lesson>,
     /// Print one JSON object per protocol, as soon as it is done.
     #[arg(long)]
@@ -194,6 +171,15 @@ fn protocols_named() -> impl TypedValueParser<Value = Protocols> {
     })
 }
 
+fn lessons_named() -> impl TypedValueParser<Value = Lesson> {
+    let values = Lesson::ALL.map(Lesson::name_and_summary);
+    let values = values.map(|(name, summary)| PossibleValue::new(name).help(summary));
+    PossibleValuesParser::new(values).try_map(|name| {
+        let named = Lesson::ALL.into_iter().find(|lesson| lesson.name_and_summary().0 == name);
+        named.ok_or("unknown scenario")
+    })
+}
+
 fn faults_named(list: &str) -> Result<FaultSet, String> {
     list.parse().map_err(|error: simulator::SimulatorError| error.to_string())
 }
@@ -202,7 +188,7 @@ impl Sim {
     /// Runs every chosen protocol, and prints each result at once. The ending is the worst verdict.
     pub(crate) fn run(&self) -> Result<Ending, BadInput> {
         if self.list {
-            systems::print_list();
+            list::print();
             return Ok(Ending::Holds);
         }
         let protocols = self.protocol.chosen();

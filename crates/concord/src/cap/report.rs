@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cap_model::{Availability, Cell, Consistency, ControlKind, Latency, Operation, Settings, Side};
+use cap_model::{Availability, Consistency, ControlKind, Latency, Operation, Settings, Side};
+use concord_testbed::cap::{CaseRow, CellRow, ControlRow, Family, Found, Results};
 use serde_json::{Value, json};
-use transport::NodeId;
 
-use super::shapes::Family;
 use crate::exit::{Ending, name_of};
 use crate::paint::{Tone, paint};
 use crate::say::say;
@@ -15,73 +14,8 @@ use crate::say::say;
 /// One protocol, on trial.
 pub(super) struct Report {
     pub(super) name: &'static str,
-    nodes: u32,
-    /// The protocol's words for update and observation.
-    operations: [&'static str; 2],
-    /// How many two-sided splits there are.
-    pub(super) splits: usize,
-    pub(super) cases: Vec<CaseRow>,
-    pub(super) controls: Vec<ControlRow>,
-    pub(super) cells: Vec<CellRow>,
-    pub(super) trials: Vec<TrialRow>,
-    /// Runs that ended without a verdict.
-    pub(super) failures: Vec<String>,
-}
-
-/// One placement of two clients on two sides.
-pub(super) struct CaseRow {
-    pub(super) side: Side,
-    pub(super) update_at: NodeId,
-    pub(super) observe_at: NodeId,
-    pub(super) found: Found,
-}
-
-/// One placement of two clients in a control.
-pub(super) struct ControlRow {
-    pub(super) kind: ControlKind,
-    pub(super) update_at: NodeId,
-    pub(super) observe_at: NodeId,
-    pub(super) found: Found,
-}
-
-/// One cell of a measurement.
-pub(super) struct CellRow {
-    pub(super) family: Family,
-    pub(super) shape: String,
-    pub(super) cell: Cell,
-}
-
-/// Something heard in a measurement.
-pub(super) struct TrialRow {
-    pub(super) shape: String,
-    pub(super) text: String,
-}
-
-/// The result of a pair of operations, with its evidence in words.
-pub(super) enum Found {
-    Unavailable { operation: Operation, is_proof: bool, text: String },
-    NotLinearizable { text: String },
-    Nothing { text: String },
-    Unknown { text: String },
-}
-
-impl Found {
-    const fn is_witness(&self) -> bool {
-        matches!(self, Self::Unavailable { .. } | Self::NotLinearizable { .. })
-    }
-
-    const fn is_unknown(&self) -> bool {
-        matches!(self, Self::Unknown { .. })
-    }
-
-    fn text(&self) -> &str {
-        match self {
-            Self::Unavailable { text, .. }
-            | Self::NotLinearizable { text }
-            | Self::Nothing { text }
-            | Self::Unknown { text } => text,
-        }
-    }
+    pub(super) nodes: u32,
+    pub(super) results: Results,
 }
 
 /// How the cases ended.
@@ -124,32 +58,18 @@ impl Tally {
 }
 
 impl Report {
-    pub(super) const fn new(name: &'static str, nodes: u32, operations: [&'static str; 2]) -> Self {
-        Self {
-            name,
-            nodes,
-            operations,
-            splits: 0,
-            cases: Vec::new(),
-            controls: Vec::new(),
-            cells: Vec::new(),
-            trials: Vec::new(),
-            failures: Vec::new(),
-        }
-    }
-
     /// The theorem: every split refuted, no control. Anything else would refute the adversary.
     pub(super) fn ending(&self) -> Ending {
         let tally = self.tally();
-        let refuted_controls = self.controls.iter().any(|row| row.found.is_witness());
-        let unknown_controls = self.controls.iter().any(|row| row.found.is_unknown());
+        let refuted_controls = self.results.controls.iter().any(|row| row.found.is_witness());
+        let unknown_controls = self.results.controls.iter().any(|row| row.found.is_unknown());
         if tally.unrefuted > 0 || refuted_controls {
             Ending::Violated
         } else if tally.unknown > 0
             || unknown_controls
-            || !self.failures.is_empty()
-            || tally.splits_refuted < self.splits
-            || self.controls.is_empty()
+            || !self.results.failures.is_empty()
+            || tally.splits_refuted < self.results.splits
+            || self.results.controls.is_empty()
         {
             Ending::Unknown
         } else {
@@ -160,7 +80,7 @@ impl Report {
     fn tally(&self) -> Tally {
         let mut tally = Tally::default();
         let mut sides: BTreeMap<Side, bool> = BTreeMap::new();
-        for case in &self.cases {
+        for case in &self.results.cases {
             *sides.entry(case.side).or_insert(true) &= case.found.is_witness();
             match &case.found {
                 Found::Unavailable { operation, is_proof, .. } => {
@@ -181,7 +101,7 @@ impl Report {
 
     /// The protocol's word for an operation.
     pub(super) fn word(&self, operation: Operation) -> &'static str {
-        let [update, observe] = self.operations;
+        let [update, observe] = self.results.operations;
         match operation {
             Operation::Update => update,
             _ => observe,
@@ -190,19 +110,20 @@ impl Report {
 
     pub(super) fn json(&self, explain: bool) -> Value {
         let tally = self.tally();
-        let [update, observe] = self.operations;
-        let bad_cases = self.cases.iter().filter(|case| !case.found.is_witness());
-        let bad_cases: Vec<Value> = bad_cases.map(CaseRow::json).collect();
-        let bad_controls = self.controls.iter().filter(|control| control.found.is_witness());
-        let bad_controls: Vec<Value> = bad_controls.map(ControlRow::json).collect();
+        let [update, observe] = self.results.operations;
+        let bad_cases = self.results.cases.iter().filter(|case| !case.found.is_witness());
+        let bad_cases: Vec<Value> = bad_cases.map(case_json).collect();
+        let bad_controls =
+            self.results.controls.iter().filter(|control| control.found.is_witness());
+        let bad_controls: Vec<Value> = bad_controls.map(control_json).collect();
         let mut object = json!({
             "protocol": self.name,
             "verdict": name_of(self.ending()),
             "nodes": self.nodes,
             "operations": {"update": update, "observe": observe},
-            "splits": self.splits,
+            "splits": self.results.splits,
             "splits_refuted": tally.splits_refuted,
-            "cases": self.cases.len(),
+            "cases": self.results.cases.len(),
             "witnesses": {
                 "update_unavailable": tally.updates_unavailable,
                 "observe_unavailable": tally.observes_unavailable,
@@ -210,15 +131,15 @@ impl Report {
                 "not_linearizable": tally.not_linearizable,
             },
             "unrefuted": bad_cases,
-            "controls": self.controls.len(),
+            "controls": self.results.controls.len(),
             "controls_refuted": bad_controls,
-            "failures": self.failures,
-            "cells": self.cells.iter().map(|row| row.json(self)).collect::<Vec<_>>(),
+            "failures": self.results.failures,
+            "cells": self.results.cells.iter().map(|row| cell_json(row, self)).collect::<Vec<_>>(),
         });
         if explain && let Some(object) = object.as_object_mut() {
-            let cases: Vec<Value> = self.cases.iter().map(CaseRow::json).collect();
-            let controls: Vec<Value> = self.controls.iter().map(ControlRow::json).collect();
-            let trials = self.trials.iter();
+            let cases: Vec<Value> = self.results.cases.iter().map(case_json).collect();
+            let controls: Vec<Value> = self.results.controls.iter().map(control_json).collect();
+            let trials = self.results.trials.iter();
             let trials = trials.map(|row| json!({"shape": row.shape, "evidence": row.text}));
             object.insert("case_evidence".to_owned(), cases.into());
             object.insert("control_evidence".to_owned(), controls.into());
@@ -231,48 +152,53 @@ impl Report {
     pub(super) fn print_verdict(&self) {
         let tally = self.tally();
         say!("\n{}: {}", self.name, self.verdict());
-        let refuted = self.cases.iter().filter(|case| case.found.is_witness());
+        let refuted = self.results.cases.iter().filter(|case| case.found.is_witness());
         say!(
             "  {:<9} {} of {} splits, {} of {} placements of two clients",
             "refuted",
             tally.splits_refuted,
-            self.splits,
+            self.results.splits,
             refuted.count(),
-            self.cases.len(),
+            self.results.cases.len(),
         );
-        for reason in tally.reasons(self.operations) {
+        for reason in tally.reasons(self.results.operations) {
             say!("  {:<9} {reason}", "");
         }
-        let witnesses = self.controls.iter().filter(|row| row.found.is_witness());
-        say!("  {:<9} {}, witnesses {}", "controls", self.controls.len(), witnesses.count());
+        let witnesses = self.results.controls.iter().filter(|row| row.found.is_witness());
+        say!(
+            "  {:<9} {}, witnesses {}",
+            "controls",
+            self.results.controls.len(),
+            witnesses.count()
+        );
         say!("  {:<9} {}", "", self.control_kinds());
         for operation in Operation::BOTH {
             say!("  {}", self.pacelc(operation));
         }
-        let bad_cases = self.cases.iter().filter(|case| !case.found.is_witness());
+        let bad_cases = self.results.cases.iter().filter(|case| !case.found.is_witness());
         for case in bad_cases {
             say!("  {} {case}", paint(Tone::Bad, "unrefuted"));
         }
-        let bad_controls = self.controls.iter().filter(|row| row.found.is_witness());
+        let bad_controls = self.results.controls.iter().filter(|row| row.found.is_witness());
         for control in bad_controls {
             say!("  {} {control}", paint(Tone::Bad, "control refuted"));
         }
-        for failure in &self.failures {
+        for failure in &self.results.failures {
             say!("  {} {failure}", paint(Tone::Doubtful, "no verdict"));
         }
     }
 
     pub(super) fn print_evidence(&self) {
         say!("\n{}: a witness for every placement", self.name);
-        for case in &self.cases {
+        for case in &self.results.cases {
             say!("  {case}");
         }
         say!("\n{}: the controls", self.name);
-        for control in &self.controls {
+        for control in &self.results.controls {
             say!("  {control}");
         }
         say!("\n{}: behind every cell", self.name);
-        for trial in &self.trials {
+        for trial in &self.results.trials {
             say!("  {}: {}", trial.shape, trial.text);
         }
     }
@@ -287,7 +213,7 @@ impl Report {
 
     fn control_kinds(&self) -> String {
         let mut kinds: BTreeMap<u8, (usize, &str)> = BTreeMap::new();
-        for control in &self.controls {
+        for control in &self.results.controls {
             let (place, kind) = match control.kind {
                 ControlKind::OneNode => (0, "with one node"),
                 ControlKind::NoPartition => (1, "without a partition"),
@@ -303,7 +229,7 @@ impl Report {
     /// Abadi's question, of one operation: what is given up in a partition, and what otherwise?
     fn pacelc(&self, operation: Operation) -> String {
         let cells = || {
-            let rows = self.cells.iter();
+            let rows = self.results.cells.iter();
             rows.filter(move |row| row.cell.operation == operation)
         };
         let splits = || cells().filter(|row| matches!(row.family, Family::Split(..)));
@@ -345,70 +271,51 @@ fn numbers(side: Side) -> Vec<u32> {
     side.nodes().map(|node| node.0).collect()
 }
 
-impl CaseRow {
-    fn json(&self) -> Value {
-        json!({
-            "side": numbers(self.side),
-            "update_at": self.update_at.0,
-            "observe_at": self.observe_at.0,
-            "evidence": self.found.text(),
-        })
-    }
+fn case_json(row: &CaseRow) -> Value {
+    json!({
+        "side": numbers(row.side),
+        "update_at": row.update_at.0,
+        "observe_at": row.observe_at.0,
+        "evidence": row.found.text(),
+    })
 }
 
-impl ControlRow {
-    fn json(&self) -> Value {
-        json!({
-            "control": self.kind.to_string(),
-            "update_at": self.update_at.0,
-            "observe_at": self.observe_at.0,
-            "evidence": self.found.text(),
-        })
-    }
+fn control_json(row: &ControlRow) -> Value {
+    json!({
+        "control": row.kind.to_string(),
+        "update_at": row.update_at.0,
+        "observe_at": row.observe_at.0,
+        "evidence": row.found.text(),
+    })
 }
 
-impl CellRow {
-    fn json(&self, report: &Report) -> Value {
-        let cell = &self.cell;
-        let delays =
-            |latency: Latency| json!({"ns": latency.ns, "link_delays": latency.link_delays});
-        json!({
-            "operation": report.word(cell.operation),
-            "shape": self.family.name(),
-            "links": self.shape,
-            "side": numbers(cell.side),
-            "availability": availability_name(cell.availability),
-            "via": match cell.availability {
-                Availability::None => Vec::new(),
-                Availability::LeaderBound(node) => vec![node.0],
-                Availability::Partly(nodes) => numbers(nodes),
-                Availability::Side(_) | Availability::Sticky | Availability::Total => {
-                    numbers(cell.side)
-                }
-            },
-            "fastest": cell.latency.map(|(fastest, _)| delays(fastest)),
-            "slowest": cell.latency.map(|(_, slowest)| delays(slowest)),
-            "sees": cell.consistency.map(|seen| seen.to_string()),
-        })
-    }
-}
-
-impl std::fmt::Display for CaseRow {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { side, update_at, observe_at, found } = self;
-        write!(f, "split at {side}, {update_at} then {observe_at}: {}", found.text())
-    }
-}
-
-impl std::fmt::Display for ControlRow {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { kind, update_at, observe_at, found } = self;
-        write!(f, "{kind}, {update_at} then {observe_at}: {}", found.text())
-    }
+fn cell_json(row: &CellRow, report: &Report) -> Value {
+    let cell = &row.cell;
+    let delays = |latency: Latency| json!({"ns": latency.ns, "link_delays": latency.link_delays});
+    json!({
+        "operation": report.word(cell.operation),
+        "shape": row.family.name(),
+        "links": row.shape,
+        "side": numbers(cell.side),
+        "availability": availability_name(cell.availability),
+        "via": match cell.availability {
+            Availability::None => Vec::new(),
+            Availability::LeaderBound(node) => vec![node.0],
+            Availability::Partly(nodes) => numbers(nodes),
+            Availability::Side(_) | Availability::Sticky | Availability::Total => {
+                numbers(cell.side)
+            }
+        },
+        "fastest": cell.latency.map(|(fastest, _)| delays(fastest)),
+        "slowest": cell.latency.map(|(_, slowest)| delays(slowest)),
+        "sees": cell.consistency.map(|seen| seen.to_string()),
+    })
 }
 
 #[cfg(test)]
 mod tests {
+    use transport::NodeId;
+
     use super::*;
 
     const SIDE: Side = Side::EMPTY;
@@ -442,10 +349,8 @@ mod tests {
     }
 
     fn ending(cases: Vec<CaseRow>, controls: Vec<ControlRow>) -> Ending {
-        let mut report = Report::new("test", 2, ["write", "read"]);
-        report.splits = 1;
-        (report.cases, report.controls) = (cases, controls);
-        report.ending()
+        let results = Results { splits: 1, cases, controls, ..Results::default() };
+        Report { name: "test", nodes: 2, results }.ending()
     }
 
     #[test]
@@ -483,10 +388,10 @@ mod tests {
         assert_eq!(ending(vec![case(witness())], unknown_control), Ending::Unknown);
         assert_eq!(ending(vec![case(witness())], Vec::new()), Ending::Unknown);
         assert_eq!(ending(Vec::new(), vec![control(nothing())]), Ending::Unknown);
-        let mut report = Report::new("test", 1, ["write", "read"]);
-        report.controls.push(control(nothing()));
+        let mut report = Report { name: "test", nodes: 1, results: Results::default() };
+        report.results.controls.push(control(nothing()));
         assert_eq!(report.ending(), Ending::Holds, "one node has no split");
-        report.failures.push("a limit".to_owned());
+        report.results.failures.push("a limit".to_owned());
         assert_eq!(report.ending(), Ending::Unknown);
     }
 }

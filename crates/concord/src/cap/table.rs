@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use cap_model::{Consistency, Latency, Operation};
+use concord_testbed::cap::Family;
 
 use super::report::{Report, availability_name};
-use super::shapes::Family;
 use crate::say::say;
 
 /// Rows of the table that say the same are one row.
@@ -29,7 +29,7 @@ pub(super) fn print_table(reports: &[Report], nodes: u32) {
     print_row(head);
     for report in reports {
         let mut rows: BTreeMap<RowKey, Range> = BTreeMap::new();
-        for row in &report.cells {
+        for row in &report.results.cells {
             let key = RowKey {
                 operation: row.cell.operation,
                 family: row.family,

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use checker::space_time::SpaceTime;
+use concord_testbed::explore::{Found, Run, System};
 
-use super::run::{Found, Run};
-use super::systems::System;
+use super::report::ending_of;
 use crate::exit::{BadInput, Ending};
 use crate::report_file::ReportFile;
 use crate::say::log;
@@ -25,13 +25,13 @@ impl Page {
     /// Takes this run if it is the first one, or the first that breaks a promise.
     pub(super) fn offer(&mut self, system: System, run: &Run, found: &Found) {
         let is_better = self.shown.as_ref().is_none_or(|(ending, _)| {
-            found.ending == Ending::Violated && *ending != Ending::Violated
+            ending_of(found) == Ending::Violated && *ending != Ending::Violated
         });
         if is_better {
             let mut diagram = found.diagram.clone();
             diagram.call(format!("{}, {}: {}", system.name(), run.requests, run.faults()));
             diagram.about(format!("The promise: {}.", system.promise()));
-            self.shown = Some((found.ending, diagram));
+            self.shown = Some((ending_of(found), diagram));
         }
     }
 

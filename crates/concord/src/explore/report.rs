@@ -1,9 +1,8 @@
 //! What was explored, what it reached, and what came of it: as lines and as JSON.
 
+use concord_testbed::explore::{Found, Run, System, Verdict, wrap};
 use serde_json::{Value, json};
 
-use super::run::{Found, Run};
-use super::systems::System;
 use crate::exit::{Ending, name_of};
 use crate::paint::{Tone, paint};
 use crate::say::say;
@@ -31,7 +30,7 @@ impl Report {
     /// One object for the protocol: the sums of its runs, and each run.
     pub(super) fn print_json(&self) {
         let all = || self.runs.iter().map(|(_, found)| found);
-        let ending = all().map(|found| found.ending).max().unwrap_or(Ending::Unknown);
+        let ending = all().map(ending_of).max().unwrap_or(Ending::Unknown);
         let runs = self.runs.iter().map(|(run, found)| run_json(run, found));
         say!(
             "{}",
@@ -47,6 +46,14 @@ impl Report {
                 "runs": runs.collect::<Vec<Value>>(),
             })
         );
+    }
+}
+
+pub(super) const fn ending_of(found: &Found) -> Ending {
+    match found.verdict {
+        Verdict::Holds => Ending::Holds,
+        Verdict::Unknown => Ending::Unknown,
+        Verdict::Violated => Ending::Violated,
     }
 }
 
@@ -66,7 +73,7 @@ fn run_json(run: &Run, found: &Found) -> Value {
         "states": counts.states,
         "steps": counts.steps,
         "depth": counts.depth,
-        "verdict": name_of(found.ending),
+        "verdict": name_of(ending_of(found)),
         "steps_held": found.steps_held,
         "doubts": found.doubts,
         "story": found.story,
@@ -80,16 +87,16 @@ pub(super) fn print(report: &mut Report, run: &Run, found: &Found) {
         wrap(&promise, 80).iter().for_each(|line| say!("{line}"));
         say!("      states  depth  verdict   run");
     }
-    let tone = match found.ending {
+    let tone = match ending_of(found) {
         Ending::Holds => Tone::Good,
         Ending::Unknown => Tone::Doubtful,
         Ending::Violated => Tone::Bad,
     };
-    let (counts, verdict) = (&found.counts, format!("{:<8}", name_of(found.ending)));
+    let (counts, verdict) = (&found.counts, format!("{:<8}", name_of(ending_of(found))));
     let reached = found.reached.iter().map(|(name, value)| format!("{name} {value}"));
     let mut lines = wrap(&format!("{}: {}", run.requests, run.faults()), 49);
     lines.extend(wrap(&format!("reached: {}", reached.collect::<Vec<_>>().join(", ")), 49));
-    for doubt in found.doubts.iter().filter(|_| found.ending == Ending::Unknown) {
+    for doubt in found.doubts.iter().filter(|_| ending_of(found) == Ending::Unknown) {
         lines.extend(wrap(doubt, 49));
     }
     let mut lines = lines.iter();
@@ -100,19 +107,4 @@ pub(super) fn print(report: &mut Report, run: &Run, found: &Found) {
     if let Some(story) = &found.story {
         say!("{story}");
     }
-}
-
-/// The text in lines of at most this many characters, if no word is longer.
-pub(super) fn wrap(text: &str, width: usize) -> Vec<String> {
-    let mut lines: Vec<String> = Vec::new();
-    for word in text.split(' ') {
-        match lines.last_mut() {
-            Some(line) if line.chars().count() + 1 + word.chars().count() <= width => {
-                line.push(' ');
-                line.push_str(word);
-            }
-            _ => lines.push(word.to_owned()),
-        }
-    }
-    lines
 }

@@ -1,15 +1,14 @@
 //! `--weaken`: the disaster that a guard prevents, and the guards whose absence the runs notice.
 
+use concord_testbed::explore::weaknesses::{self, Weakness};
+use concord_testbed::explore::{Found, Run, System, wrap};
 use serde_json::json;
 use transport::with_weakness;
 
 use super::Explore;
 use super::limits::Watch;
 use super::page::Page;
-use super::report::{Report, print, wrap};
-use super::run::{Found, Run};
-use super::systems::System;
-use super::weaknesses::{self, Weakness};
+use super::report::{Report, ending_of, print};
 use crate::exit::{BadInput, Ending};
 use crate::say::{log, say};
 
@@ -148,7 +147,7 @@ fn notice(
     for run in runs {
         let (found, _) = with_weakness(weakness.name, || explore.explore(system, &run, watch));
         let found = found?;
-        if found.ending == Ending::Violated {
+        if ending_of(&found) == Ending::Violated {
             return Ok(Some(Noticed { run, found }));
         }
         if watch.reason.is_some() {

@@ -1,9 +1,8 @@
 //! The object of a candidate in `--json` and in the page: its outcome, and its simulation if there was one.
 
+use concord_testbed::plan::Simulated;
 use planner::Outcome;
 use serde::Serialize;
-
-use super::meet::simulated::Simulated;
 
 /// The answers are those that the terminal prints, for the page. The simulation stands before `unknown` and `notes`, which are taken out of the outcome.
 #[derive(Debug, Serialize)]

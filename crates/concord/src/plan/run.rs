@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
+use concord_testbed::plan::gather;
 use indicatif::{ProgressBar, ProgressStyle};
 use planner::{Outcome, Plan};
 use rayon::prelude::*;
 
-use super::evidence::gather;
 use crate::exit::BadInput;
 
 /// How often the bar moves.

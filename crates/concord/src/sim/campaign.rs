@@ -5,19 +5,14 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use concord_testbed::sim::{Faults, Scenario, Situations, Tally};
 use consistency::write_json_lines;
 use indicatif::{ProgressBar, ProgressState, ProgressStyle};
 use rayon::prelude::*;
 use serde::{Deserialize, Serialize};
 use simulator::{Fault, FaultCounts, FaultSet, Tape, Violation};
 
-use super::seed::{Faults, Scenario};
-use super::situations::Situations;
-use super::tally::Tally;
 use crate::exit::BadInput;
-
-/// The core protocols together end within half a minute on two slow cores.
-pub(crate) const SEEDS_DEFAULT: u64 = 3_000;
 
 /// Seeds in which a swarm meets every fault.
 const SEEDS_OF_A_SWARM: u64 = 40;

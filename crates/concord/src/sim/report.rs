@@ -2,13 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
+use concord_testbed::sim::{Artefact, Scenario, hash_text};
 use consistency::Consistency;
 use serde_json::{Value, json};
 use simulator::{Fault, FaultSet};
 
-use super::artefact::{Artefact, hash_text};
 use super::campaign::Campaign;
-use super::seed::Scenario;
 use super::shard::{Options, Shard};
 use crate::check::name_of;
 use crate::exit::{BadInput, Ending};

@@ -5,12 +5,11 @@
 
 use std::collections::BTreeMap;
 
+use concord_testbed::sim::{Scenario, hash_text};
 use serde::{Deserialize, Serialize};
 use simulator::{FaultSet, Tape};
 
-use super::artefact::hash_text;
 use super::campaign::Campaign;
-use super::seed::Scenario;
 use crate::exit::BadInput;
 use crate::share::{self, Share};
 
@@ -124,10 +123,10 @@ pub(crate) mod as_text {
 
 #[cfg(test)]
 mod tests {
+    use concord_testbed::sim::{Faults, Protocol};
+
     use super::*;
     use crate::sim::campaign;
-    use crate::sim::seed::Faults;
-    use crate::sim::systems::Protocol;
 
     fn scenario() -> Scenario {
         Scenario {

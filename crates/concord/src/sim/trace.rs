@@ -1,12 +1,9 @@
 //! One run to read: as lines of text, and as a page with its space-time diagram.
 
 use checker::space_time::SpaceTime;
+use concord_testbed::sim::{Drawn, Lesson, Scenario, SeedRun};
 use simulator::Tape;
 
-use super::case::Drawn;
-use super::lessons::Lesson;
-use super::seed::Scenario;
-use super::system::SeedRun;
 use crate::exit::{BadInput, Ending};
 use crate::paint::{Tone, paint};
 use crate::report_file::ReportFile;

@@ -1,0 +1,44 @@
+//! Command line of the `concord-server` binary.
+
+use std::process::ExitCode;
+
+use clap::Parser;
+
+use crate::ctl::Ctl;
+use crate::exit::{BAD_INPUT, BadInput, Ending};
+use crate::say::{self, log};
+use crate::serve::Serve;
+
+/// A Redis-compatible server, replicated with Raft, and its administration tool.
+#[derive(Debug, Parser)]
+#[command(version, propagate_version = true, arg_required_else_help = true, max_term_width = 80)]
+#[command(after_help = "\
+Examples:
+  concord-server serve             one node on 127.0.0.1:6379
+  concord-server serve --local 3   a cluster of three nodes on this machine
+  concord-server ctl status        the state of every node")]
+enum Command {
+    Serve(Box<Serve>),
+    Ctl(Ctl),
+}
+
+/// Runs the command that the arguments of this process name.
+pub fn main() -> ExitCode {
+    finish(match Command::parse() {
+        Command::Serve(serve) => serve.run(),
+        Command::Ctl(ctl) => ctl.run(),
+    })
+}
+
+/// Prints the error of a command, if any, flushes the server's output, and returns the exit code.
+pub fn finish(result: Result<Ending, BadInput>) -> ExitCode {
+    let code = match result {
+        Ok(ending) => ending.into(),
+        Err(error) => {
+            log!("error: {error}");
+            ExitCode::from(BAD_INPUT)
+        }
+    };
+    say::end_server();
+    code
+}

@@ -1,0 +1,220 @@
+//! `concord ctl`: the work of operators on a cluster of `concord serve`.
+
+mod backup;
+pub(crate) mod client;
+pub(crate) mod members;
+mod rescue;
+mod restore;
+mod status;
+mod stopped;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use raft_core::Index;
+
+use crate::exit::{BadInput, Ending};
+use crate::say::say;
+use client::{Access, Client};
+
+/// How long a change of the members may take.
+const PATIENCE: Duration = Duration::from_secs(30);
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// Shows and changes a cluster of `concord serve`.
+///
+/// Any node will do: it passes the work on to the leader.
+#[derive(clap::Args, Debug)]
+#[command(after_help = "\
+Examples:
+  concord ctl status
+  concord ctl remove 3
+  concord ctl transfer 2           node 2 leads from now on
+  concord ctl backup monday.resp   all keys, as Redis commands
+  concord ctl restore monday.resp
+  concord ctl rescue /var/lib/shop when the majority is lost for good
+
+A node is added by itself: concord serve --join HOST:PORT
+
+Exit codes: 0 done, 1 status: something is wrong, and the end of a line says
+what, 2 it could not be done.")]
+pub struct Ctl {
+    /// Any node of the cluster.
+    #[arg(long, global = true, value_name = "HOST:PORT", default_value = "127.0.0.1:6379")]
+    server: String,
+    /// A file with the password of the cluster.
+    #[arg(long, global = true, value_name = "FILE")]
+    password_file: Option<PathBuf>,
+    /// Connect with TLS, to nodes whose certificates this authority (CA) has signed.
+    #[arg(long, global = true, value_name = "FILE")]
+    tls_ca: Option<PathBuf>,
+    #[command(subcommand)]
+    work: Work,
+}
+
+#[derive(clap::Subcommand, Debug)]
+enum Work {
+    /// Shows every node.
+    Status {
+        /// Print an object for each node.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Removes a node, which ends as soon as it hears of it.
+    Remove {
+        /// Its number.
+        node: u32,
+    },
+    /// Lets another node lead: the one named, or the one with the longest log.
+    Transfer {
+        /// Its number.
+        node: Option<u32>,
+    },
+    /// Writes all keys to a file, as they are at one moment. The cluster goes on.
+    Backup {
+        /// The file. `redis-cli --pipe` reads it, too.
+        file: PathBuf,
+        /// Take the keys from the folder of a stopped node instead, with all writes that it has.
+        #[arg(long, value_name = "FOLDER")]
+        folder: Option<PathBuf>,
+        /// Leave out this log entry and all later ones, such as one that no node can apply.
+        #[arg(long, value_name = "INDEX", requires = "folder")]
+        before: Option<u64>,
+    },
+    /// Checks that a backup is whole.
+    Verify {
+        /// The file.
+        file: PathBuf,
+    },
+    /// Writes the keys of a backup into a cluster that has none. If it was interrupted, give the same command again.
+    Restore {
+        /// The file.
+        file: PathBuf,
+    },
+    /// Lets a stopped node go on alone when the majority is lost for good.
+    ///
+    /// Says what may be lost, and changes nothing without --accept-loss. A copy of the folder stays beside it.
+    Rescue {
+        /// The folder of the node.
+        data: PathBuf,
+        /// A lost member to refuse if it comes back. Needed only if this node ran with an
+        /// earlier build alone: otherwise its folder names the members that it has met.
+        #[arg(long, value_name = "NUMBER")]
+        lost: Vec<u32>,
+        /// Also drop this log entry and all later ones, such as one that no node can apply.
+        #[arg(long, value_name = "INDEX")]
+        before: Option<u64>,
+        /// Give up the other members, and all that only they have.
+        #[arg(long)]
+        accept_loss: bool,
+    },
+}
+
+impl Ctl {
+    /// Runs the subcommand.
+    pub fn run(&self) -> Result<Ending, BadInput> {
+        if let Work::Rescue { data, lost, before, accept_loss } = &self.work {
+            return rescue::run(data, lost, before.map(Index), *accept_loss);
+        }
+        if let Work::Verify { file } = &self.work {
+            let verified = backup::verify(file, |_| {});
+            let verified = verified.map_err(|error| BadInput::at(file.display(), error))?;
+            say!("{}: whole, {} commands", file.display(), verified.commands);
+            return Ok(Ending::Holds);
+        }
+        if let Work::Backup { file, folder: Some(folder), before } = &self.work {
+            return stopped::backup(folder, before.map(Index), file);
+        }
+        let access = Access::read(self.password_file.as_deref(), self.tls_ca.as_deref())?;
+        let here = |error: io::Error| BadInput::at(&self.server, error);
+        let mut client = access.connect(&self.server).map_err(|error| match error.kind() {
+            io::ErrorKind::ConnectionRefused => {
+                BadInput::at(&self.server, "no node listens here; --server names another one")
+            }
+            _ => here(error),
+        })?;
+        match &self.work {
+            Work::Status { json } => {
+                return status::run(&mut client, &access, *json).map_err(here);
+            }
+            Work::Remove { node } => {
+                let removed = members::remove(&mut client, &access, *node);
+                removed.map_err(|error| BadInput::at("remove", error))?;
+                say!("node {node} is no member any more, and ends if it runs: delete its data");
+            }
+            Work::Transfer { node } => {
+                let leader = transfer(&mut client, *node).map_err(here)?;
+                say!("node {leader} leads");
+            }
+            Work::Backup { file, .. } => {
+                let mut leader = backup::begin(&mut client, &access).map_err(here)?;
+                let len = backup::write(&mut leader, file);
+                let len = len.map_err(|error| BadInput::at(file.display(), error))?;
+                say!("{}: {len} bytes", file.display());
+            }
+            Work::Restore { file } => restore::run(&mut client, file)?,
+            Work::Verify { .. } | Work::Rescue { .. } => {}
+        }
+        Ok(Ending::Holds)
+    }
+}
+
+/// Gives an order, and again while it has to wait for an earlier one or its fate is open: orders can be repeated. An election
+/// is over before the second refusal that names members out of reach.
+pub(crate) fn order(client: &mut Client, words: &[&str]) -> io::Result<String> {
+    let begin = Instant::now();
+    let mut refusals = 0;
+    loop {
+        match client.ask_text(words) {
+            Err(error) if error.to_string().contains("Out of reach: ") && refusals == 1 => {
+                let hint = "If they are lost for good: concord ctl rescue";
+                return Err(io::Error::other(format!("{error}. {hint}")));
+            }
+            Err(error) if is_open(&error) && begin.elapsed() < PATIENCE => {
+                refusals += u32::from(error.to_string().contains("Out of reach: "));
+                std::thread::sleep(PAUSE);
+            }
+            outcome => return outcome,
+        }
+    }
+}
+
+/// Whether the order has to be given again.
+pub(crate) fn is_open(error: &io::Error) -> bool {
+    let text = error.to_string();
+    let codes = ["TRYAGAIN", "CLUSTERDOWN", "UNKNOWN"];
+    codes.iter().any(|code| text.starts_with(code))
+}
+
+/// Hands the leadership over, and returns the new leader once this server knows it.
+fn transfer(client: &mut Client, node: Option<u32>) -> io::Result<u32> {
+    let before = members::members(client)?[0].node;
+    let number = node.map(|node| node.to_string());
+    match &number {
+        Some(number) => order(client, &["FAILOVER", "TO", number])?,
+        None => order(client, &["FAILOVER"])?,
+    };
+    let begin = Instant::now();
+    loop {
+        let leader = members::members(client)?[0].node;
+        if node.map_or(leader != before, |node| leader == node) || begin.elapsed() > PATIENCE {
+            return Ok(leader);
+        }
+        std::thread::sleep(PAUSE);
+    }
+}
+
+/// The password in a file.
+pub(crate) fn password(file: Option<&Path>) -> Result<Option<String>, BadInput> {
+    let Some(file) = file else {
+        return Ok(None);
+    };
+    let text = std::fs::read_to_string(file);
+    let text = text.map_err(|error| BadInput::at(file.display(), error))?;
+    let password = text.trim_end_matches(['\r', '\n']);
+    if password.is_empty() {
+        return Err(BadInput::at(file.display(), "the password is empty"));
+    }
+    Ok(Some(password.to_owned()))
+}

@@ -1,0 +1,20 @@
+#![doc = include_str!("../README.md")]
+// These macros panic on a closed pipe or a full disk. The macros of `say` do not.
+#![cfg_attr(not(test), warn(clippy::print_stderr, clippy::print_stdout))]
+
+mod cli;
+pub use cli::{finish, main};
+
+mod ctl;
+pub use ctl::Ctl;
+
+mod journal;
+
+mod serve;
+pub use serve::Serve;
+
+// Shared with the other commands of `concord`.
+#[doc(hidden)]
+pub mod exit;
+#[doc(hidden)]
+pub mod say;

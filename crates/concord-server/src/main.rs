@@ -1,0 +1,5 @@
+//! The `concord-server` binary.
+
+fn main() -> std::process::ExitCode {
+    concord_server::main()
+}

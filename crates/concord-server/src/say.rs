@@ -1,0 +1,175 @@
+//! Lines for people.
+//!
+//! | macro | place | if it cannot be written |
+//! |---|---|---|
+//! | `say!` | standard output: results | the command ends with exit code 2, or in silence if nobody reads any more |
+//! | `note!` | standard output: the state of a server | the work goes on |
+//! | `log!` | standard error | the work goes on |
+//!
+//! A server outlives its log: a full disk or a closed pipe must not end a node, and a reader that stands still must not delay one.
+//! So a server hands its lines over to a thread for each output. The next line that can be written says how many
+//! were lost before it.
+
+use std::fmt;
+use std::io::{ErrorKind, Write};
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::time::{Duration, Instant};
+
+/// The lines of a server that wait for a slow reader.
+const LINES_MAX: usize = 1_024;
+/// How long a server that ends waits for the readers of its last lines.
+const PARTING_MAX: Duration = Duration::from_secs(1);
+
+static NOTES: Output = Output::new();
+static LOG: Output = Output::new();
+
+/// One output of a server.
+struct Output {
+    /// Lines that could not be written.
+    lost: AtomicU64,
+    /// Lines that wait.
+    open: AtomicU64,
+    /// To the thread that writes, if this is a server.
+    lines: OnceLock<SyncSender<String>>,
+}
+
+impl Output {
+    const fn new() -> Self {
+        Self { lost: AtomicU64::new(0), open: AtomicU64::new(0), lines: OnceLock::new() }
+    }
+
+    fn begin(&'static self, mut out: impl Write + Send + 'static) {
+        let (sender, lines): (_, Receiver<String>) = sync_channel(LINES_MAX);
+        let thread = std::thread::Builder::new().name("lines".into());
+        let spawned = thread.spawn(move || {
+            for line in lines {
+                write_or_count(&mut out, &self.lost, format_args!("{line}"));
+                self.open.fetch_sub(1, Ordering::Release);
+            }
+        });
+        if spawned.is_ok() {
+            let _ = self.lines.set(sender);
+        }
+    }
+
+    fn write(&self, out: impl Write, text: fmt::Arguments<'_>) {
+        let Some(lines) = self.lines.get() else {
+            return write_or_count(out, &self.lost, text);
+        };
+        self.open.fetch_add(1, Ordering::Relaxed);
+        if lines.try_send(text.to_string()).is_err() {
+            self.open.fetch_sub(1, Ordering::Relaxed);
+            self.lost.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+}
+
+/// From now on no line of `note!` and `log!` delays its caller.
+pub(crate) fn begin_server() {
+    NOTES.begin(std::io::stdout());
+    LOG.begin(std::io::stderr());
+}
+
+/// Gives the readers of a server a moment for its last lines.
+pub(crate) fn end_server() {
+    let begin = Instant::now();
+    let waits = |output: &Output| output.open.load(Ordering::Acquire) > 0;
+    while begin.elapsed() < PARTING_MAX && (waits(&NOTES) || waits(&LOG)) {
+        std::thread::sleep(Duration::from_millis(1));
+    }
+}
+
+/// Writes a line. When nobody reads any more, the work goes on in silence, for its exit code; any
+/// other error ends the program with exit code 2.
+pub fn line(text: fmt::Arguments<'_>) {
+    match writeln!(std::io::stdout(), "{text}") {
+        Ok(()) => {}
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => {}
+        Err(error) => {
+            log_line(format_args!("error: standard output: {error}"));
+            std::process::exit(i32::from(crate::exit::BAD_INPUT));
+        }
+    }
+}
+
+pub(crate) fn note_line(text: fmt::Arguments<'_>) {
+    NOTES.write(std::io::stdout(), text);
+}
+
+/// Writes a line to standard error.
+pub fn log_line(text: fmt::Arguments<'_>) {
+    LOG.write(std::io::stderr(), text);
+}
+
+/// Every line of a server goes through here. One call writes it whole, so that lines of two threads do not mix.
+fn write_or_count(mut out: impl Write, lost: &AtomicU64, text: fmt::Arguments<'_>) {
+    let before = lost.swap(0, Ordering::Relaxed);
+    let lines = match before {
+        0 => format!("{text}\n"),
+        _ => format!("warning: {before} earlier lines could not be written\n{text}\n"),
+    };
+    if out.write_all(lines.as_bytes()).is_err() {
+        lost.fetch_add(before + 1, Ordering::Relaxed);
+    }
+}
+
+/// `println!`, but without a panic.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! say_macro {
+    ($($text:tt)*) => { $crate::say::line(format_args!($($text)*)) };
+}
+
+/// `println!` for a server.
+macro_rules! note {
+    ($($text:tt)*) => { $crate::say::note_line(format_args!($($text)*)) };
+}
+
+/// `eprintln!`, but without a panic.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! log_macro {
+    ($($text:tt)*) => { $crate::say::log_line(format_args!($($text)*)) };
+}
+
+pub(crate) use note;
+pub use {log_macro as log, say_macro as say};
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A disk that has room for some time.
+    struct Disk {
+        is_full: bool,
+        text: Vec<u8>,
+    }
+
+    impl Write for &mut Disk {
+        fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
+            match self.is_full {
+                true => Err(ErrorKind::StorageFull.into()),
+                false => self.text.write(bytes),
+            }
+        }
+
+        fn flush(&mut self) -> std::io::Result<()> {
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn lost_lines_are_counted_and_reported_in_the_next_one() {
+        let mut disk = Disk { is_full: false, text: Vec::new() };
+        let lost = AtomicU64::new(0);
+        for (at, is_full) in [false, true, true, true, false, false].into_iter().enumerate() {
+            disk.is_full = is_full;
+            write_or_count(&mut disk, &lost, format_args!("line {at}"));
+        }
+        let text = String::from_utf8(disk.text).expect("text");
+        let expected = "line 0\nwarning: 3 earlier lines could not be written\nline 4\nline 5\n";
+        assert_eq!(text, expected);
+    }
+}

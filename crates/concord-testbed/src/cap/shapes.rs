@@ -1,0 +1,93 @@
+//! The partitions of the table: every split into two sides, and partial partitions.
+
+use std::fmt;
+
+use cap_model::{CapError, Shape, Side, splits};
+use transport::NodeId;
+
+/// A family of shapes, which share their rows of the table.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub enum Family {
+    /// No partition.
+    Whole,
+    /// The sizes of the two sides, the lesser first.
+    Split(u32, u32),
+    /// One node hears nobody.
+    OneWay,
+    /// The numbers of nodes on both sides of the bridge, the lesser first.
+    Bridge(u32, u32),
+    /// Each node is linked to its two neighbours only.
+    Chain,
+    /// Each node is linked to one central node only.
+    Star,
+    /// A star, and a node without any link.
+    StarLost,
+    /// The same, and its centre was cut off before.
+    StarLags,
+}
+
+impl Family {
+    /// For programs.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Whole => "whole",
+            Self::Split(..) => "split",
+            Self::OneWay => "one-way",
+            Self::Bridge(..) => "bridge",
+            Self::Chain => "chain",
+            Self::Star => "star",
+            Self::StarLost => "constrained-election",
+            Self::StarLags => "lagging-star",
+        }
+    }
+}
+
+impl fmt::Display for Family {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Split(less, more) => write!(f, "split {less}|{more}"),
+            Self::Bridge(less, more) => write!(f, "bridge {less}|{more}"),
+            Self::OneWay => f.write_str("one deaf"),
+            Self::StarLost => f.write_str("star + one"),
+            Self::StarLags => f.write_str("late star"),
+            other => f.write_str(other.name()),
+        }
+    }
+}
+
+/// Every shape that is measured.
+pub(super) fn all(nodes: u32) -> Result<Vec<(Family, Shape)>, CapError> {
+    let each = || (0..nodes).map(NodeId);
+    let mut shapes = vec![(Family::Whole, Shape::whole(nodes)?)];
+    for side in splits(nodes)? {
+        let (one, other) = (side.len(), nodes - side.len());
+        let family = Family::Split(one.min(other), one.max(other));
+        shapes.push((family, Shape::split(nodes, side)?));
+    }
+    if nodes > 1 {
+        for node in each() {
+            let deaf = Side::of([node])?;
+            shapes.push((Family::OneWay, Shape::one_way(nodes, deaf)?));
+        }
+    }
+    // With fewer nodes the other shapes are one of those above.
+    if nodes > 2 {
+        for middle in each().skip(1).take(nodes as usize - 2) {
+            let (one, other) = (middle.0, nodes - 1 - middle.0);
+            let family = Family::Bridge(one.min(other), one.max(other));
+            shapes.push((family, Shape::bridge(nodes, middle)?));
+        }
+    }
+    if nodes > 3 {
+        shapes.push((Family::Chain, Shape::chain(nodes)?));
+        for centre in each() {
+            shapes.push((Family::Star, Shape::star(nodes, centre)?));
+            for lost in each().filter(|&lost| lost != centre) {
+                let shape = Shape::constrained_election(nodes, centre, lost)?;
+                shapes.push((Family::StarLost, shape));
+                shapes.push((Family::StarLags, Shape::lagging_star(nodes, centre, lost)?));
+            }
+        }
+    }
+    Ok(shapes)
+}

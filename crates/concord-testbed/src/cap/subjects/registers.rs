@@ -1,0 +1,140 @@
+//! The strong and the partial store: a write and a read of one register, at any node, checked against a register.
+
+use std::fmt::Debug;
+
+use cap_model::{Ask, Heard, Operation, Side, Subject};
+use checker::{Register, RegisterInput, RegisterOutput, Value};
+use consistency::registers::{ConfigError, Event, Request};
+use consistency::{partial, strong};
+use quorum::QuorumSystem;
+use transport::{Ends, NodeId, Process, Recover, RequestId};
+
+use super::common::{KEY, PATIENCE, built, has_quorums, majority, members, register_input};
+use crate::error::TestbedError;
+
+pub(crate) type StrongSubject = RegisterSubject<strong::Store>;
+pub(crate) type PartialSubject = RegisterSubject<partial::Store>;
+
+pub(crate) struct RegisterSubject<S> {
+    stores: Vec<S>,
+    /// The value written before the cut.
+    first: Option<&'static str>,
+    /// Whether a side has enough nodes for both operations.
+    serves: Box<dyn Fn(Side) -> bool + Send + Sync>,
+}
+
+impl StrongSubject {
+    pub(crate) fn new(nodes: u32) -> Result<Self, TestbedError> {
+        Self::on(majority(nodes)?, nodes)
+    }
+
+    /// On these quorums of the nodes 0 to `nodes` - 1.
+    pub(crate) fn on(quorums: QuorumSystem<NodeId>, nodes: u32) -> Result<Self, TestbedError> {
+        let node = |id| -> Result<strong::Store, Box<dyn std::error::Error>> {
+            let config = strong::Config::new(id, quorums.clone())?.patience(PATIENCE)?;
+            Ok(strong::Store::recover(&config, Vec::new())?)
+        };
+        Ok(Self {
+            stores: built(nodes, node)?,
+            // A key that nobody has ever written is read without a write quorum, which says nothing of
+            // other keys.
+            first: Some("0"),
+            serves: Box::new(move |side| has_quorums(&quorums, side)),
+        })
+    }
+}
+
+impl PartialSubject {
+    /// Reads from one, writes to a majority.
+    pub(crate) fn new(nodes: u32) -> Result<Self, TestbedError> {
+        Self::on(nodes, 1, nodes / 2 + 1)
+    }
+
+    /// Reads hear so many, and writes are stored by so many.
+    pub(crate) fn on(nodes: u32, read: u32, write: u32) -> Result<Self, TestbedError> {
+        let config = |id| partial::Config::new(id, members(nodes), read as usize, write as usize);
+        Self::of(nodes, config, move |side| side.len() >= read.max(write))
+    }
+
+    /// Reads hear a read quorum, and writes are stored by a write quorum, of the nodes 0 to `nodes` - 1.
+    pub(crate) fn on_quorums(
+        quorums: QuorumSystem<NodeId>,
+        nodes: u32,
+    ) -> Result<Self, TestbedError> {
+        let of = quorums.clone();
+        let config = move |id| partial::Config::on(id, of.clone());
+        Self::of(nodes, config, move |side| has_quorums(&quorums, side))
+    }
+
+    fn of(
+        nodes: u32,
+        config: impl Fn(NodeId) -> Result<partial::Config, ConfigError>,
+        serves: impl Fn(Side) -> bool + Send + Sync + 'static,
+    ) -> Result<Self, TestbedError> {
+        let node = |id| -> Result<partial::Store, Box<dyn std::error::Error>> {
+            let config = config(id)?.patience(PATIENCE)?;
+            Ok(partial::Store::recover(&config, Vec::new())?)
+        };
+        Ok(Self { stores: built(nodes, node)?, first: None, serves: Box::new(serves) })
+    }
+}
+
+impl<S> Subject for RegisterSubject<S>
+where
+    S: Process<Message: Clone + Debug, Request = Request, Event = Event> + Clone,
+{
+    type Process = S;
+    type Model = Register;
+
+    fn nodes(&self) -> u32 {
+        self.stores.len() as u32
+    }
+
+    fn node(&self, id: NodeId) -> S {
+        self.stores[id.0 as usize].clone()
+    }
+
+    fn model(&self) -> Register {
+        Register::new(self.first.map_or(Value::Nil, Value::from))
+    }
+
+    fn input(&self, operation: Operation) -> RegisterInput {
+        register_input(operation)
+    }
+
+    fn request(&self, ask: &Ask<'_, Event>) -> Request {
+        let (id, key) = (ask.id, KEY.into());
+        let value = match ask.operation {
+            Operation::Prepare => self.first,
+            Operation::Update => Some("1"),
+            Operation::Observe => None,
+        };
+        match value {
+            Some(value) => Request::Write { id, key, value: Some(value.into()) },
+            None => Request::Read { id, key },
+        }
+    }
+
+    fn hear(&self, event: &Event) -> Option<(RequestId, Heard<RegisterOutput>)> {
+        let heard = match event {
+            Event::Read { version, .. } => {
+                let value = version.value.as_deref();
+                let value = value.map_or(Value::Nil, Value::from_bytes);
+                Heard::Answered(RegisterOutput::Value(value))
+            }
+            Event::Written { .. } => Heard::Answered(RegisterOutput::Done),
+            Event::Refused { refusal, .. } => Heard::Refused(refusal.to_string()),
+            Event::Unknown { .. } => Heard::Unknown("too few replicas stored it".to_owned()),
+            Event::DiskLost { .. } => return None,
+        };
+        Some((event.ends()?, heard))
+    }
+
+    fn needs_preparation(&self) -> bool {
+        self.first.is_some()
+    }
+
+    fn serves(&self, side: Side) -> bool {
+        (self.serves)(side)
+    }
+}

@@ -1,0 +1,18 @@
+//! Models behind `concord explore`: small clusters with their clients and invariants.
+
+mod cluster;
+mod paxos;
+mod raft;
+mod registers;
+mod snapshot;
+
+mod run;
+pub use run::{Bounds, Found, Goes, Run, Scene, Verdict};
+
+mod systems;
+pub use systems::System;
+
+mod text;
+pub use text::wrap;
+
+pub mod weaknesses;

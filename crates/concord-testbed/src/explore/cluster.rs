@@ -1,0 +1,30 @@
+//! Node IDs, quorums and configurations of the cluster under test.
+
+use explorer::ExploreError;
+use quorum::QuorumSystem;
+use transport::NodeId;
+
+use super::run::Bounds;
+
+/// The nodes of a cluster.
+pub(super) fn names(bounds: &Bounds) -> Vec<NodeId> {
+    (0..bounds.nodes).map(NodeId).collect()
+}
+
+pub(super) fn majority(bounds: &Bounds) -> Result<QuorumSystem<NodeId>, ExploreError> {
+    QuorumSystem::majority(names(bounds)).map_err(|error| refused(&error))
+}
+
+/// A configuration for each node.
+pub(super) fn configs<T, E: core::error::Error>(
+    bounds: &Bounds,
+    config: impl Fn(NodeId) -> Result<T, E>,
+) -> Result<Vec<T>, ExploreError> {
+    let configs: Result<Vec<T>, E> = names(bounds).into_iter().map(config).collect();
+    configs.map_err(|error| refused(&error))
+}
+
+/// A configuration that the protocol does not accept.
+fn refused(error: &dyn core::error::Error) -> ExploreError {
+    ExploreError::NotRecovered { node: NodeId(0), reason: error.to_string() }
+}

@@ -1,0 +1,93 @@
+//! Single-decree Paxos: nodes that propose different values.
+
+use explorer::{Clients, ExploreError, Explorer};
+use paxos_core::invariants::{agreement, one_value_a_ballot};
+use paxos_core::{Ballot, Config, Event, Paxos, Proposal, Record, Request};
+use transport::{NodeId, RequestId};
+
+use super::cluster::{configs, majority, names};
+use super::run::{Bounds, CALM, Found, Goes, Reached, Reason, Run, Scene, search};
+
+pub(super) const PROMISE: &str = "one value is decided, for ever and at all nodes; a ballot has one value (Paxos Made Simple, §2)";
+
+pub(super) const USUAL: Run = Run { scene: Scene::Usual, requests: "two proposals", bounds: CALM };
+
+pub(super) const RUNS: &[Run] = &[
+    USUAL,
+    Run { scene: Scene::ThirdBallot, requests: "two proposals after two ballots", ..USUAL },
+    Run { bounds: Bounds { crashes: 1, ..CALM }, ..USUAL },
+    Run { bounds: Bounds { crashes: 1, crashing: Some(2), has_slow_disks: true, ..CALM }, ..USUAL },
+];
+
+pub(super) const SECOND_BALLOT: Run = Run { bounds: Bounds { wakes: 1, ..CALM }, ..USUAL };
+
+/// Nodes that will be asked to propose their own names, and the decision that a client has heard.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+struct Callers {
+    open: Vec<NodeId>,
+    heard: Option<u64>,
+    has_heard_another: bool,
+}
+
+impl Clients<Paxos<u64>> for Callers {
+    fn offers(&self) -> Vec<(NodeId, Request<u64>)> {
+        let propose = |node: &NodeId| {
+            let value = u64::from(node.0);
+            (*node, Request::Propose { id: RequestId(value), value })
+        };
+        self.open.iter().map(propose).collect()
+    }
+
+    fn asked(&mut self, place: usize) {
+        self.open.remove(place);
+    }
+
+    fn heard(&mut self, _: NodeId, event: &Event<u64>) {
+        if let Event::Decided { value, .. } | Event::Learned { value } = event {
+            self.has_heard_another |= self.heard.is_some_and(|heard| heard != *value);
+            self.heard = self.heard.or(Some(*value));
+        }
+    }
+}
+
+pub(super) fn explore(run: &Run, states_max: usize, goes: Goes<'_>) -> Result<Found, ExploreError> {
+    let bounds = &run.bounds;
+    let quorums = majority(bounds)?;
+    let configs = configs(bounds, |id| Config::new(id, quorums.clone()))?;
+    let config = |id: NodeId| configs[id.0 as usize].clone();
+    let mut open = vec![NodeId(0), NodeId(1 % bounds.nodes)];
+    open.dedup();
+    let clients = Callers { open, heard: None, has_heard_another: false };
+    let mut explorer = Explorer::<Paxos<u64>, _>::new(names(bounds), config, clients);
+    if run.scene == Scene::ThirdBallot {
+        for (node, records) in two_ballots() {
+            explorer = explorer.with_disk(node, records);
+        }
+    }
+    let (reason, reached) = (Reason::default(), Reached::new(["rounds", "decided nodes"]));
+    let (sentence, far) = (reason.clone(), reached.clone());
+    let explorer = explorer
+        .always("a single value is decided", move |view| {
+            let nodes = || view.nodes().map(|(_, paxos)| paxos);
+            let rounds = nodes().filter_map(Paxos::ballot).map(|ballot| ballot.round);
+            let decided = nodes().filter(|paxos| paxos.decided().is_some()).count();
+            far.note([rounds.max().unwrap_or_default(), decided as u64]);
+            sentence.holds(agreement(nodes()).and_then(|()| one_value_a_ballot(nodes())))
+        })
+        .always("clients hear of one decision", |view| !view.clients().has_heard_another);
+    let explorer = explorer.with_states_max(states_max);
+    search(explorer, bounds, &reached, &reason, goes)
+}
+
+/// Node 0 proposed in round 1 and was heard by itself alone. Then node 1 had its own value accepted by a majority, and
+/// crashed before it could tell anybody.
+fn two_ballots() -> Vec<(NodeId, Vec<Record<u64>>)> {
+    let ballot = |round: u64, node: u32| Ballot { round, node: NodeId(node) };
+    let accepted = |ballot, value| Record::Accepted(Proposal { ballot, value });
+    let (first, second) = (ballot(1, 0), ballot(1, 1));
+    vec![
+        (NodeId(0), vec![Record::Promised(first), accepted(first, 0)]),
+        (NodeId(1), vec![Record::Promised(second), accepted(second, 1)]),
+        (NodeId(2), vec![Record::Promised(second), accepted(second, 1)]),
+    ]
+}

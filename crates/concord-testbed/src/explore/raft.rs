@@ -1,0 +1,195 @@
+//! Raft: elections, a command, a read, and the logs of figure 8 of the paper.
+
+use explorer::{Clients, ExploreError, Explorer, Network};
+use raft_core::invariants::agreement;
+use raft_core::{Batch, Config, Event, Index, Outcome, Raft, Record, Request, Role, Term};
+use transport::{NodeId, RequestId};
+
+use super::cluster::{configs, names};
+use super::run::{Bounds, CALM, Found, Goes, Reached, Reason, Run, Scene, search};
+
+pub(super) const PROMISE: &str = "election safety, log matching, leader completeness and state machine safety (figure 3 of the Raft \
+     paper); an answered write stays, and later reads see it";
+
+pub(super) const USUAL: Run =
+    Run { scene: Scene::Usual, requests: "a command", bounds: Bounds { wakes: 2, ..CALM } };
+
+pub(super) const RUNS: &[Run] = &[
+    USUAL,
+    Run { bounds: Bounds { nodes: 2, ..USUAL.bounds }, ..USUAL },
+    Run { scene: Scene::Read, requests: "a command, then a read", ..USUAL },
+    Run {
+        scene: Scene::Crash,
+        requests: "a command, n0 and n1 can lead",
+        bounds: Bounds { crashes: 1, crashing: Some(0), has_slow_disks: true, ..USUAL.bounds },
+    },
+    Run { scene: Scene::OldEntries, requests: "logs as in figure 8, n0 and n2 can lead", ..USUAL },
+];
+
+/// Term 2 has begun for n2 alone: a node that is no member any more asked for its vote, with an empty log.
+pub(super) const KNOWN_TERM: Run = Run {
+    scene: Scene::KnownTerm,
+    requests: "n2 is in term 2 already, n0 and n1 can lead",
+    bounds: Bounds { crashes: 1, crashing: Some(2), ..USUAL.bounds },
+};
+
+/// A leader of term 1 has an entry that no other node has, and term 2 has committed another one in its place.
+pub(super) const STALE_TAIL: Run = Run {
+    scene: Scene::StaleTail,
+    requests: "a read, an old entry at n2 in place of a committed one, n0 can lead",
+    bounds: Bounds { wakes: 1, losses: 1, ..CALM },
+};
+
+pub(super) const SECOND_TRY: Run = Run {
+    scene: Scene::SecondTry,
+    requests: "no command, n0 and n1 can lead",
+    bounds: Bounds { wakes: 3, ..CALM },
+};
+
+/// The clients of a cluster. They remember the last write that was answered.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+struct Callers {
+    /// The nodes that are asked to write, and to read after that.
+    writes: Vec<NodeId>,
+    reads: Vec<NodeId>,
+    answered: Option<(Index, Term)>,
+    /// What a read that is under way has to see.
+    read_floor: Index,
+    has_read_old: bool,
+}
+
+impl Clients<Raft<u64>> for Callers {
+    fn offers(&self) -> Vec<(NodeId, Request<u64>)> {
+        let writes = self.writes.iter().map(|node| {
+            let id = RequestId(u64::from(node.0));
+            (*node, Request::Propose { id, command: 7 })
+        });
+        let reads = self.reads.iter().filter(|_| self.answered.is_some());
+        let reads = reads.map(|node| (*node, Request::Read { id: RequestId(9) }));
+        writes.chain(reads).collect()
+    }
+
+    fn asked(&mut self, place: usize) {
+        if place < self.writes.len() {
+            self.writes.remove(place);
+        } else {
+            self.reads.remove(place - self.writes.len());
+            self.read_floor = self.answered.map_or(Index(0), |(index, _)| index);
+        }
+    }
+
+    fn heard(&mut self, _: NodeId, event: &Event<u64>) {
+        match event {
+            Event::Proposed { outcome: Outcome::Committed { index, term }, .. } => {
+                self.answered = self.answered.max(Some((*index, *term)));
+            }
+            Event::Readable { index, .. } => self.has_read_old |= *index < self.read_floor,
+            _ => {}
+        }
+    }
+}
+
+pub(super) fn explore(run: &Run, states_max: usize, goes: Goes<'_>) -> Result<Found, ExploreError> {
+    let bounds = &run.bounds;
+    let node = |number: u32| NodeId(number % bounds.nodes);
+    let (writes, reads) = match run.scene {
+        // The first leader may not know that it was deposed.
+        Scene::Read => (vec![node(1)], vec![node(0)]),
+        Scene::OldEntries | Scene::KnownTerm | Scene::SecondTry => (vec![], vec![]),
+        Scene::StaleTail => (vec![], vec![node(0)]),
+        _ => (vec![node(0)], vec![]),
+    };
+    let answered = (run.scene == Scene::StaleTail).then_some((Index(2), Term(2)));
+    let clients = Callers { writes, reads, answered, read_floor: Index(0), has_read_old: false };
+    let configs = configs(bounds, |id| {
+        let config = Config::new(id, names(bounds))?;
+        // Figure 8 needs a leader that has sent its old entry, and not the next one.
+        if run.scene == Scene::OldEntries {
+            return config.append_entries_max(1)?.appends_in_flight_max(1);
+        }
+        Ok(config)
+    })?;
+    let config = |id: NodeId| configs[id.0 as usize].clone();
+    let mut explorer = Explorer::<Raft<u64>, _>::new(names(bounds), config, clients);
+    for (node, records) in disks(run.scene) {
+        explorer = explorer.with_disk(node, records);
+    }
+    // The third node decides between the two others.
+    explorer = match run.scene {
+        Scene::OldEntries => explorer.with_wakes_only_at([NodeId(0), NodeId(2)]),
+        Scene::Crash | Scene::KnownTerm | Scene::SecondTry => {
+            explorer.with_wakes_only_at([NodeId(0), NodeId(1)])
+        }
+        Scene::StaleTail => explorer.with_wakes_only_at([NodeId(0)]),
+        _ => explorer,
+    };
+    let (reason, reached) = (Reason::default(), notes());
+    let (sentence, far) = (reason.clone(), reached.clone());
+    let explorer = explorer
+        .with_network(Network::Fifo)
+        .always("figure 3 of the Raft paper", move |view| {
+            let nodes = || view.nodes().map(|(_, raft)| raft);
+            let leaders = nodes().filter(|raft| raft.role() == Role::Leader).count();
+            far.note([
+                nodes().map(|raft| raft.term().0).max().unwrap_or_default(),
+                leaders as u64,
+                nodes().map(|raft| raft.commit().0).max().unwrap_or_default(),
+            ]);
+            sentence.holds(agreement(nodes()))
+        })
+        .always("a later leader has every answered write", |view| {
+            let Some((index, term)) = view.clients().answered else {
+                return true;
+            };
+            let mut leaders = view
+                .nodes()
+                .map(|(_, raft)| raft)
+                .filter(|raft| raft.role() == Role::Leader && raft.term() > term);
+            leaders.all(|raft| raft.log().term_at(index) == Some(term))
+        })
+        .always("a read sees every write that was answered before", |view| {
+            !view.clients().has_read_old
+        });
+    let explorer = explorer.with_states_max(states_max);
+    search(explorer, bounds, &reached, &reason, goes)
+}
+
+fn notes() -> Reached {
+    Reached::new(["terms", "leaders at once", "committed entries"])
+}
+
+/// The content of the disks at the beginning.
+fn disks(scene: Scene) -> Vec<(NodeId, Vec<Record<u64>>)> {
+    let ballot =
+        |term: u64, vote: Option<u32>| Record::Ballot { term: Term(term), vote: vote.map(NodeId) };
+    // The terms of the entries.
+    let log = |terms: &[u64]| -> Vec<Record<u64>> {
+        let entries = (1..).zip(terms);
+        let batch = |(index, term): (u64, &u64)| {
+            Batch::commands(Term(*term), Index(index), [*term]).map(Record::Append)
+        };
+        entries.filter_map(batch).collect()
+    };
+    let node = |node: u32, first: Record<u64>, terms: &[u64], last: Option<Record<u64>>| {
+        (NodeId(node), [first].into_iter().chain(log(terms)).chain(last).collect())
+    };
+    match scene {
+        // Node 0 led term 1 and node 2 led term 2. Each has an entry that no other node has.
+        Scene::OldEntries => vec![
+            node(0, ballot(1, Some(0)), &[1], Some(ballot(2, None))),
+            node(1, ballot(2, Some(2)), &[], None),
+            node(2, ballot(2, Some(2)), &[2], None),
+        ],
+        Scene::KnownTerm => vec![
+            node(0, ballot(1, Some(0)), &[1], None),
+            node(1, ballot(1, Some(0)), &[1], None),
+            node(2, ballot(1, Some(0)), &[1], Some(ballot(2, None))),
+        ],
+        Scene::StaleTail => vec![
+            node(0, ballot(2, Some(0)), &[1, 2], None),
+            node(1, ballot(2, Some(0)), &[1, 2], None),
+            node(2, ballot(1, Some(2)), &[1, 1], None),
+        ],
+        _ => vec![],
+    }
+}

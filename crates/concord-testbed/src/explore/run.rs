@@ -1,0 +1,240 @@
+//! A run of the explorer: requests, nodes, and what can go wrong. And what came of it.
+
+use core::fmt::Debug;
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+
+use checker::space_time::SpaceTime;
+use explorer::{Clients, Counts, Ended, Explorable, ExploreError, Explorer};
+use transport::{NodeId, Words};
+
+use super::text::wrap;
+
+/// The size of a cluster, and how often something happens on one way.
+#[derive(Clone, Copy, Debug)]
+pub struct Bounds {
+    /// The cluster size.
+    pub nodes: u32,
+    /// Timeouts.
+    pub wakes: u8,
+    /// Pauses of a node.
+    pub pauses: u8,
+    /// Lost messages.
+    pub losses: u8,
+    /// Duplicated messages.
+    pub repeats: u8,
+    /// Crashes, each with a recovery.
+    pub crashes: u8,
+    /// The only node that can crash; `None` for any.
+    pub crashing: Option<u32>,
+    /// Whether writes become durable in a step of their own, so that a crash can lose them.
+    pub has_slow_disks: bool,
+}
+
+/// Three nodes, and nothing goes wrong.
+pub(super) const CALM: Bounds = Bounds {
+    nodes: 3,
+    wakes: 0,
+    pauses: 0,
+    losses: 0,
+    repeats: 0,
+    crashes: 0,
+    crashing: None,
+    has_slow_disks: false,
+};
+
+/// What clients ask, and what stands on the disks at the beginning. Each protocol has scenes of its own.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[expect(missing_docs, reason = "each protocol documents the scenes that it uses")]
+pub enum Scene {
+    Usual,
+    Crash,
+    Read,
+    SecondWrite,
+    OldEntries,
+    KnownTerm,
+    StaleTail,
+    SecondTry,
+    ThirdBallot,
+    PaidInitiator,
+}
+
+/// One configuration to model-check.
+#[derive(Clone, Copy, Debug)]
+pub struct Run {
+    /// The workload and the initial state.
+    pub scene: Scene,
+    /// The requests in words.
+    pub requests: &'static str,
+    /// The cluster size and the fault budget.
+    pub bounds: Bounds,
+}
+
+impl Run {
+    /// The faults in words, with the number of nodes.
+    pub fn faults(&self) -> String {
+        let Bounds { nodes, wakes, pauses, losses, repeats, crashes, crashing, has_slow_disks } =
+            self.bounds;
+        let count = |count: u8, one: &str, more: &str| match count {
+            0 => None,
+            1 => Some(format!("1 {one}")),
+            _ => Some(format!("{count} {more}")),
+        };
+        let disks = if has_slow_disks { "slow disks" } else { "fast disks" };
+        let crashed = count(crashes, "crash", "crashes").map(|crashes| match crashing {
+            Some(node) => format!("{crashes} of n{node}"),
+            None => crashes,
+        });
+        let faults = [
+            Some(format!("{nodes} node{}", if nodes == 1 { "" } else { "s" })),
+            count(wakes, "timer", "timers"),
+            count(pauses, "pause", "pauses"),
+            count(losses, "lost message", "lost messages"),
+            count(repeats, "repeated message", "repeated messages"),
+            crashed,
+            (crashes > 0).then(|| disks.to_owned()),
+        ];
+        faults.into_iter().flatten().collect::<Vec<_>>().join(", ")
+    }
+}
+
+/// Whether the invariants hold within the bounds of a run.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Verdict {
+    /// The search was exhaustive and found no violation.
+    Holds,
+    /// The search was incomplete and found no violation.
+    Unknown,
+    /// The search found a counterexample.
+    Violated,
+}
+
+/// The result of a run.
+#[derive(Debug)]
+pub struct Found {
+    /// The size of the explored state space.
+    pub counts: Counts,
+    /// Why the search ended.
+    pub ended: Ended,
+    /// Whether the invariants hold.
+    pub verdict: Verdict,
+    /// Every way with at most this many steps keeps the promise.
+    pub steps_held: u32,
+    /// The run that violates an invariant, as lines.
+    pub story: Option<String>,
+    /// That way, or the longest one if the promise holds.
+    pub diagram: SpaceTime,
+    /// What was not put to the test.
+    pub doubts: Vec<String>,
+    /// How far the protocol came.
+    pub reached: Vec<(&'static str, u64)>,
+}
+
+impl Found {
+    /// Says what stopped the search, if the command did.
+    pub fn explain(&mut self, reason: Option<&str>) {
+        if let (Ended::Stopped, Some(reason)) = (self.ended, reason) {
+            let steps = self.steps_held;
+            self.doubts = vec![format!("{reason}: every run of up to {steps} steps holds")];
+        }
+    }
+}
+
+/// The greatest values that a search has seen.
+#[derive(Clone, Debug)]
+pub(super) struct Reached(Rc<Vec<(&'static str, Cell<u64>)>>);
+
+impl Reached {
+    pub(super) fn new<const N: usize>(names: [&'static str; N]) -> Self {
+        Self(Rc::new(names.map(|name| (name, Cell::new(0))).to_vec()))
+    }
+
+    pub(super) fn note<const N: usize>(&self, values: [u64; N]) {
+        for ((_, greatest), value) in self.0.iter().zip(values) {
+            greatest.set(greatest.get().max(value));
+        }
+    }
+
+    fn list(&self) -> Vec<(&'static str, u64)> {
+        self.0.iter().map(|(name, greatest)| (*name, greatest.get())).collect()
+    }
+}
+
+/// The sentence about the last promise that was broken: the names of rules are fixed, and the nodes and terms are not.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Reason(Rc<RefCell<Option<String>>>);
+
+impl Reason {
+    /// Whether the promise holds.
+    pub(super) fn holds<E: ToString>(&self, promise: Result<(), E>) -> bool {
+        let broken = promise.err().map(|error| error.to_string());
+        let holds = broken.is_none();
+        if !holds {
+            self.0.replace(broken);
+        }
+        holds
+    }
+}
+
+/// Whether to go on.
+pub type Goes<'a> = &'a mut dyn FnMut(&Counts) -> bool;
+
+/// Explores a cluster within the bounds of this run.
+pub(super) fn search<P, C>(
+    explorer: Explorer<P, C>,
+    bounds: &Bounds,
+    reached: &Reached,
+    reason: &Reason,
+    goes: Goes<'_>,
+) -> Result<Found, ExploreError>
+where
+    P: Explorable + Words<Message: Debug, Request: Debug, Event: Debug>,
+    C: Clients<P>,
+{
+    let mut explorer = explorer
+        .with_wakes(bounds.wakes)
+        .with_pauses(bounds.pauses)
+        .with_losses(bounds.losses)
+        .with_repeats(bounds.repeats)
+        .with_crashes(bounds.crashes);
+    if bounds.has_slow_disks {
+        explorer = explorer.with_slow_disks();
+    }
+    if let Some(node) = bounds.crashing {
+        explorer = explorer.with_crashes_only_at([NodeId(node)]);
+    }
+    let mut explored = explorer.run_while(goes)?;
+    if let (Some(violation), Some(reason)) = (&mut explored.violation, reason.0.take()) {
+        violation.rule = reason;
+    }
+    let diagram = explored.diagram("");
+    Ok(Found {
+        counts: explored.counts,
+        ended: explored.ended,
+        verdict: match &explored.violation {
+            Some(_) => Verdict::Violated,
+            None if explored.holds() => Verdict::Holds,
+            None => Verdict::Unknown,
+        },
+        steps_held: explored.steps_held,
+        doubts: explored.doubts(),
+        story: explored.violation.as_ref().map(|violation| {
+            story(
+                &format!("broken after {} steps: {}", violation.way.len(), violation.rule),
+                &diagram,
+            )
+        }),
+        diagram,
+        reached: reached.list(),
+    })
+}
+
+/// The way in the words of the protocol, and the nodes after it. Messages that never arrive are on the page only.
+fn story(head: &str, diagram: &SpaceTime) -> String {
+    let (text, states) = (diagram.text(), diagram.last_states());
+    let steps = text.lines().filter(|line| !line.ends_with("(under way)")).map(str::to_owned);
+    let sentences = diagram.sentences().iter().cloned();
+    let states = states.map(|line| format!("  {line}"));
+    let lines = wrap(head, 80).into_iter().chain(steps).chain(sentences);
+    lines.chain(["At the end:".to_owned()]).chain(states).collect::<Vec<_>>().join("\n")
+}

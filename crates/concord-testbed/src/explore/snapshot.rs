@@ -1,0 +1,63 @@
+//! Global snapshots: a bank whose money must be in every snapshot, on its way or in an account.
+
+use explorer::{ExploreError, Explorer, Network, Requests};
+use snapshot::bank::{Bank, Transfer, total};
+use snapshot::{SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting};
+use transport::{NodeId, RequestId};
+
+use super::cluster::names;
+use super::run::{CALM, Found, Goes, Reached, Reason, Run, Scene, search};
+
+pub(super) const PROMISE: &str =
+    "a snapshot has all money, in accounts and on its way (Chandy and Lamport 1985)";
+
+pub(super) const USUAL: Run =
+    Run { scene: Scene::Usual, requests: "two snapshots and a payment", bounds: CALM };
+
+pub(super) const RUNS: &[Run] = &[
+    USUAL,
+    Run {
+        scene: Scene::PaidInitiator,
+        requests: "a snapshot and a payment to its initiator",
+        bounds: CALM,
+    },
+];
+
+const BALANCE: u64 = 100;
+
+pub(super) fn explore(run: &Run, states_max: usize, goes: Goes<'_>) -> Result<Found, ExploreError> {
+    let bounds = &run.bounds;
+    let node = |number: u32| NodeId(number % bounds.nodes);
+    let pay = |id: u64, from: NodeId, to: NodeId| {
+        let id = RequestId(id);
+        (from, SnapshotRequest::Process(Transfer { id, to, amount: 30 }))
+    };
+    let take = |id: u64, from| (from, SnapshotRequest::Take { id: RequestId(id) });
+    let mut requests = match run.scene {
+        Scene::PaidInitiator => vec![take(1, node(0)), pay(3, node(1), node(0))],
+        _ => vec![take(1, node(0)), take(2, node(1)), pay(3, node(1), node(2))],
+    };
+    // No channel leads from a node to itself, so a snapshot cannot have the money on it.
+    requests.retain(|(from, request)| {
+        !matches!(request, SnapshotRequest::Process(transfer) if transfer.to == *from)
+    });
+    let all = BALANCE * u64::from(bounds.nodes);
+    let config = |id| SnapshotConfig::new(id, names(bounds), BALANCE);
+    let explorer =
+        Explorer::<Snapshotting<Bank>, _>::new(names(bounds), config, Requests::new(requests));
+    let reached = Reached::new(["snapshots at once"]);
+    let far = reached.clone();
+    let explorer = explorer
+        .with_network(Network::Fifo)
+        .always("snapshots are counted", move |view| {
+            let recordings = view.nodes().map(|(_, node)| node.recordings_len() as u64);
+            far.note([recordings.max().unwrap_or_default()]);
+            true
+        })
+        .every_event("a snapshot has all money", move |_, _, event| match event {
+            SnapshotEvent::Taken { snapshot, .. } => total(snapshot) == all,
+            _ => true,
+        });
+    let explorer = explorer.with_states_max(states_max);
+    search(explorer, bounds, &reached, &Reason::default(), goes)
+}

@@ -1,0 +1,88 @@
+//! The protocols, each with its promise and the runs that put it to the test.
+
+use explorer::ExploreError;
+
+use super::run::{Found, Goes, Run};
+use super::{paxos, raft, registers, snapshot};
+
+/// A protocol that can be explored.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum System {
+    /// Raft.
+    Raft,
+    /// Single-decree Paxos.
+    Paxos,
+    /// Linearizable registers on quorums.
+    Strong,
+    /// Chandy–Lamport snapshots.
+    Snapshot,
+}
+
+impl System {
+    /// All protocols, in the order of the output.
+    pub const ALL: [Self; 4] = [Self::Raft, Self::Paxos, Self::Strong, Self::Snapshot];
+
+    /// The name on the command line and in JSON.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Raft => "raft",
+            Self::Paxos => "paxos",
+            Self::Strong => "strong",
+            Self::Snapshot => "snapshot",
+        }
+    }
+
+    /// The invariants that are checked, as text.
+    pub const fn promise(self) -> &'static str {
+        match self {
+            Self::Raft => raft::PROMISE,
+            Self::Paxos => paxos::PROMISE,
+            Self::Strong => registers::PROMISE,
+            Self::Snapshot => snapshot::PROMISE,
+        }
+    }
+
+    /// The runs without bounds on the command line.
+    pub const fn runs(self) -> &'static [Run] {
+        match self {
+            Self::Raft => raft::RUNS,
+            Self::Paxos => paxos::RUNS,
+            Self::Strong => registers::RUNS,
+            Self::Snapshot => snapshot::RUNS,
+        }
+    }
+
+    /// The run that bounds on the command line change.
+    pub const fn usual(self) -> Run {
+        match self {
+            Self::Raft => raft::USUAL,
+            Self::Paxos => paxos::USUAL,
+            Self::Strong => registers::USUAL,
+            Self::Snapshot => snapshot::USUAL,
+        }
+    }
+
+    /// The usual requests in words, if there is one node to ask: it pays nobody, and proposes once.
+    pub const fn alone(self) -> &'static str {
+        match self {
+            Self::Paxos => "a proposal",
+            Self::Snapshot => "two snapshots",
+            Self::Raft | Self::Strong => self.usual().requests,
+        }
+    }
+
+    /// Model-checks one configuration, until it has `states_max` states or `goes` returns false.
+    pub fn explore(
+        self,
+        run: &Run,
+        states_max: usize,
+        goes: Goes<'_>,
+    ) -> Result<Found, ExploreError> {
+        match self {
+            Self::Raft => raft::explore(run, states_max, goes),
+            Self::Paxos => paxos::explore(run, states_max, goes),
+            Self::Strong => registers::explore(run, states_max, goes),
+            Self::Snapshot => snapshot::explore(run, states_max, goes),
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! The guards that `--weaken` switches off. Their names are those of the mutants in `tests/mutants.toml` of each crate.
+
+use super::run::Run;
+use super::systems::System;
+use super::{paxos, raft};
+
+/// What a protocol does without one of its guards.
+#[derive(Clone, Copy, Debug)]
+pub struct Weakness {
+    /// The value of `--weaken`.
+    pub name: &'static str,
+    /// The guard, with its source.
+    pub guard: &'static str,
+    /// The run that notices it, if none of the default ones does.
+    pub own_run: Option<Run>,
+    /// Why no run of a few nodes notices it, and the test that does.
+    pub unnoticed: Option<&'static str>,
+}
+
+const fn noticed(name: &'static str, guard: &'static str) -> Weakness {
+    Weakness { name, guard, own_run: None, unnoticed: None }
+}
+
+const fn noticed_by(run: Run, name: &'static str, guard: &'static str) -> Weakness {
+    Weakness { name, guard, own_run: Some(run), unnoticed: None }
+}
+
+const fn unnoticed(name: &'static str, guard: &'static str, reason: &'static str) -> Weakness {
+    Weakness { name, guard, own_run: None, unnoticed: Some(reason) }
+}
+
+/// The bugs that can be injected into a protocol.
+pub const fn of(system: System) -> &'static [Weakness] {
+    match system {
+        System::Raft => RAFT,
+        System::Paxos => PAXOS,
+        System::Strong => STRONG,
+        System::Snapshot => SNAPSHOT,
+    }
+}
+
+/// The protocol that can have this weakness.
+pub fn find(name: &str) -> Option<(System, &'static Weakness)> {
+    let all = System::ALL.into_iter();
+    let mut all = all.flat_map(|system| of(system).iter().map(move |it| (system, it)));
+    all.find(|(_, weakness)| weakness.name == name)
+}
+
+const RAFT: &[Weakness] = &[
+    noticed("votes-twice-in-a-term", "one vote a term, first come first served (§5.2)"),
+    noticed(
+        "older-log-elected",
+        "a voter denies its vote to a log less up to date than its own (§5.4.1)",
+    ),
+    noticed("half-the-voters-elect", "any two elections of a term share a voter (§5.2)"),
+    noticed(
+        "older-term-committed-by-counting",
+        "a leader counts copies only of an entry of its own term (§5.4.2, figure 8)",
+    ),
+    noticed(
+        "stale-read-round-accepted",
+        "an answer to an older round confirms no newer read (dissertation §6.4)",
+    ),
+    noticed(
+        "read-before-the-blank-entry-commits",
+        "a leader that has committed nothing of its term serves no read (dissertation §6.4)",
+    ),
+    noticed(
+        "vote-told-before-durable",
+        "a vote is durable before it is told (figure 2, persistent state)",
+    ),
+    noticed("own-append-counted-before-durable", "a leader's own copy counts once it is durable"),
+    noticed_by(
+        raft::KNOWN_TERM,
+        "vote-not-recorded",
+        "a vote is remembered across a crash (figure 2, persistent state)",
+    ),
+    noticed_by(
+        raft::SECOND_TRY,
+        "stale-vote-counted",
+        "a vote given in an older term does not count in this one (§5.2)",
+    ),
+    noticed_by(
+        raft::STALE_TAIL,
+        "commit-beyond-what-matches",
+        "a follower commits no further than the last entry known to match (figure 2)",
+    ),
+    unnoticed(
+        "stale-append-answer-counted",
+        "an answer of an older term counts for nothing",
+        "does harm only to a node that leads, loses entries, and leads again: four elections, too many states. The test \
+         `an_answer_of_an_older_term_counts_for_nothing` of raft-core shows it",
+    ),
+];
+
+const PAXOS: &[Weakness] = &[
+    noticed(
+        "accepted-value-ignored",
+        "a proposer that finds a value accepted proposes nothing else (Paxos Made Simple, P2c)",
+    ),
+    noticed(
+        "accepts-below-the-promise",
+        "an acceptor accepts nothing below its promise (Paxos Made Simple, P1a)",
+    ),
+    noticed(
+        "lowest-accepted-adopted",
+        "a proposer adopts the value of the highest ballot accepted (Paxos Made Simple, P2c)",
+    ),
+    noticed(
+        "promise-forgotten-at-restart",
+        "an acceptor remembers its promise across a restart (Paxos Made Simple, §2.5)",
+    ),
+    noticed(
+        "promise-not-recorded",
+        "an acceptor records its promise before it answers (Paxos Made Simple, §2.5)",
+    ),
+    noticed("promise-told-before-durable", "a promise is durable before it is told"),
+    noticed("acceptance-told-before-durable", "an acceptance is durable before it is told"),
+    noticed_by(
+        paxos::SECOND_BALLOT,
+        "stale-promise-counted",
+        "a promise counts for the ballot it names and no other (Paxos Made Simple, §2.2)",
+    ),
+    unnoticed(
+        "accept-raises-no-promise",
+        "accepting a ballot promises it: no lower one may replace it",
+        "does no harm to three nodes: where an acceptor was not asked about the higher ballot, the lower proposer was, and its \
+         value is kept. The test `an_accept_above_the_promise_is_accepted_and_raises_it` of paxos-core shows it",
+    ),
+    unnoticed(
+        "ballot-used-again-after-restart",
+        "a node's own promise is durable before it tells its ballot, so no ballot is used twice",
+        "does no harm alone: an acceptance is durable before it is told, so a ballot that is used again had no value. The \
+         test `a_ballot_is_not_used_again_after_a_restart` of paxos-core shows it",
+    ),
+    unnoticed(
+        "ballots-mixed-by-the-learner",
+        "acceptances of different ballots are never added up (Paxos Made Simple, §2.1)",
+        "does no harm to three nodes: the proposer has accepted its own ballot, and with any other acceptance of it that is a \
+         majority. The test `acceptances_of_different_ballots_are_never_added_up` of paxos-core shows it",
+    ),
+    unnoticed(
+        "own-acceptance-counted-early",
+        "a node counts its own acceptance once it is durable",
+        "needs a disk that syncs some of the waiting records, and here a sync covers all. The test \
+         `a_node_counts_its_own_promise_and_acceptance_only_when_durable` of paxos-core shows it",
+    ),
+];
+
+const STRONG: &[Weakness] = &[
+    noticed(
+        "abd-read-without-write-back",
+        "a read writes back what it returns (Attiya, Bar-Noy, Dolev 1995)",
+    ),
+    noticed("abd-write-quorum-one-short", "a write ends when a whole write quorum has stored it"),
+    noticed("abd-read-quorum-one-short", "a query ends when a whole read quorum has answered"),
+    noticed(
+        "abd-answer-to-an-earlier-phase-counted",
+        "an answer to the query does not acknowledge the update",
+    ),
+    noticed("abd-older-overwrites-newer", "a replica replaces a version only by a greater one"),
+    noticed(
+        "abd-replica-answers-before-durable",
+        "a replica acknowledges and tells only what is durable",
+    ),
+    noticed(
+        "abd-timestamp-reused-after-restart",
+        "no other node hears of a timestamp before the writer has stored it durably",
+    ),
+];
+
+const SNAPSHOT: &[Weakness] = &[
+    noticed(
+        "snapshot-marker-before-state",
+        "a process records its state before it sends its markers (Chandy and Lamport 1985, 3.2)",
+    ),
+    noticed(
+        "snapshot-records-after-marker",
+        "a channel's state ends with its marker (Chandy and Lamport 1985, 3.2)",
+    ),
+    noticed("snapshot-ids-mixed", "each snapshot has a recording of its own"),
+    noticed("snapshot-own-channels-not-recorded", "the initiator too records what comes in"),
+];

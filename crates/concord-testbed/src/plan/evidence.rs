@@ -1,0 +1,179 @@
+//! Runs the real state machines as candidates of a plan.
+//!
+//! | kind | state machine |
+//! |---|---|
+//! | `register` | the strong store, on these quorums |
+//! | `quorum` | the partial store, on these quorums |
+//! | `leader` | the key-value store on Raft: read quorums elect, write quorums commit |
+//! | `partial` | the partial store |
+//! | `local` | the eventual store |
+//! | `write-all` | a model process that waits for all nodes |
+//! | `lease`, `chain` | none |
+
+#[cfg(test)]
+mod tests;
+
+mod words;
+
+use cap_model::pacelc::{self, Derivation, ElseChoice, Injection, PartitionChoice, STEPS_NS};
+use cap_model::partition::Protocol;
+use cap_model::sample::SampleStore;
+use cap_model::{Adversary, CapError, Laboratory, Settings, Shape, Subject};
+use kv::Kv;
+use planner::outcome::Claim;
+use planner::{Evidence, Experiment, Seen};
+use raft_core::Role;
+use transport::NodeId;
+
+use crate::cap::subjects::{
+    AnyObject, AnySubject, EventualSubject, PartialSubject, RaftSubject, StrongSubject, any,
+};
+use words::Words;
+
+/// More nodes than this are not run: the splits double with each.
+const NODES_MAX: u32 = 7;
+
+/// So many tapes are tried until the wanted node leads.
+const SEEDS_MAX: u64 = 64;
+
+/// Runs the machine of a candidate.
+pub fn gather(experiment: &Experiment<'_>) -> Result<Evidence, String> {
+    let protocol = experiment.protocol;
+    let nodes = protocol.nodes();
+    if nodes > NODES_MAX {
+        return Err(format!(
+            "partitions come from the model alone, not confirmed by runs: machines are run with at most {NODES_MAX} nodes"
+        ));
+    }
+    let case = Case {
+        words: Words(experiment.names),
+        zones: experiment.zones,
+        shapes: experiment.shapes,
+        settings: Settings::default(),
+    };
+    match protocol {
+        Protocol::Quorum(quorums) => {
+            let subject = any(PartialSubject::on_quorums(quorums.clone(), nodes).map_err(error_text)?);
+            case.examine("the partial store", &subject)
+        }
+        Protocol::Register(quorums) => {
+            let subject = any(StrongSubject::on(quorums.clone(), nodes).map_err(error_text)?);
+            case.examine("the strong store", &subject)
+        }
+        Protocol::Leader(leadership) => {
+            let quorums = leadership.quorums().clone();
+            let subject = any(RaftSubject::on(quorums, nodes).map_err(error_text)?);
+            let seed = seed_of(&subject, leadership.leader());
+            let settings = Settings {
+                seed: seed.unwrap_or(case.settings.seed),
+                ..case.settings
+            };
+            Case { settings, ..case }.examine("the key-value store on Raft", &subject)
+        }
+        Protocol::Partial { read, write, .. } => {
+            let subject = any(PartialSubject::on(nodes, *read, *write).map_err(error_text)?);
+            case.examine("the partial store", &subject)
+        }
+        Protocol::Local { .. } => {
+            let subject = any(EventualSubject::new(nodes).map_err(error_text)?);
+            case.examine("the eventual store", &subject)
+        }
+        Protocol::WriteAll(_) => {
+            let subject = any(SampleStore::write_all(nodes).map_err(error_text)?);
+            case.examine("a model process", &subject)
+        }
+        Protocol::Lease { .. } | Protocol::Chain(_) => Err(
+            "partitions come from the model alone, not confirmed by runs: there is no state machine of this kind here"
+                .to_owned(),
+        ),
+    }
+}
+
+fn error_text(error: impl std::fmt::Display) -> String {
+    format!("no machine was run: {error}")
+}
+
+/// A tape that elects this node.
+fn seed_of(subject: &AnySubject, leader: NodeId) -> Option<u64> {
+    (1..=SEEDS_MAX).find(|&seed| {
+        let settings = Settings { seed, ..Settings::default() };
+        let laboratory = Laboratory::steady(subject, &settings);
+        laboratory.is_ok_and(|laboratory| {
+            let process = laboratory.process(leader);
+            let store = process.and_then(|node| node.process::<Kv>());
+            store.is_some_and(|store| store.raft().role() == Role::Leader)
+        })
+    })
+}
+
+/// The input of a state machine's run.
+struct Case<'a> {
+    words: Words<'a>,
+    zones: &'a [u32],
+    shapes: &'a [Shape],
+    settings: Settings,
+}
+
+impl Case<'_> {
+    fn examine(&self, machine: &'static str, subject: &AnySubject) -> Result<Evidence, String> {
+        let adversary = Adversary::new(subject, &self.settings).map_err(error_text)?;
+        let derivation = self.derive(&adversary).map_err(error_text)?;
+        let mut cells = Vec::new();
+        for shape in self.shapes {
+            let measured = adversary.measure(shape).map_err(error_text)?;
+            cells.extend(measured.cells.iter().map(|cell| Seen {
+                shape: shape.clone(),
+                cell: *cell,
+                text: self.words.cell(subject, &measured, cell),
+            }));
+        }
+        Ok(Evidence { machine, claims: self.claims(subject, machine, &derivation), cells })
+    }
+
+    fn derive(
+        &self,
+        adversary: &Adversary<'_, AnySubject>,
+    ) -> Result<Derivation<AnyObject>, CapError> {
+        let injection = Injection::new(self.zones, &STEPS_NS)?;
+        pacelc::derive(adversary, &injection)
+    }
+
+    fn claims(
+        &self,
+        subject: &AnySubject,
+        machine: &'static str,
+        derivation: &Derivation<AnyObject>,
+    ) -> Vec<Claim> {
+        let claims = derivation.claims.iter().filter_map(|claim| {
+            let across = claim.otherwise.across.as_ref()?;
+            if claim.partition.choice() == PartitionChoice::NoSplit {
+                return None;
+            }
+            let word = |choice: ElseChoice| match choice {
+                ElseChoice::Between(_) => "EL to EC".to_owned(),
+                known => known.to_string(),
+            };
+            let otherwise = word(claim.otherwise.choice());
+            let of_most_hurt = word(across.greatest.choice());
+            let (broken, unanswered) = (&claim.partition.broken, &claim.partition.unanswered);
+            let given =
+                [(broken.is_some(), "linearizability"), (unanswered.is_some(), "availability")];
+            let given = given.into_iter().filter(|(is_given, _)| *is_given);
+            Some(Claim {
+                operation: subject.operation_name(claim.operation).to_owned(),
+                in_partition: claim.partition.choice().to_string(),
+                else_of_most_hurt: (of_most_hurt != otherwise).then_some(of_most_hurt),
+                otherwise,
+                delay_sensitivity: across.median.value(),
+                delay_sensitivity_max: across.greatest.value(),
+                gives_up: given.map(|(_, word)| word.to_owned()).collect(),
+                delay_order: claim.otherwise.order().map(|order| order.to_string()),
+                machine: machine.to_owned(),
+                witness: self.words.partition(subject, claim),
+                else_witness: self.words.otherwise(subject, claim),
+                is_confirmed: claim.is_confirmed(),
+            })
+        });
+        claims.collect()
+    }
+}

@@ -1,0 +1,83 @@
+//! Compares the model of a plan with the real state machines, in the simulator.
+//!
+//! | candidate of three nodes | state machine | compared |
+//! |---|---|---|
+//! | `register` | the strong store, on its quorums | every cell of the partition matrix, and the consistency model that it claims |
+//! | `quorum` | the partial store, on its quorums | the same; for counts also latency, with delays that both can express |
+//! | `partial` | the partial store, with its R and W | the same, and staleness |
+//! | `leader` | the key-value store on Raft, on its quorums | the same cells; with majorities, the duration of a leader change |
+//!
+//! The other kinds have no state machine here, and the output says that they were not simulated.
+
+pub(super) mod cells;
+mod clients;
+pub(super) mod curve;
+pub(super) mod outage;
+mod probe;
+pub(super) mod simulated;
+
+use cap_model::partition::Protocol;
+use planner::{Candidate, Kind, Plan};
+use quorum::QuorumSystem;
+use transport::NodeId;
+
+use self::simulated::Simulated;
+use crate::error::TestbedError;
+
+/// Every state of the links of so many nodes is run: 64.
+const NODES: usize = 3;
+
+/// Of every run, so that a plan gives the same answer each time.
+const SEED: u64 = 1;
+const TRIALS: u64 = 3_000;
+const SAMPLES: u64 = 300_000;
+const CHANGES: u64 = 1_000;
+
+/// Runs the state machine of a candidate.
+pub fn simulate(plan: &Plan, candidate: &Candidate) -> Result<Simulated, TestbedError> {
+    let skipped = |why: String| {
+        let skipped = Some(why);
+        Ok(Simulated { skipped, ..Simulated::default() })
+    };
+    if candidate.nodes.len() != NODES {
+        let count = candidate.nodes.len();
+        return skipped(format!("it has {count} nodes, and only {NODES} are run"));
+    }
+    let is_run = match candidate.kind {
+        Kind::Quorum | Kind::Register | Kind::Leader => true,
+        Kind::Partial => candidate.counts.is_some(),
+        _ => false,
+    };
+    if !is_run {
+        let kind = candidate.kind.name();
+        return skipped(format!("there is no state machine of the kind {kind}"));
+    }
+    let protocol = plan.protocol(candidate)?;
+    let mut simulated =
+        Simulated { partitions: cells::compare(&protocol, SEED)?, ..Simulated::default() };
+    match (&protocol, candidate.counts) {
+        (Protocol::Partial { .. } | Protocol::Quorum(_), Some(counts)) => {
+            for experiment in curve::experiments(TRIALS, SAMPLES) {
+                let differences = curve::compare(&experiment, &[counts])?;
+                simulated.staleness.extend(differences);
+            }
+        }
+        (Protocol::Leader(leadership), _) => {
+            let majority = QuorumSystem::majority((0..3).map(NodeId)).map_err(TestbedError::new)?;
+            if is_same(leadership.quorums(), &majority) {
+                simulated.leader_change = Some(outage::compare(CHANGES)?);
+            }
+        }
+        _ => {}
+    }
+    Ok(simulated)
+}
+
+/// Whether the same sets of three nodes are quorums.
+fn is_same(one: &QuorumSystem<NodeId>, other: &QuorumSystem<NodeId>) -> bool {
+    (0..1_u32 << NODES).all(|set| {
+        let has = |node: &NodeId| set >> node.0 & 1 == 1;
+        one.is_read_quorum(has) == other.is_read_quorum(has)
+            && one.is_write_quorum(has) == other.is_write_quorum(has)
+    })
+}

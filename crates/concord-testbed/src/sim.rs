@@ -1,0 +1,33 @@
+//! Systems behind `concord sim`: each protocol with its workload and invariants, run from a seed.
+
+mod answers;
+mod clients;
+mod disks;
+mod limits;
+mod linearizable;
+mod quorums;
+mod simplify;
+
+mod artefact;
+pub use artefact::{Artefact, Replayed, hash_text, outline, replay_of};
+
+mod case;
+pub use case::{Drawn, Setup};
+
+mod lessons;
+pub use lessons::Lesson;
+
+mod seed;
+pub use seed::{Faults, Scenario};
+
+mod situations;
+pub use situations::Situations;
+
+mod system;
+pub use system::{About, Entry, SeedRun, WriteHistory};
+
+mod systems;
+pub use systems::Protocol;
+
+mod tally;
+pub use tally::Tally;

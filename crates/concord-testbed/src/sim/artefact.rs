@@ -1,0 +1,279 @@
+//! The file of a failing run: everything needed to repeat it, and a timeline to read.
+
+use std::fmt;
+use std::path::Path;
+
+use checker::space_time::SpaceTime;
+use serde::{Deserialize, Serialize};
+use simulator::{Choices, FaultPlan, Outcome, Tape, Violation, shrink};
+
+use super::case::{Drawn, Setup};
+use super::seed::Scenario;
+use super::simplify::{Failure, breaks, simplify};
+use super::system::SeedRun;
+use crate::error::TestbedError;
+
+/// The version of the file's shape.
+const FORMAT: u32 = 2;
+/// Runs spent on making a failure small, at most.
+const SHRINK_RUNS_MAX: u64 = 400;
+/// How many lines the timeline has.
+const OUTLINE_MAX: usize = 1_000;
+/// Steps of processes in all these runs: some ten seconds of work.
+const SHRINK_EVENTS_MAX: u64 = 30_000_000;
+
+/// A failing run as a file of JSON.
+#[derive(Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct Artefact {
+    format: u32,
+    /// The version of Concord that wrote it: another one may run differently.
+    version: String,
+    /// The seed in which the campaign found the violation.
+    pub seed: u64,
+    /// With the fault plan spelled out.
+    pub case: Scenario,
+    /// The violation that the run reproduces.
+    pub violation: Violation,
+    /// Of the event stream, in hexadecimal.
+    pub hash: String,
+    /// The run as the campaign found it.
+    found: Size,
+    /// The simpler run of this file.
+    shown: Size,
+    /// The operations that no order explains, if the history is at fault.
+    pub operations: Vec<String>,
+    /// Requests and answers of clients, faults, restarts and the violation.
+    pub timeline: Vec<String>,
+    /// Every choice of the run, as `simulator::Choices` writes them.
+    choices: Choices,
+}
+
+/// The part of the file that every version can read.
+#[derive(Deserialize)]
+struct Format {
+    format: u32,
+}
+
+/// How much there is to read in a run.
+#[derive(Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+struct Size {
+    nodes: u32,
+    clients: u32,
+    operations: u64,
+    faults: usize,
+    /// Steps of processes.
+    events: u64,
+    /// Choices that were not benign.
+    choices: usize,
+}
+
+impl Size {
+    fn of(scenario: &Scenario, plan: &FaultPlan, outcome: &Outcome) -> Self {
+        Self {
+            nodes: scenario.nodes,
+            clients: scenario.clients,
+            operations: scenario.operations,
+            faults: plan.enabled().iter().count(),
+            events: outcome.events,
+            choices: outcome.choices.nonzero(),
+        }
+    }
+}
+
+impl fmt::Display for Size {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { nodes, clients, operations, faults, events, choices } = self;
+        write!(
+            f,
+            "nodes {nodes}, clients {clients}, operations {operations}, kinds of faults {faults}, \
+             events {events}, choices {choices}"
+        )
+    }
+}
+
+impl Artefact {
+    /// Runs a failing seed again, makes it simple and small, and describes it. `None` when it does
+    /// not fail.
+    pub fn of_seed(scenario: &Scenario, seed: u64) -> Result<Option<Self>, TestbedError> {
+        let setup = scenario.setup(seed)?;
+        let first = scenario.run(&setup, Tape::seeded(seed))?;
+        let Some(violation) = &first.outcome.violation else {
+            return Ok(None);
+        };
+        let rule = violation.rule.as_str();
+        let found = Failure { scenario: scenario.clone(), setup: setup.clone(), seed };
+        let simple = simplify(found, rule)?;
+        let whole = simple.run(Tape::seeded(simple.seed))?;
+        let runs_max = SHRINK_RUNS_MAX.min(SHRINK_EVENTS_MAX / whole.outcome.events.max(1));
+        let runs_max = usize::try_from(runs_max).unwrap_or(usize::MAX);
+        let small = shrink(&whole.outcome.choices, runs_max, |tape| {
+            let run = simple.run(tape).ok()?;
+            breaks(&run.outcome, rule).then_some(run.outcome)
+        });
+        let choices = small.map_or_else(|| whole.outcome.choices.clone(), |small| small.choices);
+        let drawn = Setup { drawn: Some(Drawn::text(0)), ..simple.setup.clone() };
+        let last = simple.scenario.run(&drawn, Tape::replay(choices.clone()))?;
+        let Some(violation) = last.outcome.violation.clone() else {
+            return Ok(None);
+        };
+        Ok(Some(Self {
+            format: FORMAT,
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            seed,
+            violation,
+            hash: hash_text(last.outcome.hash),
+            found: Size::of(scenario, &setup.plan, &first.outcome),
+            shown: Size::of(&simple.scenario, &simple.setup.plan, &last.outcome),
+            case: Scenario { fixed: Some(Box::new(simple.setup)), ..simple.scenario },
+            timeline: outline(&last),
+            operations: last.evidence,
+            choices,
+        }))
+    }
+
+    /// Reads and validates a replay file.
+    pub fn read(file: &Path) -> Result<Self, TestbedError> {
+        let place = file.display();
+        let text = std::fs::read(file).map_err(|error| TestbedError::at(&place, error))?;
+        let foreign = |error: serde_json::Error| {
+            let message = format!("not a file that `concord sim` wrote: {error}");
+            TestbedError::at(file.display(), message)
+        };
+        // First of all its format: another one has other fields.
+        let Format { format } = serde_json::from_slice(&text).map_err(foreign)?;
+        if format != FORMAT {
+            let message = format!("is of format {format}; this version reads format {FORMAT}");
+            return Err(TestbedError::at(place, message));
+        }
+        let artefact: Self = serde_json::from_slice(&text).map_err(foreign)?;
+        // The ranges of the command line: no other run could have been written.
+        let case = &artefact.case;
+        let is_sound = (1..=64).contains(&case.nodes)
+            && (1..=1_000).contains(&case.clients)
+            && (1..=1_000_000).contains(&case.operations)
+            && u64::from_str_radix(&artefact.hash, 16).is_ok_and(|_| artefact.hash.len() == 16);
+        if is_sound {
+            Ok(artefact)
+        } else {
+            let message = "nodes, clients, operations or hash are out of range";
+            Err(TestbedError::at(place, message))
+        }
+    }
+
+    /// The version that wrote it, when it is another one than this.
+    pub fn other_version(&self) -> Option<&str> {
+        (self.version != env!("CARGO_PKG_VERSION")).then_some(self.version.as_str())
+    }
+
+    /// Writes the replay file.
+    pub fn write(&self, file: &Path) -> Result<(), TestbedError> {
+        let text = serde_json::to_string_pretty(self).map_err(TestbedError::new)?;
+        std::fs::write(file, text + "\n").map_err(|error| TestbedError::at(file.display(), error))
+    }
+
+    /// Runs it again.
+    fn replay(&self, drawn: Drawn) -> Result<SeedRun, TestbedError> {
+        let mut setup = self.case.setup(self.seed)?;
+        setup.drawn = Some(drawn);
+        self.case.run(&setup, Tape::replay(self.choices.clone()))
+    }
+
+    /// The size of the run before and after it was simplified, in words.
+    pub fn shrinking(&self) -> String {
+        format!("from {}\n  to {}", self.found, self.shown)
+    }
+}
+
+/// A run repeated from its file.
+#[derive(Debug)]
+pub struct Replayed {
+    /// The result of the replay.
+    pub run: SeedRun,
+    /// Its trace hash, in hexadecimal.
+    pub hash: String,
+    /// Whether it gave the recorded hash and violation.
+    pub is_same: bool,
+}
+
+/// Runs an artefact again and compares.
+pub fn replay_of(artefact: &Artefact, drawn: Drawn) -> Result<Replayed, TestbedError> {
+    let run = artefact.replay(drawn)?;
+    let hash = hash_text(run.outcome.hash);
+    let is_same =
+        hash == artefact.hash && run.outcome.violation.as_ref() == Some(&artefact.violation);
+    Ok(Replayed { run, hash, is_same })
+}
+
+/// A hash as people and files see it.
+pub fn hash_text(hash: u64) -> String {
+    format!("{hash:016x}")
+}
+
+/// What clients asked and heard, and the faults, of a run that was drawn. Of a long one the beginning and the end.
+pub fn outline(run: &SeedRun) -> Vec<String> {
+    let text = run.diagram.as_ref().map(SpaceTime::outline).unwrap_or_default();
+    let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
+    let surplus = lines.len().saturating_sub(OUTLINE_MAX);
+    if surplus > 0 {
+        let half = OUTLINE_MAX / 2;
+        lines.splice(half..half + surplus, [format!("  ... {surplus} more ...")]);
+    }
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sim::seed::Faults;
+    use crate::sim::systems::Protocol;
+    use crate::sim::systems::planted::forbid_commits_above;
+
+    /// One test for all: to make a run simple takes most of the time.
+    #[test]
+    fn a_failing_seed_is_made_simple_written_down_and_replayed_to_the_same_hash() {
+        forbid_commits_above(6);
+        let scenario = Scenario {
+            protocol: Protocol::Raft,
+            nodes: 5,
+            clients: 5,
+            operations: 200,
+            faults: Faults::Swarm,
+            slow_steps: false,
+            fixed: None,
+        };
+        let artefact = Artefact::of_seed(&scenario, 3).expect("a case that can run");
+        let mut artefact = artefact.expect("more than 6 commits");
+        assert_eq!(artefact.violation.rule, "planted");
+        // Fewer choices make a run simpler, although it may take more steps.
+        let (found, shown) = (&artefact.found, &artefact.shown);
+        assert!(shown.choices < found.choices / 2, "{found:?}, {shown:?}");
+        assert_eq!(artefact.shown.faults, 0, "no fault was needed");
+        assert!(artefact.shown.nodes < 5 && artefact.shown.operations < 200);
+        assert!(artefact.timeline.iter().any(|line| line.contains("violation of planted")));
+
+        let file = std::env::temp_dir().join(format!("concord-test-{}.json", std::process::id()));
+        artefact.write(&file).expect("a file for the test");
+        let read = Artefact::read(&file).expect("what was just written");
+        std::fs::remove_file(&file).expect("the file of the test");
+        let again = replay_of(&read, Drawn::text(0)).expect("a run");
+        assert!(again.is_same);
+        assert_eq!(again.run.outcome.violation.as_ref(), Some(&artefact.violation));
+
+        // Another run than the recorded one is noticed.
+        let is_same =
+            |artefact: &Artefact| replay_of(artefact, Drawn::text(0)).expect("a run").is_same;
+        assert!(is_same(&artefact));
+        let hash = std::mem::replace(&mut artefact.hash, "0123456789abcdef".to_owned());
+        assert!(!is_same(&artefact));
+        artefact.hash = hash;
+        let rule = std::mem::replace(&mut artefact.violation.rule, "linearizability".to_owned());
+        assert!(!is_same(&artefact));
+        artefact.violation.rule = rule;
+        assert!(is_same(&artefact));
+        // The code has changed since: the planted rule is gone.
+        forbid_commits_above(u64::MAX);
+        assert!(!is_same(&artefact));
+    }
+}

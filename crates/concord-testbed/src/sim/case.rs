@@ -1,0 +1,75 @@
+//! The data of one run: its size, and its faults and limits.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use simulator::{FaultPlan, SlowSteps};
+
+/// The size of a run.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Case {
+    pub(crate) nodes: u32,
+    pub(crate) clients: u32,
+    /// Operations of all clients while faults happen.
+    pub(crate) operations: u64,
+}
+
+impl Case {
+    /// How many of the operations each client begins. The first clients take the remainder.
+    pub(crate) fn shares(&self) -> impl Iterator<Item = u64> + use<> {
+        let clients = u64::from(self.clients.max(1));
+        let (each, rest) = (self.operations / clients, self.operations % clients);
+        (0..clients).map(move |client| each + u64::from(client < rest))
+    }
+
+    /// The mean pause of a client between two operations, if faults happen for so long.
+    pub(crate) fn pause_ns(&self, chaos: Duration) -> u64 {
+        let clients = u64::from(self.clients.max(1));
+        nanos(chaos) / self.operations.div_ceil(clients).max(1)
+    }
+}
+
+/// The faults of a run and the limits of its nodes.
+#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct Setup {
+    /// The faults to inject.
+    pub plan: FaultPlan,
+    /// The limits of the nodes, as the system writes them.
+    pub limits: serde_json::Value,
+    /// Which steps take long, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slow_steps: Option<SlowSteps>,
+    /// Whether messages and records pass through the runtime's codec.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub codec: bool,
+    /// Draws the run, which stays the same.
+    #[serde(skip)]
+    pub drawn: Option<Drawn>,
+}
+
+/// The part of a run that is drawn.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Drawn {
+    /// The maximum number of events in the diagram.
+    pub moments_max: usize,
+    /// The virtual time at which the diagram begins.
+    pub from_ns: u64,
+}
+
+impl Drawn {
+    /// For lines of text.
+    pub const fn text(from_ms: u64) -> Self {
+        Self { moments_max: 100_000, from_ns: from_ms.saturating_mul(1_000_000) }
+    }
+
+    /// For a page: a browser draws all of it again at each step.
+    pub const fn page(from_ms: u64) -> Self {
+        Self { moments_max: 20_000, ..Self::text(from_ms) }
+    }
+}
+
+/// A duration in nanoseconds; the longest ones saturate.
+pub(crate) fn nanos(duration: Duration) -> u64 {
+    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
+}

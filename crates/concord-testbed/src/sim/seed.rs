@@ -1,0 +1,112 @@
+//! One seed: a cluster, its clients, its faults, and the verdict on the run.
+
+use serde::{Deserialize, Serialize};
+use simulator::{Fault, FaultPlan, FaultSet, SlowSteps, Tape};
+
+use super::case::{Case, Setup, nanos};
+use super::system::SeedRun;
+use super::systems::Protocol;
+use crate::error::TestbedError;
+
+/// One of so many seeds encodes and decodes its messages and records, which takes time.
+const SEEDS_PER_CODEC: u64 = 10;
+
+/// The options of a campaign. Together with a seed they decide everything in a run.
+#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct Scenario {
+    /// The system under test.
+    pub protocol: Protocol,
+    /// The cluster size.
+    pub nodes: u32,
+    /// The number of concurrent clients.
+    pub clients: u32,
+    /// The maximum number of operations while faults are injected.
+    pub operations: u64,
+    /// The faults to inject.
+    pub faults: Faults,
+    /// Whether some steps take long.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub slow_steps: bool,
+    /// The faults and limits of every seed, instead of drawing them.
+    pub fixed: Option<Box<Setup>>,
+}
+
+/// Where a seed's faults come from.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Faults {
+    /// A random part of all faults (swarm testing).
+    Swarm,
+    /// All of these, named as on the command line.
+    Listed(String),
+}
+
+impl Faults {
+    /// Swarm testing for the set of all faults, and a fixed list for any other set.
+    pub fn from_set(set: FaultSet) -> Self {
+        if set == FaultSet::all() { Self::Swarm } else { Self::Listed(set.to_string()) }
+    }
+}
+
+impl Scenario {
+    /// The faults and limits of a seed. They are drawn from streams of their own, so that the tape
+    /// of the run holds only its own choices.
+    pub fn setup(&self, seed: u64) -> Result<Setup, TestbedError> {
+        if let Some(fixed) = &self.fixed {
+            return Ok((**fixed).clone());
+        }
+        let system = self.protocol.entry();
+        let chaos_ns = nanos(system.chaos);
+        let possible = self.possible_faults();
+        let mut choices = Tape::seeded_stream(seed, 1);
+        let plan = match &self.faults {
+            Faults::Swarm => FaultPlan::swarm(&mut choices, possible, chaos_ns),
+            Faults::Listed(list) => {
+                let set: FaultSet = list.parse().map_err(TestbedError::new)?;
+                if let Some(fault) = set.iter().find(|&fault| !possible.contains(fault)) {
+                    return Err(TestbedError::at("--faults", self.why_impossible(fault)));
+                }
+                FaultPlan::uniform(&mut choices, set, chaos_ns)
+            }
+        };
+        let limits =
+            (system.limits)(&mut Tape::seeded_stream(seed, 2)).map_err(TestbedError::new)?;
+        // Some steps exceed the limit.
+        let slow = SlowSteps::new(system.chaos / 5).random(system.chaos / 2, system.chaos / 4);
+        let codec = seed % SEEDS_PER_CODEC == SEEDS_PER_CODEC - 1;
+        Ok(Setup { plan, limits, slow_steps: self.slow_steps.then_some(slow), codec, drawn: None })
+    }
+
+    /// Runs one seed with these faults and limits, its choices taken from `tape`.
+    pub fn run(&self, setup: &Setup, tape: Tape) -> Result<SeedRun, TestbedError> {
+        let case = Case { nodes: self.nodes, clients: self.clients, operations: self.operations };
+        (self.protocol.entry().run)(&case, setup, tape)
+    }
+
+    /// The faults that can happen to this protocol, on a cluster of this size: a lone node has no
+    /// links and no other node that has copies, and two nodes have no third one that joins them.
+    fn possible_faults(&self) -> FaultSet {
+        let mut possible = (self.protocol.entry().faults)();
+        if self.nodes < 3 {
+            possible.remove(Fault::Partial);
+        }
+        if self.nodes < 2 {
+            possible.remove(Fault::LostDisk);
+            OF_LINKS.iter().for_each(|&fault| possible.remove(fault));
+        }
+        possible
+    }
+
+    fn why_impossible(&self, fault: Fault) -> String {
+        let about = self.protocol.entry().about;
+        if (self.protocol.entry().faults)().contains(fault) {
+            format!("{fault} cannot happen to {} node(s)", self.nodes)
+        } else {
+            format!("{fault} is not for {}: {}", about.name, about.why_without(fault))
+        }
+    }
+}
+
+const OF_LINKS: [Fault; 6] =
+    [Fault::Loss, Fault::Duplicate, Fault::Reorder, Fault::Delay, Fault::Partition, Fault::OneWay];

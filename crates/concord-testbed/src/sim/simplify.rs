@@ -1,0 +1,107 @@
+//! From a failing seed to a simpler scenario that breaks the same rule: fewer faults, nodes, clients and
+//! operations. Its run is easier to read than the first one with fewer choices.
+
+use simulator::{Outcome, Tape};
+
+use super::case::Setup;
+use super::seed::Scenario;
+use super::system::SeedRun;
+use crate::error::TestbedError;
+
+/// Seeds tried for each simpler scenario.
+const SEEDS_PER_CASE: u64 = 40;
+/// Runs in all.
+const RUNS_MAX: u64 = 2_000;
+/// Steps of processes in all these runs: some ten seconds of work.
+const EVENTS_MAX: u64 = 30_000_000;
+
+/// A scenario, its setup and a seed that break a rule together.
+#[derive(Clone)]
+pub(crate) struct Failure {
+    pub(crate) scenario: Scenario,
+    pub(crate) setup: Setup,
+    pub(crate) seed: u64,
+}
+
+impl Failure {
+    /// Runs it with the choices of `tape`.
+    pub(crate) fn run(&self, tape: Tape) -> Result<SeedRun, TestbedError> {
+        self.scenario.run(&self.setup, tape)
+    }
+}
+
+/// Whether the run broke this rule.
+pub(crate) fn breaks(outcome: &Outcome, rule: &str) -> bool {
+    let violation = outcome.violation.as_ref();
+    violation.is_some_and(|violation| violation.rule == rule)
+}
+
+/// The simplest failure found. Removes one fault, node, client or operation after the other, and keeps the simpler
+/// scenario if one of a few seeds still breaks `rule`.
+pub(crate) fn simplify(failure: Failure, rule: &str) -> Result<Failure, TestbedError> {
+    let mut search = Search { best: failure, rule, runs: 0, events: 0 };
+    for fault in search.best.setup.plan.enabled().iter() {
+        let mut setup = search.best.setup.clone();
+        setup.plan = setup.plan.without(fault);
+        let scenario = search.best.scenario.clone();
+        search.attempt(scenario, setup)?;
+    }
+    for nodes in [2, 3, 4] {
+        let scenario = search.best.scenario.clone();
+        if nodes < scenario.nodes {
+            let scenario = Scenario { nodes, ..scenario };
+            let setup = search.best.setup.clone();
+            if search.attempt(scenario, setup)? {
+                break;
+            }
+        }
+    }
+    search.halve(|scenario| {
+        scenario.operations /= 2;
+        scenario.operations > 0
+    })?;
+    search.halve(|scenario| {
+        scenario.clients /= 2;
+        scenario.clients > 0
+    })?;
+    Ok(search.best)
+}
+
+struct Search<'a> {
+    best: Failure,
+    rule: &'a str,
+    runs: u64,
+    events: u64,
+}
+
+impl Search<'_> {
+    /// Makes the scenario smaller with `halved` for as long as that leaves something and still fails.
+    fn halve(&mut self, halved: impl Fn(&mut Scenario) -> bool) -> Result<(), TestbedError> {
+        loop {
+            let mut scenario = self.best.scenario.clone();
+            let setup = self.best.setup.clone();
+            if !halved(&mut scenario) || !self.attempt(scenario, setup)? {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Keeps the scenario if some seed from the present one on still breaks the rule.
+    fn attempt(&mut self, scenario: Scenario, setup: Setup) -> Result<bool, TestbedError> {
+        let first = self.best.seed;
+        for seed in (first..).take(usize::try_from(SEEDS_PER_CASE).unwrap_or(1)) {
+            if self.runs >= RUNS_MAX || self.events >= EVENTS_MAX {
+                return Ok(false);
+            }
+            self.runs += 1;
+            let tape = Tape::seeded(seed).unrecorded();
+            let run = scenario.run(&setup, tape)?;
+            self.events = self.events.saturating_add(run.outcome.events);
+            if breaks(&run.outcome, self.rule) {
+                self.best = Failure { scenario, setup, seed };
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}

@@ -1,0 +1,224 @@
+//! The interface between a protocol and the campaigns: process, clients, invariants and promise.
+
+use std::fmt;
+use std::time::Duration;
+
+use checker::report::Finding;
+use checker::space_time::SpaceTime;
+use consistency::{Consistency, History};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use simulator::{
+    Environment, Fault, FaultSet, Observer, Outcome, Settings, Simulated, Tape, Workload,
+};
+use transport::{Choose, NodeId, Process, Recover, Words};
+
+use super::case::{Case, Setup, nanos};
+use super::clients::short_names;
+use super::situations::Situations;
+use super::tally::Tally;
+use crate::error::TestbedError;
+
+/// The core protocols together end within half a minute on two slow cores.
+const SEEDS_DEFAULT: u64 = 3_000;
+/// How long the cluster may take to answer everything once faults have ended, for each 25 clients: a
+/// node that takes three requests at a time refuses most requests of a crowd.
+const PROGRESS: Duration = Duration::from_secs(30);
+/// A run that takes more events than this is given up as unknown.
+const EVENTS_MAX: u64 = 20_000_000;
+
+/// A protocol as `concord sim` runs it. One file in `systems/` each.
+pub(crate) trait System {
+    /// The machine that is run on every node.
+    type Process: Simulated
+        + Words
+        + Process<Message: DeserializeOwned + Serialize, Record: DeserializeOwned + Serialize>;
+    /// The limits of the nodes. A seed draws them, small ones too, because code at a limit
+    /// never runs far below it.
+    type Limits: DeserializeOwned + Serialize;
+    /// The clients.
+    type Clients: Workload<Self::Process>;
+    /// The observer that checks the invariants after every step.
+    type Invariants: Observer<Self::Process>;
+
+    /// For the command line, and for people.
+    const ABOUT: About;
+
+    /// How long faults happen, in virtual time.
+    const CHAOS: Duration = Duration::from_secs(4);
+
+    /// The seeds of a campaign that names no number.
+    const SEEDS: u64 = SEEDS_DEFAULT;
+
+    /// The situations that a campaign of that size has to bring about.
+    const SITUATIONS: &[&str] = &[];
+
+    /// Adapts a run to its limits.
+    fn environment(_: &Self::Limits, _: &mut Settings) -> Environment<Self::Process> {
+        Environment::new()
+    }
+
+    /// The faults under which the promise holds. One that is left out needs its reason in
+    /// [`About::assumes`].
+    fn faults() -> FaultSet {
+        FaultSet::all()
+    }
+
+    /// Zero draws the ordinary limits.
+    fn limits(choices: &mut impl Choose) -> Self::Limits;
+
+    /// The configuration of node `id` among `nodes`.
+    fn config(
+        limits: &Self::Limits,
+        id: NodeId,
+        nodes: &[NodeId],
+    ) -> Result<<Self::Process as Recover>::Config, TestbedError>;
+
+    /// The clients of one run, `case.clients` of them with `case.operations` to ask for while faults
+    /// happen, and its invariants. Both may share a ledger of requests and answers.
+    fn players(case: &Case, limits: &Self::Limits) -> (Self::Clients, Self::Invariants);
+
+    /// Checks the whole run, and adds a violation to the outcome unless there is one.
+    fn verdict(outcome: Outcome, clients: Self::Clients, invariants: Self::Invariants) -> SeedRun;
+}
+
+/// All faults, and lost disks.
+pub(crate) fn faults_and_lost_disks() -> FaultSet {
+    let mut faults = FaultSet::all();
+    faults.insert(Fault::LostDisk);
+    faults
+}
+
+/// A protocol in words.
+#[derive(Clone, Copy, Debug)]
+pub struct About {
+    /// On the command line.
+    pub name: &'static str,
+    /// One phrase.
+    pub what: &'static str,
+    /// Its guarantees.
+    pub promise: &'static str,
+    /// How a campaign checks that.
+    pub checked: &'static str,
+    /// The crates it lives in.
+    pub crates: &'static [&'static str],
+    /// The faults that must not happen, and why. Empty: all may.
+    pub assumes: &'static str,
+    /// The model that it does not keep, by design; a campaign shows a history.
+    pub gives_up: Option<Consistency>,
+}
+
+impl About {
+    /// Why a fault is left out.
+    pub const fn why_without(&self, fault: Fault) -> &'static str {
+        match fault {
+            Fault::LostDisk => "a node of it does not return without its disk",
+            _ => self.assumes,
+        }
+    }
+}
+
+/// The result of one run.
+pub struct SeedRun {
+    /// With the violation of the clients' history, if nothing was violated before.
+    pub outcome: Outcome,
+    /// The outcomes of the clients' operations.
+    pub tally: Tally,
+    /// What happened besides faults.
+    pub situations: Situations,
+    /// The operations behind a violation, in words.
+    pub evidence: Vec<String>,
+    /// The history of the clients, for `concord check`; made only on request.
+    pub history: Option<WriteHistory>,
+    /// The operations which show that the model that the protocol gives up was not kept, in words.
+    pub given_up: Option<Vec<String>>,
+    /// The run as a diagram, if it was to be drawn.
+    pub diagram: Option<SpaceTime>,
+}
+
+impl fmt::Debug for SeedRun {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SeedRun").field("outcome", &self.outcome).finish_non_exhaustive()
+    }
+}
+
+/// Makes a written history.
+pub type WriteHistory = Box<dyn FnOnce() -> Result<History, consistency::Error>>;
+
+/// A system without its types, for the rest of the program.
+#[derive(Clone, Copy, Debug)]
+pub struct Entry {
+    /// The description for users.
+    pub about: About,
+    pub(crate) chaos: Duration,
+    /// The default number of seeds.
+    pub seeds: u64,
+    /// The situations that a campaign of the default size must cover.
+    pub situations: &'static [&'static str],
+    /// The faults that the protocol tolerates.
+    pub faults: fn() -> FaultSet,
+    pub(crate) limits: fn(&mut Tape) -> serde_json::Result<serde_json::Value>,
+    pub(crate) run: fn(&Case, &Setup, Tape) -> Result<SeedRun, TestbedError>,
+}
+
+impl Entry {
+    pub(crate) const fn of<S: System>() -> Self {
+        Self {
+            about: S::ABOUT,
+            chaos: S::CHAOS,
+            seeds: S::SEEDS,
+            situations: S::SITUATIONS,
+            faults: S::faults,
+            limits: |choices| serde_json::to_value(S::limits(choices)),
+            run: run_system::<S>,
+        }
+    }
+}
+
+fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedRun, TestbedError> {
+    let limits = S::Limits::deserialize(&setup.limits)
+        .map_err(|error| TestbedError::at("the limits of the nodes", error))?;
+    let nodes: Vec<NodeId> = (0..case.nodes).map(NodeId).collect();
+    let mut configs = Vec::with_capacity(nodes.len());
+    for &id in &nodes {
+        configs.push(S::config(&limits, id, &nodes)?);
+    }
+    let (mut clients, mut invariants) = S::players(case, &limits);
+    let mut settings = settings(case, setup, S::CHAOS);
+    let mut environment = S::environment(&limits, &mut settings);
+    if let Some(slow) = setup.slow_steps {
+        environment = environment.slow_steps(slow);
+    }
+    if setup.codec {
+        environment = environment.codec();
+    }
+    let Some(drawn) = setup.drawn else {
+        let outcome = environment.run(&settings, &configs, &mut clients, &mut invariants, tape);
+        return Ok(S::verdict(outcome.map_err(TestbedError::new)?, clients, invariants));
+    };
+    let diagram = SpaceTime::new(S::ABOUT.name, nodes.iter().map(NodeId::to_string))
+        .moments_max(drawn.moments_max)
+        .from_ns(drawn.from_ns);
+    let (outcome, mut diagram) = environment
+        .record(&settings, &configs, &mut clients, &mut invariants, tape, diagram)
+        .map_err(TestbedError::new)?;
+    diagram.reword(short_names);
+    let run = S::verdict(outcome, clients, invariants);
+    // The verdict on the clients' history comes after the run.
+    if let Some(violation) = &run.outcome.violation {
+        diagram.end(Finding::Violated, violation.to_string());
+    } else if let Some(reason) = &run.outcome.unknown {
+        diagram.end(Finding::Unknown, reason);
+    }
+    Ok(SeedRun { diagram: Some(diagram), ..run })
+}
+
+fn settings(case: &Case, setup: &Setup, chaos: Duration) -> Settings {
+    Settings {
+        plan: setup.plan.clone(),
+        chaos_ns: nanos(chaos),
+        progress_ns: nanos(PROGRESS * case.clients.div_ceil(25)),
+        events_max: EVENTS_MAX,
+        ..Settings::new(case.nodes)
+    }
+}

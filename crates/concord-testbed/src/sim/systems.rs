@@ -1,0 +1,95 @@
+//! The protocols that can be simulated: a file each, and the list of them.
+
+mod eventual;
+mod paxos;
+mod raft;
+mod redis;
+mod snapshot;
+mod strong;
+mod typed;
+
+use serde::{Deserialize, Serialize};
+
+use super::system::Entry;
+
+#[cfg(test)]
+pub(crate) use raft::planted;
+
+/// A protocol that can be simulated.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Protocol {
+    /// A key-value store on Raft: linearizable.
+    Raft,
+    /// One decision, for ever.
+    Paxos,
+    /// A register store on quorums: linearizable without consensus.
+    Strong,
+    /// A store that always answers locally: eventually consistent.
+    Eventual,
+    /// Global snapshots, consistent cuts of a running system.
+    Snapshot,
+    /// The node of `concord serve`.
+    Redis,
+    /// CRDT counters in the eventual store.
+    Counter,
+    /// Causally consistent sessions in the eventual store.
+    Causal,
+}
+
+/// One entry for each variant of [`Protocol`], in order. As a `static`, it makes this crate compile
+/// the generic code of all systems.
+static ENTRIES: [Entry; Protocol::ALL.len()] = [
+    Entry::of::<raft::Raft>(),
+    Entry::of::<paxos::Paxos>(),
+    Entry::of::<strong::Strong>(),
+    Entry::of::<eventual::Eventual>(),
+    Entry::of::<snapshot::Snapshot>(),
+    Entry::of::<redis::Redis>(),
+    Entry::of::<typed::Counters>(),
+    Entry::of::<typed::Causal>(),
+];
+
+impl Protocol {
+    /// In the order of a campaign.
+    pub const ALL: [Self; 8] = [
+        Self::Raft,
+        Self::Paxos,
+        Self::Strong,
+        Self::Eventual,
+        Self::Snapshot,
+        Self::Redis,
+        Self::Counter,
+        Self::Causal,
+    ];
+
+    /// Those of the core crates.
+    pub const CORE: [Self; 5] =
+        [Self::Raft, Self::Paxos, Self::Strong, Self::Eventual, Self::Snapshot];
+
+    /// Those of a campaign that names none. The others are further workloads of the eventual store.
+    pub const DEFAULT: [Self; 6] =
+        [Self::Raft, Self::Paxos, Self::Strong, Self::Eventual, Self::Snapshot, Self::Redis];
+
+    /// The system without its types.
+    pub fn entry(self) -> &'static Entry {
+        &ENTRIES[self as usize]
+    }
+
+    /// The name on the command line.
+    pub fn name(self) -> &'static str {
+        self.entry().about.name
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_protocol_finds_its_own_entry() {
+        for protocol in Protocol::ALL {
+            assert_eq!(serde_json::json!(protocol), protocol.name());
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! The eventual store: always answers locally, keeps concurrent values, and converges.
+
+mod clients;
+mod history;
+mod invariants;
+mod replies;
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use consistency::Consistency;
+use consistency::eventual::invariants::Ledger;
+use consistency::eventual::{Config, EventualStore};
+use serde::{Deserialize, Serialize};
+use simulator::{Fault, Outcome};
+use transport::{Choose, NodeId};
+
+use self::clients::Questions;
+use self::history::Checked;
+use self::invariants::Invariants;
+use crate::error::TestbedError;
+use crate::sim::case::Case;
+use crate::sim::clients::Clients;
+use crate::sim::limits::{VALUE_BYTES_MAX, pick};
+use crate::sim::situations::Situations;
+use crate::sim::system::{About, SeedRun, System};
+
+/// The eventually consistent key-value store.
+pub(crate) struct Eventual;
+
+/// The limits of its nodes.
+#[derive(Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Limits {
+    exchange_interval_ms: u64,
+    keys_max: usize,
+    siblings_max: usize,
+    page_keys_max: usize,
+    page_bytes_max: usize,
+    requests_max: usize,
+    checkpoint_changes: usize,
+    /// Zero: deleted keys are kept. Absent in older files.
+    #[serde(default)]
+    purge_interval_ms: u64,
+}
+
+impl System for Eventual {
+    type Process = EventualStore;
+    type Limits = Limits;
+    type Clients = Clients<Questions>;
+    type Invariants = Invariants;
+
+    const ABOUT: About = About {
+        name: "eventual",
+        what: "a key-value store that keeps concurrent values as siblings",
+        promise: "answers without any other node; loses no acknowledged write, revives no deleted value; each key is causal at its nodes; converges",
+        checked: "the store's invariants after every step and crash, every answer, its time, equal replicas at the end; what the nodes showed of each key is causal, and not linearizable",
+        crates: &["stores"],
+        assumes: "",
+        gives_up: Some(Consistency::Linearizable),
+    };
+
+    fn limits(choices: &mut impl Choose) -> Limits {
+        Limits {
+            keys_max: pick(choices, [65_536, 65_536, 3]),
+            siblings_max: pick(choices, [64, 64, 2]),
+            page_keys_max: pick(choices, [64, 2, 1]),
+            page_bytes_max: pick(choices, [1 << 20, 1 << 20, 1]),
+            requests_max: pick(choices, [65_536, 65_536, 3]),
+            checkpoint_changes: pick(choices, [1_024, 16, 1]),
+            exchange_interval_ms: pick(choices, [100, 50, 200]),
+            purge_interval_ms: pick(choices, [0, 200, 20]),
+        }
+    }
+
+    fn config(limits: &Limits, id: NodeId, nodes: &[NodeId]) -> Result<Config, TestbedError> {
+        let config = Config::new(id, nodes.iter().copied())
+            .and_then(|config| {
+                config.exchange_interval(Duration::from_millis(limits.exchange_interval_ms))
+            })
+            .and_then(|config| config.keys_max(limits.keys_max))
+            .and_then(|config| config.value_bytes_max(VALUE_BYTES_MAX))
+            .and_then(|config| config.siblings_max(limits.siblings_max))
+            .and_then(|config| config.page_keys_max(limits.page_keys_max))
+            .and_then(|config| config.page_bytes_max(limits.page_bytes_max))
+            .and_then(|config| config.requests_max(limits.requests_max))
+            .and_then(|config| config.checkpoint_changes(limits.checkpoint_changes))
+            .map_err(TestbedError::new)?
+            // The clients send deletes with any context, and each must spare what it has not seen.
+            .allow_empty_deletes(true);
+        match limits.purge_interval_ms {
+            0 => Ok(config),
+            millis => {
+                let config = config.purge_interval(Duration::from_millis(millis));
+                config.map_err(TestbedError::new)
+            }
+        }
+    }
+
+    /// Both fill one ledger, with requests, answers and states.
+    fn players(case: &Case, _: &Limits) -> (Clients<Questions>, Invariants) {
+        let ledger: Rc<RefCell<Ledger>> = Rc::default();
+        let questions = Questions::new(Rc::clone(&ledger));
+        let clients = Clients::new(case, Self::CHAOS, questions);
+        (clients, Invariants::new(ledger))
+    }
+
+    fn verdict(
+        mut outcome: Outcome,
+        clients: Clients<Questions>,
+        invariants: Invariants,
+    ) -> SeedRun {
+        let (tally, questions) = clients.finish();
+        // A node that stands still, or whose disk does, may answer late.
+        let stood_still =
+            [Fault::Pause, Fault::SlowDisk].iter().any(|&fault| outcome.faults.get(fault) > 0);
+        if outcome.violation.is_none() && !stood_still {
+            outcome.violation = questions.late_answer();
+        }
+        if outcome.violation.is_none() {
+            match questions.checked() {
+                Checked::Holds => {}
+                Checked::Violated(violation) => outcome.violation = Some(violation),
+                Checked::Unknown(reason) => {
+                    outcome.unknown.get_or_insert(reason);
+                }
+            }
+        }
+        let evidence = match &outcome.violation {
+            Some(violation) => questions.evidence(&violation.detail),
+            None => Vec::new(),
+        };
+        let mut situations = Situations::of("deleted key dropped", invariants.keys_dropped());
+        situations.add("value at its limit", questions.full_values);
+        SeedRun {
+            outcome,
+            tally,
+            situations,
+            evidence,
+            history: None,
+            given_up: questions.stale_read(),
+            diagram: None,
+        }
+    }
+}

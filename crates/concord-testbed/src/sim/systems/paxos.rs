@@ -1,0 +1,118 @@
+//! Paxos: a cluster that agrees on one value.
+
+mod asker;
+mod clients;
+mod invariants;
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use paxos_core::invariants::Ledger;
+use paxos_core::{Config, Paxos as Node};
+use serde::{Deserialize, Serialize};
+use simulator::{FaultSet, Outcome};
+use transport::{Choose, NodeId};
+
+use self::asker::Asked;
+use self::clients::Proposals;
+use self::invariants::Invariants;
+use crate::error::TestbedError;
+use crate::sim::case::Case;
+use crate::sim::clients::Clients;
+use crate::sim::limits::pick;
+use crate::sim::quorums::Quorums;
+use crate::sim::situations::Situations;
+use crate::sim::system::{About, SeedRun, System, faults_and_lost_disks};
+
+/// One decision.
+pub(crate) struct Paxos;
+
+/// The limits of its nodes.
+#[derive(Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Limits {
+    /// Which quorums count, of those that a cluster of the size has.
+    quorums: Quorums,
+    backoff_min_ms: u64,
+    backoff_max_ms: u64,
+    resend_interval_ms: u64,
+    ask_interval_ms: u64,
+    patience_ms: u64,
+    requests_max: usize,
+    records_max: usize,
+}
+
+impl System for Paxos {
+    type Process = Node<u64>;
+    type Limits = Limits;
+    type Clients = Asked;
+    type Invariants = Invariants;
+
+    const ABOUT: About = About {
+        name: "paxos",
+        what: "single-decree Paxos: a cluster that agrees on one value",
+        promise: "linearizable; one proposed value for everybody, for ever",
+        checked: "its invariants after every step, disks, and the clients' history",
+        crates: &["paxos-core"],
+        assumes: "",
+        gives_up: None,
+    };
+
+    const CHAOS: Duration = Duration::from_secs(2);
+
+    fn faults() -> FaultSet {
+        faults_and_lost_disks()
+    }
+
+    fn limits(choices: &mut impl Choose) -> Limits {
+        let backoff_min_ms = pick(choices, [10, 2, 1]);
+        let resend_interval_ms = pick(choices, [50, 10, 3]);
+        let ask_interval_ms = pick(choices, [1_000, 100, 10]);
+        let patience_ms = pick(choices, [10_000, 300, 60]);
+        let requests_max = pick(choices, [1_024, 1_024, 2]);
+        let records_max = pick(choices, [64, 3, 1]);
+        let quorums = Quorums::drawn(choices);
+        Limits {
+            quorums,
+            backoff_min_ms,
+            backoff_max_ms: 20 * backoff_min_ms,
+            resend_interval_ms,
+            ask_interval_ms,
+            patience_ms,
+            requests_max,
+            records_max,
+        }
+    }
+
+    fn config(limits: &Limits, id: NodeId, nodes: &[NodeId]) -> Result<Config, TestbedError> {
+        let millis = Duration::from_millis;
+        let (backoff_min, backoff_max) = (limits.backoff_min_ms, limits.backoff_max_ms);
+        let quorums = limits.quorums.system(nodes, 1).map_err(TestbedError::new)?;
+        let config = Config::new(id, quorums)
+            .and_then(|config| config.backoff(millis(backoff_min), millis(backoff_max)))
+            .and_then(|config| config.resend_interval(millis(limits.resend_interval_ms)))
+            .and_then(|config| config.ask_interval(millis(limits.ask_interval_ms)))
+            .and_then(|config| config.requests_max(limits.requests_max))
+            .and_then(|config| config.records_max(limits.records_max))
+            .map_err(TestbedError::new)?;
+        Ok(config.patience(millis(limits.patience_ms)))
+    }
+
+    /// Nodes may accept and decide only the values that clients have proposed.
+    fn players(case: &Case, _: &Limits) -> (Asked, Invariants) {
+        let ledger: Rc<RefCell<Ledger<u64>>> = Rc::default();
+        let proposals = Proposals::new(case, Self::CHAOS, Rc::clone(&ledger));
+        let clients = Clients::new(case, Self::CHAOS, proposals);
+        let asked = Asked::new(clients, Rc::clone(&ledger));
+        (asked, Invariants::new(ledger))
+    }
+
+    fn verdict(outcome: Outcome, asked: Asked, _: Invariants) -> SeedRun {
+        let (clients, questions) = asked.finish();
+        let (tally, proposals) = clients.finish();
+        let mut situations = Situations::of("question in a loop", questions);
+        situations.add("return refused", proposals.disks.returns_refused);
+        SeedRun { situations, ..proposals.history.check(outcome, tally) }
+    }
+}

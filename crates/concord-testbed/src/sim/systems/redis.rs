@@ -1,0 +1,97 @@
+//! Redis: the node of `concord serve`, with everything but its sockets.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `features` | what a seed turns on, and the configuration of its nodes |
+//! | `commands` | random commands from the command table, scripts and transactions |
+//! | `clients`, `operator` | the phases of a run, its requests, and membership changes and upgrades |
+//! | `model` | one sequential machine that applies the committed log, and the check of each reply against it |
+//! | `effects` | invariants on the effects of each entry, which do not trust that machine |
+//! | `replicas` | Raft's invariants; replicas and snapshots against the model |
+//! | `messages` | the published messages that the nodes report |
+//! | `leases` | log time against the simulator's true time |
+//! | `coverage` | the rare situations that a campaign has to reach |
+
+mod clients;
+mod commands;
+mod coverage;
+mod effects;
+mod features;
+mod leases;
+mod messages;
+mod model;
+mod operator;
+mod replicas;
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use redis_machine::{Node, NodeConfig};
+use simulator::{Environment, Outcome, Settings};
+use transport::{Choose, NodeId};
+
+use self::clients::Clients;
+use self::features::Features;
+use self::model::Model;
+use self::replicas::Replicas;
+use crate::error::TestbedError;
+use crate::sim::case::Case;
+use crate::sim::system::{About, SeedRun, System};
+
+/// The Redis-compatible server on Raft.
+pub(crate) struct Redis;
+
+impl System for Redis {
+    type Process = Node;
+    type Limits = Features;
+    type Clients = Clients;
+    type Invariants = Replicas;
+
+    const ABOUT: About = About {
+        name: "redis",
+        what: "the node of `concord serve`",
+        promise: "replies of one sequential machine; equal replicas; leases never end early; blocked clients are served",
+        checked: "each reply, replica and snapshot against a machine that applies the committed log; log time against true time",
+        crates: &["redis-machine", "replica", "raft-core"],
+        assumes: "",
+        gives_up: None,
+    };
+
+    const SEEDS: u64 = 500;
+
+    const SITUATIONS: &[&str] = coverage::ALL;
+
+    fn limits(choices: &mut impl Choose) -> Features {
+        Features::draw(choices)
+    }
+
+    fn config(
+        features: &Features,
+        id: NodeId,
+        nodes: &[NodeId],
+    ) -> Result<NodeConfig, TestbedError> {
+        features.config(id, nodes.len() as u32, false).map_err(TestbedError::new)
+    }
+
+    fn environment(features: &Features, settings: &mut Settings) -> Environment<Node> {
+        features.environment(settings)
+    }
+
+    fn players(case: &Case, features: &Features) -> (Clients, Replicas) {
+        let model = Rc::new(RefCell::new(Model::new(features)));
+        (Clients::new(case, features, Rc::clone(&model)), Replicas::new(features, model))
+    }
+
+    fn verdict(outcome: Outcome, _: Clients, replicas: Replicas) -> SeedRun {
+        let (tally, situations) = replicas.finish();
+        SeedRun {
+            outcome,
+            tally,
+            situations,
+            evidence: Vec::new(),
+            history: None,
+            given_up: None,
+            diagram: None,
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! Snapshots: banks that send each other money, and global states recorded meanwhile.
+
+mod clients;
+mod invariants;
+mod node;
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use simulator::{Fault, FaultSet, Outcome, Violation};
+use snapshot::{FifoConfig, SnapshotConfig, TracedConfig};
+use transport::{Choose, NodeId, Recover};
+
+use self::clients::Clients;
+use self::invariants::Invariants;
+use self::node::{BALANCE, Node, TIMEOUT_MAX, UNACKNOWLEDGED_FEW, UNACKNOWLEDGED_MAX};
+use crate::error::TestbedError;
+use crate::sim::case::{Case, nanos};
+use crate::sim::limits::pick;
+use crate::sim::situations::Situations;
+use crate::sim::system::{About, SeedRun, System};
+
+/// Chandy-Lamport snapshots of banks, over links that are made FIFO.
+pub(crate) struct Snapshot;
+
+/// The limits of its nodes.
+#[derive(Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Limits {
+    window: usize,
+    repeat_ms: u64,
+    recordings_max: usize,
+    channel_messages_max: usize,
+    timeout_ms: u64,
+    #[serde(default = "roomy")]
+    unacknowledged_max: usize,
+}
+
+const fn roomy() -> usize {
+    UNACKNOWLEDGED_MAX
+}
+
+impl System for Snapshot {
+    type Process = Node;
+    type Limits = Limits;
+    type Clients = Clients;
+    type Invariants = Invariants;
+
+    const ABOUT: About = About {
+        name: "snapshot",
+        what: "Chandy-Lamport snapshots of banks, over links made FIFO",
+        promise: "every snapshot reported complete is a consistent cut with exact channels; each ends once",
+        checked: "vector clocks, both ends' journals of every channel, all money at every cut, markers counted; after a crash or a full session clocks, journals of the others, and the last cuts by money and markers",
+        crates: &["snapshot", "clocks"],
+        assumes: "torn writes are left out, because its nodes hardly write",
+        gives_up: None,
+    };
+
+    fn faults() -> FaultSet {
+        let mut faults = FaultSet::all();
+        faults.remove(Fault::Torn);
+        faults
+    }
+
+    fn limits(choices: &mut impl Choose) -> Limits {
+        Limits {
+            window: pick(choices, [64, 4, 1]),
+            recordings_max: pick(choices, [16, 16, 2]),
+            channel_messages_max: pick(choices, [4_096, 4_096, 2]),
+            repeat_ms: pick(choices, [50, 20, 200]),
+            timeout_ms: pick(choices, [5_000, 2_000, 500]),
+            unacknowledged_max: if choices.choose(8) == 7 {
+                UNACKNOWLEDGED_FEW
+            } else {
+                UNACKNOWLEDGED_MAX
+            },
+        }
+    }
+
+    fn config(
+        limits: &Limits,
+        id: NodeId,
+        nodes: &[NodeId],
+    ) -> Result<<Node as Recover>::Config, TestbedError> {
+        let members = || nodes.iter().copied();
+        let snapshots = SnapshotConfig {
+            recordings_max: limits.recordings_max,
+            channel_messages_max: limits.channel_messages_max,
+            timeout_ns: nanos(Duration::from_millis(limits.timeout_ms).min(TIMEOUT_MAX)),
+            ..SnapshotConfig::new(id, members(), TracedConfig::new(id, members(), BALANCE))
+        };
+        Ok(FifoConfig {
+            window: limits.window,
+            unacknowledged_max: limits.unacknowledged_max,
+            repeat_ns: nanos(Duration::from_millis(limits.repeat_ms)),
+            ..FifoConfig::new(id, members(), snapshots)
+        })
+    }
+
+    fn players(case: &Case, _: &Limits) -> (Clients, Invariants) {
+        (Clients::new(case, Self::CHAOS), Invariants::default())
+    }
+
+    fn verdict(mut outcome: Outcome, clients: Clients, invariants: Invariants) -> SeedRun {
+        let mut evidence = Vec::new();
+        if outcome.violation.is_none() && outcome.unknown.is_none() {
+            let cuts = clients.cuts();
+            let broken =
+                cuts.iter().find_map(|cut| Some((cut, invariants.channels(cut, clients.lossy())?)));
+            if let Some((cut, broken)) = broken {
+                evidence.push(format!("{} has {:?}", cut.id, cut.channels));
+                outcome.violation =
+                    Some(Violation::new(broken.rule(), format!("{}: {broken}", cut.id)));
+            } else {
+                outcome.violation = invariants.markers(&clients);
+            }
+        }
+        SeedRun {
+            outcome,
+            tally: clients.tally(),
+            situations: Situations::default(),
+            evidence,
+            history: None,
+            given_up: None,
+            diagram: None,
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! The store of CRDTs: counters without sessions, and registers with causal sessions.
+//!
+//! Both check that the replicas are equal at the end. The workloads have no deletes; the tests of `stores` cover those.
+
+mod causal;
+mod counter;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use consistency::crdt::Crdt;
+use consistency::eventual;
+use consistency::eventual::invariants::converged;
+use consistency::eventual::typed::{CrdtStore, Refusal};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use simulator::{Cluster, Observer, Simulated, Violation};
+use transport::NodeId;
+
+pub(crate) use self::causal::Causal;
+pub(crate) use self::counter::Counters;
+use super::eventual::{Eventual, Limits};
+use crate::error::TestbedError;
+use crate::sim::system::System;
+
+/// Few keys, so that clients meet on them; one more than the small limits allow.
+const KEYS: [&str; 4] = ["k0", "k1", "k2", "k3"];
+/// Replicas become equal after the last write: more than ten times the longest exchange interval.
+const SETTLING: Duration = Duration::from_secs(4);
+
+/// The configuration of the eventual store, with room for a CRDT and a token in each value.
+fn store(limits: &Limits, id: NodeId, nodes: &[NodeId]) -> Result<eventual::Config, TestbedError> {
+    Eventual::config(limits, id, nodes)?.value_bytes_max(1 << 16).map_err(TestbedError::new)
+}
+
+/// Only the drawn limits may reject a request in the underlying store.
+fn check_refusal(refusal: Refusal) -> Result<(), Violation> {
+    use eventual::Refusal::{Overloaded, TooManyKeys};
+    match refusal {
+        Refusal::Store(Overloaded { .. } | TooManyKeys { .. }) => Ok(()),
+        _ => Err(Violation::new("answers", format!("a valid request was rejected: {refusal}"))),
+    }
+}
+
+/// Checks that members accept each other's messages, and that the replicas converge.
+pub(crate) struct Convergence<T> {
+    /// The values of all replicas; `None` if the run did not reach its end.
+    values: Option<BTreeMap<&'static str, T>>,
+}
+
+impl<T> Default for Convergence<T> {
+    fn default() -> Self {
+        Self { values: None }
+    }
+}
+
+impl<T> Observer<CrdtStore<T>> for Convergence<T>
+where
+    T: Crdt + DeserializeOwned + Serialize,
+    CrdtStore<T>: Simulated,
+{
+    fn after_step(
+        &mut self,
+        node: NodeId,
+        cluster: &Cluster<'_, CrdtStore<T>>,
+    ) -> Result<(), Violation> {
+        if cluster.process(node).is_some_and(|it| it.store().messages_refused() > 0) {
+            let detail = format!("{node} refused a message that a member had sent");
+            return Err(Violation::new("members-agree", detail));
+        }
+        Ok(())
+    }
+
+    fn at_end(&mut self, cluster: &Cluster<'_, CrdtStore<T>>) -> Result<(), Violation> {
+        let replicas = || cluster.nodes().filter_map(|node| cluster.process(node));
+        converged(replicas().map(CrdtStore::store))
+            .map_err(|broken| Violation::new(broken.rule(), broken.to_string()))?;
+        let Some(replica) = replicas().next() else {
+            return Ok(());
+        };
+        let mut values = BTreeMap::new();
+        for key in KEYS {
+            let value = replica.value(key.as_bytes());
+            let value = value.map_err(|why| Violation::new("values", format!("{key}: {why}")))?;
+            values.insert(key, value.unwrap_or_default());
+        }
+        self.values = Some(values);
+        Ok(())
+    }
+}

@@ -1,0 +1,261 @@
+//! Causal sessions on last-writer-wins registers: each client carries its token to a random node for every request.
+//!
+//! Every value is written once, so the history shows which write each read saw. It must satisfy causal convergence, across
+//! all keys. A client becomes a new process of the history after a write with an unknown outcome, and when its token is
+//! too large and it starts a new session.
+
+use std::time::Duration;
+
+use consistency::crdt::LwwRegister;
+use consistency::eventual::typed::{Config, CrdtStore, Event, Refusal, Request, Session};
+use consistency::report::describe;
+use consistency::{
+    Consistency, History, Judgement, Object, ObjectInput, ObjectOutput, Operation, OperationId,
+    ProcessId, Recorder, Register, RegisterInput, RegisterOutput, Value, causal,
+};
+use serde::{Deserialize, Serialize};
+use simulator::{Outcome, Violation, WorkloadContext};
+use transport::{Choose, NodeId, RequestId, Time};
+
+use super::{Convergence, Eventual, KEYS, SETTLING, check_refusal, store};
+use crate::error::TestbedError;
+use crate::sim::case::Case;
+use crate::sim::clients::{Answer, Clients, Dialogue, Repetition};
+use crate::sim::limits::pick;
+use crate::sim::situations::Situations;
+use crate::sim::system::{About, SeedRun, System};
+
+const LEVEL: Consistency = Consistency::CausalConvergence;
+
+type Store = CrdtStore<LwwRegister<i64>>;
+
+/// Registers with causally consistent sessions in the eventual store.
+pub(crate) struct Causal;
+
+/// The limits of its nodes.
+#[derive(Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Limits {
+    store: super::Limits,
+    wait_max_ms: u64,
+    waiting_max: usize,
+    session_keys_max: usize,
+}
+
+impl System for Causal {
+    type Process = Store;
+    type Limits = Limits;
+    type Clients = Clients<Sessions>;
+    type Invariants = Convergence<LwwRegister<i64>>;
+
+    const ABOUT: About = About {
+        name: "causal",
+        what: "last-writer-wins registers in the eventual store, with session tokens",
+        promise: "causal convergence across keys, for clients that move between nodes; converges",
+        checked: "equal replicas at the end, and the clients' history",
+        crates: &["stores"],
+        assumes: "",
+        gives_up: None,
+    };
+
+    fn limits(choices: &mut impl Choose) -> Limits {
+        Limits {
+            store: Eventual::limits(choices),
+            wait_max_ms: pick(choices, [200, 200, 10]),
+            waiting_max: pick(choices, [1_024, 1, 0]),
+            session_keys_max: pick(choices, [256, 256, 3]),
+        }
+    }
+
+    fn config(limits: &Limits, id: NodeId, nodes: &[NodeId]) -> Result<Config, TestbedError> {
+        Ok(Config::from(store(&limits.store, id, nodes)?)
+            .wait_max(Duration::from_millis(limits.wait_max_ms))
+            .waiting_max(limits.waiting_max)
+            .session_keys_max(limits.session_keys_max))
+    }
+
+    fn players(case: &Case, _: &Limits) -> (Self::Clients, Self::Invariants) {
+        (Clients::new(case, Self::CHAOS, Sessions::new(case)), Convergence::default())
+    }
+
+    fn verdict(mut outcome: Outcome, clients: Self::Clients, _: Self::Invariants) -> SeedRun {
+        let (tally, Sessions { recorder, situations, .. }) = clients.finish();
+        let (model, history) = (Object::Register(Register::new(Value::Nil)), recorder.finish());
+        let mut evidence = Vec::new();
+        if outcome.violation.is_none() {
+            match check(&model, &history) {
+                Ok(None) => {}
+                Ok(Some((rule, operations))) => {
+                    let detail = format!("{rule}: {}", operations.join("; "));
+                    outcome.violation = Some(Violation::new(LEVEL.name(), detail));
+                    evidence = operations;
+                }
+                Err(reason) => _ = outcome.unknown.get_or_insert(reason),
+            }
+        }
+        SeedRun {
+            outcome,
+            tally,
+            situations,
+            evidence,
+            history: Some(Box::new(move || History::from_operations(&model, &history))),
+            given_up: None,
+            diagram: None,
+        }
+    }
+}
+
+/// The violated rule with its operations, if any. An error is the reason for an unknown verdict.
+fn check(
+    model: &Object,
+    operations: &[Operation<ObjectInput, ObjectOutput>],
+) -> Result<Option<(String, Vec<String>)>, String> {
+    let history = model.reads_and_writes(operations).map_err(|error| error.to_string())?;
+    match causal::check(&history, LEVEL, &consistency::Limits::default(), &mut || true) {
+        Judgement::Holds(certificate) => causal::verify(&history, LEVEL, &certificate)
+            .map(|()| None)
+            .map_err(|error| error.to_string()),
+        Judgement::Violated(anomaly) => {
+            let involved = anomaly.operations.iter().filter_map(|id| operations.get(id.0));
+            let lines = involved.map(|operation| {
+                let at_ms = operation.call.time_ns.unwrap_or(0) / 1_000_000;
+                format!("at {at_ms} ms {}", describe(model, operation))
+            });
+            Ok(Some((anomaly.rule.name.to_string(), lines.collect())))
+        }
+        Judgement::Unknown(reason) => Err(reason.to_string()),
+        Judgement::NotCheckable(reason) => Err(reason.to_string()),
+    }
+}
+
+/// The tokens of all clients, and their history.
+pub(crate) struct Sessions {
+    clients: Vec<(ProcessId, Session)>,
+    recorder: Recorder<ObjectInput, ObjectOutput>,
+    next_process: u64,
+    next_value: i64,
+    situations: Situations,
+}
+
+/// A read or a write in progress.
+pub(crate) struct Access {
+    id: OperationId,
+    key: &'static str,
+    /// `None` for a read.
+    value: Option<i64>,
+}
+
+impl Sessions {
+    fn new(case: &Case) -> Self {
+        let next_process = u64::from(case.clients);
+        Self {
+            clients: (0..next_process).map(|id| (ProcessId(id), Session::new())).collect(),
+            recorder: Recorder::new(),
+            next_process,
+            next_value: 0,
+            situations: Situations::default(),
+        }
+    }
+
+    fn new_process(&mut self, client: usize) {
+        self.clients[client].0 = ProcessId(self.next_process);
+        self.next_process += 1;
+    }
+}
+
+/// The clients did not keep to one operation at a time.
+fn misuse(error: &consistency::Error) -> Violation {
+    Violation::new("workload", error.to_string())
+}
+
+impl Dialogue for Sessions {
+    type Process = Store;
+    type Operation = Access;
+
+    const TIMEOUT: Option<Duration> = None;
+    const SETTLING: Option<Duration> = Some(SETTLING);
+
+    fn operations_after_heal(_: usize) -> u64 {
+        3
+    }
+
+    fn begin(
+        &mut self,
+        client: usize,
+        _: u64,
+        cx: &mut WorkloadContext<'_, Store>,
+    ) -> Result<Access, Violation> {
+        let key = KEYS[cx.choose(KEYS.len() as u64) as usize];
+        let value = (cx.choose(5) >= 3).then(|| {
+            self.next_value += 1;
+            self.next_value
+        });
+        let input =
+            value.map_or_else(RegisterInput::read, |it| RegisterInput::write(Value::from(it)));
+        let input = ObjectInput::Register(input.at(key));
+        let id = self.recorder.invoke(self.clients[client].0, input, cx.now().as_nanos());
+        Ok(Access { id: id.map_err(|refused| misuse(&refused.error))?, key, value })
+    }
+
+    fn request(&mut self, client: usize, id: RequestId, access: &mut Access) -> Request<i64> {
+        let request = match access.value {
+            Some(value) => Request::update(id, access.key, value),
+            None => Request::get(id, access.key),
+        };
+        request.in_session(self.clients[client].1.clone())
+    }
+
+    fn answer(
+        &mut self,
+        client: usize,
+        access: &mut Access,
+        event: Event<LwwRegister<i64>, i64>,
+        now: Time,
+    ) -> Result<Answer, Violation> {
+        match event {
+            Event::Done { value, session: Some(session), .. } => {
+                self.clients[client].1 = session;
+                let read = value.and_then(|it| it.get().copied()).map_or(Value::Nil, Value::from);
+                let output = match access.value {
+                    Some(_) => RegisterOutput::Done,
+                    None => RegisterOutput::Value(read),
+                };
+                let output = ObjectOutput::Register(output);
+                let recorded = self.recorder.ok(access.id, output, now.as_nanos());
+                recorded.map(|()| Answer::Done).map_err(|refused| misuse(&refused.error))
+            }
+            Event::Refused { refusal: Refusal::Behind { .. }, .. } => {
+                self.situations.add("node behind a session", 1);
+                Ok(Answer::Refused(None))
+            }
+            Event::Refused { refusal: Refusal::SessionTooLarge { .. }, .. } => {
+                self.situations.add("token at its limit", 1);
+                self.clients[client].1 = Session::new();
+                self.new_process(client);
+                Ok(Answer::Hopeless)
+            }
+            Event::Refused { refusal, .. } => check_refusal(refusal).map(|()| Answer::Hopeless),
+            _ => Err(Violation::new("answers", format!("a response without a token: {event:?}"))),
+        }
+    }
+
+    fn repetition(access: &Access) -> Repetition {
+        if access.value.is_some() { Repetition::Never } else { Repetition::Harmless }
+    }
+
+    fn give_up(
+        &mut self,
+        client: usize,
+        access: Access,
+        is_in_doubt: bool,
+        now: Time,
+    ) -> Result<(), Violation> {
+        let recorded = if is_in_doubt {
+            self.new_process(client);
+            self.recorder.info(access.id, now.as_nanos())
+        } else {
+            self.recorder.fail(access.id, now.as_nanos())
+        };
+        recorded.map_err(|error| misuse(&error))
+    }
+}

@@ -1,0 +1,57 @@
+//! `concord sim --list`: each protocol with its guarantees and checks.
+
+use concord_testbed::sim::Protocol;
+
+use crate::say::say;
+
+/// Prints the list of protocols.
+pub(super) fn print() {
+    for protocol in Protocol::ALL {
+        let about = protocol.entry().about;
+        say!("{}: {}", about.name, about.what);
+        say!("  promises: {}", about.promise);
+        say!("  checked:  {}", about.checked);
+        if !about.assumes.is_empty() {
+            say!("  assumes:  {}", about.assumes);
+        }
+        say!("  crates:   {}", about.crates.join(", "));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The table of the protocols: a header, and a row for each, as in the README.
+    fn table() -> Vec<String> {
+        let mut rows = vec![
+            "| protocol | what it is | what it promises | how that is checked | crates |"
+                .to_owned(),
+            "|---|---|---|---|---|".to_owned(),
+        ];
+        rows.extend(Protocol::ALL.iter().map(|protocol| {
+            let about = protocol.entry().about;
+            let link = |name: &&str| format!("[`{name}`](../{name})");
+            let crates: Vec<String> = about.crates.iter().map(link).collect();
+            let mut checked = about.checked.to_owned();
+            if !about.assumes.is_empty() {
+                checked = format!("{checked}; {}", about.assumes);
+            }
+            format!(
+                "| `{}` | {} | {} | {checked} | {} |",
+                about.name,
+                about.what,
+                about.promise,
+                crates.join(", ")
+            )
+        }));
+        rows
+    }
+
+    #[test]
+    fn the_readme_shows_the_table_of_protocols_as_it_is() {
+        let readme = include_str!("../../README.md");
+        let table = table().join("\n");
+        assert!(readme.contains(&table), "the table of protocols in README.md should be:\n{table}");
+    }
+}
