@@ -13,17 +13,15 @@ mod subscribers;
 mod words;
 
 use raft_core::{Index, Members, Raft, RecoverError};
+use redis_commands::internal::{AddressBook, Memory};
 use replica::Routed;
 use transport::{
     Bytes, Context, Ends, Founding, Input, LimitError, Limits, NodeId, Process, Recover, RequestId,
     Rules, Standing, Stored, Time,
 };
 
-use crate::member::AddressBook;
 use crate::{Calls, Command, Machine, Member, News};
-pub(crate) use config::Memory;
 pub use config::NodeConfig;
-pub use eviction::Eviction;
 #[cfg(feature = "server")]
 pub(crate) use long::LongReply;
 use service::{Ask, Heard, Service};

@@ -56,6 +56,7 @@ const LAYERS: &[(u8, &str, Role)] = &[
     (0, "objects", Role::Other),
     (0, "quorum", Role::Other),
     (0, "redis-lua", Role::Other),
+    (0, "redis-types", Role::Other),
     (0, "staleness", Role::Other),
     (0, "transport", Role::Other),
 ];

@@ -27,11 +27,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use raft_core::Index;
+use redis_commands::internal::{Client, LocalNode, READ_FROM, TURN_MS, first_len};
 use transport::{Bytes, RequestId, Time};
 
 use super::{Event, Refusal, Request};
-use crate::machine::{Client, LocalNode, READ_FROM, TURN_MS};
-use crate::reply::first_len;
 use crate::{Calls, CallsBuilder, Machine, Replies};
 use returns::{Popped, Returns};
 

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use redis_commands::internal::{Layout, Memory, NEWEST};
 use transport::NodeId;
 
-use super::Eviction;
-use crate::machine::{Layout, NEWEST};
+use crate::Eviction;
 
 /// The configuration of a node.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -28,14 +28,6 @@ impl Default for Options {
     fn default() -> Self {
         Self::DEFAULT
     }
-}
-
-/// How much memory the keys may need, and which of them leave then.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Memory {
-    /// Zero: any.
-    pub(crate) bytes_max: usize,
-    pub(crate) eviction: Eviction,
 }
 
 impl NodeConfig {

@@ -7,64 +7,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use crate::{Machine, find_command};
-
-/// Which keys leave when memory is full.
-///
-/// ```
-/// use redis_machine::Eviction;
-/// assert_eq!(Eviction::from_name("allkeys-lru"), Some(Eviction::AllLru));
-/// assert_eq!(Eviction::VolatileTtl.name(), "volatile-ttl");
-/// ```
-#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
-#[non_exhaustive]
-pub enum Eviction {
-    /// None: commands that could need more memory are refused.
-    #[default]
-    None,
-    /// Those that were used least recently.
-    AllLru,
-    /// Any.
-    AllRandom,
-    /// Of those with a deadline, the ones that were used least recently.
-    VolatileLru,
-    /// Any with a deadline.
-    VolatileRandom,
-    /// Those whose deadlines come first.
-    VolatileTtl,
-}
-
-const NAMES: [(&str, Eviction); 6] = [
-    ("allkeys-lru", Eviction::AllLru),
-    ("allkeys-random", Eviction::AllRandom),
-    ("noeviction", Eviction::None),
-    ("volatile-lru", Eviction::VolatileLru),
-    ("volatile-random", Eviction::VolatileRandom),
-    ("volatile-ttl", Eviction::VolatileTtl),
-];
-
-impl Eviction {
-    /// The policy that Redis calls so in `maxmemory-policy`.
-    #[must_use]
-    pub fn from_name(name: &str) -> Option<Self> {
-        NAMES.iter().find(|known| known.0 == name).map(|known| known.1)
-    }
-
-    /// Its name in Redis.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        NAMES.iter().find(|known| known.1 == self).map_or("noeviction", |known| known.0)
-    }
-
-    /// The names of all policies.
-    pub fn names() -> impl Iterator<Item = &'static str> {
-        NAMES.iter().map(|known| known.0)
-    }
-
-    pub(super) const fn is_lru(self) -> bool {
-        matches!(self, Self::AllLru | Self::VolatileLru)
-    }
-}
+use crate::{Eviction, Machine, find_command};
 
 /// An entry of the log names so many keys at most, and no further one after so many bytes.
 const CHOSEN_MAX: usize = 4_096;
@@ -88,7 +31,7 @@ impl Uses {
         for call in calls {
             let Some(spec) = find_command(call[0]) else { continue };
             for place in spec.keys_of(&call) {
-                self.note_hash(crate::machine::hash(call[place]));
+                self.note_hash(redis_commands::internal::hash(call[place]));
             }
         }
     }
@@ -100,7 +43,7 @@ impl Uses {
     }
 
     fn age(&self, key: &[u8]) -> u32 {
-        let last = self.last.get(crate::machine::hash(key) as usize % PLACES);
+        let last = self.last.get(redis_commands::internal::hash(key) as usize % PLACES);
         self.count.wrapping_sub(last.copied().unwrap_or_default())
     }
 

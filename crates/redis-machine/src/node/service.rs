@@ -4,6 +4,10 @@ use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
 use raft_core::{Index, Raft, Refusal};
+use redis_commands::internal::{
+    LocalNode, METERED, Memory, NEWEST, OUT_OF_MEMORY, Ready, SETTINGS, STREAMS, Settings,
+    needs_memory,
+};
 use replica::{Plan, Rule};
 use serde::{Deserialize, Serialize};
 use transport::{Bytes, NodeId, Time};
@@ -11,10 +15,8 @@ use transport::{Bytes, NodeId, Time};
 use super::config::Options;
 use super::eviction::Uses;
 use super::long::LongReplies;
-use super::{Eviction, Memory, orders};
-use crate::machine::{
-    LocalNode, METERED, NEWEST, OUT_OF_MEMORY, Ready, SETTINGS, STREAMS, Settings, needs_memory,
-};
+use super::orders;
+use crate::Eviction;
 use crate::{Calls, CallsBuilder, Command, CommandSpec, Machine, News, Snapshot, find_command};
 
 /// Calls that are executed together, as they travel to the leader.

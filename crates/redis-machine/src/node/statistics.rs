@@ -8,12 +8,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raft_core::Index;
+use redis_commands::internal::{CallCount, METERED};
 use transport::{Context, Time, Warning};
 
 use super::{Event, Node};
 use crate::Machine;
-use crate::machine::METERED;
-use crate::machine::statistics::CallCount;
 
 /// The least time between two warnings.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);

@@ -2,6 +2,7 @@
 
 use std::time::Instant;
 
+use redis_commands::internal::{NOT_BEGUN, first_len};
 use transport::{Ends, NodeId};
 
 use super::channels::{self, Kind};
@@ -10,9 +11,7 @@ use super::counts::Failure;
 use super::front::Front;
 use super::parts::Answer;
 use super::{Warning, sentinel, subscribers};
-use crate::machine::NOT_BEGUN;
 use crate::node::ANNOUNCEMENT;
-use crate::reply::first_len;
 use crate::{Event, News, Refusal};
 
 /// What a leader of an earlier build answers to a command that it does not know.

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use redis_commands::internal::block_ms;
 use runtime::Refused;
 use transport::RequestId;
 
 use super::connection::{Call, Connection, Question, Stage};
 use super::front::Front;
-use crate::machine::block_ms;
 use crate::{CallsBuilder, Request, find_command};
 
 /// The commands that wait, and whether their time stands first or last.

@@ -15,7 +15,8 @@ use transport::Bytes;
 use super::connection::{Call, Connection};
 use super::subscribers::{RemoteCounts, Reports};
 pub(super) use crate::SubscriptionKind as Kind;
-use crate::{EVENT_CHANNELS, News, Replies, glob_matches};
+use crate::{News, Replies};
+use redis_commands::internal::{EVENT_CHANNELS, glob_matches};
 
 /// The names that one connection listens to may have so many bytes, with some for each.
 const NAMES_BYTES_MAX: usize = 8 << 20;

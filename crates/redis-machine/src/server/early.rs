@@ -8,10 +8,10 @@
 
 use std::time::{Duration, Instant};
 
+use redis_commands::internal::{METERED, SETTINGS};
 use runtime::Runtime;
 use transport::{NodeId, Process, RequestId};
 
-use crate::machine::{METERED, SETTINGS};
 use crate::{CommandSpec, Node, Request, find_command};
 
 /// How long a command waits, as for a leader.

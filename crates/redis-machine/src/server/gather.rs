@@ -5,13 +5,13 @@
 
 use std::time::Instant;
 
+use redis_commands::internal::{POSTPONED, first_len};
+
 use super::blocked;
 use super::channels::Kind;
 use super::connection::{Addition, Connection, Next, Part, Question, Stage, Voice};
 use super::shared::Shared;
 use super::subcommands;
-use crate::machine::POSTPONED;
-use crate::reply::first_len;
 use crate::{Access, Calls, CallsBuilder, CommandSpec, find_command};
 
 /// One entry of the log holds so many calls of a pipeline, and about so many bytes.

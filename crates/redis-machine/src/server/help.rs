@@ -1,7 +1,9 @@
 //! `COMMAND`: what commands there are, and where their keys stand.
 
+use redis_commands::internal::glob_matches;
+
 use super::{acl, subcommands};
-use crate::{Access, CommandSpec, Replies, commands, find_command, glob_matches};
+use crate::{Access, CommandSpec, Replies, commands, find_command};
 
 pub(super) fn command(call: &[&[u8]], replies: &mut Replies<'_>) {
     let Some(word) = call.get(1) else {

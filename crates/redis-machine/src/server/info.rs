@@ -4,11 +4,12 @@ use std::fmt::{self, Write};
 use std::sync::atomic::Ordering;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use redis_commands::internal::{Memory, Settings};
+
 use super::channels::Kind;
 use super::counts::{Usage, resident_bytes};
 use super::shared::Shared;
-use crate::machine::Settings;
-use crate::node::{Memory, Totals};
+use crate::node::Totals;
 
 /// The version whose commands and replies this server follows.
 pub(super) const REDIS_VERSION: &str = "7.0.15";

@@ -5,11 +5,12 @@
 use std::fmt::Write;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use redis_commands::internal::TRACED_ARGUMENT_BYTES_MAX;
+
 use super::connection::{Connection, Stage};
 use super::front::Front;
 use super::shared::Shared;
 use crate::Calls;
-use crate::machine::statistics::TRACED_ARGUMENT_BYTES_MAX;
 
 /// Between two rounds of the loop, no more is kept. What comes then is not shown.
 const BYTES_MAX: usize = 1 << 20;

@@ -9,14 +9,14 @@
 //! Before cluster version 5 nothing is replicated: the memory settings apply to this node, `notify-keyspace-events` has no effect, and
 //! `script-max-steps` is rejected.
 
+use redis_commands::internal::{Memory, NOT_BEGUN, SETTINGS, Settings, glob_matches};
+
 use super::clients::parse;
 use super::connection::{Addition, Connection, Next, Part, Question, Stage};
 use super::front::CLIENTS_MAX;
 use super::shared::Shared;
 use super::{slow, subcommands};
-use crate::machine::{NOT_BEGUN, SETTINGS, Settings};
-use crate::node::Memory;
-use crate::{CallsBuilder, Replies, VALUE_BYTES_MAX, glob_matches};
+use crate::{CallsBuilder, Replies, VALUE_BYTES_MAX};
 
 /// A valid new value.
 enum Change {

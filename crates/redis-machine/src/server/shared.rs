@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use redis_commands::internal::Memory;
 use runtime::{Runtime, Tls};
 use transport::NodeId;
 
@@ -17,7 +18,7 @@ use super::sentinel::Silence;
 use super::slow::Slow;
 use super::tally::Tallies;
 use super::{Mailbox, Warning};
-use crate::node::{Memory, Totals};
+use crate::node::Totals;
 use crate::{Member, Node};
 
 const CLIENTS_WARNING_PAUSE: Duration = Duration::from_secs(60);

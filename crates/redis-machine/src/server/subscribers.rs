@@ -9,12 +9,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use redis_commands::internal::glob_matches;
 use transport::{Bytes, NodeId, RequestId};
 
 use super::channels::Kind;
 use super::connection::Connection;
 use super::front::Front;
-use crate::{Request, SubscriberCount, glob_matches};
+use crate::{Request, SubscriberCount};
 
 /// The ID of the request that reports counts. No connection has it.
 pub(super) const REPORT: RequestId = RequestId(u64::MAX - 64);

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 use std::time::Duration;
 
+use redis_commands::internal::{CallCount, first_len};
+
 use super::slow::Histogram;
-use crate::machine::statistics::CallCount;
-use crate::reply::first_len;
 use crate::{Access, CommandSpec, Replies};
 
 /// The commands by their names.

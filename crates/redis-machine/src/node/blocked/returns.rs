@@ -3,10 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use redis_commands::internal::{RECEIPTS_MAX, VALID_MS, first_len};
 use transport::{Bytes, RequestId, Time};
 
-use crate::machine::{RECEIPTS_MAX, VALID_MS};
-use crate::reply::first_len;
 use crate::{Calls, CallsBuilder, Event, find_command};
 
 const VALID: Duration = Duration::from_millis(VALID_MS);

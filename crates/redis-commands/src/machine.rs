@@ -1,0 +1,411 @@
+//! The state machine: a pure function of the log, without clock, node or randomness.
+//!
+//! # Time
+//!
+//! Each command of the log carries the wall time of the leader that proposed it. The machine's clock is the greatest time
+//! so far. A key whose deadline is not after this clock is absent: for every command, and on every node alike. So a key
+//! expires by an entry of the log, never by the clock of the node that happens to be asked.
+//!
+//! From rules 2 of the log on, the leader stamps the *time of the log* instead. It begins where the machine's clock stood, and
+//! every node counts it on by a steady clock. So a wrong wall clock neither ends a lock nor keeps it. `EXPIREAT`, `EXAT`,
+//! `PXAT`, `EXPIRETIME` and backups mean wall clocks: the call `CLOCK` says how far these are ahead.
+//!
+//! From cluster version 5 on, a deadline that was given as a Unix time follows these corrections: see `keyspace/deadlines.rs`.
+//!
+//! Absent keys leave the memory a few at a time, so that no single entry takes long.
+
+mod bits;
+mod blocking;
+mod buckets;
+mod command;
+mod connection;
+mod dump;
+mod entry;
+mod glob;
+mod hash;
+mod hyperloglog;
+mod keys;
+mod keyspace;
+mod lcs;
+mod list;
+mod meter;
+mod news;
+mod places;
+mod random;
+mod receipts;
+mod removals;
+mod scan;
+mod script;
+mod set;
+mod settings;
+mod snapshot;
+mod sort;
+pub(crate) mod statistics;
+mod stream;
+mod strings;
+mod table;
+mod transaction;
+mod values;
+mod waits;
+mod zset;
+
+use raft_core::Index;
+use redis_types::{Fault, WRONG_TYPE, hash};
+
+use crate::member::AddressBook;
+use crate::{Calls, Eviction, Member, Replies};
+pub use command::Command;
+pub use entry::{OUT_OF_MEMORY, POSTPONED, needs_memory};
+pub use glob::matches as glob_matches;
+use keyspace::Keyspace;
+pub use news::EVENT_CHANNELS;
+pub use news::News;
+pub use receipts::{RECEIPTS_MAX, VALID_MS};
+pub use settings::{SETTINGS, Settings};
+pub use snapshot::Layout;
+pub use snapshot::Snapshot;
+use table::Run;
+pub use table::{Access, CommandSpec, commands, find_command};
+pub use waits::{Client, LocalNode, READ_FROM, TURN_MS};
+
+/// Redis' keys and values, as of an index of the log.
+///
+/// ```
+/// # use redis_commands as redis_machine;
+/// use redis_machine::{Calls, Command, Machine};
+/// use raft_core::Index;
+///
+/// let mut machine = Machine::default();
+/// let mut replies = Vec::new();
+/// let calls = Calls::new([&["SET", "k", "v", "EX", "10"][..], &["GET", "k"]]);
+/// machine.apply(Index(1), &Command { time_ms: 5_000, calls }, Some(&mut replies));
+/// assert_eq!(replies, b"+OK\r\n$1\r\nv\r\n");
+///
+/// // Ten seconds later the key is gone.
+/// let calls = Calls::new([&["GET", "k"][..]]);
+/// replies.clear();
+/// machine.apply(Index(2), &Command { time_ms: 15_000, calls }, Some(&mut replies));
+/// assert_eq!(replies, b"$-1\r\n");
+/// ```
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct Machine {
+    keys: Keyspace,
+    members: AddressBook,
+    applied: Index,
+    /// The pieces of a long snapshot command that have been loaded so far.
+    pieces: Vec<u8>,
+}
+
+/// How a command ends: it has written its reply, or has changed nothing.
+type Done = Result<(), Fault>;
+
+/// The arguments of a command, its name first.
+type Args<'a> = &'a [&'a [u8]];
+
+/// From these rules of the log on, there are hashes, sets and scripts, and some results of commands are corrected.
+pub(crate) const TYPES: u32 = 3;
+
+/// From these rules of the log on, there are streams, geographic commands and HyperLogLog, and further results are corrected.
+pub const STREAMS: u32 = 4;
+
+/// Cluster version 5: commands report their work, transactions are atomic, and settings and blocked clients are replicated.
+pub const METERED: u32 = 5;
+
+/// The newest cluster version that this build knows.
+pub const NEWEST: u32 = METERED;
+
+/// The error reply to a command that needs a later cluster version than the one in force.
+pub const NOT_BEGUN: Fault =
+    "ERR unknown command: all members must run this release before it begins";
+/// The name of the command follows.
+const WRONG_COUNT: Fault = "ERR wrong number of arguments";
+const NOT_AN_INTEGER: Fault = "ERR value is not an integer or out of range";
+const SYNTAX: Fault = "ERR syntax error";
+const TOO_LONG: Fault = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
+
+/// A key, and the clients whose turn it is to take its elements: the life of their node, and their number there.
+pub type Ready = (Box<[u8]>, Vec<(u64, u64)>);
+
+/// The longest value of a string, and the longest argument of a command.
+pub const VALUE_BYTES_MAX: usize = 8 << 20;
+
+impl Machine {
+    /// An empty machine in which all commands of this build have begun. [`Machine::default`] waits for the rules of its log.
+    ///
+    /// ```
+    /// # use redis_commands as redis_machine;
+    /// use redis_machine::Machine;
+    /// assert!(Machine::newest().rules().0 > Machine::default().rules().0);
+    /// ```
+    #[must_use]
+    pub fn newest() -> Self {
+        let mut machine = Self::default();
+        machine.members.rules = NEWEST;
+        machine.keys.set_rules(NEWEST);
+        machine
+    }
+
+    /// Applies an entry of the log. The replies of its calls go to `replies`, if somebody wants them.
+    ///
+    /// An entry at or below the last one applied changes nothing. From cluster version 5 on, an entry ends after the work of a second or
+    /// two: its remaining calls are not executed, and get the error `TRYAGAIN`. A transaction is never cut.
+    pub fn apply(&mut self, index: Index, command: &Command, replies: Option<&mut Vec<u8>>) {
+        if index <= self.applied {
+            return;
+        }
+        self.applied = index;
+        self.keys.advance(command.time_ms, index.0);
+        self.keys.read_from(command.calls.bytes());
+        let mut unwanted = Vec::new();
+        self.execute(&command.calls, replies.unwrap_or(&mut unwanted));
+    }
+
+    /// Executes calls that only read. Others are answered with an error. Long work is cut as in [`Machine::apply`].
+    pub fn read(&self, calls: &Calls, replies: &mut Vec<u8>) {
+        let before = self.keys.meter.used();
+        for mut call in calls.iter() {
+            let steps = self.keys.meter.used() - before;
+            if steps > entry::ENTRY_STEPS && self.rules().0 >= METERED {
+                replies.extend_from_slice(POSTPONED);
+                continue;
+            }
+            let mut out = Replies::new(replies, calls.protocol());
+            if call[0] == b"POSITION" && self.rules().0 >= TYPES {
+                out.integer(self.applied.0 as i64);
+                continue;
+            }
+            if call == [SETTINGS] && self.rules().0 >= METERED {
+                self.keys.settings.report(&mut out);
+                continue;
+            }
+            match find_command(call[0]).map(|spec| (spec, spec.run)) {
+                Some((spec, Run::Read(run))) => {
+                    let outcome = check(spec, &call, &self.keys).and_then(|()| {
+                        call[0] = spec.name.as_bytes();
+                        self.keys.begin_command(spec, &call)?;
+                        run(&self.keys, &call, &mut out)
+                    });
+                    settle(outcome, &call, &mut out);
+                }
+                _ => out.error("ERR not a command that reads"),
+            }
+        }
+    }
+
+    /// The last entry applied.
+    #[must_use]
+    pub const fn applied(&self) -> Index {
+        self.applied
+    }
+
+    /// The nodes that joined, with their addresses. Some may have left.
+    pub fn members(&self) -> impl Iterator<Item = &Member> {
+        self.members.members()
+    }
+
+    /// The rules of the log that have begun, and the random number of the cluster; zero before the first rules.
+    #[must_use]
+    pub const fn rules(&self) -> (u32, u64) {
+        (self.members.rules, self.members.cluster)
+    }
+
+    /// The machine's clock: the greatest time of an entry.
+    #[must_use]
+    pub const fn time_ms(&self) -> u64 {
+        self.keys.now_ms()
+    }
+
+    /// By how much wall clocks are ahead of that, as the log says; zero before rules 2.
+    #[must_use]
+    pub const fn wall_ahead_ms(&self) -> i64 {
+        self.keys.wall_ahead_ms()
+    }
+
+    /// How many keys there are. Some of them may have expired.
+    #[must_use]
+    pub const fn keys_len(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// The counters of this node.
+    #[doc(hidden)]
+    pub const fn statistics(&self) -> &statistics::Statistics {
+        &self.keys.statistics
+    }
+
+    /// The replicated settings.
+    #[doc(hidden)]
+    pub const fn settings(&self) -> &Settings {
+        &self.keys.settings
+    }
+
+    /// How many keys have a deadline.
+    #[doc(hidden)]
+    pub fn expiring_len(&self) -> usize {
+        self.keys.expiring_len()
+    }
+
+    /// Some keys that a policy allows to evict, with their weights.
+    #[doc(hidden)]
+    pub fn some_keys(&self, policy: Eviction, draw: u64, count: usize) -> Vec<(&[u8], usize)> {
+        let entries = self.keys.sample(policy, draw, count).into_iter();
+        entries.map(|entry| (entry.key(), entry.weight_bytes())).collect()
+    }
+
+    /// Takes the hashes of the keys that scripts have used, and says whether to collect further ones.
+    #[doc(hidden)]
+    pub fn take_uses(&mut self, collects: bool) -> Vec<u64> {
+        std::mem::replace(&mut self.keys.used_by_scripts, collects.then(Vec::new))
+            .unwrap_or_default()
+    }
+
+    /// Collects messages and events of keys from the next entry on.
+    #[doc(hidden)]
+    pub const fn listen(&mut self, messages: bool, events: bool) {
+        self.keys.listening.messages = messages;
+        self.keys.listening.events = events;
+    }
+
+    /// What the last entry tells the clients that listen, and the keys that got elements for some that wait.
+    #[doc(hidden)]
+    pub fn take_news(&mut self) -> (Vec<News>, Vec<Ready>) {
+        self.keys.take_news()
+    }
+
+    /// The calls of a command that may wait, if it has to.
+    #[doc(hidden)]
+    pub fn in_turn(&self, calls: &Calls) -> Option<Calls> {
+        self.keys.in_turn(calls)
+    }
+
+    /// The memory that all keys need at most, with the commands that a Raft node keeps of them.
+    #[must_use]
+    pub const fn weight_bytes(&self) -> usize {
+        self.keys.weight_bytes()
+    }
+
+    /// The earliest time at which an entry of the log would make a key expire, or free the memory of one.
+    #[must_use]
+    pub fn next_expiry_ms(&self) -> Option<u64> {
+        self.keys.next_deadline()
+    }
+
+    /// Whether a key is present at the machine's time and absent at this one.
+    #[must_use]
+    pub fn expires_by(&self, time_ms: u64) -> bool {
+        self.keys.expires_by(time_ms)
+    }
+
+    /// Whether the call was `CLOCK`.
+    fn set_clock(&mut self, call: &[&[u8]]) -> bool {
+        let [b"CLOCK", ahead_ms] = call else {
+            return false;
+        };
+        self.keys.set_wall_ahead_ms(number(ahead_ms).unwrap_or_default());
+        true
+    }
+}
+
+/// Executes a call of a client, or of a script: its name and its arguments. The reply is written in any case.
+///
+/// The name becomes that of the table. Values keep parts of the arguments only if these are parts of the log's command, so a script may
+/// pass bytes of its own.
+fn call(keys: &mut Keyspace, call: &mut [&[u8]], out: &mut Replies<'_>) {
+    let Some(spec) = find_command(call[0]) else {
+        if call[0] == SETTINGS && keys.rules() >= METERED {
+            return keys.settings.execute(&call[1..], out);
+        }
+        return out.error("ERR not a command of the log");
+    };
+    let outcome = check(spec, call, keys).and_then(|()| {
+        // Earlier builds compare some names as the client wrote them, and take `ExpireAt` for `EXPIRE`.
+        if keys.rules() >= TYPES {
+            call[0] = spec.name.as_bytes();
+        }
+        keys.begin_command(spec, call)?;
+        keys.note_use(spec, call);
+        match spec.run {
+            Run::Read(run) => run(keys, call, out),
+            Run::Write(run) => {
+                let outcome = run(keys, call, out);
+                keys.void_receipts(spec, call);
+                keys.follow_up(spec, call);
+                outcome
+            }
+            Run::Connection => Err("ERR not a command of the log"),
+        }
+    });
+    settle(outcome, call, out);
+}
+
+/// Whether all members know a command, and it can have so many arguments. Every node refuses an entry of the log until then, as earlier builds do.
+const fn check(spec: &CommandSpec, call: Args<'_>, keys: &Keyspace) -> Done {
+    match () {
+        () if spec.rules() > keys.rules() => Err(NOT_BEGUN),
+        () if !spec.takes(call.len()) => Err(WRONG_COUNT),
+        () => Ok(()),
+    }
+}
+
+/// A command writes its reply only when nothing can fail any more.
+fn settle(outcome: Done, call: Args<'_>, out: &mut Replies<'_>) {
+    match outcome {
+        Ok(()) => {}
+        Err(fault @ (strings::INVALID_EXPIRY | WRONG_COUNT)) => {
+            let name = String::from_utf8_lossy(call[0]).to_lowercase();
+            let word = if fault == WRONG_COUNT { "for" } else { "in" };
+            out.error(&format!("{fault} {word} '{name}' command"));
+        }
+        Err(fault) => out.error(fault),
+    }
+}
+
+/// The keys that follow their number, and the arguments after them.
+fn numbered_keys(args: Args<'_>) -> Result<(Args<'_>, Args<'_>), Fault> {
+    let count = number(args[0]).ok().and_then(|count| usize::try_from(count).ok());
+    let count = count.filter(|&count| count > 0).ok_or("ERR numkeys should be greater than 0")?;
+    args[1..].split_at_checked(count).ok_or(SYNTAX)
+}
+
+/// The number after `COUNT`, or one. Redis looks at it before it looks at what follows.
+fn counted(options: Args<'_>) -> Result<usize, Fault> {
+    let (count, rest) = match options {
+        [] => return Ok(1),
+        [word, count, rest @ ..] if is(word, "COUNT") => (count, rest),
+        _ => return Err(SYNTAX),
+    };
+    let count = positive(count).ok().filter(|&count| count > 0);
+    let count = count.ok_or("ERR count should be greater than 0")?;
+    if rest.is_empty() { Ok(count) } else { Err(SYNTAX) }
+}
+
+/// A number of elements.
+fn positive(argument: &[u8]) -> Result<usize, Fault> {
+    let count = number(argument).ok().and_then(|count| usize::try_from(count).ok());
+    count.ok_or("ERR value is out of range, must be positive")
+}
+
+/// A number as Redis reads it: digits, perhaps after a minus, and nothing else.
+fn number(bytes: &[u8]) -> Result<i64, Fault> {
+    // Checking a long string for UTF-8 would be work that nobody pays for.
+    if bytes.len() > "-9223372036854775808".len() {
+        return Err(NOT_AN_INTEGER);
+    }
+    let text = std::str::from_utf8(bytes).map_err(|_| NOT_AN_INTEGER)?;
+    let digits = text.strip_prefix('-').unwrap_or(text);
+    let is_plain = digits.starts_with(|first: char| first.is_ascii_digit())
+        && (digits == "0" && text == "0" || !digits.starts_with('0'));
+    let number = text.parse().ok().filter(|_| is_plain);
+    number.ok_or(NOT_AN_INTEGER)
+}
+
+/// The milliseconds that a call may wait for entries of streams. `None`: it does not.
+pub fn block_ms<'a>(call: &[&'a [u8]]) -> Option<&'a [u8]> {
+    let reads = call.first().is_some_and(|name| is(name, "XREAD") || is(name, "XREADGROUP"));
+    if reads { stream::block_ms(call) } else { None }
+}
+
+/// Whether an argument is this word, in any case.
+fn is(argument: &[u8], word: &str) -> bool {
+    argument.eq_ignore_ascii_case(word.as_bytes())
+}

@@ -1,0 +1,132 @@
+//! Execution of the calls of one log entry: a pipeline, a transaction, or calls of the cluster itself.
+//!
+//! From cluster version 5 on, each command of a pipeline has the result that it would have in an entry of its own:
+//!
+//! - The memory limit is checked before each command that can need more memory.
+//! - Each script has its own budget.
+//! - Once the entry has taken [`ENTRY_STEPS`], its remaining commands are not executed. They get the reply [`POSTPONED`], and the server
+//!   sends them again.
+
+use super::keyspace::{Keyspace, Room};
+use super::table::{CommandSpec, find_command};
+use super::transaction::{self, Transaction};
+use super::{METERED, Machine, STREAMS};
+use crate::{Calls, Replies};
+
+/// One or two seconds. An entry takes at most this and one more command.
+pub(super) const ENTRY_STEPS: u64 = 50_000_000;
+
+/// The reply to a command that was not executed, because those before it took too long. No executed command has this reply.
+pub const POSTPONED: &[u8] =
+    b"-TRYAGAIN not executed: the commands before it have used up their log entry\r\n";
+
+/// The error reply to a command that could need memory beyond the limit.
+pub const OUT_OF_MEMORY: &str = "OOM command not allowed when used memory > 'maxmemory'.";
+
+/// The memory limit within one entry.
+#[derive(Debug, Default)]
+pub(super) struct Admission<'a> {
+    room: Room<'a>,
+    /// The leader has written `FULL`.
+    is_declared_full: bool,
+}
+
+impl Machine {
+    pub(super) fn execute(&mut self, entry: &Calls, replies: &mut Vec<u8>) {
+        let mut admission = Admission::default();
+        let mut calls = entry.iter();
+        loop {
+            self.keys.serve_waiters();
+            let Some(mut call) = calls.next() else { break };
+            let begin = replies.len();
+            let mut out = Replies::new(replies, entry.protocol());
+            let rules = self.keys.rules();
+            match call[0] {
+                b"CLOCK" if self.set_clock(&call) => out.ok(),
+                b"MEET" | b"KNOWS" | b"RULES" => {
+                    let outcome = self.members.apply(&call);
+                    self.keys.set_rules(self.members.rules);
+                    match outcome {
+                        Some(number) => out.integer(number.into()),
+                        None => out.error("ERR not two addresses"),
+                    }
+                }
+                // These four stand before other calls, and have no replies.
+                b"EVICT" if rules >= STREAMS => self.keys.evict(&call[1..]),
+                b"FULL" if rules >= STREAMS => {
+                    (admission.is_declared_full, self.keys.scripts.is_memory_full) = (true, true);
+                }
+                b"CANDIDATES" if rules >= METERED => admission.room.offer(&call[1..]),
+                b"LIMIT" if rules >= METERED => self.keys.settings.load(&call),
+                b"RETURN" if rules >= METERED => self.keys.return_elements(&call, &mut out),
+                b"LEAVE" => {
+                    self.keys.leave(&call);
+                    out.ok();
+                }
+                b"AWAIT" => {
+                    // As in Redis, a command that is blocked already is not rejected for memory.
+                    let has_waited = call.get(4).is_some_and(|mode| mode == b"1");
+                    if let Some(mut next) = calls.next()
+                        && (has_waited || admission.admits(&mut self.keys, next[0], &mut out))
+                    {
+                        self.keys.take_or_wait(&call, &mut next, &mut out);
+                    }
+                }
+                b"EXEC" => {
+                    let queued = calls.by_ref().take(transaction::len(&call)).collect();
+                    let transaction = Transaction { exec: &call, queued };
+                    transaction.execute(&mut self.keys, &mut admission, &mut out);
+                }
+                _ if rules < METERED => super::call(&mut self.keys, &mut call, &mut out),
+                _ if self.keys.scripts.spent > ENTRY_STEPS => replies.extend_from_slice(POSTPONED),
+                name => {
+                    if admission.admits(&mut self.keys, name, &mut out) {
+                        call_metered(&mut self.keys, &mut call, &mut out);
+                    }
+                    // A script can return any error, and must not be executed twice for it.
+                    if replies[begin..] == *POSTPONED {
+                        replies.insert(replies.len() - 2, b'.');
+                    }
+                }
+            }
+        }
+    }
+}
+
+impl Admission<'_> {
+    /// Makes room for commands that can need memory, and tells scripts the outcome. `false`: memory is full.
+    pub(super) fn make_room(&mut self, keys: &mut Keyspace) -> bool {
+        let has_room = keys.make_room(&mut self.room);
+        keys.scripts.is_memory_full = !has_room || self.is_declared_full;
+        has_room
+    }
+
+    /// Whether the memory limit lets a command run. If not, writes its reply.
+    fn admits(&mut self, keys: &mut Keyspace, name: &[u8], out: &mut Replies<'_>) -> bool {
+        if keys.settings.memory_in_force().bytes_max == 0 {
+            keys.scripts.is_memory_full = self.is_declared_full;
+            return true;
+        }
+        let spec = find_command(name).filter(|spec| needs_memory(spec));
+        let is_rejected = spec.is_some_and(|spec| !self.make_room(keys) && spec.grows());
+        if is_rejected {
+            out.error(OUT_OF_MEMORY);
+        }
+        !is_rejected
+    }
+}
+
+/// Whether a command can need more memory, itself or by the commands of a script.
+pub fn needs_memory(spec: &CommandSpec) -> bool {
+    spec.grows() || spec.runs_scripts()
+}
+
+/// Executes a command, and adds its work to that of the entry. It is cut short at `spent_max`.
+pub(super) fn call_metered(keys: &mut Keyspace, call: &mut [&[u8]], out: &mut Replies<'_>) {
+    // A script restarts the meter for each of its commands, and adds its own steps. A meter without a limit would skip charges.
+    keys.meter.start(keys.scripts.spent_max.saturating_sub(keys.scripts.spent).min(u64::MAX - 1));
+    let spent = keys.scripts.spent;
+    super::call(keys, call, out);
+    let steps = keys.meter.finish();
+    keys.scripts.spent = keys.scripts.spent.max(spent.saturating_add(steps));
+}

@@ -1,0 +1,129 @@
+//! Patterns of keys: `*`, `?`, `[a-z]`, `[^a]` and `\` before a character that means itself.
+
+use std::convert::Infallible;
+
+use super::Fault;
+use super::meter::Meter;
+
+/// One step compares so many bytes of a pattern.
+const STEP_BYTES: usize = 4;
+/// Work is reported after so many of them.
+const BATCH_BYTES: usize = 1 << 10;
+
+/// Whether the whole text fits the pattern. Takes time in proportion to the product of both lengths at most.
+pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
+    let Ok(is_match) = search(pattern, text, |_| Ok::<(), Infallible>(()));
+    is_match
+}
+
+/// The same, charging as it goes.
+pub(super) fn matches_metered(pattern: &[u8], text: &[u8], meter: &Meter) -> Result<bool, Fault> {
+    search(pattern, text, |bytes| meter.charge((bytes / STEP_BYTES) as u64))
+}
+
+/// `report` gets the bytes of the pattern that were compared since its last call, and can end the search.
+fn search<E>(
+    pattern: &[u8],
+    text: &[u8],
+    report: impl Fn(usize) -> Result<(), E>,
+) -> Result<bool, E> {
+    let (mut at, mut from, mut compared) = (0, 0, 0);
+    // Where to go on if the text after the last star does not fit.
+    let mut star = None;
+    while from < text.len() {
+        if compared >= BATCH_BYTES {
+            report(std::mem::take(&mut compared))?;
+        }
+        if pattern.get(at) == Some(&b'*') {
+            (at, compared) = (at + 1, compared + 1);
+            if at == pattern.len() {
+                return report(compared).map(|()| true);
+            }
+            star = Some((at, from));
+            continue;
+        }
+        let (fits, next) = one(pattern, at, text[from]);
+        compared += next - at;
+        if fits {
+            (at, from) = (next, from + 1);
+        } else if let Some((after, begin)) = star {
+            star = Some((after, begin + 1));
+            (at, from) = (after, begin + 1);
+        } else {
+            return report(compared).map(|()| false);
+        }
+    }
+    let stars = pattern[at..].iter().take_while(|&&byte| byte == b'*').count();
+    report(compared + stars).map(|()| at + stars == pattern.len())
+}
+
+/// Whether the part of the pattern at `at` fits this byte, and where the part ends.
+fn one(pattern: &[u8], at: usize, byte: u8) -> (bool, usize) {
+    match pattern.get(at) {
+        Some(b'?') => (true, at + 1),
+        Some(b'[') => class(pattern, at + 1, byte),
+        Some(b'\\') if at + 1 < pattern.len() => (pattern[at + 1] == byte, at + 2),
+        own => (own == Some(&byte), at + 1),
+    }
+}
+
+fn class(pattern: &[u8], mut at: usize, byte: u8) -> (bool, usize) {
+    let is_negated = pattern.get(at) == Some(&b'^');
+    at += usize::from(is_negated);
+    let mut is_in = false;
+    while let Some(&first) = pattern.get(at) {
+        if first == b']' {
+            return (is_in != is_negated, at + 1);
+        }
+        if first == b'\\' && at + 1 < pattern.len() {
+            is_in |= pattern[at + 1] == byte;
+            at += 2;
+        } else if pattern.get(at + 1) == Some(&b'-') && at + 2 < pattern.len() {
+            let last = pattern[at + 2];
+            is_in |= (first.min(last)..=first.max(last)).contains(&byte);
+            at += 3;
+        } else {
+            is_in |= first == byte;
+            at += 1;
+        }
+    }
+    // A class without an end reaches to the end of the pattern.
+    (is_in != is_negated, at)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::matches;
+
+    #[test]
+    fn patterns_fit_as_in_redis() {
+        let fits = [
+            ("*", ""),
+            ("h?llo", "hello"),
+            ("h*llo", "hllo"),
+            ("h*o*", "hello world"),
+            ("h[ae]llo", "hallo"),
+            ("h[^e]llo", "hallo"),
+            ("h[a-b]llo", "hbllo"),
+            ("a\\*c", "a*c"),
+            ("[a", "a"),
+        ];
+        let misses = [
+            ("", "a"),
+            ("h[^e]llo", "hello"),
+            ("h[a-b]llo", "hcllo"),
+            ("a\\*c", "abc"),
+            ("*a", "ab"),
+            ("a?", "a"),
+        ];
+        for (pattern, text) in fits {
+            assert!(matches(pattern.as_bytes(), text.as_bytes()), "{pattern} {text}");
+        }
+        for (pattern, text) in misses {
+            assert!(!matches(pattern.as_bytes(), text.as_bytes()), "{pattern} {text}");
+        }
+        // A naive search would need longer than the universe lasts.
+        assert!(!matches(&b"a*".repeat(60), &[b'b'].repeat(60)));
+        assert!(!matches(&[&b"a*".repeat(60)[..], b"b"].concat(), &b"a".repeat(2_000)));
+    }
+}

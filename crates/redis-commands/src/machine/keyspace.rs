@@ -1,0 +1,575 @@
+//! Keys and their values.
+//!
+//! # Invariants
+//!
+//! - *Deadlines*: the set of deadlines has exactly the keys that have one.
+//! - *No empty value*: a value without elements is absent.
+//!
+//! `buckets` has the table, which a snapshot shares: so a snapshot costs no time when it begins.
+
+mod deadlines;
+mod memory;
+mod undo;
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use transport::Bytes;
+
+use super::buckets::{Bucket, Entry, Value};
+use super::meter::Meter;
+use super::news::{Listening, Touched};
+use super::receipts::Receipts;
+use super::removals::Removals;
+use super::script::{Functions, Scripts};
+use super::settings::Settings;
+use super::statistics::Statistics;
+use super::values::{Elements, Typed};
+use super::waits::Waits;
+use super::{Done, Fault, METERED, TYPES, WRONG_TYPE};
+pub(super) use deadlines::{Deadline, WALL, wall_deadline};
+pub(super) use memory::Room;
+use undo::Undo;
+
+/// `SCAN` returns whole buckets, and its cursor is the number of the next one.
+pub(super) const BUCKETS: usize = 1 << 14;
+
+#[derive(Clone, Debug)]
+pub(super) struct Keyspace {
+    buckets: Vec<Bucket>,
+    len: usize,
+    deadlines: BTreeSet<(Deadline, Box<[u8]>)>,
+    now_ms: u64,
+    /// By how much wall clocks are ahead of that.
+    wall_ahead_ms: i64,
+    /// The number of the entry being applied.
+    revision: u64,
+    /// The memory that all entries need.
+    weight_bytes: usize,
+    /// The command being applied. Entries use the bytes of its arguments.
+    command: Bytes,
+    /// The rules of the log that have begun.
+    rules: u32,
+    removals: Removals,
+    draws: Draws,
+    pub(super) listening: Listening,
+    pub(super) waits: Waits,
+    pub(super) receipts: Receipts,
+    /// The keys that the present command has changed, if that matters to anybody.
+    pub(super) touched: Vec<Touched>,
+    pub(super) scripts: Scripts,
+    pub(super) functions: Functions,
+    pub(super) settings: Settings,
+    pub(super) meter: Meter,
+    pub(super) statistics: Statistics,
+    /// The hashes of the keys that scripts have used, if this node wants to know.
+    pub(super) used_by_scripts: Option<Vec<u64>>,
+    /// The open levels, the innermost one last.
+    undo: Vec<Undo>,
+}
+
+/// How many random numbers were drawn since the last entry of the log began.
+#[derive(Debug, Default)]
+struct Draws(AtomicU64);
+
+impl Clone for Draws {
+    fn clone(&self) -> Self {
+        Self(self.0.load(Ordering::Relaxed).into())
+    }
+}
+
+impl Default for Keyspace {
+    fn default() -> Self {
+        Self {
+            buckets: vec![Bucket::default(); BUCKETS],
+            len: 0,
+            deadlines: BTreeSet::new(),
+            now_ms: 0,
+            wall_ahead_ms: 0,
+            revision: 0,
+            weight_bytes: 0,
+            command: Bytes::default(),
+            rules: 0,
+            removals: Removals::default(),
+            draws: Draws::default(),
+            listening: Listening::default(),
+            waits: Waits::default(),
+            receipts: Receipts::default(),
+            touched: Vec::new(),
+            scripts: Scripts::default(),
+            functions: Functions::default(),
+            settings: Settings::default(),
+            meter: Meter::default(),
+            statistics: Statistics::default(),
+            used_by_scripts: None,
+            undo: Vec::new(),
+        }
+    }
+}
+
+/// The same keys, whatever commands hold them.
+impl PartialEq for Keyspace {
+    fn eq(&self, other: &Self) -> bool {
+        let rest = |keys: &Self| {
+            let times = (keys.now_ms, keys.wall_ahead_ms);
+            (keys.len, times, keys.revision, keys.rules, keys.removals.clone())
+        };
+        rest(self) == rest(other)
+            && self.deadlines == other.deadlines
+            && self.buckets == other.buckets
+            && self.receipts == other.receipts
+            && self.scripts == other.scripts
+            && self.functions == other.functions
+            && self.settings == other.settings
+    }
+}
+
+impl Eq for Keyspace {}
+
+impl Keyspace {
+    /// Names the command whose arguments come next.
+    pub(super) fn read_from(&mut self, command: &Bytes) {
+        self.command = command.clone();
+    }
+
+    /// Begins an entry of the log.
+    pub(super) fn advance(&mut self, time_ms: u64, revision: u64) {
+        self.now_ms = self.now_ms.max(time_ms);
+        self.revision = revision;
+        self.draws = Draws::default();
+        self.forget_news();
+        self.scripts.begin();
+        self.remove_expired();
+    }
+
+    /// All buckets as they are now.
+    pub(super) fn buckets(&self) -> Vec<Bucket> {
+        self.buckets.clone()
+    }
+
+    /// The hash table. It includes keys that have expired.
+    pub(super) fn table(&self) -> &[Bucket] {
+        &self.buckets
+    }
+
+    /// Puts a text of a snapshot back.
+    pub(super) fn load_text(
+        &mut self,
+        key: &[u8],
+        text: &[u8],
+        deadline: Option<Deadline>,
+        revision: u64,
+    ) {
+        self.put_text(key, text, deadline);
+        self.with(key, |entry| entry.set_revision(revision));
+    }
+
+    /// Puts elements of a value back. A large value comes in parts.
+    pub(super) fn load_elements(
+        &mut self,
+        key: &[u8],
+        mut value: Elements,
+        arguments: &[&[u8]],
+        deadline: Option<Deadline>,
+        revision: u64,
+    ) {
+        let is_more = self.with(key, |entry| match &mut entry.value {
+            Value::Elements(known) => {
+                known.load(arguments);
+                true
+            }
+            _ => false,
+        });
+        if is_more != Some(true) {
+            value.load(arguments);
+            self.put(key, Entry::elements(&self.command, key, value), deadline);
+        }
+        self.with(key, |entry| entry.set_revision(revision));
+    }
+
+    /// Lets the entry of a key use its copy in a command of a snapshot, unless it has changed since.
+    pub(super) fn adopt(&mut self, command: &Bytes, key: &[u8], text: &[u8], revision: u64) {
+        let known = self.buckets[bucket(key)].get(key);
+        if known.is_some_and(|entry| entry.revision() == revision) {
+            self.with(key, |entry| entry.adopt(command, key, text));
+        }
+    }
+
+    /// The memory that all keys need, with the commands that Raft keeps.
+    pub(super) const fn weight_bytes(&self) -> usize {
+        self.weight_bytes
+    }
+
+    pub(super) const fn set_revision(&mut self, revision: u64) {
+        self.revision = revision;
+    }
+
+    /// Begins to load a snapshot of this time.
+    pub(super) const fn set_now_ms(&mut self, now_ms: u64) {
+        self.now_ms = now_ms;
+    }
+
+    /// The number of the entry being applied.
+    pub(super) const fn entry(&self) -> u64 {
+        self.revision
+    }
+
+    /// How many keys have a deadline.
+    pub(super) fn expiring_len(&self) -> usize {
+        self.deadlines.len()
+    }
+
+    pub(super) const fn now_ms(&self) -> u64 {
+        self.now_ms
+    }
+
+    pub(super) const fn wall_ahead_ms(&self) -> i64 {
+        self.wall_ahead_ms
+    }
+
+    /// The rules of the log that have begun. A command whose result was corrected asks for them.
+    pub(super) const fn rules(&self) -> u32 {
+        self.rules
+    }
+
+    pub(super) const fn set_rules(&mut self, rules: u32) {
+        self.rules = rules;
+    }
+
+    /// A random number below `end`. It depends on the entry of the log and the draws before it, so all nodes that apply a command draw
+    /// the same. Reads between two entries draw new ones each time.
+    pub(super) fn draw(&self, end: usize) -> usize {
+        ((u128::from(self.draw_bits()) * end as u128) >> 64) as usize
+    }
+
+    fn draw_bits(&self) -> u64 {
+        let draw = self.draws.0.fetch_add(1, Ordering::Relaxed) + 1;
+        let seed = super::hash(&self.revision.to_be_bytes()) ^ self.now_ms.rotate_left(32);
+        // SplitMix64.
+        let mut bits = seed.wrapping_add(draw.wrapping_mul(0x9e37_79b9_7f4a_7c15));
+        bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        bits ^ (bits >> 31)
+    }
+
+    pub(super) const fn removals(&self) -> &Removals {
+        &self.removals
+    }
+
+    pub(super) fn load_removals(&mut self, removals: Removals) {
+        self.removals = removals;
+    }
+
+    pub(super) const fn len(&self) -> usize {
+        self.len
+    }
+
+    pub(super) fn get(&self, key: &[u8]) -> Option<&Entry> {
+        let entry = self.buckets[bucket(key)].get(key)?;
+        self.is_live(entry).then_some(entry)
+    }
+
+    pub(super) fn text(&self, key: &[u8]) -> Result<Option<&[u8]>, Fault> {
+        let entry = self.get(key);
+        entry.map(|entry| entry.as_text().ok_or(WRONG_TYPE)).transpose()
+    }
+
+    /// The value of a key, which must have this type if it is there.
+    pub(super) fn value<T: Typed>(&self, key: &[u8]) -> Result<Option<&T>, Fault> {
+        let entry = self.get(key);
+        entry.map(|entry| entry.of().ok_or(WRONG_TYPE)).transpose()
+    }
+
+    /// How long it takes to look at a whole value: its elements, or some bytes of a text for each.
+    pub(super) fn elements_len(&self, key: &[u8]) -> usize {
+        let entry = self.get(key);
+        entry.map_or(0, |entry| match &entry.value {
+            Value::Elements(elements) => elements.len(),
+            _ => entry.as_text().map_or(0, <[u8]>::len) / 8,
+        })
+    }
+
+    /// The deadline of a key; the outer `None`: there is no such key.
+    pub(super) fn deadline(&self, key: &[u8]) -> Option<Option<Deadline>> {
+        self.get(key).map(Entry::deadline)
+    }
+
+    /// A number that changes with the key: the entry of the log that changed it last. That of an absent key is not positive, and it
+    /// is another one after the key came and went. In earlier rules it is 0.
+    pub(super) fn revision(&self, key: &[u8]) -> i64 {
+        let place = bucket(key);
+        let entry = self.buckets[place].get(key);
+        match entry.map(|entry| (self.is_live(entry), entry.revision() as i64)) {
+            Some((true, revision)) => revision,
+            _ if self.rules < TYPES => 0,
+            // An expired key may have left the memory or not.
+            expired => -expired.map_or(0, |entry| entry.1).max(self.removals.latest(place) as i64),
+        }
+    }
+
+    /// Sets a text and its deadline, whatever there was.
+    pub(super) fn put_text(&mut self, key: &[u8], text: &[u8], deadline: Option<Deadline>) {
+        self.put(key, Entry::text(&self.command, key, text), deadline);
+    }
+
+    fn put(&mut self, key: &[u8], mut entry: Entry, deadline: Option<Deadline>) {
+        self.save(key);
+        entry.set_deadline(deadline);
+        entry.set_revision(self.revision);
+        let was_live = self.replace(key, Some(entry)).map(|old| self.is_live(&old));
+        self.statistics.expired_keys.add((was_live == Some(false)).into());
+        self.notify_put(key, was_live);
+        self.touch(key);
+    }
+
+    /// Changes the text of a key in place; an absent one is empty.
+    pub(super) fn change_text<R>(
+        &mut self,
+        key: &[u8],
+        change: impl FnOnce(&mut Vec<u8>) -> Result<R, Fault>,
+    ) -> Result<R, Fault> {
+        self.edit_text(key, None, change)
+    }
+
+    /// The same, for a change that only overwrites these bytes and appends others. The undo log then copies no more.
+    pub(super) fn change_range<R>(
+        &mut self,
+        key: &[u8],
+        range: Range<usize>,
+        change: impl FnOnce(&mut Vec<u8>) -> Result<R, Fault>,
+    ) -> Result<R, Fault> {
+        self.change_ranges(key, std::slice::from_ref(&range), change)
+    }
+
+    /// The same for several ranges, of which there is at least one.
+    pub(super) fn change_ranges<R>(
+        &mut self,
+        key: &[u8],
+        ranges: &[Range<usize>],
+        change: impl FnOnce(&mut Vec<u8>) -> Result<R, Fault>,
+    ) -> Result<R, Fault> {
+        self.edit_text(key, Some(ranges), change)
+    }
+
+    fn edit_text<R>(
+        &mut self,
+        key: &[u8],
+        ranges: Option<&[Range<usize>]>,
+        change: impl FnOnce(&mut Vec<u8>) -> Result<R, Fault>,
+    ) -> Result<R, Fault> {
+        if self.is_present(key) {
+            self.save_text(key, ranges)?;
+            return self.edit(key, |entry| {
+                let result = entry.text_mut().ok_or(WRONG_TYPE).and_then(change);
+                let is_changed = result.is_ok();
+                (result, is_changed)
+            });
+        }
+        let mut text = Vec::new();
+        let result = change(&mut text)?;
+        self.put_text(key, &text, None);
+        Ok(result)
+    }
+
+    /// Changes the value of a key in place; an absent one is empty, and an empty one goes.
+    pub(super) fn change_value<T: Typed, R>(
+        &mut self,
+        key: &[u8],
+        change: impl FnOnce(&mut T) -> R,
+    ) -> Result<R, Fault> {
+        self.change_if(key, |value| (change(value), true))
+    }
+
+    /// The same, for a change that may not happen: then `change` returns `false`, and transactions that watch the key go on.
+    pub(super) fn change_if<T: Typed, R>(
+        &mut self,
+        key: &[u8],
+        change: impl FnOnce(&mut T) -> (R, bool),
+    ) -> Result<R, Fault> {
+        if !self.is_present(key) {
+            let mut value = T::default();
+            let (result, is_changed) = change(&mut value);
+            if value.len() > 0 || T::CAN_BE_EMPTY && is_changed {
+                self.put_value(key, value, None);
+            }
+            return Ok(result);
+        }
+        // An undo record would share a string, whose next change would then be copied without a charge.
+        if self.rules >= METERED {
+            self.value::<T>(key)?;
+        }
+        self.save(key);
+        let mut is_empty = false;
+        let result = self.edit(key, |entry| match entry.of_mut::<T>() {
+            Some(value) => {
+                let (result, is_changed) = change(value);
+                is_empty = value.is_absent();
+                (Ok(result), is_changed)
+            }
+            None => (Err(WRONG_TYPE), false),
+        });
+        if is_empty {
+            self.remove(key);
+        }
+        result
+    }
+
+    /// Sets a value and its deadline, whatever there was. An empty value removes the key.
+    pub(super) fn put_value<T: Typed>(&mut self, key: &[u8], value: T, deadline: Option<Deadline>) {
+        if value.is_absent() {
+            self.remove(key);
+        } else {
+            self.put(key, Entry::elements(&self.command, key, value.wrap()), deadline);
+        }
+    }
+
+    /// Changes the deadline of a key that is there.
+    pub(super) fn set_deadline(&mut self, key: &[u8], deadline: Option<Deadline>) {
+        self.save_deadline(key);
+        let revision = self.revision;
+        let deadlines = self.with(key, |entry| {
+            entry.set_revision(revision);
+            let old = entry.deadline();
+            entry.set_deadline(deadline);
+            (old, entry.deadline())
+        });
+        if let Some((old, new)) = deadlines {
+            self.index_deadline(key, old, new);
+            self.touch(key);
+        }
+    }
+
+    /// Removes a key. Returns its entry if it was present.
+    pub(super) fn remove(&mut self, key: &[u8]) -> Option<Entry> {
+        self.save(key);
+        let entry = self.replace(key, None)?;
+        if self.rules >= TYPES {
+            self.removals.note(bucket(key), entry.revision());
+        }
+        if !self.is_live(&entry) {
+            self.statistics.expired_keys.add(1);
+            self.tell_event("expired", key);
+            return None;
+        }
+        self.touch(key);
+        Some(entry)
+    }
+
+    /// Gives a value another key, and removes whatever that had.
+    pub(super) fn rename(&mut self, source: &[u8], target: &[u8]) {
+        if let Some(entry) = self.remove(source) {
+            let deadline = entry.deadline();
+            self.put(target, entry.renamed(&self.command, target), deadline);
+        }
+    }
+
+    /// Gives another key the same value and deadline.
+    pub(super) fn copy(&mut self, source: &[u8], target: &[u8]) {
+        if let Some(entry) = self.get(source) {
+            let (deadline, copy) = (entry.deadline(), entry.clone());
+            self.put(target, copy.renamed(&self.command, target), deadline);
+        }
+    }
+
+    /// Any key.
+    pub(super) fn any(&self) -> Option<&Entry> {
+        // Most buckets of a large store have some keys. One of them is taken with the chance that its length deserves.
+        let longest = 4 * (self.len / BUCKETS + 4);
+        for _ in 0..if self.len > BUCKETS { 256 } else { 0 } {
+            let (place, at) = (self.draw(BUCKETS), self.draw(longest));
+            let found = self.live(place).nth(at);
+            if found.is_some() {
+                return found;
+            }
+        }
+        let all = || (0..BUCKETS).flat_map(|place| self.live(place));
+        all().nth(self.draw(all().count()))
+    }
+
+    /// The keys of a bucket that are present.
+    fn live(&self, bucket: usize) -> impl Iterator<Item = &Entry> {
+        self.buckets[bucket].iter().filter(|entry| self.is_live(entry))
+    }
+
+    pub(super) fn clear(&mut self) {
+        let removals = (!self.undo.is_empty()).then(|| self.removals.clone());
+        if self.rules >= TYPES {
+            let full = self
+                .buckets
+                .iter()
+                .enumerate()
+                .filter(|(_, bucket)| bucket.iter().next().is_some());
+            full.for_each(|(place, _)| self.removals.note(place, self.revision));
+        }
+        if let Some(removals) = removals {
+            self.save_table(removals);
+        }
+        self.buckets = vec![Bucket::default(); BUCKETS];
+        self.deadlines.clear();
+        (self.len, self.weight_bytes) = (0, 0);
+        self.waits.signal_streams();
+    }
+
+    /// Whether a key is there. An expired one is removed.
+    fn is_present(&mut self, key: &[u8]) -> bool {
+        let is_present = self.get(key).is_some();
+        if !is_present {
+            self.remove(key);
+        }
+        is_present
+    }
+
+    /// Changes an entry in its place. `change` says whether it did.
+    fn edit<R>(
+        &mut self,
+        key: &[u8],
+        change: impl FnOnce(&mut Entry) -> (Result<R, Fault>, bool),
+    ) -> Result<R, Fault> {
+        let (revision, rules) = (self.revision, self.rules);
+        let mut is_changed = false;
+        let result = self.with(key, |entry| {
+            let result;
+            (result, is_changed) = change(entry);
+            // Earlier builds count an attempt as a change.
+            if is_changed || rules < TYPES {
+                entry.set_revision(revision);
+            }
+            result
+        });
+        if is_changed {
+            self.touch(key);
+        }
+        result.unwrap_or(Err(WRONG_TYPE))
+    }
+
+    /// Gives an entry to `change`, if it is there, and weighs it again. The caller has told the undo log.
+    fn with<R>(&mut self, key: &[u8], change: impl FnOnce(&mut Entry) -> R) -> Option<R> {
+        let entry = self.buckets[bucket(key)].get_mut(key)?;
+        let before = entry.weight_bytes();
+        let result = change(entry);
+        self.weight_bytes = self.weight_bytes + entry.weight_bytes() - before;
+        Some(result)
+    }
+
+    /// Sets or removes an entry and returns the old one. It updates the indexes, and nothing else.
+    fn replace(&mut self, key: &[u8], new: Option<Entry>) -> Option<Entry> {
+        let deadline = new.as_ref().and_then(Entry::deadline);
+        self.weight_bytes += new.as_ref().map_or(0, Entry::weight_bytes);
+        self.len += usize::from(new.is_some());
+        let bucket = &mut self.buckets[bucket(key)];
+        let old = match new {
+            Some(new) => bucket.insert(new),
+            None => bucket.remove(key),
+        };
+        self.weight_bytes -= old.as_ref().map_or(0, Entry::weight_bytes);
+        self.len -= usize::from(old.is_some());
+        self.index_deadline(key, old.as_ref().and_then(Entry::deadline), deadline);
+        old
+    }
+}
+
+fn bucket(key: &[u8]) -> usize {
+    let hash = super::hash(key);
+    (hash ^ (hash >> 32)) as usize % BUCKETS
+}

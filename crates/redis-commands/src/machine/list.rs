@@ -1,0 +1,400 @@
+//! Lists.
+
+use std::borrow::Cow;
+
+use redis_types::packed::Packed;
+
+use super::keyspace::Keyspace;
+use super::meter::{CHANGE, Meter, REPLY, VISIT};
+use super::news::classes::LIST;
+use super::strings::range;
+use super::table::{CommandSpec, NONE, ONE, TWO, read, write};
+use super::values::Kind;
+use super::{Args, Done, Fault, SYNTAX, TYPES, WRONG_COUNT, is, number, positive};
+use crate::Replies;
+
+pub(super) const COMMANDS: &[CommandSpec] = &[
+    read("LINDEX", 3, ONE, lindex),
+    write("LINSERT", 5, ONE, linsert).growing().since(TYPES),
+    read("LLEN", 2, ONE, llen),
+    write("LMOVE", 5, TWO, lmove).growing(),
+    write("LMPOP", -4, NONE, lmpop).since(TYPES),
+    write("LPOP", -2, ONE, pop),
+    read("LPOS", -3, ONE, lpos).since(TYPES),
+    write("LPUSH", -3, ONE, push).growing(),
+    write("LPUSHX", -3, ONE, push).growing(),
+    read("LRANGE", 4, ONE, lrange),
+    write("LREM", 4, ONE, lrem),
+    write("LSET", 4, ONE, lset).growing(),
+    write("LTRIM", 4, ONE, ltrim),
+    write("RPOP", -2, ONE, pop),
+    write("RPOPLPUSH", 3, TWO, lmove).growing(),
+    write("RPUSH", -3, ONE, push).growing(),
+    write("RPUSHX", -3, ONE, push).growing(),
+];
+
+const OUT_OF_RANGE: Fault = "ERR index out of range";
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct List(Packed);
+
+impl Kind for List {
+    const FORMS: &'static [&'static str] = &["list"];
+    const REQUEST: &'static str = "RPUSH";
+
+    fn encoding(&self) -> &'static str {
+        "quicklist"
+    }
+
+    fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    fn sortable(&self) -> Option<Vec<Cow<'_, [u8]>>> {
+        Some(self.0.iter().map(Cow::Borrowed).collect())
+    }
+
+    fn weight_bytes(&self) -> usize {
+        self.0.weight_bytes()
+    }
+
+    fn part<'a>(
+        &'a self,
+        first: usize,
+        bytes_max: usize,
+        arguments: &mut Vec<Cow<'a, [u8]>>,
+    ) -> usize {
+        let elements = self.0.part(first, bytes_max);
+        arguments.extend(elements.map(Cow::Borrowed));
+        first + arguments.len()
+    }
+
+    fn load(&mut self, arguments: &[&[u8]]) {
+        arguments.iter().for_each(|element| self.0.push(element));
+    }
+}
+
+impl List {
+    pub(super) const fn bytes(&self) -> usize {
+        self.0.bytes()
+    }
+
+    fn push(&mut self, is_left: bool, element: &[u8]) {
+        self.0.insert(if is_left { 0 } else { self.0.len() }, element);
+    }
+
+    /// The first or the last elements, from the end on.
+    fn ends(&self, is_left: bool, count: usize) -> impl Iterator<Item = &[u8]> {
+        let (first, last) = match is_left {
+            true => (Some(self.0.iter()), None),
+            false => (None, Some(self.0.iter_back(self.0.len()))),
+        };
+        first.into_iter().flatten().chain(last.into_iter().flatten()).take(count)
+    }
+
+    fn remove_ends(&mut self, is_left: bool, count: usize) {
+        let len = self.0.len();
+        if is_left {
+            self.0.remove_range(0, count);
+        } else {
+            self.0.remove_range(len.saturating_sub(count), len);
+        }
+    }
+
+    /// Up to `count` places of an element among the first or the last `len_max` elements, from that end on.
+    fn places(
+        &self,
+        element: &[u8],
+        is_left: bool,
+        (count, len_max): (usize, usize),
+        meter: &Meter,
+    ) -> Result<Vec<usize>, Fault> {
+        let mut places = Vec::new();
+        for (at, found) in self.ends(is_left, len_max).enumerate() {
+            meter.charge(VISIT)?;
+            if found.len() != element.len() {
+                continue;
+            }
+            meter.scan(element.len())?;
+            if found == element {
+                places.push(if is_left { at } else { self.0.len() - 1 - at });
+                if places.len() == count {
+                    break;
+                }
+            }
+        }
+        Ok(places)
+    }
+}
+
+const fn push_event(is_left: bool) -> &'static str {
+    if is_left { "lpush" } else { "rpush" }
+}
+
+const fn pop_event(is_left: bool) -> &'static str {
+    if is_left { "lpop" } else { "rpop" }
+}
+
+fn llen(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    out.integer(keys.value::<List>(args[1])?.map_or(0, Kind::len) as i64);
+    Ok(())
+}
+
+fn lrange(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let (start, end) = (number(args[2])?, number(args[3])?);
+    let Some(list) = keys.value::<List>(args[1])? else {
+        out.array(0);
+        return Ok(());
+    };
+    let range = range(start, end, list.len());
+    out.array(range.len());
+    let mut elements = list.0.iter_from(range.start).take(range.len());
+    elements.try_for_each(|element| keys.meter.bulk(element, out))
+}
+
+fn lindex(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let element = match keys.value::<List>(args[1])? {
+        Some(list) => place(number(args[2])?, list.len()).and_then(|at| list.0.get(at)),
+        None => None,
+    };
+    keys.meter.optional(element, out)
+}
+
+/// `LPOS key element [RANK rank] [COUNT count] [MAXLEN len]`.
+fn lpos(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let (mut rank, mut count, mut len_max) = (1, None, 0);
+    for option in args[3..].chunks(2) {
+        let &[name, value] = option else {
+            return Err(SYNTAX);
+        };
+        match () {
+            () if is(name, "RANK") => rank = number(value)?,
+            () if is(name, "COUNT") => {
+                count = Some(positive(value).map_err(|_| "ERR COUNT can't be negative")?);
+            }
+            () if is(name, "MAXLEN") => {
+                len_max = positive(value).map_err(|_| "ERR MAXLEN can't be negative")?;
+            }
+            () => return Err(SYNTAX),
+        }
+        if rank == 0 {
+            return Err(RANK_ZERO);
+        }
+    }
+    let most = if len_max == 0 { usize::MAX } else { len_max };
+    let wanted = count.map_or(1, |count| if count == 0 { usize::MAX } else { count });
+    let skipped = rank.unsigned_abs() as usize - 1;
+    let places = match keys.value::<List>(args[1])? {
+        Some(list) => {
+            list.places(args[2], rank > 0, (skipped.saturating_add(wanted), most), &keys.meter)?
+        }
+        None => Vec::new(),
+    };
+    let found = places.get(skipped..).unwrap_or_default();
+    keys.meter.each(found.len(), REPLY)?;
+    match (count, found.first()) {
+        (Some(_), _) => {
+            out.array(found.len());
+            found.iter().for_each(|&place| out.integer(place as i64));
+        }
+        (None, Some(&place)) => out.integer(place as i64),
+        (None, None) => out.null(),
+    }
+    Ok(())
+}
+
+const RANK_ZERO: Fault = "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to \
+                          start from the end of the list";
+
+/// `LPUSH`, `RPUSH`, `LPUSHX` and `RPUSHX`.
+fn push(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    if args[0].len() == 6 && keys.value::<List>(args[1])?.is_none() {
+        out.integer(0);
+        return Ok(());
+    }
+    let is_left = is_left(args[0]);
+    let len = keys.change_value(args[1], |list: &mut List| {
+        args[2..].iter().for_each(|element| list.push(is_left, element));
+        list.len()
+    })?;
+    keys.notify(LIST, push_event(is_left), args[1]);
+    out.integer(len as i64);
+    Ok(())
+}
+
+/// `LINSERT key BEFORE|AFTER pivot element`.
+fn linsert(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let is_after = is(args[2], "AFTER");
+    if !is_after && !is(args[2], "BEFORE") {
+        return Err(SYNTAX);
+    }
+    let Some(list) = keys.value::<List>(args[1])? else {
+        out.integer(0);
+        return Ok(());
+    };
+    let pivot = list.places(args[3], true, (1, usize::MAX), &keys.meter)?;
+    let Some(&place) = pivot.first() else {
+        out.integer(-1);
+        return Ok(());
+    };
+    let len = keys.change_value(args[1], |list: &mut List| {
+        list.0.insert(place + usize::from(is_after), args[4]);
+        list.len()
+    })?;
+    keys.notify(LIST, "linsert", args[1]);
+    out.integer(len as i64);
+    Ok(())
+}
+
+/// `LPOP` and `RPOP`, with or without a count.
+fn pop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    if args.len() > 3 && keys.rules() >= TYPES {
+        return Err(WRONG_COUNT);
+    }
+    let count = args.get(2).map(|count| positive(count)).transpose()?;
+    let Some(list) = keys.value::<List>(args[1])? else {
+        if count.is_some() {
+            out.null_array();
+        } else {
+            out.null();
+        }
+        return Ok(());
+    };
+    if let Some(count) = count {
+        out.array(count.min(list.len()));
+    }
+    take(keys, args[1], is_left(args[0]), count.unwrap_or(1), out)
+}
+
+/// Moves elements of a list that is there to the reply.
+pub(super) fn take(
+    keys: &mut Keyspace,
+    key: &[u8],
+    is_left: bool,
+    count: usize,
+    out: &mut Replies<'_>,
+) -> Done {
+    let list = keys.value::<List>(key)?.into_iter();
+    let mut elements = list.flat_map(|list| list.ends(is_left, count));
+    elements.try_for_each(|element| keys.meter.bulk(element, out))?;
+    drop(elements);
+    keys.change_if(key, |list: &mut List| {
+        list.remove_ends(is_left, count);
+        ((), count > 0)
+    })?;
+    if count > 0 {
+        keys.notify_removal(LIST, pop_event(is_left), key);
+    }
+    Ok(())
+}
+
+/// `LMPOP numkeys key ... LEFT|RIGHT [COUNT count]`.
+pub(super) fn lmpop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let (names, options) = super::numbered_keys(&args[1..])?;
+    let (end, options) = options.split_first().ok_or(SYNTAX)?;
+    let (is_left, count) = (side(end)?, super::counted(options)?);
+    let Some(key) = keys.first_of::<List>(names)? else {
+        out.null_array();
+        return Ok(());
+    };
+    let len = count.min(keys.value::<List>(key)?.map_or(0, |list| list.len()));
+    out.array(2);
+    out.bulk(key);
+    out.array(len);
+    take(keys, key, is_left, len, out)
+}
+
+fn lset(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let len = keys.value::<List>(args[1])?.ok_or("ERR no such key")?.len();
+    let at = place(number(args[2])?, len).ok_or(OUT_OF_RANGE)?;
+    keys.change_value(args[1], |list: &mut List| list.0.replace(at, args[3]))?;
+    keys.notify(LIST, "lset", args[1]);
+    out.ok();
+    Ok(())
+}
+
+fn ltrim(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let (start, end) = (number(args[2])?, number(args[3])?);
+    if let Some(list) = keys.value::<List>(args[1])? {
+        let kept = range(start, end, list.len());
+        keys.meter.discard(list.len() - kept.len())?;
+        keys.change_value(args[1], |list: &mut List| {
+            list.0.remove_range(kept.end, list.len());
+            list.0.remove_range(0, kept.start);
+        })?;
+        keys.notify_removal(LIST, "ltrim", args[1]);
+    }
+    out.ok();
+    Ok(())
+}
+
+fn lrem(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let count = number(args[2])?;
+    let most = if count == 0 { usize::MAX } else { count.unsigned_abs() as usize };
+    let removed = match keys.value::<List>(args[1])? {
+        Some(_) => keys.change_metered(args[1], |list: &mut List, meter| {
+            let mut places = list.places(args[3], count >= 0, (most, usize::MAX), meter)?;
+            // The last one first, so that the others stay in their places.
+            places.sort_unstable_by(|a, b| b.cmp(a));
+            for run in places.chunk_by(|later, earlier| later - 1 == *earlier) {
+                meter.charge(CHANGE)?;
+                list.0.remove_range(run[run.len() - 1], run[0] + 1);
+            }
+            Ok((places.len(), !places.is_empty()))
+        })?,
+        None => 0,
+    };
+    if removed > 0 {
+        keys.notify_removal(LIST, "lrem", args[1]);
+    }
+    out.integer(removed as i64);
+    Ok(())
+}
+
+/// `LMOVE` and `RPOPLPUSH`.
+pub(super) fn lmove(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let (from_left, to_left) = match args[3..] {
+        [source, target] => (side(source)?, side(target)?),
+        _ => (false, true),
+    };
+    let Some(list) = keys.value::<List>(args[1])? else {
+        out.null();
+        return Ok(());
+    };
+    keys.value::<List>(args[2])?;
+    let element = list.ends(from_left, 1).next().unwrap_or_default();
+    keys.meter.element(CHANGE, element)?;
+    keys.meter.bulk(element, out)?;
+    let element = element.to_vec();
+    // A list of one element that is rotated stays, with its deadline. Earlier builds made a new one.
+    let is_rotated = args[1] == args[2] && keys.rules() >= TYPES;
+    keys.change_value(args[1], |list: &mut List| {
+        list.remove_ends(from_left, 1);
+        if is_rotated {
+            list.push(to_left, &element);
+        }
+    })?;
+    if !is_rotated {
+        keys.change_value(args[2], |list: &mut List| list.push(to_left, &element))?;
+    }
+    keys.notify(LIST, push_event(to_left), args[2]);
+    keys.notify_removal(LIST, pop_event(from_left), args[1]);
+    Ok(())
+}
+
+fn side(word: &[u8]) -> Result<bool, Fault> {
+    match () {
+        () if is(word, "LEFT") => Ok(true),
+        () if is(word, "RIGHT") => Ok(false),
+        () => Err(SYNTAX),
+    }
+}
+
+fn is_left(name: &[u8]) -> bool {
+    matches!(name.first(), Some(b'L' | b'l'))
+}
+
+fn place(at: i64, len: usize) -> Option<usize> {
+    let at = if at < 0 { (len as i64).checked_add(at)? } else { at };
+    usize::try_from(at).ok().filter(|&at| at < len)
+}

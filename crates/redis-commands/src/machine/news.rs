@@ -1,0 +1,183 @@
+//! What an entry of the log tells the clients that listen: messages, and events of keys.
+//!
+//! Each command publishes its own events, with the names and in the order of Redis 7.0. A rollback drops those that came after its start.
+//!
+//! It is no part of the state. A node collects it while one of its clients listens, and forgets it with the next entry.
+
+pub(super) mod classes;
+#[cfg(test)]
+mod tests;
+
+use transport::Bytes;
+
+use super::keyspace::Keyspace;
+use super::table::{CommandSpec, NONE, ONE, write};
+use super::values::Typed;
+use super::{Args, Done, Ready, TYPES};
+use crate::Replies;
+use classes::GENERIC;
+
+pub(super) const COMMANDS: &[CommandSpec] = &[
+    write("PUBLISH", 3, NONE, publish).since(TYPES),
+    write("SPUBLISH", 3, ONE, publish).since(TYPES),
+];
+
+/// A message on a channel, for the clients of a node that listen to it.
+///
+/// An event of a key is a message, too, on the channels that Redis uses.
+///
+/// ```
+/// # use redis_commands as redis_machine;
+/// use redis_machine::News;
+/// fn texts(news: &[News]) -> Vec<&[u8]> {
+///     news.iter().map(|News { text, .. }| &**text).collect()
+/// }
+/// ```
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub struct News {
+    /// The entry of the log that has it.
+    pub entry: u64,
+    /// Whether `SPUBLISH` sent it.
+    pub is_shard: bool,
+    /// The channel.
+    pub channel: Bytes,
+    /// The message.
+    pub text: Bytes,
+}
+
+/// How the channels for events of keys begin.
+pub const EVENT_CHANNELS: &[u8] = b"__key";
+
+impl News {
+    /// A message of this node alone.
+    #[doc(hidden)]
+    pub fn local(channel: &str, text: &str) -> Self {
+        Self { entry: u64::MAX, is_shard: false, channel: channel.into(), text: text.into() }
+    }
+}
+
+/// The news of an entry, and which of them are wanted.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Listening {
+    pub(super) messages: bool,
+    pub(super) events: bool,
+    /// The classes that the running command suppresses.
+    muted: u16,
+    pub(super) news: Vec<News>,
+}
+
+/// The reply says nothing about the clients that get the message: it is the same on all nodes.
+fn publish(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    // The message stays in memory until the entry ends. Its cost is the same whether or not this node has subscribers.
+    keys.meter.grow(args[1].len() + args[2].len())?;
+    if keys.listening.messages {
+        keys.tell(args[0] == b"SPUBLISH", args[1], args[2]);
+    }
+    out.integer(0);
+    Ok(())
+}
+
+/// A key that a command has changed.
+pub(super) type Touched = Box<[u8]>;
+
+impl Keyspace {
+    fn tell(&mut self, is_shard: bool, channel: &[u8], text: &[u8]) {
+        let (entry, channel, text) = (self.entry(), channel.into(), text.into());
+        self.listening.news.push(News { entry, is_shard, channel, text });
+    }
+
+    /// Takes note of a change, if clients are blocked.
+    pub(super) fn touch(&mut self, key: &[u8]) {
+        if !self.waits.is_empty() {
+            self.touched.push(key.into());
+        }
+    }
+
+    /// Signals the keys that a command has changed to the clients that are blocked on them.
+    pub(super) fn follow_up(&mut self, spec: &CommandSpec, _: Args<'_>) {
+        if self.touched.is_empty() {
+            return;
+        }
+        let mut touched = std::mem::take(&mut self.touched);
+        touched.dedup();
+        for key in touched {
+            self.signal_ready(spec, &key);
+        }
+    }
+
+    pub(super) fn take_news(&mut self) -> (Vec<News>, Vec<Ready>) {
+        let news = std::mem::take(&mut self.listening.news);
+        (news, std::mem::take(&mut self.waits.ready))
+    }
+
+    pub(super) fn forget_news(&mut self) {
+        self.touched.clear();
+        self.listening.news.clear();
+        self.waits.ready.clear();
+    }
+
+    /// Publishes a keyspace event, if its class is enabled.
+    pub(super) fn notify(&mut self, class: u16, event: &str, key: &[u8]) {
+        let enabled = self.settings.event_classes.unwrap_or(classes::DEFAULT);
+        if !self.listening.events || enabled & class == 0 || self.listening.muted & class != 0 {
+            return;
+        }
+        if enabled & classes::KEYSPACE != 0 {
+            self.tell(false, &[b"__keyspace@0__:", key].concat(), event.as_bytes());
+        }
+        if enabled & classes::KEYEVENT != 0 {
+            self.tell(false, format!("__keyevent@0__:{event}").as_bytes(), key);
+        }
+    }
+
+    /// Publishes the events of a key that was set. `was_live`: whether the entry that it replaces, if any, had not expired.
+    pub(super) fn notify_put(&mut self, key: &[u8], was_live: Option<bool>) {
+        if was_live == Some(false) {
+            self.tell_event("expired", key);
+        }
+        if was_live != Some(true) {
+            self.notify(classes::NEW, "new", key);
+        }
+    }
+
+    /// Runs the commands with which `RESTORE` builds a value. Only the creation of the key is an event.
+    pub(super) fn without_events<R>(&mut self, build: impl FnOnce(&mut Self) -> R) -> R {
+        self.listening.muted = !classes::NEW;
+        let result = build(self);
+        self.listening.muted = 0;
+        result
+    }
+
+    /// Publishes `expired` or `evicted`, which no command causes.
+    pub(super) fn tell_event(&mut self, event: &str, key: &[u8]) {
+        let class = if event == "expired" { classes::EXPIRED } else { classes::EVICTED };
+        self.notify(class, event, key);
+    }
+
+    /// Publishes the removal of elements, and `del` if they were the last ones.
+    pub(super) fn notify_removal(&mut self, class: u16, event: &str, key: &[u8]) {
+        self.notify(class, event, key);
+        if self.listening.events && self.get(key).is_none() {
+            self.notify(GENERIC, "del", key);
+        }
+    }
+
+    /// Publishes `new` for a key that `RENAME` or `COPY` is about to replace. Redis deletes it, and creates it again.
+    pub(super) fn notify_replaced(&mut self, key: &[u8]) {
+        if self.listening.events && self.get(key).is_some() {
+            self.notify(classes::NEW, "new", key);
+        }
+    }
+
+    /// Stores the result of a command, whose name in lower case is the event. An empty result deletes the key.
+    pub(super) fn store<T: Typed>(&mut self, key: &[u8], value: T, class: u16, name: &[u8]) {
+        if value.is_absent() {
+            self.delete(key);
+            return;
+        }
+        self.put_value(key, value, None);
+        if self.listening.events {
+            self.notify(class, &String::from_utf8_lossy(name).to_lowercase(), key);
+        }
+    }
+}

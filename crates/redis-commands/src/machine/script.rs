@@ -1,0 +1,209 @@
+//! Scripts: `EVAL`, `EVALSHA` and `SCRIPT`; `functions` has `FCALL` and `FUNCTION`.
+//!
+//! Every node executes a script when it applies the script's log entry. A script ends in one of three ways:
+//!
+//! | end | its writes |
+//! |---|---|
+//! | it returns, or raises an error | stay, as in Redis |
+//! | it exceeds a limit of `budget` | are rolled back, and so is its place in the script cache |
+//! | its flags forbid it to start | there are none |
+
+mod api;
+mod budget;
+mod commands;
+mod flags;
+mod functions;
+mod legacy;
+mod libraries;
+mod registry;
+mod reply;
+mod store;
+
+use redis_lua::{CHUNK, Chunk, Dialect, Run, Stop, Value, Vm};
+
+use super::keyspace::Keyspace;
+use super::table::{CommandSpec, NONE, write};
+use super::{Args, Done, Fault, METERED, OUT_OF_MEMORY, STREAMS, SYNTAX, TYPES, is, number};
+use crate::Replies;
+use budget::{Budget, Failure};
+use commands::Commands;
+use flags::Flags;
+pub(super) use libraries::Functions;
+pub(super) use store::Scripts;
+use store::{Script, Sha1, Usage, parse_sha1, sha1};
+
+pub(super) const COMMANDS: &[CommandSpec] = &[
+    write("EVAL", -3, NONE, eval).since(TYPES),
+    write("EVALSHA", -3, NONE, eval).since(TYPES),
+    write("EVALSHA_RO", -3, NONE, eval).since(TYPES),
+    write("EVAL_RO", -3, NONE, eval).since(TYPES),
+    write("FCALL", -3, NONE, functions::call).since(STREAMS),
+    write("FCALL_RO", -3, NONE, functions::call).since(STREAMS),
+    write("FUNCTION", -2, NONE, functions::function).since(STREAMS),
+    write("SCRIPT", -2, NONE, script).since(TYPES),
+];
+
+const NO_SCRIPT: Fault = "NOSCRIPT No matching script. Please use EVAL.";
+const MAY_WRITE: Fault = "ERR Can not execute a script with write flag using *_ro command.";
+
+/// `EVAL`, `EVALSHA` and their read-only variants.
+fn eval(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let (names, values) = split_keys(number(args[2])?, &args[3..])?;
+    budget::within(keys, out, |keys, budget, out| {
+        let usage = Usage::new(keys, false);
+        let (sha1, Script { chunk, mut flags }) = match args[0].starts_with(b"EVALSHA") {
+            true => {
+                let sha1 = parse_sha1(args[1]).ok_or(NO_SCRIPT)?;
+                (sha1, keys.scripts.find(&sha1, usage).ok_or(NO_SCRIPT)?)
+            }
+            false => load(keys, budget, args[1], usage)?,
+        };
+        let is_read_only = args[0].ends_with(b"_RO");
+        admit(keys, flags, is_read_only)?;
+        flags.is_read_only |= is_read_only;
+        run(keys, budget, (&sha1, CHUNK), (&chunk, flags), out, |vm, _| {
+            for (name, words) in [("KEYS", names), ("ARGV", values)] {
+                let table = texts(vm, words)?;
+                vm.set_global(name, table);
+            }
+            vm.run()
+        })
+    });
+    Ok(())
+}
+
+const fn dialect(version: u32) -> Dialect {
+    if version >= METERED { Dialect::Current } else { Dialect::Legacy }
+}
+
+/// Splits the keys of a script from its other arguments.
+fn split_keys(count: i64, args: Args<'_>) -> Result<(Args<'_>, Args<'_>), Fault> {
+    let count = usize::try_from(count).map_err(|_| "ERR Number of keys can't be negative")?;
+    args.split_at_checked(count).ok_or("ERR Number of keys can't be greater than number of args")
+}
+
+/// Adds a text to the script cache. Only a text that is new to the replicated cache pays for being compiled.
+fn load(
+    keys: &mut Keyspace,
+    budget: &mut Budget,
+    text: &[u8],
+    usage: Usage,
+) -> Result<(Sha1, Script), Failure> {
+    let sha1 = sha1(text);
+    if let Some(known) = keys.scripts.find(&sha1, usage) {
+        return Ok((sha1, known));
+    }
+    budget.compile(text)?;
+    Ok((sha1, keys.scripts.add(&sha1, text, usage)?))
+}
+
+/// Rejects a script that declares itself a writer before it starts, if it could not write.
+fn admit(keys: &mut Keyspace, flags: Flags, is_read_only: bool) -> Done {
+    if keys.rules() < METERED || !flags.is_declared || flags.is_read_only {
+        return Ok(());
+    }
+    if keys.scripts.is_memory_full && !flags.allows_oom {
+        keys.scripts.lacked_memory = true;
+        return Err(OUT_OF_MEMORY);
+    }
+    if is_read_only { Err(MAY_WRITE) } else { Ok(()) }
+}
+
+/// Runs a script or a function, and writes its result. Its errors carry its name, and the name of its source.
+/// `act` gets the seed of the random numbers.
+fn run(
+    keys: &mut Keyspace,
+    budget: &mut Budget,
+    (name, source): (&[u8], &'static str),
+    (chunk, flags): (&Chunk, Flags),
+    out: &mut Replies<'_>,
+    act: impl FnOnce(&mut Vm<'_>, u32) -> Run<Value>,
+) -> Result<(), Failure> {
+    keys.begin_undoable();
+    keys.scripts.is_running = true;
+    let seed = keys.scripts.seed(keys.entry());
+    let mut commands = Commands::new(keys, flags);
+    let mut vm = Vm::begin(&api::LIBRARY, &mut commands, chunk, budget.allowance());
+    vm.place = source;
+    vm.seed(seed);
+    let begin = out.len();
+    let outcome = match act(&mut vm, seed).and_then(|result| reply::write(&mut vm, result, out, 0))
+    {
+        Err(Stop::Error(error)) => reply::error_text(&mut vm, error).map(|text| {
+            let place = format!(", on @{source}:{}.", vm.line());
+            out.truncate(begin);
+            reply::write_line(
+                b'-',
+                &[&text, &b" script: "[..], name, place.as_bytes()].concat(),
+                out,
+            );
+        }),
+        outcome => outcome,
+    };
+    let outcome = budget.settle(vm, outcome).inspect_err(|_| out.truncate(begin));
+    keys.scripts.is_running = false;
+    keys.end_undoable(outcome.is_err());
+    outcome
+}
+
+/// A table with the keys or the arguments of a script.
+fn texts(vm: &mut Vm<'_>, words: Args<'_>) -> Run<Value> {
+    let table = vm.new_table()?;
+    for (number, word) in (1..).zip(words) {
+        let text = vm.new_text(word)?;
+        vm.set(table, Value::Number(f64::from(number)), text)?;
+    }
+    Ok(Value::Table(table))
+}
+
+fn script(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    match args[1..] {
+        [word, text] if is(word, "LOAD") => budget::within(keys, out, |keys, budget, out| {
+            let (sha1, _) = load(keys, budget, text, Usage::new(keys, true))?;
+            out.bulk(&sha1);
+            Ok(())
+        }),
+        [word, ref names @ ..] if is(word, "EXISTS") && !names.is_empty() => {
+            out.array(names.len());
+            for name in names {
+                out.integer(keys.scripts.text(name).is_some().into());
+            }
+        }
+        [word, ref mode @ ..] if is(word, "FLUSH") && mode.len() < 2 => {
+            if !mode.iter().all(|mode| is(mode, "SYNC") || is(mode, "ASYNC")) {
+                return Err("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+            }
+            keys.scripts.clear();
+            out.ok();
+        }
+        // A script has ended before any other command is executed.
+        [word] if is(word, "KILL") => return Err("NOTBUSY No scripts in execution right now."),
+        [word, ..] if ["LOAD", "EXISTS", "FLUSH", "KILL"].iter().any(|own| is(word, own)) => {
+            return Err(SYNTAX);
+        }
+        _ => {
+            let word = String::from_utf8_lossy(args[1]);
+            out.error(&format!("ERR unknown subcommand '{word:.128}'. Try SCRIPT HELP."));
+        }
+    }
+    Ok(())
+}
+
+impl super::Machine {
+    /// Whether a call of `EVAL`, `EVALSHA` or `FCALL` names a script with the flag `no-writes`.
+    #[doc(hidden)]
+    pub fn is_read_only_script(&self, call: Args<'_>) -> bool {
+        let (keys, [name, script, ..]) = (&self.keys, call) else {
+            return false;
+        };
+        let of_text = |text: &[u8]| Flags::of_script(text, keys.rules()).ok();
+        let flags = match () {
+            () if is(name, "EVAL") => of_text(script),
+            () if is(name, "FCALL") => {
+                keys.functions.find(script, keys.rules()).map(|(_, it)| Flags::declared(&it.flags))
+            }
+            () => keys.scripts.text(script).and_then(of_text),
+        };
+        flags.is_some_and(|flags| flags.is_read_only)
+    }
+}

@@ -1,0 +1,276 @@
+//! `FUNCTION` and `FCALL`.
+//!
+//! A library is a script that registers functions. Each call begins with the library as it was right after it ran, so no variable keeps a
+//! value from one call to the next. Each call also pays for running the library, whether or not this node has its heap cached.
+
+use std::sync::Arc;
+
+use redis_lua::{Chunk, Function, Host, Registry, Run, Stop, Vm};
+
+use super::super::keyspace::Keyspace;
+use super::super::{Args, Done, METERED, SYNTAX, dump, glob, is, number};
+use super::budget::{self, Budget, Failure, Limit};
+use super::flags::{self, Flags};
+use super::libraries::{Functions, Library, PLACE};
+use super::registry::{self, NAME, NO_COMMANDS, is_name};
+use super::store::TEXT_MAX;
+use super::{MAY_WRITE, api, reply};
+use crate::Replies;
+
+/// The order in which Redis lists flags.
+const LISTED_FLAGS: [&str; 5] =
+    ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"];
+
+/// The name of a library, which its first line gives: `#!lua name=shop`.
+fn name(text: &[u8], version: u32) -> Result<Box<str>, String> {
+    let line = text.strip_prefix(b"#!").ok_or("ERR Missing library metadata")?;
+    let end = line.iter().position(|&byte| byte == b'\n').ok_or("ERR Invalid library metadata")?;
+    let words = flags::words(&line[..end], version).ok_or("ERR Invalid library metadata")?;
+    let mut words = words.iter().map(String::as_str);
+    let engine = words.next().unwrap_or_default();
+    if !engine.eq_ignore_ascii_case("lua") {
+        return Err(format!("ERR Engine '{engine}' not found"));
+    }
+    let mut name = None;
+    for word in words {
+        match word.split_once('=') {
+            Some((key, _)) if key.eq_ignore_ascii_case("name") && name.is_some() => {
+                return Err(
+                    "ERR Invalid metadata value, name argument was given multiple times".into()
+                );
+            }
+            Some((key, value)) if key.eq_ignore_ascii_case("name") => name = Some(value),
+            _ => return Err(format!("ERR Invalid metadata value given: {word}")),
+        }
+    }
+    let name = name.ok_or("ERR Library name was not given")?;
+    if is_name(name) { Ok(name.into()) } else { Err(NAME.into()) }
+}
+
+/// A library that is loaded has no commands.
+struct Loading;
+
+impl Host for Loading {
+    fn call(
+        &mut self,
+        _: &mut [&[u8]],
+        _: &mut Vec<u8>,
+        _: u8,
+        _: u64,
+    ) -> Result<u64, &'static str> {
+        Err(NO_COMMANDS)
+    }
+}
+
+/// Compiles a library, and asks it for its functions.
+fn compile(version: u32, budget: &mut Budget, text: &[u8]) -> Result<(Box<str>, Library), Failure> {
+    let name = name(text, version)?;
+    if text.len() > TEXT_MAX {
+        let error = format!("ERR the library has {} bytes, and may have {TEXT_MAX}", text.len());
+        return Err(Failure::Limit(Limit::Size(error)));
+    }
+    let before = budget.left;
+    budget.compile(text)?;
+    let chunk = Chunk::compile(PLACE, text, super::dialect(version)).map_err(|fault| {
+        if version < METERED {
+            budget.left = before;
+        }
+        format!("ERR Error compiling function: {fault}")
+    })?;
+    let mut host = Loading;
+    let mut vm = Vm::begin(&api::LIBRARY, &mut host, &chunk, budget.allowance());
+    vm.place = PLACE;
+    let outcome = match vm.load_once(load) {
+        Ok(registry) => Ok(Ok(registry.functions.clone())),
+        Err(Stop::Error(error)) => reply::error_text(&mut vm, error).map(Err),
+        Err(stop) => Err(stop),
+    };
+    let functions = budget.settle(vm, outcome)?.map_err(|text| {
+        format!("ERR Error registering functions: {}", String::from_utf8_lossy(&text))
+    })?;
+    if functions.is_empty() {
+        return Err("ERR No functions registered".into());
+    }
+    Ok((name, Library::new(text, functions).with_chunk(chunk, version)))
+}
+
+/// Runs a library with the random numbers that it gets at every call.
+fn load(vm: &mut Vm<'_>) -> Run<Registry> {
+    vm.seed(0);
+    registry::load(vm)
+}
+
+/// `FCALL` and `FCALL_RO`.
+pub(super) fn call(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    const NOT_FOUND: &str = "ERR Function not found";
+    let (library, function) = keys.functions.find(args[1], keys.rules()).ok_or(NOT_FOUND)?;
+    let count = number(args[2]).map_err(|_| "ERR Bad number of keys provided")?;
+    let (names, values) = super::split_keys(count, &args[3..])?;
+    let (name, flags) = (function.name.clone(), Flags::declared(&function.flags));
+    let chunk = library.chunk(keys.rules()).ok_or(NOT_FOUND)?.clone();
+    let is_read_only = args[0].ends_with(b"_RO");
+    super::admit(keys, flags, is_read_only)?;
+    if is_read_only && !flags.is_read_only {
+        return Err(MAY_WRITE);
+    }
+    budget::within(keys, out, |keys, budget, out| {
+        super::run(keys, budget, (name.as_bytes(), PLACE), (&chunk, flags), out, |vm, seed| {
+            let registry =
+                if vm.is_legacy() { registry::load(vm)?.into() } else { vm.load_once(load)? };
+            if !vm.is_legacy() {
+                vm.seed(seed);
+            }
+            let callback = registry.callbacks.get(&name).copied().unwrap_or_default();
+            let arguments = [super::texts(vm, names)?, super::texts(vm, values)?];
+            vm.call_first(callback, &arguments)
+        })
+    });
+    Ok(())
+}
+
+pub(super) fn function(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    match &args[1..] {
+        [word, options @ .., text] if is(word, "LOAD") => {
+            if let Some(option) = options.iter().find(|option| !is(option, "REPLACE")) {
+                let option = String::from_utf8_lossy(option);
+                out.error(&format!("ERR Unknown option given: {option}"));
+                return Ok(());
+            }
+            budget::within(keys, out, |keys, budget, out| {
+                let (name, library) = compile(keys.rules(), budget, text)?;
+                if options.is_empty() && keys.functions.libraries.contains_key(&name) {
+                    return Err(format!("ERR Library '{name}' already exists").into());
+                }
+                add(keys, &name, library)?;
+                out.bulk(name.as_bytes());
+                Ok(())
+            });
+        }
+        [word, name] if is(word, "DELETE") => {
+            let name = String::from_utf8_lossy(name);
+            if !keys.functions.libraries.contains_key(&*name) {
+                return Err("ERR Library not found");
+            }
+            keys.replace_library(&name, None);
+            out.ok();
+        }
+        [word, mode @ ..] if is(word, "FLUSH") && mode.len() < 2 => {
+            if !mode.iter().all(|mode| is(mode, "SYNC") || is(mode, "ASYNC")) {
+                return Err("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
+            }
+            keys.clear_libraries();
+            out.ok();
+        }
+        [word, options @ ..] if is(word, "LIST") => return list(keys, options, out),
+        [word] if is(word, "STATS") => stats(&keys.functions, out),
+        // A function has ended before any other command is executed.
+        [word] if is(word, "KILL") => return Err("NOTBUSY No scripts in execution right now."),
+        [word] if is(word, "DUMP") => {
+            let texts = keys.functions.libraries.values().map(|library| &*library.text);
+            out.bulk(&dump::libraries(texts));
+        }
+        [word, payload, policy @ ..] if is(word, "RESTORE") && policy.len() < 2 => {
+            return restore(keys, payload, policy.first().copied().unwrap_or(b"APPEND"), out);
+        }
+        _ => return Err(SYNTAX),
+    }
+    Ok(())
+}
+
+fn add(keys: &mut Keyspace, name: &str, library: Library) -> Result<(), Failure> {
+    keys.functions.admit(name, &library, keys.rules())?;
+    keys.replace_library(name, Some(Arc::new(library)));
+    Ok(())
+}
+
+/// `FUNCTION RESTORE payload [FLUSH|APPEND|REPLACE]`: all libraries of the payload, or none.
+fn restore(keys: &mut Keyspace, payload: &[u8], policy: &[u8], out: &mut Replies<'_>) -> Done {
+    if !["FLUSH", "APPEND", "REPLACE"].iter().any(|known| is(policy, known)) {
+        return Err(
+            "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.",
+        );
+    }
+    let texts = dump::read_libraries(payload)?;
+    budget::within(keys, out, |keys, budget, out| {
+        let checkpoint = keys.script_checkpoint();
+        if is(policy, "FLUSH") {
+            keys.clear_libraries();
+        }
+        let outcome = texts.iter().try_for_each(|text| {
+            let (name, library) = compile(keys.rules(), budget, text)?;
+            if keys.functions.libraries.contains_key(&name) && !is(policy, "REPLACE") {
+                // The error has no quotes here.
+                return Err(format!("ERR Library {name} already exists").into());
+            }
+            add(keys, &name, library)
+        });
+        outcome.inspect_err(|_| keys.roll_back_scripts(checkpoint))?;
+        out.ok();
+        Ok(())
+    });
+    Ok(())
+}
+
+/// `FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE]`.
+fn list(keys: &Keyspace, options: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let (mut pattern, mut has_code, mut rest) = (None, false, options.iter());
+    while let Some(option) = rest.next() {
+        match () {
+            () if is(option, "WITHCODE") && !has_code => has_code = true,
+            () if is(option, "LIBRARYNAME") && pattern.is_none() => {
+                pattern = Some(rest.next().ok_or("ERR library name argument was not given")?);
+            }
+            () => {
+                let option = String::from_utf8_lossy(option);
+                out.error(&format!("ERR Unknown argument {option}"));
+                return Ok(());
+            }
+        }
+    }
+    let is_asked =
+        |name: &str| pattern.is_none_or(|pattern| glob::matches(pattern, name.as_bytes()));
+    let found: Vec<_> =
+        keys.functions.libraries.iter().filter(|(name, _)| is_asked(name)).collect();
+    out.array(found.len());
+    for (name, library) in found {
+        out.map(if has_code { 4 } else { 3 });
+        out.bulk(b"library_name");
+        out.bulk(name.as_bytes());
+        out.bulk(b"engine");
+        out.bulk(b"LUA");
+        out.bulk(b"functions");
+        out.array(library.functions.len());
+        for Function { name, description, flags } in &library.functions {
+            out.map(3);
+            out.bulk(b"name");
+            out.bulk(name.as_bytes());
+            out.bulk(b"description");
+            out.optional(description.as_ref().map(|text| text.as_bytes()));
+            out.bulk(b"flags");
+            let listed = || LISTED_FLAGS.into_iter().filter(|flag| flags.contains(flag)).collect();
+            let flags = if keys.rules() >= METERED { listed() } else { flags.clone() };
+            out.set(flags.len());
+            flags.iter().for_each(|flag| out.status(flag));
+        }
+        if has_code {
+            out.bulk(b"library_code");
+            out.bulk(&library.text);
+        }
+    }
+    Ok(())
+}
+
+fn stats(functions: &Functions, out: &mut Replies<'_>) {
+    let count: usize = functions.libraries.values().map(|library| library.functions.len()).sum();
+    out.map(2);
+    out.bulk(b"running_script");
+    out.null();
+    out.bulk(b"engines");
+    out.map(1);
+    out.bulk(b"LUA");
+    out.map(2);
+    out.bulk(b"libraries_count");
+    out.integer(functions.libraries.len() as i64);
+    out.bulk(b"functions_count");
+    out.integer(count as i64);
+}

@@ -1,0 +1,166 @@
+//! The function libraries of the store. They are replicated state, and part of snapshots.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, OnceLock};
+
+use redis_lua::{Chunk, Function};
+
+use super::super::METERED;
+use super::budget::{Failure, Limit};
+use super::flags::NAMES as FLAGS;
+
+/// The name of a library in errors.
+pub(super) const PLACE: &str = "user_function";
+
+/// The size of all libraries together.
+const BYTES_MAX: usize = 8 << 20;
+
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(in crate::machine) struct Functions {
+    pub(super) libraries: BTreeMap<Box<str>, Arc<Library>>,
+    /// All functions, by their names in lowercase.
+    names: BTreeMap<Box<[u8]>, BTreeSet<Owner>>,
+    bytes: usize,
+}
+
+/// The name of a library, and the position of a function in it.
+type Owner = (Box<str>, usize);
+
+#[derive(Debug)]
+pub(super) struct Library {
+    pub(super) text: Arc<[u8]>,
+    pub(super) functions: Vec<Function>,
+    /// The library as compiled before cluster version 5, and from it on. It is compiled at its first use.
+    chunks: [OnceLock<Option<Chunk>>; 2],
+}
+
+impl PartialEq for Library {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text && self.functions == other.functions
+    }
+}
+
+impl Eq for Library {}
+
+impl Library {
+    pub(super) fn new(text: &[u8], functions: Vec<Function>) -> Self {
+        Self { text: text.into(), functions, chunks: Default::default() }
+    }
+
+    /// The same, with the chunk that this cluster version has compiled.
+    pub(super) fn with_chunk(self, chunk: Chunk, version: u32) -> Self {
+        self.chunks[usize::from(version >= METERED)].get_or_init(|| Some(chunk));
+        self
+    }
+
+    pub(super) fn chunk(&self, version: u32) -> Option<&Chunk> {
+        let compile = || Chunk::compile(PLACE, &self.text, super::dialect(version)).ok();
+        self.chunks[usize::from(version >= METERED)].get_or_init(compile).as_ref()
+    }
+}
+
+impl Functions {
+    /// Sets or removes a library, and returns the one that it replaces.
+    pub(super) fn replace(
+        &mut self,
+        name: &str,
+        new: Option<Arc<Library>>,
+    ) -> Option<Arc<Library>> {
+        let key = |function: &Function| -> Box<[u8]> {
+            function.name.as_bytes().to_ascii_lowercase().into()
+        };
+        let old = self.libraries.remove(name);
+        if let Some(old) = &old {
+            self.bytes -= old.text.len();
+            for (at, key) in old.functions.iter().map(key).enumerate() {
+                let owners = self.names.entry(key.clone()).or_default();
+                owners.remove(&(name.into(), at));
+                if owners.is_empty() {
+                    self.names.remove(&key);
+                }
+            }
+        }
+        if let Some(new) = new {
+            self.bytes += new.text.len();
+            for (at, key) in new.functions.iter().map(key).enumerate() {
+                self.names.entry(key).or_default().insert((name.into(), at));
+            }
+            self.libraries.insert(name.into(), new);
+        }
+        old
+    }
+
+    /// Adds a library of a snapshot.
+    pub(in crate::machine) fn restore(&mut self, words: &[&[u8]]) {
+        let [name, text, functions @ ..] = words else {
+            return;
+        };
+        let string = |word: &[u8]| -> Box<str> { String::from_utf8_lossy(word).into() };
+        let functions = functions.chunks_exact(3).map(|words| Function {
+            name: string(words[0]),
+            description: words[2].strip_prefix(b"=").map(string),
+            flags: FLAGS
+                .into_iter()
+                .filter(|flag| words[1].split(|&byte| byte == b',').any(|it| it == flag.as_bytes()))
+                .collect(),
+        });
+        self.replace(&string(name), Some(Arc::new(Library::new(text, functions.collect()))));
+    }
+
+    /// The functions with this name in any case, each with the name of its library.
+    fn alike(&self, name: &[u8]) -> impl Iterator<Item = (&str, &Arc<Library>, &Function)> {
+        let owners = self.names.get(&name.to_ascii_lowercase()[..]).into_iter().flatten();
+        owners.filter_map(|(owner, at)| {
+            let library = self.libraries.get(owner)?;
+            Some((&**owner, library, library.functions.get(*at)?))
+        })
+    }
+
+    /// Finds a function. From cluster version 5 on, its name may have another case, unless a function has exactly this name.
+    pub(super) fn find(&self, name: &[u8], version: u32) -> Option<(&Arc<Library>, &Function)> {
+        let mut first = None;
+        for (_, library, function) in self.alike(name) {
+            if function.name.as_bytes() == name {
+                return Some((library, function));
+            }
+            first = first.or(Some((library, function)));
+        }
+        first.filter(|_| version >= METERED)
+    }
+
+    /// Checks that a library can be added, or can replace the one of its name.
+    pub(super) fn admit(&self, name: &str, library: &Library, version: u32) -> Result<(), Failure> {
+        let is_taken = |new: &&Function| {
+            let mut others = self.alike(new.name.as_bytes()).filter(|(owner, ..)| *owner != name);
+            others.any(|(_, _, old)| version >= METERED || old.name == new.name)
+        };
+        if let Some(taken) = library.functions.iter().find(is_taken) {
+            return Err(format!("ERR Function {} already exists", taken.name).into());
+        }
+        let replaced = self.libraries.get(name).map_or(0, |old| old.text.len());
+        if self.bytes - replaced + library.text.len() > BYTES_MAX {
+            let error = format!("ERR all libraries together may have {BYTES_MAX} bytes");
+            return Err(Failure::Limit(Limit::Size(error)));
+        }
+        Ok(())
+    }
+
+    /// The arguments of `LIBRARY` in a snapshot: a name, the text, and for each function its name, its flags and its description.
+    pub(in crate::machine) fn all(&self) -> Vec<Vec<Arc<[u8]>>> {
+        let libraries = self.libraries.iter();
+        libraries
+            .map(|(name, library)| {
+                let mut words: Vec<Arc<[u8]>> =
+                    vec![name.as_bytes().into(), Arc::clone(&library.text)];
+                for Function { name, description, flags } in &library.functions {
+                    // An empty description is one.
+                    let description = description.as_ref().map(|text| format!("={text}"));
+                    words.push(name.as_bytes().into());
+                    words.push(flags.join(",").into_bytes().into());
+                    words.push(description.unwrap_or_default().into_bytes().into());
+                }
+                words
+            })
+            .collect()
+    }
+}

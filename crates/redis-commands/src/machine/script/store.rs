@@ -1,0 +1,279 @@
+//! The script cache that `EVALSHA` searches. It is replicated state, and part of snapshots.
+//!
+//! Each change of it, or of the function libraries, within a log entry is journaled, so that a rejected script or transaction can roll it back.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+
+use redis_lua::{CHUNK, Chunk};
+
+use super::super::METERED;
+use super::super::keyspace::Keyspace;
+use super::budget::{Failure, Limit};
+use super::flags::Flags;
+use super::libraries::{Functions, Library};
+
+/// The capacity of the cache. The least recently used scripts are dropped, those of `SCRIPT LOAD` last.
+const SCRIPTS_MAX: usize = 1_000;
+const BYTES_MAX: usize = 8 << 20;
+
+/// So many scripts of `EVAL` outlast those of `SCRIPT LOAD`: clients send `EVALSHA` right behind an `EVAL`.
+const EVALUATED_MIN: usize = 32;
+
+/// The longest script.
+pub(super) const TEXT_MAX: usize = 128 << 10;
+
+/// The bit of a rank that marks a script of `SCRIPT LOAD`. The other bits are the index of the entry that used the script last.
+const LOADED: u64 = 1 << 62;
+
+/// A SHA-1 in lowercase hexadecimal digits.
+pub(super) type Sha1 = [u8; 40];
+
+/// The cache, and what the scripts of the current log entry share.
+#[derive(Clone, Debug, Default)]
+pub(in crate::machine) struct Scripts {
+    cache: Cache,
+    journal: Vec<Change>,
+    /// How many scripts the entry has run.
+    runs: u32,
+    /// Whether the store was over its memory limit when the entry was proposed.
+    pub(in crate::machine) is_memory_full: bool,
+    /// Whether a script is running.
+    pub(in crate::machine) is_running: bool,
+    /// The steps that all scripts of the entry have taken.
+    pub(in crate::machine) spent: u64,
+    /// A script takes no step that would raise `spent` above this. Each entry starts without a bound.
+    pub(in crate::machine) spent_max: u64,
+    /// Whether one of our limits has rejected a script since this was last cleared.
+    pub(in crate::machine) has_rejected: bool,
+    /// Whether full memory has rejected a script, or one of its commands, since this was last cleared.
+    pub(in crate::machine) lacked_memory: bool,
+}
+
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+struct Cache {
+    /// Each script with its rank. The lowest rank is dropped first.
+    known: BTreeMap<Sha1, (u64, Arc<Source>)>,
+    bytes: usize,
+}
+
+#[derive(Debug)]
+struct Source {
+    text: Arc<[u8]>,
+    /// The script as compiled before cluster version 5, and from it on. It is compiled at its first use.
+    compiled: [OnceLock<Option<Script>>; 2],
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Script {
+    pub(super) chunk: Chunk,
+    pub(super) flags: Flags,
+}
+
+/// What a change has replaced.
+#[derive(Clone, Debug)]
+enum Change {
+    Script(Sha1, Option<(u64, Arc<Source>)>),
+    Scripts(Cache),
+    Library(Box<str>, Option<Arc<Library>>),
+    Libraries(Functions),
+}
+
+/// A state of the scripts and functions. It is valid until the end of its log entry.
+#[derive(Clone, Debug)]
+pub(in crate::machine) struct Checkpoint {
+    journal_len: usize,
+}
+
+impl Keyspace {
+    /// Marks the state of the scripts and functions, in constant time. Checkpoints nest, and need no commit.
+    pub(in crate::machine) fn script_checkpoint(&self) -> Checkpoint {
+        Checkpoint { journal_len: self.scripts.journal.len() }
+    }
+
+    /// Returns the scripts and functions to a checkpoint.
+    pub(in crate::machine) fn roll_back_scripts(&mut self, checkpoint: Checkpoint) {
+        let Scripts { cache, journal, .. } = &mut self.scripts;
+        for change in journal.drain(checkpoint.journal_len..).rev() {
+            match change {
+                Change::Script(sha1, old) => drop(cache.replace(sha1, old)),
+                Change::Scripts(old) => *cache = old,
+                Change::Library(name, old) => drop(self.functions.replace(&name, old)),
+                Change::Libraries(old) => self.functions = old,
+            }
+        }
+    }
+
+    /// Sets or removes a function library.
+    pub(super) fn replace_library(&mut self, name: &str, new: Option<Arc<Library>>) {
+        let old = self.functions.replace(name, new);
+        self.scripts.journal.push(Change::Library(name.into(), old));
+    }
+
+    pub(super) fn clear_libraries(&mut self) {
+        self.scripts.journal.push(Change::Libraries(std::mem::take(&mut self.functions)));
+    }
+}
+
+impl PartialEq for Scripts {
+    fn eq(&self, other: &Self) -> bool {
+        self.cache == other.cache
+    }
+}
+
+impl Eq for Scripts {}
+
+impl PartialEq for Source {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text
+    }
+}
+
+impl Eq for Source {}
+
+impl Scripts {
+    /// Begins a log entry.
+    pub(in crate::machine) fn begin(&mut self) {
+        self.journal.clear();
+        (self.runs, self.spent, self.spent_max) = (0, 0, u64::MAX);
+        (self.is_memory_full, self.has_rejected, self.lacked_memory) = (false, false, false);
+    }
+
+    /// The seed for the random numbers of the next run.
+    pub(super) const fn seed(&mut self, entry: u64) -> u32 {
+        self.runs += 1;
+        // Consecutive seeds must not look alike.
+        let mixed = (entry << 12 ^ self.runs as u64).wrapping_mul(0x9E37_79B9_7F4A_7C15);
+        (mixed >> 32) as u32
+    }
+
+    /// Finds a script, and records its use.
+    pub(super) fn find(&mut self, sha1: &Sha1, usage: Usage) -> Option<Script> {
+        let (rank, source) = self.cache.known.get_mut(sha1)?;
+        let new = usage.rank() | *rank & LOADED;
+        if new != *rank {
+            self.journal.push(Change::Script(*sha1, Some((*rank, Arc::clone(source)))));
+            *rank = new;
+        }
+        let compile = || compile(&source.text, usage.version).ok();
+        source.compiled(usage.version).get_or_init(compile).clone()
+    }
+
+    /// Adds a script, if it compiles.
+    pub(super) fn add(
+        &mut self,
+        sha1: &Sha1,
+        text: &[u8],
+        usage: Usage,
+    ) -> Result<Script, Failure> {
+        if text.len() > TEXT_MAX {
+            let error = format!("ERR the script has {} bytes, and may have {TEXT_MAX}", text.len());
+            return Err(Failure::Limit(Limit::Size(error)));
+        }
+        let script = compile(text, usage.version)?;
+        let source = Source::new(text);
+        source.compiled(usage.version).get_or_init(|| Some(script.clone()));
+        self.replace(*sha1, Some((usage.rank(), source)));
+        while self.cache.known.len() > SCRIPTS_MAX || self.cache.bytes > BYTES_MAX {
+            let Some(victim) = self.cache.victim(usage.version) else { break };
+            self.replace(victim, None);
+        }
+        Ok(script)
+    }
+
+    fn replace(&mut self, sha1: Sha1, new: Option<(u64, Arc<Source>)>) {
+        let old = self.cache.replace(sha1, new);
+        self.journal.push(Change::Script(sha1, old));
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.journal.push(Change::Scripts(std::mem::take(&mut self.cache)));
+    }
+
+    /// Adds a script of a snapshot.
+    pub(in crate::machine) fn restore(&mut self, text: &[u8], rank: u64) {
+        self.cache.replace(sha1(text), Some((rank, Source::new(text))));
+    }
+
+    /// The text of a script. This is no use of it.
+    pub(super) fn text(&self, sha1: &[u8]) -> Option<&[u8]> {
+        self.cache.known.get(&parse_sha1(sha1)?).map(|(_, source)| &*source.text)
+    }
+
+    /// All scripts with their ranks, for a snapshot.
+    pub(in crate::machine) fn all(&self) -> Vec<(u64, Arc<[u8]>)> {
+        self.cache.known.values().map(|(rank, source)| (*rank, Arc::clone(&source.text))).collect()
+    }
+}
+
+/// One use of a script.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Usage {
+    entry: u64,
+    version: u32,
+    is_load: bool,
+}
+
+impl Usage {
+    pub(super) fn new(keys: &Keyspace, is_load: bool) -> Self {
+        Self { entry: keys.entry(), version: keys.rules(), is_load }
+    }
+
+    const fn rank(self) -> u64 {
+        if self.is_load && self.version >= METERED { self.entry | LOADED } else { self.entry }
+    }
+}
+
+impl Cache {
+    fn replace(
+        &mut self,
+        sha1: Sha1,
+        new: Option<(u64, Arc<Source>)>,
+    ) -> Option<(u64, Arc<Source>)> {
+        self.bytes += new.as_ref().map_or(0, |(_, source)| source.text.len());
+        let old = match new {
+            Some(new) => self.known.insert(sha1, new),
+            None => self.known.remove(&sha1),
+        };
+        self.bytes -= old.as_ref().map_or(0, |(_, source)| source.text.len());
+        old
+    }
+
+    /// The script to drop. The SHA-1 decides between scripts of one entry.
+    fn victim(&self, version: u32) -> Option<Sha1> {
+        let ranks = || self.known.iter().map(|(sha1, (rank, _))| (*rank, sha1));
+        let evaluated = ranks().filter(|(rank, _)| *rank < LOADED).count();
+        let lowest = if version >= METERED && evaluated <= EVALUATED_MIN { LOADED } else { 0 };
+        ranks().filter(|(rank, _)| *rank >= lowest).min().map(|(_, sha1)| *sha1)
+    }
+}
+
+impl Source {
+    fn new(text: &[u8]) -> Arc<Self> {
+        Arc::new(Self { text: text.into(), compiled: Default::default() })
+    }
+
+    fn compiled(&self, version: u32) -> &OnceLock<Option<Script>> {
+        &self.compiled[usize::from(version >= METERED)]
+    }
+}
+
+fn compile(text: &[u8], version: u32) -> Result<Script, String> {
+    let flags = Flags::of_script(text, version)?;
+    let chunk = Chunk::compile(CHUNK, text, super::dialect(version))
+        .map_err(|fault| format!("ERR Error compiling script (new function): {fault}"))?;
+    Ok(Script { chunk, flags })
+}
+
+pub(super) fn sha1(text: &[u8]) -> Sha1 {
+    let digest = sha1_smol::Sha1::from(text).digest().bytes();
+    let digit = |at: usize| digest[at / 2] >> (4 - at % 2 * 4) & 15;
+    std::array::from_fn(|at| b"0123456789abcdef"[usize::from(digit(at))])
+}
+
+/// A SHA-1 that a client has written in any case.
+pub(super) fn parse_sha1(digits: &[u8]) -> Option<Sha1> {
+    let mut sha1 = Sha1::try_from(digits).ok()?;
+    sha1.make_ascii_lowercase();
+    Some(sha1)
+}

@@ -1,0 +1,197 @@
+//! Replicated settings: the part of `CONFIG SET` that applies to the whole cluster.
+//!
+//! These calls exist from cluster version 5 on. They are not in the command table, so neither clients nor scripts can send them.
+//!
+//! | call | effect | reply |
+//! |---|---|---|
+//! | `SETTINGS name value ...` | sets all of these, or none | `OK` |
+//! | `SETTINGS` | none | one line with the name and the value of each setting that has one |
+//! | `LIMIT bytes policy` | records the leader's options, which apply until `maxmemory` and `maxmemory-policy` are set | none |
+
+use std::ops::RangeInclusive;
+
+use super::news::classes::{format_event_classes, parse_event_classes};
+use super::{Args, number};
+use crate::eviction::Memory;
+use crate::{CallsBuilder, Eviction, Replies};
+
+/// The name of the call that reads and writes settings.
+pub const SETTINGS: &[u8] = b"SETTINGS";
+
+const SCRIPT_STEPS: RangeInclusive<i64> = 1_000..=10_000_000_000;
+
+/// The settings in force. They are part of the state.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct Settings {
+    /// The budget of one script.
+    pub script_steps: u64,
+    /// The classes of `notify-keyspace-events`. `None`: never set, and all events are sent.
+    pub(crate) event_classes: Option<u16>,
+    /// `maxmemory`. `None`: never set.
+    bytes_max: Option<usize>,
+    /// `maxmemory-policy`. `None`: never set.
+    eviction: Option<Eviction>,
+    /// The options of the last leader that wrote `LIMIT`.
+    leader_options: Memory,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            script_steps: 50_000_000,
+            event_classes: None,
+            bytes_max: None,
+            eviction: None,
+            leader_options: Memory::default(),
+        }
+    }
+}
+
+impl Settings {
+    /// The names of the replicated settings.
+    pub const NAMES: [&str; 4] =
+        ["maxmemory", "maxmemory-policy", "notify-keyspace-events", "script-max-steps"];
+
+    /// Sets one value. The error is the reason in the words of Redis.
+    pub fn set(&mut self, name: &[u8], value: &[u8]) -> Result<(), String> {
+        match name {
+            b"maxmemory" => {
+                self.bytes_max = Some(size(value).ok_or("argument must be a memory value")?);
+            }
+            b"maxmemory-policy" => self.eviction = Some(policy(value)?),
+            b"notify-keyspace-events" => {
+                let invalid = "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.";
+                self.event_classes = Some(parse_event_classes(value).ok_or(invalid)?);
+            }
+            b"script-max-steps" => {
+                let steps =
+                    number(value).map_err(|_| "argument couldn't be parsed into an integer")?;
+                if !SCRIPT_STEPS.contains(&steps) {
+                    let (least, most) = SCRIPT_STEPS.into_inner();
+                    return Err(format!("argument must be between {least} and {most} inclusive"));
+                }
+                self.script_steps = steps as u64;
+            }
+            _ => return Err("unknown setting".into()),
+        }
+        Ok(())
+    }
+
+    /// Executes `SETTINGS`.
+    pub(super) fn execute(&mut self, pairs: Args<'_>, out: &mut Replies<'_>) {
+        if pairs.is_empty() {
+            return self.report(out);
+        }
+        let mut new = *self;
+        let outcome = pairs.chunks(2).try_for_each(|pair| match pair {
+            [name, value] => new.set(name, value),
+            _ => Err("syntax error".into()),
+        });
+        match outcome {
+            Ok(()) => {
+                *self = new;
+                out.ok();
+            }
+            Err(reason) => out.error(&format!("ERR {reason}")),
+        }
+    }
+
+    /// Executes a `LIMIT` of an entry, or any call that [`write`](Self::write) has put into a snapshot. Ignores other calls.
+    pub(super) fn load(&mut self, call: Args<'_>) {
+        match call {
+            [b"LIMIT", bytes, name] => {
+                if let (Some(bytes_max), Ok(eviction)) = (size(bytes), policy(name)) {
+                    self.leader_options = Memory { bytes_max, eviction };
+                }
+            }
+            [b"SETTING", b"event-classes", bits] => {
+                self.event_classes = number(bits).ok().map(|bits| bits as u16);
+            }
+            [b"SETTING", name, value] => drop(self.set(name, value)),
+            _ => {}
+        }
+    }
+
+    /// The memory limit under a leader with these options.
+    pub fn memory(&self, options: Memory) -> Memory {
+        Memory {
+            bytes_max: self.bytes_max.unwrap_or(options.bytes_max),
+            eviction: self.eviction.unwrap_or(options.eviction),
+        }
+    }
+
+    /// The memory limit that the machine enforces.
+    pub fn memory_in_force(&self) -> Memory {
+        self.memory(self.leader_options)
+    }
+
+    /// Appends the call with which a leader puts its options in force.
+    pub fn write_limit(options: Memory, calls: &mut CallsBuilder) {
+        let bytes = options.bytes_max.to_string();
+        calls.push([&b"LIMIT"[..], bytes.as_bytes(), options.eviction.name().as_bytes()]);
+    }
+
+    /// Appends the calls of a snapshot. They include defaults, so that a later release may change those.
+    pub(super) fn write(&self, calls: &mut CallsBuilder) {
+        Self::write_limit(self.leader_options, calls);
+        // The letters of `CONFIG GET` omit a class.
+        let classes = self.event_classes.map(|bits| ("event-classes", bits.to_string()));
+        for (name, value) in self.limits().chain(classes) {
+            calls.push([&b"SETTING"[..], name.as_bytes(), value.as_bytes()]);
+        }
+    }
+
+    /// Writes the reply to `SETTINGS` without arguments.
+    pub(super) fn report(&self, out: &mut Replies<'_>) {
+        let events = ("notify-keyspace-events", format_event_classes(self.event_classes));
+        let pairs = self.limits().chain([events]).map(|(name, value)| format!("{name}={value}"));
+        out.status(&pairs.collect::<Vec<_>>().join(" "));
+    }
+
+    fn limits(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let limits = [
+            self.bytes_max.map(|bytes| ("maxmemory", bytes.to_string())),
+            self.eviction.map(|policy| ("maxmemory-policy", policy.name().into())),
+            Some(("script-max-steps", self.script_steps.to_string())),
+        ];
+        limits.into_iter().flatten()
+    }
+}
+
+fn policy(name: &[u8]) -> Result<Eviction, String> {
+    Eviction::from_name(&String::from_utf8_lossy(name).to_lowercase()).ok_or_else(|| {
+        let names: Vec<&str> = Eviction::names().collect();
+        format!("argument(s) must be one of the following: {}", names.join(", "))
+    })
+}
+
+/// Bytes as Redis reads them: `100`, `5k`, `5kb`, `2gb`.
+fn size(value: &[u8]) -> Option<usize> {
+    let text = std::str::from_utf8(value).ok()?.to_lowercase();
+    let digits = text.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
+    let unit = match &text[digits.len()..] {
+        "" | "b" => 1,
+        "k" => 1_000,
+        "kb" => 1 << 10,
+        "m" => 1_000_000,
+        "mb" => 1 << 20,
+        "g" => 1_000_000_000,
+        "gb" => 1 << 30,
+        _ => return None,
+    };
+    let bytes = digits.parse::<u64>().ok()?.checked_mul(unit)?;
+    Some(usize::try_from(bytes).unwrap_or(usize::MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::size;
+
+    #[test]
+    fn sizes_are_read_as_in_redis() {
+        let sizes = ["100", "5k", "5KB", "1gb", "-1", "mb", "5x", "99999999999gb"];
+        let read = sizes.map(|text| size(text.as_bytes()));
+        assert_eq!(read[..4], [Some(100), Some(5_000), Some(5_120), Some(1 << 30)]);
+        assert_eq!(read[4..], [None; 4]);
+    }
+}

@@ -1,0 +1,442 @@
+//! Snapshots: commands that rebuild the keys.
+//!
+//! | argument of `LOAD` | content |
+//! |---|---|
+//! | 1 | the key |
+//! | 2 | `string`, or a word that the type of the value has for its form |
+//! | 3 | its deadline in milliseconds of log time, or `@` and a Unix time; empty: none |
+//! | 4 | its revision |
+//! | 5 and on | the text, or elements; a large value takes several commands |
+//!
+//! The last command is `GONE`, with the revisions of keys that left: see `src/machine/removals.rs`. From cluster version 5 on, it also has
+//! the replicated settings.
+//!
+//! From cluster version 5 on, a command that is too long for Raft is cut into `PIECE is_last bytes`, each a command of its own.
+//!
+//! `SCRIPT` has a script and the entry of the log that used it last. `LIBRARY` has the name of a library, its text, and the name, the flags
+//! and the description of each function. The first command names the nodes that joined, if there are any: see `src/member.rs`. Clients cannot send `LOAD`. The time of the commands is that of the machine.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use raft_core::Index;
+
+use super::buckets::{Bucket, Entry, Value};
+use super::keyspace::{BUCKETS, Deadline, WALL};
+use super::removals::Removals;
+use super::stream::{Requests, Stream};
+use super::values::{Elements, Kind};
+use super::{Command, METERED, Machine, TYPES, number};
+use crate::{Calls, CallsBuilder};
+
+/// The state of a machine at one entry of the log. The machine goes on while it is taken down.
+///
+/// ```
+/// # use redis_commands as redis_machine;
+/// use redis_machine::{Calls, Command, Machine};
+/// use raft_core::Index;
+///
+/// let mut machine = Machine::default();
+/// let calls = Calls::new([&["RPUSH", "list", "a", "b"][..]]);
+/// machine.apply(Index(1), &Command { time_ms: 5_000, calls }, None);
+///
+/// let mut copy = Machine::default();
+/// let mut snapshot = machine.snapshot();
+/// while let Some(command) = snapshot.next() {
+///     copy.load(&command);
+/// }
+/// copy.loaded(snapshot.index());
+/// assert_eq!(copy, machine);
+/// ```
+#[derive(Clone, Debug)]
+pub struct Snapshot {
+    buckets: Vec<Bucket>,
+    /// The first bucket that is not written, or not whole.
+    next: usize,
+    layout: Layout,
+    place: Place,
+    now_ms: u64,
+    index: Index,
+    /// The command that names the nodes that joined.
+    members: Option<Calls>,
+    wall_ahead_ms: i64,
+    /// The command about keys that left.
+    removals: Option<Calls>,
+    /// The command with the receipts of blocking pops.
+    receipts: Option<Calls>,
+    scripts: Vec<(u64, Arc<[u8]>)>,
+    /// The earlier parts of a stream, as far as its later requests need them.
+    streams: Requests,
+    libraries: Vec<Vec<Arc<[u8]>>>,
+    /// Whether the cluster version has `PIECE`.
+    can_cut: bool,
+    /// The remaining pieces of a long command, the next one last.
+    pieces: Vec<Calls>,
+}
+
+/// Where a bucket goes on: the first key that is not written whole, and how many elements of its value are written.
+type Place = (Box<[u8]>, usize);
+
+/// How a snapshot is cut into commands. Any layout loads into the same state.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct Layout {
+    /// A command ends with the text or the element that fills so many bytes.
+    pub command_bytes: usize,
+    /// A command of more than nine quarters of this is cut into pieces. A key, a field and a value can each have 8 MiB, and Raft accepts
+    /// less than 16 MiB.
+    pub piece_bytes: usize,
+    /// The bucket that is written first.
+    pub first_bucket: usize,
+}
+
+impl Layout {
+    /// The layout outside of tests.
+    pub const STANDARD: Self =
+        Self { command_bytes: 1 << 16, piece_bytes: 4 << 20, first_bucket: 0 };
+}
+
+impl Machine {
+    /// The present state.
+    #[must_use]
+    pub fn snapshot(&self) -> Snapshot {
+        Snapshot {
+            buckets: self.keys.buckets(),
+            next: 0,
+            layout: Layout::STANDARD,
+            place: Place::default(),
+            now_ms: self.keys.now_ms(),
+            index: self.applied,
+            members: self.members.calls(self.keys.wall_ahead_ms()),
+            wall_ahead_ms: self.keys.wall_ahead_ms(),
+            removals: (self.keys.rules() >= TYPES).then(|| {
+                let mut builder = CallsBuilder::default();
+                builder.push([&b"GONE"[..], &self.keys.removals().bytes()]);
+                if self.keys.rules() >= METERED {
+                    self.keys.settings.write(&mut builder);
+                }
+                builder.finish(2)
+            }),
+            receipts: self.keys.receipts.calls(),
+            scripts: self.keys.scripts.all(),
+            streams: Requests::default(),
+            libraries: self.keys.functions.all(),
+            can_cut: self.keys.rules() >= METERED,
+            pieces: Vec::new(),
+        }
+    }
+
+    /// Loads the next command of a snapshot into a machine that was empty before the first.
+    pub fn load(&mut self, command: &Command) {
+        self.keys.set_now_ms(command.time_ms);
+        self.members.hear(command);
+        self.keys.set_rules(self.members.rules);
+        self.keys.read_from(command.calls.bytes());
+        for call in command.calls.iter() {
+            if let [b"PIECE", is_last, bytes] = &call[..] {
+                self.pieces.extend_from_slice(bytes);
+                if is_last == b"1" {
+                    let calls = Calls::from_bytes(std::mem::take(&mut self.pieces).into());
+                    self.load(&Command { time_ms: command.time_ms, calls });
+                }
+            }
+            self.set_clock(&call);
+            self.keys.settings.load(&call);
+            if let [b"GONE", revisions] = &call[..] {
+                self.keys.load_removals(Removals::load(revisions));
+            }
+            if let [b"SCRIPT", used, text] = &call[..] {
+                self.keys.scripts.restore(text, number(used).unwrap_or_default() as u64);
+            }
+            if let [b"RECEIPT", words @ ..] = &call[..] {
+                self.keys.receipts.load(words);
+            }
+            if let [b"LIBRARY", words @ ..] = &call[..] {
+                self.keys.functions.restore(words);
+            }
+            if let [b"LOAD", key, kind, deadline, revision, elements @ ..] = &call[..] {
+                let deadline = parse_deadline(deadline);
+                let revision = number(revision).unwrap_or_default() as u64;
+                if let Some(value) = Elements::new(kind) {
+                    self.keys.load_elements(key, value, elements, deadline, revision);
+                } else {
+                    let text = elements.first().copied().unwrap_or_default();
+                    self.keys.load_text(key, text, deadline, revision);
+                }
+            }
+        }
+    }
+
+    /// Takes note of a command that its snapshot gave: the machine uses its bytes from now on, so that older commands can leave the
+    /// memory.
+    ///
+    /// ```
+    /// # use redis_commands::{Calls, Command, Machine};
+    /// # use raft_core::Index;
+    /// # let mut machine = Machine::default();
+    /// # let calls = Calls::new([&["SET", "k", "v"][..]]);
+    /// # machine.apply(Index(1), &Command { time_ms: 5_000, calls }, None);
+    /// let before = machine.clone();
+    /// let mut snapshot = machine.snapshot();
+    /// while let Some(command) = snapshot.next() {
+    ///     machine.adopt(&command);
+    /// }
+    /// assert_eq!(machine, before);
+    /// ```
+    pub fn adopt(&mut self, command: &Command) {
+        for call in command.calls.iter() {
+            if let [b"LOAD", key, _, _, revision, elements @ ..] = &call[..] {
+                let text = elements.first().copied().unwrap_or_default();
+                let revision = number(revision).unwrap_or_default() as u64;
+                self.keys.adopt(command.calls.bytes(), key, text, revision);
+            }
+        }
+    }
+
+    /// Ends a snapshot of the state after this entry.
+    pub const fn loaded(&mut self, index: Index) {
+        self.applied = index;
+        self.keys.set_revision(index.0);
+    }
+}
+
+impl Snapshot {
+    /// Sets the layout, before the first command is taken.
+    #[doc(hidden)]
+    pub fn with_layout(mut self, layout: Layout) -> Self {
+        self.buckets.rotate_left(layout.first_bucket % BUCKETS);
+        Self { layout, ..self }
+    }
+
+    /// The last entry that the state contains.
+    #[must_use]
+    pub const fn index(&self) -> Index {
+        self.index
+    }
+
+    /// The next keys as requests of the Redis protocol that set them: `SET`, `RPUSH` and the like, and `PEXPIREAT`. Any Redis
+    /// server takes them.
+    ///
+    /// ```
+    /// # use redis_commands as redis_machine;
+    /// use redis_machine::{Calls, Command, Machine};
+    /// use raft_core::Index;
+    ///
+    /// let mut machine = Machine::default();
+    /// let calls = Calls::new([&["SET", "k", "v"][..]]);
+    /// machine.apply(Index(1), &Command { time_ms: 5_000, calls }, None);
+    /// let mut snapshot = machine.snapshot();
+    /// let expected = b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n";
+    /// assert_eq!(snapshot.next_requests().as_deref(), Some(&expected[..]));
+    /// assert_eq!(snapshot.next_requests(), None);
+    /// ```
+    pub fn next_requests(&mut self) -> Option<Vec<u8>> {
+        loop {
+            let mut out = Vec::new();
+            let command = self.next_whole()?;
+            requests(&command, self.wall_ahead_ms, &mut self.streams, &mut out);
+            // The addresses of members are no keys.
+            if !out.is_empty() {
+                return Some(out);
+            }
+        }
+    }
+
+    fn next_whole(&mut self) -> Option<Command> {
+        let calls = self.members.take().or_else(|| self.fill()).or_else(|| self.receipts.take());
+        let calls = calls.or_else(|| self.removals.take())?;
+        Some(Command { time_ms: self.now_ms, calls })
+    }
+
+    /// The next command with keys. Its cost does not depend on the number of keys, nor on the sizes of values.
+    fn fill(&mut self) -> Option<Calls> {
+        let mut builder = CallsBuilder::default();
+        while builder.bytes_len() < self.layout.command_bytes
+            && let Some((used, text)) = self.scripts.pop()
+        {
+            builder.push([&b"SCRIPT"[..], used.to_string().as_bytes(), &text]);
+        }
+        while builder.bytes_len() < self.layout.command_bytes
+            && let Some(words) = self.libraries.pop()
+        {
+            let words = words.iter().map(|word| &**word);
+            builder.push([&b"LIBRARY"[..]].into_iter().chain(words).collect::<Vec<_>>());
+        }
+        while builder.bytes_len() < self.layout.command_bytes && self.next < BUCKETS {
+            self.next +=
+                self.buckets[self.next..BUCKETS - 1].iter().take_while(|it| it.is_empty()).count();
+            let place = std::mem::take(&mut self.place);
+            if let Some(place) =
+                write(&self.buckets[self.next], place, self.layout.command_bytes, &mut builder)
+            {
+                self.place = place;
+            } else {
+                // The copies of entries changed since then can go.
+                self.buckets[self.next] = Bucket::default();
+                self.next += 1;
+            }
+        }
+        (!builder.is_empty()).then(|| builder.finish(2))
+    }
+}
+
+/// The commands, about 64 KiB each. A longer text has one of its own.
+impl Iterator for Snapshot {
+    type Item = Command;
+
+    fn next(&mut self) -> Option<Command> {
+        if self.pieces.is_empty() {
+            let whole = self.next_whole()?;
+            if !self.can_cut || whole.calls.bytes_len() <= self.layout.piece_bytes / 4 * 9 {
+                return Some(whole);
+            }
+            for bytes in whole.calls.bytes().chunks(self.layout.piece_bytes).rev() {
+                let is_last = if self.pieces.is_empty() { b"1" } else { b"0" };
+                let mut builder = CallsBuilder::default();
+                builder.push([&b"PIECE"[..], is_last, bytes]);
+                self.pieces.push(builder.finish(2));
+            }
+        }
+        self.pieces.pop().map(|calls| Command { time_ms: self.now_ms, calls })
+    }
+}
+
+/// Writes the entries of a bucket from a place on, and returns the place where the command was full.
+fn write(
+    bucket: &Bucket,
+    (first, mut done): Place,
+    command_bytes: usize,
+    builder: &mut CallsBuilder,
+) -> Option<Place> {
+    for entry in bucket.range(&first) {
+        if builder.bytes_len() >= command_bytes {
+            return Some((entry.key().into(), 0));
+        }
+        let Value::Elements(elements) = &entry.value else {
+            push(builder, entry, "string", &[entry.as_text().unwrap_or_default()]);
+            continue;
+        };
+        let mut part = Vec::new();
+        let room = command_bytes - builder.bytes_len();
+        done = elements.part(done, room, &mut part);
+        let part: Vec<&[u8]> = part.iter().map(Cow::as_ref).collect();
+        push(builder, entry, elements.form(), &part);
+        if done < elements.places() {
+            return Some((entry.key().into(), done));
+        }
+        done = 0;
+    }
+    None
+}
+
+fn push(builder: &mut CallsBuilder, entry: &Entry, form: &str, elements: &[&[u8]]) {
+    let deadline = match entry.deadline() {
+        Some(wall @ WALL..) => format!("@{}", wall - WALL),
+        steady => steady.map(|deadline| deadline.to_string()).unwrap_or_default(),
+    };
+    let revision = entry.revision().to_string();
+    let head = [b"LOAD", entry.key(), form.as_bytes(), deadline.as_bytes(), revision.as_bytes()];
+    builder.push([&head, elements].concat());
+}
+
+fn parse_deadline(text: &[u8]) -> Option<Deadline> {
+    let (kind, digits) = text.strip_prefix(b"@").map_or((0, text), |digits| (WALL, digits));
+    number(digits).ok().map(|ms| kind | ms as u64)
+}
+
+fn requests(command: &Command, wall_ahead_ms: i64, streams: &mut Requests, out: &mut Vec<u8>) {
+    for call in command.calls.iter() {
+        if let [b"LIBRARY", _, text, ..] = &call[..] {
+            request(&[b"FUNCTION", b"LOAD", b"REPLACE", text], out);
+        }
+        let [b"LOAD", key, kind, deadline, _revision, elements @ ..] = &call[..] else {
+            continue;
+        };
+        if Stream::FORMS[0].as_bytes() == *kind {
+            streams.section(key, elements, wall_ahead_ms, |call| request(call, out));
+        } else {
+            let name = Elements::request(kind).unwrap_or("SET").as_bytes();
+            request(&[&[name, key], elements].concat(), out);
+        }
+        // Another cluster has another time of its log, and the same wall clocks.
+        if let Some(deadline) = parse_deadline(deadline) {
+            let ahead_ms = if deadline < WALL { wall_ahead_ms } else { 0 };
+            let deadline = ((deadline & !WALL) as i64).saturating_add(ahead_ms).to_string();
+            request(&[b"PEXPIREAT", key, deadline.as_bytes()], out);
+        }
+    }
+}
+
+fn request(call: &[&[u8]], out: &mut Vec<u8>) {
+    out.extend_from_slice(format!("*{}\r\n", call.len()).as_bytes());
+    for word in call {
+        out.extend_from_slice(format!("${}\r\n", word.len()).as_bytes());
+        out.extend_from_slice(word);
+        out.extend_from_slice(b"\r\n");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Texts, and elements of lists, that a step has written at most.
+    fn longest_step(machine: &Machine) -> usize {
+        let mut snapshot = machine.snapshot();
+        let left = |snapshot: &Snapshot| -> usize {
+            let buckets = snapshot.buckets.iter();
+            let entries = buckets.flat_map(Bucket::iter);
+            let all: usize = entries
+                .map(|entry| match &entry.value {
+                    Value::Elements(elements) => elements.len(),
+                    _ => 1,
+                })
+                .sum();
+            all - snapshot.place.1
+        };
+        let (mut before, mut longest) = (left(&snapshot), 0);
+        // The first steps tell enough: the counting takes longer than they do.
+        for _ in 0..3 {
+            snapshot.next();
+            let after = left(&snapshot);
+            longest = longest.max(before - after);
+            before = after;
+        }
+        longest
+    }
+
+    #[test]
+    fn a_step_writes_no_more_of_a_large_store_than_of_a_small_one() {
+        for keys in [5_000, 50_000] {
+            let mut machine = Machine::default();
+            let value = [b'x'; 100];
+            for key in 0..keys {
+                machine.keys.load_text(format!("key {key}").as_bytes(), &value, None, 1);
+            }
+            let longest = longest_step(&machine);
+            assert!((100..1_000).contains(&longest), "{longest} of {keys} keys in one step");
+        }
+    }
+
+    #[test]
+    fn a_backup_has_the_greatest_deadline_whatever_the_clocks_say() {
+        let mut machine = Machine::default();
+        machine.keys.load_text(b"k", b"v", Some(i64::MAX as u64), 1);
+        let calls = Calls::new([&["CLOCK", "1000"][..]]);
+        machine.apply(Index(1), &Command { time_ms: 0, calls }, None);
+        let requests = machine.snapshot().next_requests().unwrap();
+        let requests = String::from_utf8(requests).unwrap();
+        assert!(requests.ends_with(&format!("{}\r\n", i64::MAX)), "{requests}");
+    }
+
+    #[test]
+    fn a_step_writes_no_more_of_a_long_list_than_of_a_short_one() {
+        for len in [10_000, 40_000] {
+            let mut machine = Machine::default();
+            let elements = vec![&b"element"[..]; len];
+            let list = Elements::new(b"list").unwrap();
+            machine.keys.load_elements(b"list", list, &elements, None, 1);
+            let longest = longest_step(&machine);
+            assert!((1_000..10_000).contains(&longest), "{longest} of {len} elements in one step");
+        }
+    }
+}

@@ -1,0 +1,302 @@
+//! `XREAD` and `XREADGROUP`.
+//!
+//! Here they never wait: with `BLOCK`, `src/machine/waits.rs` executes them again when there is a new entry.
+
+pub(super) mod waiting;
+
+use redis_types::stream::group::Pending;
+
+use super::super::keyspace::Keyspace;
+use super::super::meter::{Meter, SEARCH};
+use super::super::{Args, Done, Fault, SYNTAX, is, number};
+use super::{DELIVERY_STEPS, Id, Stream, count, notify, write_entry};
+use crate::Replies;
+
+/// The arguments of both commands.
+struct Query<'a> {
+    /// The names of the group and of its consumer.
+    group: Option<(&'a [u8], &'a [u8])>,
+    count: usize,
+    no_ack: bool,
+    keys: Args<'a>,
+    ids: Args<'a>,
+}
+
+/// The place of the first key, if there is one.
+pub(in super::super) fn first_key(call: &[&[u8]]) -> Option<usize> {
+    behind("STREAMS", call)
+}
+
+/// The milliseconds that a call may wait. `None`: it does not.
+pub(in super::super) fn block_ms<'a>(call: &[&'a [u8]]) -> Option<&'a [u8]> {
+    behind("BLOCK", call).and_then(|at| call.get(at)).copied()
+}
+
+/// The place behind an option.
+fn behind(option: &str, call: &[&[u8]]) -> Option<usize> {
+    let mut at = 1;
+    while let Some(word) = call.get(at) {
+        at += match () {
+            () if is(word, option) => return Some(at + 1),
+            () if is(word, "STREAMS") => return None,
+            () if is(word, "GROUP") => 3,
+            () if is(word, "BLOCK") || is(word, "COUNT") => 2,
+            () => 1,
+        };
+    }
+    None
+}
+
+impl<'a> Query<'a> {
+    fn read(args: Args<'a>) -> Result<Self, String> {
+        let is_group = args[0] == b"XREADGROUP";
+        let mut query = Self { group: None, count: 0, no_ack: false, keys: &[], ids: &[] };
+        let only = |word| {
+            format!(
+                "ERR The {word} option is only supported by XREADGROUP. You called XREAD instead."
+            )
+        };
+        let mut rest = &args[1..];
+        while let [word, options @ ..] = rest {
+            rest = match options {
+                [time, rest @ ..] if is(word, "BLOCK") => {
+                    match number(time) {
+                        Ok(0..) => {}
+                        Ok(_) => return Err("ERR timeout is negative".into()),
+                        Err(_) => {
+                            return Err("ERR timeout is not an integer or out of range".into());
+                        }
+                    }
+                    rest
+                }
+                [most, rest @ ..] if is(word, "COUNT") => {
+                    query.count = count(most)?;
+                    rest
+                }
+                [_, ..] if is(word, "STREAMS") => {
+                    if !options.len().is_multiple_of(2) {
+                        return Err("ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.".into());
+                    }
+                    (query.keys, query.ids) = options.split_at(options.len() / 2);
+                    break;
+                }
+                [group, consumer, rest @ ..] if is(word, "GROUP") => {
+                    if !is_group {
+                        return Err(only("GROUP"));
+                    }
+                    query.group = Some((group, consumer));
+                    rest
+                }
+                rest if is(word, "NOACK") => {
+                    if !is_group {
+                        return Err(only("NOACK"));
+                    }
+                    query.no_ack = true;
+                    rest
+                }
+                _ => return Err(SYNTAX.into()),
+            };
+        }
+        match () {
+            () if query.keys.is_empty() => Err(SYNTAX.into()),
+            () if is_group && query.group.is_none() => {
+                Err("ERR Missing GROUP option for XREADGROUP".into())
+            }
+            () => Ok(query),
+        }
+    }
+
+    fn count(&self) -> usize {
+        if self.count == 0 { usize::MAX } else { self.count }
+    }
+
+    fn pairs(&self) -> impl Iterator<Item = (&'a [u8], &'a [u8])> {
+        self.keys.iter().copied().zip(self.ids.iter().copied())
+    }
+}
+
+pub(super) fn xread(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let query = match Query::read(args) {
+        Ok(query) => query,
+        Err(text) => return reject(&text, out),
+    };
+    let mut found = Vec::new();
+    for (key, id) in query.pairs() {
+        let stream = keys.value::<Stream>(key)?;
+        let after = match id {
+            b"$" => continue,
+            b">" => {
+                return Err(
+                    "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.",
+                );
+            }
+            id => Id::parse(id, 0)?,
+        };
+        let new = stream.and_then(|stream| Some((stream, stream.entries.place(after.next()?))));
+        found.extend(
+            new.filter(|(stream, place)| *place < stream.entries.len()).map(|new| (key, new)),
+        );
+    }
+    if found.is_empty() {
+        out.null_array();
+        return Ok(());
+    }
+    out.map_of_arrays(found.len());
+    for (key, (stream, place)) in found {
+        out.pair_of_map();
+        out.bulk(key);
+        let len = query.count().min(stream.entries.len() - place);
+        out.array(len);
+        let mut entries = stream.entries.iter_from(place).take(len);
+        entries.try_for_each(|entry| write_entry(entry, &keys.meter, out))?;
+    }
+    Ok(())
+}
+
+fn reject(text: &str, out: &mut Replies<'_>) -> Done {
+    out.error(text);
+    Ok(())
+}
+
+/// The entries that a consumer asks for.
+#[derive(Clone, Copy)]
+enum Wanted {
+    New,
+    /// Those that it has got, behind this id.
+    Old(Id),
+}
+
+pub(super) fn xreadgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let query = match Query::read(args) {
+        Ok(query) => query,
+        Err(text) => return reject(&text, out),
+    };
+    let (group, consumer) = query.group.unwrap_or_default();
+    let mut found = Vec::new();
+    for (key, id) in query.pairs() {
+        let stream = match keys.value::<Stream>(key) {
+            Err(_) if keys.has_waited() && keys.rules() >= super::super::METERED => None,
+            stream => stream?,
+        };
+        let Some((stream, known)) = stream.and_then(|stream| Some((stream, stream.group(group)?)))
+        else {
+            if keys.has_waited() {
+                return Err(if stream.is_none() { KEY_GONE } else { GROUP_GONE });
+            }
+            let (key, group) = (String::from_utf8_lossy(key), String::from_utf8_lossy(group));
+            return reject(
+                &format!(
+                    "NOGROUP No such key '{key}' or consumer group '{group}' in XREADGROUP with GROUP option"
+                ),
+                out,
+            );
+        };
+        let wanted = match id {
+            b">" => Wanted::New,
+            b"$" => return Err(MEANINGLESS),
+            id => Wanted::Old(Id::parse(id, 0)?),
+        };
+        let has_new = || stream.entries.last().is_some_and(|last| last.id > known.last);
+        if matches!(wanted, Wanted::Old(_)) || has_new() {
+            found.push((key, wanted));
+        }
+    }
+    if found.is_empty() {
+        out.null_array();
+        return Ok(());
+    }
+    out.map_of_arrays(found.len());
+    let now_ms = keys.now_ms();
+    for (key, wanted) in found {
+        out.pair_of_map();
+        out.bulk(key);
+        let is_new = keys.change_metered(key, |stream: &mut Stream, meter| {
+            meter.insert(SEARCH, consumer)?;
+            let (number, is_new) = stream
+                .change_group(group, |group| group.meet(consumer, now_ms))
+                .unwrap_or_default();
+            match wanted {
+                Wanted::New => deliver(stream, &query, number, now_ms, meter, out)?,
+                Wanted::Old(after) => repeat(stream, &query, number, after, now_ms, meter, out)?,
+            }
+            Ok((is_new, false))
+        })?;
+        if is_new {
+            notify(keys, "xgroup-createconsumer", key);
+        }
+    }
+    Ok(())
+}
+
+const KEY_GONE: Fault = "UNBLOCKED the stream key no longer exists";
+const GROUP_GONE: Fault = "NOGROUP the consumer group this client was blocked on no longer exists";
+const MEANINGLESS: Fault = "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by \
+                            specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.";
+
+/// Gives a consumer the next entries of its group.
+fn deliver(
+    stream: &mut Stream,
+    query: &Query<'_>,
+    consumer: u64,
+    now_ms: u64,
+    meter: &Meter,
+    out: &mut Replies<'_>,
+) -> Done {
+    let name = query.group.unwrap_or_default().0;
+    let Some(group) = stream.group(name) else { return Ok(()) };
+    let (mut last, mut read) = (group.last, group.entries_read);
+    let place = last.next().map_or(stream.entries.len(), |next| stream.entries.place(next));
+    let len = query.count().min(stream.entries.len() - place);
+    meter.each(len, if query.no_ack { SEARCH } else { DELIVERY_STEPS })?;
+    let mut ids = Vec::with_capacity(len);
+    out.array(len);
+    for entry in stream.entries.iter_from(place).take(len) {
+        write_entry(entry, meter, out)?;
+        last = entry.id;
+        read = match read {
+            Some(read) if !stream.has_gaps_from(last) => Some(read + 1),
+            _ => stream.entries_until(last),
+        };
+        ids.push(last);
+    }
+    stream.change_group(name, |group| {
+        (group.last, group.entries_read) = (last, read);
+        if !query.no_ack {
+            for id in ids {
+                group.deliver(Pending { id, consumer, delivered_ms: now_ms, deliveries: 1 });
+            }
+        }
+    });
+    Ok(())
+}
+
+/// Gives a consumer again what it has not acknowledged.
+fn repeat(
+    stream: &mut Stream,
+    query: &Query<'_>,
+    consumer: u64,
+    after: Id,
+    now_ms: u64,
+    meter: &Meter,
+    out: &mut Replies<'_>,
+) -> Done {
+    let name = query.group.unwrap_or_default().0;
+    let Some(group) = stream.group(name) else { return Ok(()) };
+    let pending = after.next().map(|first| group.pending_of(consumer, first));
+    let pending: Vec<Pending> = pending.into_iter().flatten().take(query.count()).collect();
+    meter.each(pending.len(), DELIVERY_STEPS)?;
+    out.array(pending.len());
+    let mut delivered = Vec::new();
+    for old in pending {
+        if let Some(entry) = stream.entries.get(old.id) {
+            write_entry(entry, meter, out)?;
+            delivered.push(Pending { delivered_ms: now_ms, deliveries: old.deliveries + 1, ..old });
+        } else {
+            out.array(2);
+            out.bulk(&old.id.text());
+            out.null_array();
+        }
+    }
+    stream.change_group(name, |group| delivered.into_iter().for_each(|it| group.deliver(it)));
+    Ok(())
+}

@@ -1,0 +1,386 @@
+//! Strings and counters.
+
+use redis_types::float::Float;
+
+use super::keyspace::{Keyspace, wall_deadline};
+use super::meter::Meter;
+use super::news::classes::{GENERIC, STRING};
+use super::table::{ALL, CommandSpec, ONE, PAIRS, read, write};
+use super::{
+    Args, Done, Fault, METERED, SYNTAX, TOO_LONG, TYPES, VALUE_BYTES_MAX, WRONG_COUNT, is, number,
+};
+use crate::Replies;
+
+pub(super) const COMMANDS: &[CommandSpec] = &[
+    write("APPEND", 3, ONE, append).growing(),
+    write("DECR", 2, ONE, incr).growing(),
+    write("DECRBY", 3, ONE, incr).growing(),
+    read("GET", 2, ONE, get),
+    write("GETDEL", 2, ONE, getdel),
+    write("GETEX", -2, ONE, getex),
+    read("GETRANGE", 4, ONE, getrange),
+    write("GETSET", 3, ONE, getset).growing(),
+    write("INCR", 2, ONE, incr).growing(),
+    write("INCRBY", 3, ONE, incr).growing(),
+    write("INCRBYFLOAT", 3, ONE, incrbyfloat).growing(),
+    read("MGET", -2, ALL, mget),
+    write("MSET", -3, PAIRS, mset).growing(),
+    write("MSETNX", -3, PAIRS, mset).growing(),
+    write("PSETEX", 4, ONE, setex).growing(),
+    write("SET", -3, ONE, set).growing(),
+    write("SETEX", 4, ONE, setex).growing(),
+    write("SETNX", 3, ONE, setnx).growing(),
+    write("SETRANGE", 4, ONE, setrange).growing(),
+    read("STRLEN", 2, ONE, strlen),
+    read("SUBSTR", 4, ONE, getrange).since(TYPES),
+];
+
+pub(super) const OVERFLOW: Fault = "ERR increment or decrement would overflow";
+const NOT_A_FLOAT: Fault = "ERR value is not a valid float";
+pub(super) const NOT_FINITE: Fault = "ERR increment would produce NaN or Infinity";
+pub(super) const INVALID_EXPIRY: Fault = "ERR invalid expire time";
+
+fn get(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    keys.meter.optional(keys.text(args[1])?, out)
+}
+
+fn strlen(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    out.integer(keys.text(args[1])?.map_or(0, <[u8]>::len) as i64);
+    Ok(())
+}
+
+fn mget(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    out.array(args.len() - 1);
+    for key in &args[1..] {
+        keys.meter.optional(keys.text(key).unwrap_or(None), out)?;
+    }
+    Ok(())
+}
+
+fn getrange(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let (start, end) = (number(args[2])?, number(args[3])?);
+    let text = keys.text(args[1])?.unwrap_or_default();
+    // An end before the text means its first byte, unless the start is behind the end.
+    let is_reversed = start < 0 && end < 0 && start > end;
+    let end = if is_reversed { end } else { end.max(-(text.len() as i64)) };
+    keys.meter.bulk(&text[range(start, end, text.len())], out)
+}
+
+/// The elements from `start` to `end`, both included; negative ones count from the end.
+pub(super) fn range(start: i64, end: i64, len: usize) -> std::ops::Range<usize> {
+    let place = |at: i64| {
+        let from_end = (len as i64).saturating_add(at);
+        if at < 0 { from_end.max(0) } else { at }
+    };
+    let is_before_all = end < 0 && (len as i64).saturating_add(end) < 0;
+    let end = if is_before_all { 0 } else { place(end).saturating_add(1).min(len as i64) };
+    let start = place(start).min(end);
+    start as usize..end as usize
+}
+
+/// `SET` and its options.
+fn set(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let (key, value) = (args[1], args[2]);
+    let (mut must_be, mut wants_old, mut keeps_deadline) = (None, false, false);
+    let mut lifetime = Lifetime::default();
+    let mut options = args[3..].iter();
+    while let Some(option) = options.next() {
+        if is(option, "NX") && must_be != Some(true) {
+            must_be = Some(false);
+        } else if is(option, "XX") && must_be != Some(false) {
+            must_be = Some(true);
+        } else if is(option, "GET") {
+            wants_old = true;
+        } else if is(option, "KEEPTTL") && lifetime.unit.is_none() {
+            keeps_deadline = true;
+        } else if !keeps_deadline {
+            lifetime.take(option, options.next(), keys)?;
+        } else {
+            return Err(SYNTAX);
+        }
+    }
+    let mut deadline = lifetime.deadline(keys)?;
+    let is_wanted = must_be.is_none_or(|must| must == keys.get(key).is_some());
+    if wants_old {
+        keys.meter.optional(keys.text(key)?, out)?;
+    } else if is_wanted {
+        out.ok();
+    } else {
+        out.null();
+    }
+    if is_wanted {
+        if keeps_deadline {
+            deadline = keys.deadline(key).flatten();
+        }
+        keys.put_text(key, value, deadline);
+        notify_set(keys, key, lifetime.unit.is_some());
+    }
+    Ok(())
+}
+
+fn notify_set(keys: &mut Keyspace, key: &[u8], has_lifetime: bool) {
+    keys.notify(STRING, "set", key);
+    if has_lifetime {
+        keys.notify(GENERIC, "expire", key);
+    }
+}
+
+/// The deadline that an option such as `EX 10` means.
+#[derive(Debug, Default)]
+struct Lifetime<'a> {
+    /// Its milliseconds, and whether it counts from now.
+    unit: Option<(i64, bool)>,
+    amount: &'a [u8],
+}
+
+impl<'a> Lifetime<'a> {
+    fn new(option: &[u8], amount: &'a [u8]) -> Self {
+        let unit = match () {
+            () if is(option, "EX") => Some((1_000, true)),
+            () if is(option, "PX") => Some((1, true)),
+            () if is(option, "EXAT") => Some((1_000, false)),
+            () if is(option, "PXAT") => Some((1, false)),
+            () => None,
+        };
+        Self { unit, amount }
+    }
+
+    /// Takes one more option. The last one of the same kind counts, and in earlier rules there is only one.
+    fn take(
+        &mut self,
+        option: &[u8],
+        amount: Option<&&'a [u8]>,
+        keys: &Keyspace,
+    ) -> Result<(), Fault> {
+        let next = Self::new(option, amount.ok_or(SYNTAX)?);
+        let is_free = self.unit.is_none() || self.unit == next.unit && keys.rules() >= TYPES;
+        if next.unit.is_none() || !is_free {
+            return Err(SYNTAX);
+        }
+        *self = next;
+        Ok(())
+    }
+
+    fn deadline(&self, keys: &Keyspace) -> Result<Option<u64>, Fault> {
+        let Some((scale, is_relative)) = self.unit else {
+            return Ok(None);
+        };
+        let amount = number(self.amount)?;
+        if amount <= 0 {
+            return Err(INVALID_EXPIRY);
+        }
+        deadline(amount, scale, is_relative, keys).map(Some)
+    }
+}
+
+/// What a deadline counts from, in the time of the log: now, or the year 1970 of wall clocks.
+pub(super) const fn origin(is_relative: bool, keys: &Keyspace) -> i64 {
+    if is_relative { keys.now_ms() as i64 } else { -keys.wall_ahead_ms() }
+}
+
+pub(super) fn deadline(
+    amount: i64,
+    scale: i64,
+    is_relative: bool,
+    keys: &Keyspace,
+) -> Result<u64, Fault> {
+    let (amount, origin) =
+        (amount.checked_mul(scale).ok_or(INVALID_EXPIRY)?, origin(is_relative, keys));
+    if !is_relative && keys.rules() >= METERED {
+        return Ok(wall_deadline(amount));
+    }
+    let deadline = match amount.checked_add(origin) {
+        // The last moments of wall clocks may have no time in the log.
+        None if !is_relative && keys.rules() >= TYPES => amount.saturating_add(origin),
+        deadline => deadline.ok_or(INVALID_EXPIRY)?,
+    };
+    Ok(u64::try_from(deadline).unwrap_or(0))
+}
+
+/// `SETEX` and `PSETEX`.
+fn setex(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let unit: &[u8] = if is(args[0], "SETEX") { b"EX" } else { b"PX" };
+    let deadline = Lifetime::new(unit, args[2]).deadline(keys)?;
+    keys.put_text(args[1], args[3], deadline);
+    notify_set(keys, args[1], true);
+    out.ok();
+    Ok(())
+}
+
+fn setnx(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let is_absent = keys.get(args[1]).is_none();
+    if is_absent {
+        keys.put_text(args[1], args[2], None);
+        notify_set(keys, args[1], false);
+    }
+    out.integer(is_absent.into());
+    Ok(())
+}
+
+fn getset(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    keys.meter.optional(keys.text(args[1])?, out)?;
+    keys.put_text(args[1], args[2], None);
+    notify_set(keys, args[1], false);
+    Ok(())
+}
+
+fn getdel(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    keys.meter.optional(keys.text(args[1])?, out)?;
+    keys.delete(args[1]);
+    Ok(())
+}
+
+fn getex(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let (mut lifetime, mut persists) = (Lifetime::default(), false);
+    let mut options = args[2..].iter();
+    while let Some(option) = options.next() {
+        if is(option, "PERSIST") && lifetime.unit.is_none() {
+            persists = true;
+        } else if persists {
+            return Err(SYNTAX);
+        } else {
+            lifetime.take(option, options.next(), keys)?;
+        }
+    }
+    if persists && args.len() > 3 && keys.rules() < TYPES {
+        return Err(SYNTAX);
+    }
+    let Some(text) = keys.text(args[1])? else {
+        out.null();
+        return Ok(());
+    };
+    let deadline = lifetime.deadline(keys)?;
+    keys.meter.bulk(text, out)?;
+    if keys.rules() >= METERED
+        && deadline.is_some_and(|deadline| keys.due_ms(deadline) <= keys.now_ms())
+    {
+        keys.delete(args[1]);
+        return Ok(());
+    }
+    let had_deadline = keys.rules() < TYPES || keys.deadline(args[1]).flatten().is_some();
+    if persists && had_deadline || deadline.is_some() {
+        keys.set_deadline(args[1], deadline);
+        keys.notify(GENERIC, if persists { "persist" } else { "expire" }, args[1]);
+    }
+    Ok(())
+}
+
+/// `MSET` and `MSETNX`.
+fn mset(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let pairs = args[1..].chunks_exact(2);
+    if !pairs.remainder().is_empty() {
+        return Err(WRONG_COUNT);
+    }
+    let only_new = is(args[0], "MSETNX");
+    if only_new && pairs.clone().any(|pair| keys.get(pair[0]).is_some()) {
+        out.integer(0);
+        return Ok(());
+    }
+    for pair in pairs {
+        keys.put_text(pair[0], pair[1], None);
+        notify_set(keys, pair[0], false);
+    }
+    if only_new {
+        out.integer(1);
+    } else {
+        out.ok();
+    }
+    Ok(())
+}
+
+fn append(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let len = keys.change_range(args[1], 0..0, |text| {
+        if text.len() + args[2].len() > VALUE_BYTES_MAX {
+            return Err(TOO_LONG);
+        }
+        text.extend_from_slice(args[2]);
+        Ok(text.len())
+    })?;
+    keys.notify(STRING, "append", args[1]);
+    out.integer(len as i64);
+    Ok(())
+}
+
+fn setrange(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let offset = usize::try_from(number(args[2])?).map_err(|_| "ERR offset is out of range")?;
+    if args[3].is_empty() {
+        return strlen(keys, &args[..2], out);
+    }
+    let end = offset.saturating_add(args[3].len());
+    if end <= VALUE_BYTES_MAX {
+        // The argument has paid for its own bytes.
+        keys.charge_growth(args[1], offset)?;
+    }
+    let len = keys.change_range(args[1], offset..end, |text| {
+        if end > VALUE_BYTES_MAX {
+            return Err(TOO_LONG);
+        }
+        text.resize(text.len().max(end), 0);
+        text[offset..end].copy_from_slice(args[3]);
+        Ok(text.len())
+    })?;
+    keys.notify(STRING, "setrange", args[1]);
+    out.integer(len as i64);
+    Ok(())
+}
+
+/// `INCR`, `DECR`, `INCRBY` and `DECRBY`.
+fn incr(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let amount = args.get(2).map_or(Ok(1), |amount| number(amount))?;
+    let is_negative = args[0].get(..4).is_some_and(|name| is(name, "DECR"));
+    if is_negative && amount == i64::MIN && keys.rules() >= TYPES {
+        return Err("ERR decrement would overflow");
+    }
+    let old = keys.text(args[1])?.map_or(Ok(0), number)?;
+    let sum = if is_negative { old.checked_sub(amount) } else { old.checked_add(amount) };
+    let sum = sum.ok_or(OVERFLOW)?;
+    keys.change_text(args[1], |text| {
+        *text = sum.to_string().into_bytes();
+        Ok(())
+    })?;
+    keys.notify(STRING, "incrby", args[1]);
+    out.integer(sum);
+    Ok(())
+}
+
+fn incrbyfloat(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let old = keys.text(args[1])?;
+    charge_floats(old, args[2], &keys.meter)?;
+    let sum = if keys.rules() < TYPES {
+        early_float_sum(old, args[2])?
+    } else {
+        let old = old.map_or(Ok(Some(Float::default())), float)?;
+        let sum = float(args[2])?.zip(old).and_then(|(amount, old)| old.plus(amount));
+        sum.ok_or(NOT_FINITE)?.to_string()
+    };
+    out.bulk(sum.as_bytes());
+    keys.change_text(args[1], |text| {
+        *text = sum.into_bytes();
+        Ok(())
+    })?;
+    keys.notify(STRING, "incrbyfloat", args[1]);
+    Ok(())
+}
+
+/// Charges for adding an amount to a number with a point.
+pub(super) fn charge_floats(old: Option<&[u8]>, amount: &[u8], meter: &Meter) -> Done {
+    meter.charge(old.map_or(0, Float::steps) + Float::steps(amount))
+}
+
+/// A number with a point; the inner `None`: it is infinite.
+pub(super) fn float(text: &[u8]) -> Result<Option<Float>, Fault> {
+    let digits = text.strip_prefix(b"-").or(text.strip_prefix(b"+")).unwrap_or(text);
+    let is_infinite = is(digits, "INF") || is(digits, "INFINITY");
+    if is_infinite { Ok(None) } else { Float::parse(text).map(Some).ok_or(NOT_A_FLOAT) }
+}
+
+/// The sum as rules before 3 compute it: every node must repeat their entries.
+fn early_float_sum(old: Option<&[u8]>, amount: &[u8]) -> Result<String, Fault> {
+    let float = |bytes: &[u8]| {
+        let text = std::str::from_utf8(bytes).map_err(|_| NOT_A_FLOAT)?;
+        let float = text.parse().ok().filter(|float: &f64| !float.is_nan());
+        float.ok_or(NOT_A_FLOAT)
+    };
+    let sum = float(amount)? + old.map_or(Ok(0.0), float)?;
+    if sum.is_finite() { Ok(sum.to_string()) } else { Err(NOT_FINITE) }
+}

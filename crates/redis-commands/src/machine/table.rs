@@ -1,0 +1,324 @@
+//! The table of commands: what `COMMAND` reports, and what the machine executes.
+
+mod lookups;
+
+use super::keyspace::Keyspace;
+use super::meter::{CHANGE, SEARCH};
+use super::{
+    Args, Done, bits, blocking, connection, dump, hash, hyperloglog, keys, lcs, list, news, script,
+    set, sort, stream, strings, zset,
+};
+use crate::Replies;
+
+/// A command of clients.
+///
+/// ```
+/// # use redis_commands as redis_machine;
+/// use redis_machine::{Access, find_command};
+/// let get = find_command(b"get").unwrap();
+/// assert_eq!((get.name, get.access()), ("GET", Access::Read));
+/// assert!(get.takes(2) && !get.takes(3));
+/// ```
+#[derive(Clone, Copy, Debug)]
+pub struct CommandSpec {
+    /// Its name, in capitals.
+    pub name: &'static str,
+    /// The number of its arguments, its name among them; the least number, negated, if it can have more.
+    pub arity: i8,
+    /// The place of the first key, that of the last, and the step between keys. A negative place counts from the end.
+    pub keys: (i8, i8, i8),
+    pub(super) run: Run,
+    rules: u32,
+    grows: bool,
+    /// The cost of each argument, besides its bytes.
+    argument_steps: u64,
+}
+
+/// The tables of the types.
+const TABLES: &[&[CommandSpec]] = &[
+    connection::COMMANDS,
+    keys::COMMANDS,
+    dump::COMMANDS,
+    strings::COMMANDS,
+    bits::COMMANDS,
+    lcs::COMMANDS,
+    sort::COMMANDS,
+    list::COMMANDS,
+    hash::COMMANDS,
+    set::COMMANDS,
+    blocking::COMMANDS,
+    news::COMMANDS,
+    script::COMMANDS,
+    zset::COMMANDS,
+    stream::COMMANDS,
+    hyperloglog::COMMANDS,
+];
+
+/// The state that a command uses.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Access {
+    /// Only the connection: the node that has it answers.
+    Connection,
+    /// The keys, without a change.
+    Read,
+    /// An entry of the log.
+    Write,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Run {
+    Connection,
+    Read(Reader),
+    Write(Writer),
+}
+
+type Reader = fn(&Keyspace, Args<'_>, &mut Replies<'_>) -> Done;
+type Writer = fn(&mut Keyspace, Args<'_>, &mut Replies<'_>) -> Done;
+
+impl CommandSpec {
+    /// The state that the command uses.
+    #[must_use]
+    pub const fn access(&self) -> Access {
+        match self.run {
+            Run::Connection => Access::Connection,
+            Run::Read(_) => Access::Read,
+            Run::Write(_) => Access::Write,
+        }
+    }
+
+    /// The rules of the log with which it begins: see [`Machine::rules`](crate::Machine::rules). Before that, it is an error on
+    /// every node. Zero: it was always there.
+    ///
+    /// ```
+    /// # use redis_commands::find_command;
+    /// assert_eq!(find_command(b"SET").unwrap().rules(), 0);
+    /// ```
+    #[must_use]
+    pub const fn rules(&self) -> u32 {
+        self.rules
+    }
+
+    /// Whether it can need more memory. Such commands are refused where memory is full.
+    ///
+    /// ```
+    /// # use redis_commands::find_command;
+    /// assert!(find_command(b"SET").unwrap().grows() && !find_command(b"DEL").unwrap().grows());
+    /// ```
+    #[must_use]
+    pub const fn grows(&self) -> bool {
+        self.grows
+    }
+
+    /// Its type, as the categories of `ACL CAT` name it.
+    #[doc(hidden)]
+    pub fn group(&self) -> &'static str {
+        const GROUPS: &[(&str, &[CommandSpec])] = &[
+            ("keyspace", keys::COMMANDS),
+            ("keyspace", dump::COMMANDS),
+            ("string", strings::COMMANDS),
+            ("string", lcs::COMMANDS),
+            ("bitmap", bits::COMMANDS),
+            ("list", list::COMMANDS),
+            ("list", sort::COMMANDS),
+            ("hash", hash::COMMANDS),
+            ("set", set::COMMANDS),
+            ("sortedset", zset::COMMANDS),
+            ("stream", stream::COMMANDS),
+            ("hyperloglog", hyperloglog::COMMANDS),
+            ("pubsub", news::COMMANDS),
+            ("scripting", script::COMMANDS),
+        ];
+        let has = |table: &[Self]| table.iter().any(|spec| spec.name == self.name);
+        let found = GROUPS.iter().find(|(_, table)| has(table));
+        match found {
+            Some(_) if self.name.starts_with("GEO") => "geo",
+            Some((group, _)) => group,
+            None if self.name.starts_with("BZ") => "sortedset",
+            None if blocking::COMMANDS.iter().any(|spec| spec.name == self.name) => "list",
+            None => "",
+        }
+    }
+
+    /// Whether it runs a script, which can use any command.
+    #[doc(hidden)]
+    pub fn runs_scripts(&self) -> bool {
+        self.name.starts_with("EVAL") || self.name.starts_with("FCALL")
+    }
+
+    /// Whether it can have so many arguments, its name among them.
+    #[must_use]
+    pub const fn takes(&self, count: usize) -> bool {
+        let arity = self.arity.unsigned_abs() as usize;
+        if self.arity < 0 { count >= arity } else { count == arity }
+    }
+}
+
+/// All commands, in the order of their names.
+#[must_use]
+pub const fn commands() -> &'static [CommandSpec] {
+    COMMANDS
+}
+
+/// The command of this name, in any case.
+#[must_use]
+pub fn find_command(name: &[u8]) -> Option<&'static CommandSpec> {
+    let mut capitals = [0; NAME_MAX];
+    let capitals = capitals.get_mut(..name.len())?;
+    capitals.copy_from_slice(name);
+    capitals.make_ascii_uppercase();
+    // Every request looks for its command several times, and a letter leaves few of them.
+    let letter = usize::from(capitals.first()?.checked_sub(b'A')?);
+    let (begin, end) = (*LETTERS.get(letter)?, *LETTERS.get(letter + 1)?);
+    let alike = COMMANDS.get(begin..end)?;
+    let found = alike.binary_search_by(|spec| spec.name.as_bytes().cmp(capitals));
+    found.ok().map(|at| &alike[at])
+}
+
+/// The place of the first command with each letter from `A` on, or where it would be.
+const LETTERS: [usize; 27] = {
+    let mut letters = [0; 27];
+    let mut at = 0;
+    while at < COMMANDS_LEN {
+        // The letters after it begin behind this command at the earliest.
+        let mut after = (COMMANDS[at].name.as_bytes()[0] - b'A') as usize + 1;
+        at += 1;
+        while after < letters.len() {
+            letters[after] = at;
+            after += 1;
+        }
+    }
+    letters
+};
+
+const NAME_MAX: usize = 24;
+
+/// A command of the connection.
+pub(super) const fn local(name: &'static str, arity: i8, keys: (i8, i8, i8)) -> CommandSpec {
+    CommandSpec {
+        name,
+        arity,
+        keys,
+        run: Run::Connection,
+        rules: 0,
+        grows: false,
+        argument_steps: SEARCH,
+    }
+}
+
+/// A command that only reads.
+pub(super) const fn read(
+    name: &'static str,
+    arity: i8,
+    keys: (i8, i8, i8),
+    run: Reader,
+) -> CommandSpec {
+    CommandSpec { run: Run::Read(run), ..local(name, arity, keys) }
+}
+
+/// A command of the log.
+pub(super) const fn write(
+    name: &'static str,
+    arity: i8,
+    keys: (i8, i8, i8),
+    run: Writer,
+) -> CommandSpec {
+    CommandSpec { run: Run::Write(run), argument_steps: CHANGE, ..local(name, arity, keys) }
+}
+
+/// How the places of keys look.
+pub(super) const NONE: (i8, i8, i8) = (0, 0, 0);
+pub(super) const ONE: (i8, i8, i8) = (1, 1, 1);
+pub(super) const SECOND: (i8, i8, i8) = (2, 2, 1);
+pub(super) const REST: (i8, i8, i8) = (2, -1, 1);
+pub(super) const TWO: (i8, i8, i8) = (1, 2, 1);
+pub(super) const ALL: (i8, i8, i8) = (1, -1, 1);
+pub(super) const PAIRS: (i8, i8, i8) = (1, -1, 2);
+pub(super) const BUT_LAST: (i8, i8, i8) = (1, -2, 1);
+
+impl CommandSpec {
+    /// The command begins with these rules of the log.
+    pub(super) const fn since(self, rules: u32) -> Self {
+        Self { rules, ..self }
+    }
+
+    /// The command can need more memory.
+    pub(super) const fn growing(self) -> Self {
+        Self { grows: true, ..self }
+    }
+
+    /// Each argument costs more than the one search of a read, or the one change of a write.
+    pub(super) const fn costing(self, argument_steps: u64) -> Self {
+        Self { argument_steps, ..self }
+    }
+}
+
+impl Keyspace {
+    /// Counts the lookups of a command whose arity is valid, and charges for its arguments.
+    pub(super) fn begin_command(&self, spec: &CommandSpec, call: Args<'_>) -> Done {
+        self.count_lookups(spec, call);
+        self.meter.each((call.len() - 1).max(1), spec.argument_steps)?;
+        let bytes = call[1..].iter().map(|argument| argument.len()).sum();
+        if spec.grows { self.meter.grow(bytes) } else { self.meter.copy(bytes) }
+    }
+}
+
+const COMMANDS: &[CommandSpec] = &joined();
+
+const COMMANDS_LEN: usize = {
+    let (mut len, mut table) = (0, 0);
+    while table < TABLES.len() {
+        len += TABLES[table].len();
+        table += 1;
+    }
+    len
+};
+
+/// All tables as one, sorted while the crate is compiled.
+const fn joined() -> [CommandSpec; COMMANDS_LEN] {
+    let mut all = [TABLES[0][0]; COMMANDS_LEN];
+    let (mut len, mut table) = (0, 0);
+    while table < TABLES.len() {
+        let mut next = 0;
+        while next < TABLES[table].len() {
+            let spec = TABLES[table][next];
+            let mut at = len;
+            while at > 0 && is_before(spec.name.as_bytes(), all[at - 1].name.as_bytes()) {
+                all[at] = all[at - 1];
+                at -= 1;
+            }
+            all[at] = spec;
+            len += 1;
+            next += 1;
+        }
+        table += 1;
+    }
+    all
+}
+
+const fn is_before(name: &[u8], other: &[u8]) -> bool {
+    let mut at = 0;
+    while at < name.len() && at < other.len() {
+        if name[at] != other[at] {
+            return name[at] < other[at];
+        }
+        at += 1;
+    }
+    name.len() < other.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_command_is_found_by_its_name() {
+        assert!(COMMANDS.is_sorted_by(|a, b| a.name < b.name));
+        for spec in COMMANDS {
+            let found = find_command(spec.name.to_lowercase().as_bytes());
+            assert_eq!(found.map(|found| found.name), Some(spec.name));
+        }
+        for absent in ["", "@", "[", "A", "ZZ", "GETS", "an argument that is no name"] {
+            assert_eq!(find_command(absent.as_bytes()).map(|found| found.name), None);
+        }
+    }
+}

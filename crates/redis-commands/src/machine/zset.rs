@@ -1,0 +1,393 @@
+//! Sorted sets.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `set.rs` | the value |
+//! | this one | the table of commands; members, scores and ranks |
+//! | `ranges.rs` | ranges by rank, score and text |
+//! | `combine.rs` | unions, intersections and differences |
+//! | `geo.rs`, `geohash.rs` | places on the earth |
+//! | `score.rs` | scores as texts |
+
+use redis_types::score;
+
+use super::keyspace::Keyspace;
+use super::meter::{CHANGE, Meter, REPLY, SEARCH};
+use super::news::classes::ZSET;
+use super::scan::{self, Scan};
+use super::table::{BUT_LAST, CommandSpec, NONE, ONE, TWO, read, write};
+use super::values::Kind;
+use super::{
+    Args, Done, Fault, STREAMS, SYNTAX, TYPES, counted, is, numbered_keys, positive, random,
+};
+use crate::Replies;
+
+mod combine;
+mod geo;
+mod ranges;
+mod set;
+
+use set::Scored;
+pub(super) use set::SortedSet;
+
+pub(super) const COMMANDS: &[CommandSpec] = &[
+    write("BZMPOP", -5, NONE, bzmpop).since(TYPES),
+    write("BZPOPMAX", -3, BUT_LAST, bzpop).since(TYPES),
+    write("BZPOPMIN", -3, BUT_LAST, bzpop).since(TYPES),
+    write("GEOADD", -5, ONE, geo::geoadd).growing().since(STREAMS),
+    read("GEODIST", -4, ONE, geo::geodist).since(STREAMS).costing(2 * SEARCH),
+    read("GEOHASH", -2, ONE, geo::geohash).since(STREAMS).costing(2 * SEARCH),
+    read("GEOPOS", -2, ONE, geo::geopos).since(STREAMS).costing(6 * SEARCH),
+    write("GEORADIUS", -6, ONE, geo::store).growing().since(STREAMS),
+    write("GEORADIUSBYMEMBER", -5, ONE, geo::store).growing().since(STREAMS),
+    read("GEORADIUSBYMEMBER_RO", -5, ONE, geo::search).since(STREAMS),
+    read("GEORADIUS_RO", -6, ONE, geo::search).since(STREAMS),
+    read("GEOSEARCH", -7, ONE, geo::search).since(STREAMS),
+    write("GEOSEARCHSTORE", -8, TWO, geo::store).growing().since(STREAMS),
+    write("ZADD", -4, ONE, zadd).growing().since(TYPES),
+    read("ZCARD", 2, ONE, zcard).since(TYPES),
+    read("ZCOUNT", 4, ONE, ranges::zcount).since(TYPES),
+    read("ZDIFF", -3, NONE, combine::reply).since(TYPES),
+    write("ZDIFFSTORE", -4, ONE, combine::store).growing().since(TYPES),
+    write("ZINCRBY", 4, ONE, zadd).growing().since(TYPES),
+    read("ZINTER", -3, NONE, combine::reply).since(TYPES),
+    read("ZINTERCARD", -3, NONE, combine::zintercard).since(TYPES),
+    write("ZINTERSTORE", -4, ONE, combine::store).growing().since(TYPES),
+    read("ZLEXCOUNT", 4, ONE, ranges::zcount).since(TYPES),
+    write("ZMPOP", -4, NONE, zmpop).since(TYPES),
+    read("ZMSCORE", -3, ONE, zmscore).since(TYPES),
+    write("ZPOPMAX", -2, ONE, zpop).since(TYPES),
+    write("ZPOPMIN", -2, ONE, zpop).since(TYPES),
+    read("ZRANDMEMBER", -2, ONE, zrandmember).since(TYPES),
+    read("ZRANGE", -4, ONE, ranges::zrange).since(TYPES),
+    read("ZRANGEBYLEX", -4, ONE, ranges::zrange).since(TYPES),
+    read("ZRANGEBYSCORE", -4, ONE, ranges::zrange).since(TYPES),
+    write("ZRANGESTORE", -5, TWO, ranges::zrangestore).growing().since(TYPES),
+    read("ZRANK", 3, ONE, zrank).since(TYPES).costing(2 * SEARCH),
+    write("ZREM", -3, ONE, zrem).since(TYPES).costing(2 * CHANGE),
+    write("ZREMRANGEBYLEX", 4, ONE, ranges::zremrange).since(TYPES),
+    write("ZREMRANGEBYRANK", 4, ONE, ranges::zremrange).since(TYPES),
+    write("ZREMRANGEBYSCORE", 4, ONE, ranges::zremrange).since(TYPES),
+    read("ZREVRANGE", -4, ONE, ranges::zrange).since(TYPES),
+    read("ZREVRANGEBYLEX", -4, ONE, ranges::zrange).since(TYPES),
+    read("ZREVRANGEBYSCORE", -4, ONE, ranges::zrange).since(TYPES),
+    read("ZREVRANK", 3, ONE, zrank).since(TYPES).costing(2 * SEARCH),
+    read("ZSCAN", -3, ONE, zscan).since(TYPES),
+    read("ZSCORE", 3, ONE, zscore).since(TYPES),
+    read("ZUNION", -3, NONE, combine::reply).since(TYPES),
+    write("ZUNIONSTORE", -4, ONE, combine::store).growing().since(TYPES),
+];
+
+const NOT_A_FLOAT: Fault = "ERR value is not a valid float";
+const NOT_A_NUMBER: Fault = "ERR resulting score is not a number (NaN)";
+
+/// Redis keeps a smaller integer as one: 2^62.
+const INTEGER_MAX: f64 = 4_611_686_018_427_387_904.0;
+
+/// When `ZADD` gives a member its score.
+#[derive(Clone, Copy)]
+struct Rule {
+    must_be: Option<bool>,
+    must_rise: bool,
+    must_fall: bool,
+    is_increment: bool,
+}
+
+impl Rule {
+    /// The new score of a member; `None`: it stays as it is.
+    fn score(self, old: Option<f64>, score: f64) -> Result<Option<f64>, Fault> {
+        if self.must_be.is_some_and(|must| must != old.is_some()) {
+            return Ok(None);
+        }
+        let Some(old) = old else {
+            return Ok(Some(score));
+        };
+        let score = if self.is_increment { old + score } else { score };
+        if score.is_nan() {
+            return Err(NOT_A_NUMBER);
+        }
+        let is_wanted = !(self.must_rise && score <= old || self.must_fall && score >= old);
+        Ok(is_wanted.then_some(score))
+    }
+}
+
+/// `ZADD` and `ZINCRBY`.
+fn zadd(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    const WORDS: [&str; 6] = ["NX", "XX", "GT", "LT", "CH", "INCR"];
+    let word = |argument: &&[u8]| WORDS.iter().position(|word| is(argument, word));
+    let (mut has, mut first) = ([false; WORDS.len()], 2);
+    while let Some(word) = args.get(first).and_then(word) {
+        (has[word], first) = (true, first + 1);
+    }
+    let [nx, xx, gt, lt, ch, incr] = has;
+    let incr = incr || args[0] == b"ZINCRBY";
+    let pairs = args.get(first..).unwrap_or_default().chunks_exact(2);
+    if pairs.len() == 0 || !pairs.remainder().is_empty() {
+        return Err(SYNTAX);
+    }
+    if nx && xx {
+        return Err("ERR XX and NX options at the same time are not compatible");
+    }
+    if gt && lt || nx && (gt || lt) {
+        return Err("ERR GT, LT, and/or NX options at the same time are not compatible");
+    }
+    if incr && pairs.len() > 1 {
+        return Err("ERR INCR option supports a single increment-element pair");
+    }
+    let pairs = pairs.map(|pair| Ok((score::parse(pair[0]).ok_or(NOT_A_FLOAT)?, pair[1])));
+    let pairs = pairs.collect::<Result<Vec<_>, Fault>>()?;
+    let must_be = (nx || xx).then_some(xx);
+    let rule = Rule { must_be, must_rise: gt, must_fall: lt, is_increment: incr };
+    put(keys, args[1], &pairs, rule, ch, out)
+}
+
+/// Gives members their scores, and replies how many are new, perhaps with those that have another score.
+fn put(
+    keys: &mut Keyspace,
+    key: &[u8],
+    pairs: &[(f64, &[u8])],
+    rule: Rule,
+    counts_changed: bool,
+    out: &mut Replies<'_>,
+) -> Done {
+    let (added, changed, last) = keys.change_if(key, |set| {
+        let outcome = add(set, pairs, rule);
+        (outcome, outcome.is_ok_and(|(added, changed, _)| added + changed > 0))
+    })??;
+    if added + changed > 0 {
+        keys.notify(ZSET, if rule.is_increment { "zincr" } else { "zadd" }, key);
+    }
+    match last {
+        Some(score) if rule.is_increment => write_score(score, &keys.meter, out)?,
+        None if rule.is_increment => out.null(),
+        _ => out.integer(added + if counts_changed { changed } else { 0 }),
+    }
+    Ok(())
+}
+
+/// Returns how many members are new, how many have another score, and the score of the last one if it was set.
+fn add(
+    set: &mut SortedSet,
+    pairs: &[(f64, &[u8])],
+    rule: Rule,
+) -> Result<(i64, i64, Option<f64>), Fault> {
+    let (mut added, mut changed, mut last) = (0, 0, None);
+    for &(score, member) in pairs {
+        let old = set.score(member);
+        last = rule.score(old, score)?;
+        let Some(score) = last.filter(|&score| old != Some(score)) else {
+            continue;
+        };
+        set.insert(member, score);
+        if old.is_none() {
+            added += 1;
+        } else {
+            changed += 1;
+        }
+    }
+    Ok((added, changed, last))
+}
+
+fn zrem(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let removed = keys.change_if(args[1], |set: &mut SortedSet| {
+        let removed = args[2..].iter().filter(|member| set.remove(member)).count();
+        (removed, removed > 0)
+    })?;
+    if removed > 0 {
+        keys.notify_removal(ZSET, "zrem", args[1]);
+    }
+    out.integer(removed as i64);
+    Ok(())
+}
+
+fn zcard(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    out.integer(keys.value::<SortedSet>(args[1])?.map_or(0, Kind::len) as i64);
+    Ok(())
+}
+
+fn zscore(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let set = keys.value::<SortedSet>(args[1])?;
+    optional(set.and_then(|set| set.score(args[2])), &keys.meter, out)
+}
+
+fn zmscore(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let set = keys.value::<SortedSet>(args[1])?;
+    out.array(args.len() - 2);
+    for member in &args[2..] {
+        optional(set.and_then(|set| set.score(member)), &keys.meter, out)?;
+    }
+    Ok(())
+}
+
+fn optional(score: Option<f64>, meter: &Meter, out: &mut Replies<'_>) -> Done {
+    match score {
+        Some(score) => write_score(score, meter, out)?,
+        None => out.null(),
+    }
+    Ok(())
+}
+
+fn write_score(score: f64, meter: &Meter, out: &mut Replies<'_>) -> Done {
+    meter.charge(score::steps(score)).map(|()| out.double(&score::text(score)))
+}
+
+/// `ZRANK` and `ZREVRANK`.
+fn zrank(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let set = keys.value::<SortedSet>(args[1])?;
+    match set.and_then(|set| Some((set.len(), set.rank(args[2])?))) {
+        Some((len, rank)) if args[0] == b"ZREVRANK" => out.integer((len - 1 - rank) as i64),
+        Some((_, rank)) => out.integer(rank as i64),
+        None => out.null(),
+    }
+    Ok(())
+}
+
+/// `ZPOPMIN` and `ZPOPMAX`.
+fn zpop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let count = match args[2..] {
+        [] => None,
+        [count] => Some(positive(count)?),
+        _ => return Err(SYNTAX),
+    };
+    let popped = pop(keys, args[1], args[0] == b"ZPOPMIN", count.unwrap_or(1))?;
+    let mut popped = popped.iter().map(|(member, score)| (&member[..], *score));
+    if count.is_some() {
+        scored(popped, true, &keys.meter, out)
+    } else {
+        out.array(2 * popped.len());
+        popped.try_for_each(|(member, score)| pair(member, score, &keys.meter, out))
+    }
+}
+
+fn zmpop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let (names, options) = numbered_keys(&args[1..])?;
+    let is_first = match options.first() {
+        Some(side) if is(side, "MIN") => true,
+        Some(side) if is(side, "MAX") => false,
+        _ => return Err(SYNTAX),
+    };
+    let count = counted(&options[1..])?;
+    let Some(name) = keys.first_of::<SortedSet>(names)? else {
+        out.null_array();
+        return Ok(());
+    };
+    let popped = pop(keys, name, is_first, count)?;
+    out.array(2);
+    out.bulk(name);
+    out.array(popped.len());
+    for (member, score) in popped {
+        out.array(2);
+        pair(&member, score, &keys.meter, out)?;
+    }
+    Ok(())
+}
+
+/// `BZMPOP`, whose time stands before the arguments of `ZMPOP`.
+fn bzmpop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    zmpop(keys, &args[1..], out)
+}
+
+/// `BZPOPMIN` and `BZPOPMAX`, which may wait. Here they take a member, or find none.
+fn bzpop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let Some(name) = keys.first_of::<SortedSet>(&args[1..args.len() - 1])? else {
+        out.null_array();
+        return Ok(());
+    };
+    let popped = pop(keys, name, args[0] == b"BZPOPMIN", 1)?;
+    out.array(3);
+    out.bulk(name);
+    popped.iter().try_for_each(|(member, score)| pair(member, *score, &keys.meter, out))
+}
+
+/// `ZRANDMEMBER key [count [WITHSCORES]]`.
+fn zrandmember(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let Some(&count) = args.get(2) else {
+        let set = keys.value::<SortedSet>(args[1])?;
+        let found = set.and_then(|set| set.at(keys.draw(set.len())));
+        return keys.meter.optional(found.map(|found| found.0), out);
+    };
+    let count = random::count(count)?;
+    let with_scores = match args[3..] {
+        [] => false,
+        [word] if is(word, "WITHSCORES") => true,
+        _ => return Err(SYNTAX),
+    };
+    if with_scores && count.unsigned_abs() > i64::MAX as u64 / 2 {
+        return Err("ERR value is out of range");
+    }
+    let chosen = match keys.value::<SortedSet>(args[1])? {
+        Some(set) => random::elements(keys, count, set.len(), |place| {
+            let found = set.at(place).unwrap_or_default();
+            (found, found.0.len())
+        })?,
+        None => Vec::new(),
+    };
+    scored(chosen.into_iter(), with_scores, &keys.meter, out)
+}
+
+fn zscan(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+    let cursor = scan::cursor(args[2])?;
+    let Some(set) = keys.value::<SortedSet>(args[1])? else {
+        scan::reply(0, 0, out);
+        return Ok(());
+    };
+    let scan = Scan::new(&args[3..], false)?;
+    let (found, next) = set.scan(cursor, scan.count);
+    let found = scan.filter(found, |(member, _)| member, &keys.meter)?;
+    scan::reply(next, 2 * found.len(), out);
+    for (member, score) in found {
+        keys.meter.bulk(member, out)?;
+        keys.meter.charge(score::steps(score))?;
+        // Both protocols have a text here, and a small set has its integers whole.
+        let is_whole = set.form() == 0 && score.fract() == 0.0 && score.abs() < INTEGER_MAX;
+        out.bulk(&if is_whole { format!("{score:.0}").into_bytes() } else { score::text(score) });
+    }
+    Ok(())
+}
+
+/// Removes the first members or the last ones, and returns them from the end on.
+fn pop(
+    keys: &mut Keyspace,
+    key: &[u8],
+    is_first: bool,
+    count: usize,
+) -> Result<Vec<(Vec<u8>, f64)>, Fault> {
+    let popped = keys.change_metered(key, |set: &mut SortedSet, meter| {
+        let len = count.min(set.len());
+        let ranks = if is_first { 0..len } else { set.len() - len..set.len() };
+        let owned = |(member, score): Scored<'_>| {
+            meter.element(REPLY, member).map(|()| (member.to_vec(), score))
+        };
+        let popped = set.range(ranks.clone(), !is_first).map(owned);
+        let popped: Vec<_> = popped.collect::<Result<_, Fault>>()?;
+        set.remove_range(ranks, meter)?;
+        Ok((popped, len > 0))
+    })?;
+    if !popped.is_empty() {
+        keys.notify_removal(ZSET, if is_first { "zpopmin" } else { "zpopmax" }, key);
+    }
+    Ok(popped)
+}
+
+/// Members, perhaps with their scores. Protocol 3 has pairs.
+fn scored<'a>(
+    mut members: impl ExactSizeIterator<Item = Scored<'a>>,
+    with_scores: bool,
+    meter: &Meter,
+    out: &mut Replies<'_>,
+) -> Done {
+    if !with_scores {
+        out.array(members.len());
+        return members.try_for_each(|(member, _)| meter.bulk(member, out));
+    }
+    out.pairs(members.len());
+    members.try_for_each(|(member, score)| {
+        out.pair();
+        pair(member, score, meter, out)
+    })
+}
+
+fn pair(member: &[u8], score: f64, meter: &Meter, out: &mut Replies<'_>) -> Done {
+    meter.bulk(member, out)?;
+    write_score(score, meter, out)
+}

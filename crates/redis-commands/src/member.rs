@@ -1,0 +1,152 @@
+//! The facts about a cluster that stand in its log: addresses of members, and the rules that have begun.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+use transport::NodeId;
+
+use crate::{Calls, Command};
+
+/// A member of the cluster.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub struct Member {
+    /// Its name.
+    pub id: NodeId,
+    /// Where it hears the other members. Port 0: its address is not known yet, and this node answers on the links that it hears.
+    pub peer_address: SocketAddr,
+    /// Where it hears clients.
+    pub client_address: SocketAddr,
+}
+
+impl Member {
+    /// The call that names it: in a snapshot, and in an announcement to other nodes.
+    #[doc(hidden)]
+    pub fn call(&self) -> [String; 4] {
+        let Self { id, peer_address, client_address } = self;
+        ["MEMBER".into(), id.0.to_string(), client_address.to_string(), peer_address.to_string()]
+    }
+
+    /// The member that such a call names.
+    #[doc(hidden)]
+    pub fn named(calls: &Calls) -> Option<Self> {
+        let mut book = AddressBook::default();
+        let call = calls.iter().next().filter(|call| call[0] == b"MEMBER")?;
+        book.apply(&call)?;
+        book.members.into_values().next()
+    }
+
+    #[doc(hidden)]
+    pub const fn has_address(&self) -> bool {
+        self.peer_address.port() != 0
+    }
+}
+
+/// The addresses of the nodes that joined, as the log names them.
+///
+/// | call in the log | effect |
+/// |---|---|
+/// | `MEET client peer last` | gives the node with these addresses a number after `last` and all numbers given before |
+/// | `MEMBER number client peer` | the same node in a snapshot |
+///
+/// | `KNOWS number rules` | none: the node knows these rules of the log |
+/// | `RULES rules random` | these rules begin. The random number of the first ones names the cluster |
+/// | `CLOCK milliseconds` | none here: wall clocks are ahead of the time of the log by so much |
+///
+/// A number is given once, and an address that asks again gets another: a node that lost its disk must not come back
+/// under its old name, because it has forgotten its votes.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct AddressBook {
+    members: BTreeMap<NodeId, Member>,
+    /// The cluster version in force.
+    pub rules: u32,
+    /// Zero before the first rules.
+    pub cluster: u64,
+}
+
+impl AddressBook {
+    /// The members, in the order of their IDs.
+    pub fn members(&self) -> impl Iterator<Item = &Member> {
+        self.members.values()
+    }
+
+    /// Executes a call, if it is one of these, and returns its number. `None`: it is not.
+    pub fn apply(&mut self, call: &[&[u8]]) -> Option<u32> {
+        let (id, client, peer) = match call {
+            [b"MEET", client, peer, last] => {
+                let greatest = self.members.keys().next_back().map_or(0, |id| id.0);
+                let id = greatest.max(parse(last)?).checked_add(1)?;
+                (id, client, peer)
+            }
+            [b"MEMBER", id, client, peer] => (parse(id)?, client, peer),
+            [b"KNOWS", _, rules] => return parse(rules),
+            [b"RULES", rules, random] => {
+                self.rules = self.rules.max(parse(rules)?);
+                if self.cluster == 0 {
+                    self.cluster = parse(random)?;
+                }
+                return Some(self.rules);
+            }
+            _ => return None,
+        };
+        let id = NodeId(id);
+        let member = Member { id, peer_address: parse(peer)?, client_address: parse(client)? };
+        self.members.insert(id, member);
+        Some(id.0)
+    }
+
+    /// Learns from an entry that may not be committed yet: an address is worth a try.
+    pub fn hear(&mut self, command: &Command) {
+        if matches!(command.calls.first_name(), Some(b"MEET" | b"MEMBER" | b"RULES")) {
+            for call in command.calls.iter() {
+                self.apply(&call);
+            }
+        }
+    }
+
+    /// The calls that rebuild it.
+    pub fn calls(&self, wall_ahead_ms: i64) -> Option<Calls> {
+        let mut builder = crate::CallsBuilder::default();
+        for member in self.members() {
+            let call = member.call();
+            builder.push(call.iter().map(String::as_bytes));
+        }
+        if self.rules > 0 {
+            let (rules, cluster) = (self.rules.to_string(), self.cluster.to_string());
+            builder.push([&b"RULES"[..], rules.as_bytes(), cluster.as_bytes()]);
+        }
+        if wall_ahead_ms != 0 {
+            builder.push([&b"CLOCK"[..], wall_ahead_ms.to_string().as_bytes()]);
+        }
+        (!builder.is_empty()).then(|| builder.finish(2))
+    }
+}
+
+fn parse<T: std::str::FromStr>(bytes: &[u8]) -> Option<T> {
+    std::str::from_utf8(bytes).ok()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_is_given_once() {
+        let mut book = AddressBook::default();
+        let mut meet = |port: &str, last: &str| {
+            let client = format!("10.0.0.1:{port}");
+            let calls = Calls::new([&["MEET", &client, "10.0.0.1:9", last][..]]);
+            calls.iter().next().and_then(|call| book.apply(&call))
+        };
+        assert_eq!(meet("1", "3"), Some(4));
+        assert_eq!(meet("2", "3"), Some(5));
+        assert_eq!(meet("1", "3"), Some(6), "a node without its disk");
+        assert_eq!(meet("3", "9"), Some(10));
+        assert_eq!(meet("4", "4294967295"), None);
+        assert_eq!(meet("x", "9"), None);
+
+        let mut copy = AddressBook::default();
+        let calls = book.calls(0).unwrap();
+        copy.hear(&Command { time_ms: 0, calls });
+        assert_eq!(copy, book);
+    }
+}

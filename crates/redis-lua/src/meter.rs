@@ -1,0 +1,133 @@
+//! The steps and the memory that a run has left.
+//!
+//! Both are replicated results. Memory is counted by fixed sizes, never by what the allocator or a collection has reserved.
+
+use super::vm::{Run, Stop};
+use super::{Dialect, STEP_BYTES};
+
+/// What a run may take.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct Allowance {
+    pub steps: u64,
+    pub bytes: u64,
+}
+
+#[derive(Debug)]
+pub struct Meter {
+    pub(super) left: Allowance,
+    pub(super) dialect: Dialect,
+    /// Whether the memory is exhausted. No steps are left then.
+    is_full: bool,
+    /// Whether a surcharge has exceeded the steps.
+    is_overdrawn: bool,
+}
+
+impl Meter {
+    pub(super) const fn new(left: Allowance, dialect: Dialect) -> Self {
+        Self { left, dialect, is_full: false, is_overdrawn: false }
+    }
+
+    pub(super) const fn unlimited(dialect: Dialect) -> Self {
+        Self::new(Allowance { steps: u64::MAX, bytes: u64::MAX }, dialect)
+    }
+
+    /// Charges steps in both dialects.
+    pub(super) const fn spend(&mut self, steps: usize) -> Run<()> {
+        match self.left.steps.checked_sub(steps as u64) {
+            Some(left) => {
+                self.left.steps = left;
+                Ok(())
+            }
+            None => {
+                self.left.steps = 0;
+                Err(Stop::Limit)
+            }
+        }
+    }
+
+    /// Charges for work that the legacy dialect does not count. If the steps do not suffice, the run ends at its next charge.
+    pub(super) const fn surcharge(&mut self, steps: usize) {
+        if !self.is_legacy() && self.spend(steps).is_err() {
+            self.is_overdrawn = true;
+        }
+    }
+
+    /// Counts memory. If it does not suffice, the run ends at its next charge.
+    pub(super) const fn allocate(&mut self, bytes: usize) {
+        match self.left.bytes.checked_sub(bytes as u64) {
+            Some(left) => self.left.bytes = left,
+            None => (self.left.steps, self.left.bytes, self.is_full) = (0, 0, true),
+        }
+    }
+
+    /// Returns the memory of a temporary buffer.
+    pub(super) const fn release(&mut self, bytes: usize) {
+        self.left.bytes = self.left.bytes.saturating_add(bytes as u64);
+    }
+
+    /// Ends the run unless a buffer of this size fits.
+    pub(super) const fn reserve(&mut self, bytes: usize) -> Run<()> {
+        if bytes as u64 > self.left.bytes {
+            self.allocate(bytes);
+        }
+        self.check()
+    }
+
+    /// Ends the run if a surcharge or an allocation has exceeded its limit.
+    pub const fn check(&self) -> Run<()> {
+        if self.is_full || self.is_overdrawn { Err(Stop::Limit) } else { Ok(()) }
+    }
+
+    pub(super) const fn is_legacy(&self) -> bool {
+        matches!(self.dialect, Dialect::Legacy)
+    }
+
+    pub const fn is_full(&self) -> bool {
+        self.is_full
+    }
+}
+
+impl super::Vm<'_> {
+    /// Charges for work that takes longer than an instruction.
+    pub const fn spend(&mut self, steps: usize) -> Run<()> {
+        self.heap.meter.spend(steps)
+    }
+
+    /// Charges for bytes that are read or written.
+    pub const fn spend_bytes(&mut self, bytes: usize) -> Run<()> {
+        self.spend(bytes / STEP_BYTES)
+    }
+
+    /// Charges for work that the legacy dialect does not count.
+    pub const fn surcharge(&mut self, steps: usize) -> Run<()> {
+        self.heap.meter.surcharge(steps);
+        self.heap.meter.check()
+    }
+
+    /// Counts memory that stays until the run ends, before it is taken.
+    pub const fn allocate(&mut self, bytes: usize) -> Run<()> {
+        self.heap.meter.allocate(bytes);
+        self.heap.meter.check()
+    }
+
+    /// Ends the run unless a temporary buffer of this size fits.
+    pub(crate) const fn reserve(&mut self, bytes: usize) -> Run<()> {
+        self.heap.meter.reserve(bytes)
+    }
+
+    /// Counts a temporary buffer while code runs that can allocate further ones.
+    pub fn holding<T>(&mut self, bytes: usize, act: impl FnOnce(&mut Self) -> Run<T>) -> Run<T> {
+        self.allocate(bytes)?;
+        let outcome = act(self);
+        self.heap.meter.release(bytes);
+        outcome
+    }
+
+    pub const fn steps_left(&self) -> u64 {
+        self.heap.meter.left.steps
+    }
+
+    pub const fn is_legacy(&self) -> bool {
+        self.heap.meter.is_legacy()
+    }
+}

@@ -1,0 +1,466 @@
+//! What operators do, with their metamethods and errors.
+
+use std::borrow::Cow;
+use std::cmp::Ordering;
+
+use super::code::{Operator, Source};
+use super::heap::{Id, SLOT_BYTES, Value};
+use super::number;
+use super::vm::{Run, Stop, Vm};
+
+/// So many tables are asked for a key, one by the `__index` of the other.
+const CHAIN_MAX: usize = 100;
+
+/// So deep may libraries call scripts that call libraries: as in Redis, and in the legacy dialect.
+const NESTING_MAX: u32 = 200;
+const LEGACY_NESTING_MAX: u32 = 100;
+
+/// From this length on, the left operand of `..` is extended in place.
+const APPEND_BYTES_MIN: usize = 128;
+
+impl Vm<'_> {
+    /// An error with the place of the script that called.
+    pub(crate) fn fail(&mut self, text: &str) -> Stop {
+        self.fail_with(text.as_bytes())
+    }
+
+    /// The same with bytes of the script.
+    pub(super) fn fail_with(&mut self, text: &[u8]) -> Stop {
+        // The message may have needed a search for the name of a variable.
+        let names = self.frames.last().map_or(0, |frame| frame.function.code.names.len());
+        self.heap.meter.surcharge(names / 16);
+        let place = if self.is_called_inside { None } else { self.place(1) };
+        self.raise([place.unwrap_or_default().as_bytes(), &self.message(text)].concat())
+    }
+
+    /// The bytes of a message as a script or client gets them. The legacy dialect replaces those that are not UTF-8.
+    pub fn message<'t>(&self, text: &'t [u8]) -> Cow<'t, [u8]> {
+        if self.is_legacy()
+            && let Cow::Owned(replaced) = String::from_utf8_lossy(text)
+        {
+            return replaced.into_bytes().into();
+        }
+        text.into()
+    }
+
+    /// Fails if libraries and scripts call each other too deeply for the stack of the thread.
+    pub(super) fn check_nesting(&mut self) -> Run<()> {
+        match self.is_legacy() {
+            true if self.nesting >= LEGACY_NESTING_MAX => Err(self.fail("stack overflow")),
+            false if self.nesting >= NESTING_MAX => Err(self.raise("C stack overflow")),
+            _ => Ok(()),
+        }
+    }
+
+    /// Does what Lua does in a function of C, whose errors have no place.
+    pub(super) fn inside<T>(&mut self, act: impl FnOnce(&mut Self) -> T) -> T {
+        let was_inside = std::mem::replace(&mut self.is_called_inside, true);
+        let result = act(self);
+        self.is_called_inside = was_inside;
+        result
+    }
+
+    pub fn raise(&mut self, text: impl AsRef<[u8]>) -> Stop {
+        self.heap.meter.surcharge(20 + text.as_ref().len() / 8);
+        Stop::Error(self.heap.text(text.as_ref()))
+    }
+
+    /// The place of a function that runs, as errors begin: 1 is the last one.
+    pub(super) fn place(&self, level: usize) -> Option<String> {
+        let at = self.frames.len().checked_sub(level)?;
+        let frame = self.frames.get(at)?;
+        let instruction = if level == 1 { self.at } else { frame.at.saturating_sub(1) };
+        let line = frame.function.code.lines.get(instruction)?;
+        Some(format!("{}:{line}: ", self.place))
+    }
+
+    /// The line that is being executed.
+    pub fn line(&self) -> u32 {
+        let frame = self.frames.last();
+        frame.and_then(|frame| frame.function.code.lines.get(self.at)).copied().unwrap_or(1)
+    }
+
+    /// What the script calls a value that an instruction uses: a kind and a name.
+    pub(super) fn name_of(&self, source: Source) -> Option<(&'static str, String)> {
+        let names = &self.frames.last()?.function.code.names;
+        let own = |name: &&(u32, Source, _, _)| name.0 as usize == self.at && name.1 == source;
+        let (_, _, kind, name) = names.iter().find(own)?;
+        Some((kind, String::from_utf8_lossy(name).into_owned()))
+    }
+
+    pub(super) fn wrong_operand(&mut self, what: &str, source: Source, value: Value) -> Stop {
+        let kind = value.type_name();
+        let name = if self.is_called_inside { None } else { self.name_of(source) };
+        self.fail(&match name {
+            Some((role, name)) => format!("attempt to {what} {role} '{name}' (a {kind} value)"),
+            None => format!("attempt to {what} a {kind} value"),
+        })
+    }
+
+    /// Calls a function from a library or an operator, and returns its results.
+    pub(crate) fn call_value(&mut self, function: Value, arguments: &[Value]) -> Run<Vec<Value>> {
+        self.call_with(function, arguments, <[Value]>::to_vec)
+    }
+
+    /// The same for its first result.
+    pub fn call_first(&mut self, function: Value, arguments: &[Value]) -> Run<Value> {
+        self.call_with(function, arguments, |results| results.first().copied().unwrap_or_default())
+    }
+
+    fn call_with<T>(
+        &mut self,
+        function: Value,
+        arguments: &[Value],
+        take: impl FnOnce(&[Value]) -> T,
+    ) -> Run<T> {
+        self.check_nesting()?;
+        self.spend(6)?;
+        let (len, at, frames) = (self.stack.len(), self.at, self.frames.len());
+        self.stack.push(function);
+        self.stack.extend_from_slice(arguments);
+        let was_inside = self.is_called_inside;
+        self.is_called_inside = !matches!(function, Value::Function(_));
+        self.nesting += 1;
+        let called = self.call(len, arguments.len(), 0);
+        let outcome = called.and_then(|is_new| if is_new { self.execute(frames) } else { Ok(()) });
+        self.nesting -= 1;
+        self.is_called_inside = was_inside;
+        outcome?;
+        let results = take(&self.stack[len..self.top]);
+        self.stack.truncate(len);
+        self.at = at;
+        Ok(results)
+    }
+
+    /// The value of a key. `source` is where the instruction has the table.
+    pub(super) fn index(&mut self, value: Value, key: Value, source: Source) -> Run<Value> {
+        let mut owner = value;
+        for _ in 0..CHAIN_MAX {
+            if let Value::Table(table) = owner {
+                let found = self.heap.get(table, key);
+                if !found.is_nil() || self.heap.tables[table as usize].metatable.is_none() {
+                    return Ok(found);
+                }
+            }
+            let handler = self.heap.metafield(owner, self.strings, "__index");
+            match (handler, owner) {
+                (Value::Nil, Value::Table(_)) => return Ok(Value::Nil),
+                (Value::Nil, _) => return Err(self.wrong_operand("index", source, owner)),
+                (handler, _) if handler.is_function() => {
+                    return self.call_first(handler, &[owner, key]);
+                }
+                _ => owner = handler,
+            }
+            self.spend(1)?;
+        }
+        Err(self.fail("loop in gettable"))
+    }
+
+    pub(super) fn set_index(
+        &mut self,
+        value: Value,
+        key: Value,
+        new: Value,
+        source: Source,
+    ) -> Run<()> {
+        let mut owner = value;
+        for _ in 0..CHAIN_MAX {
+            let mut handler = Value::Nil;
+            if let Value::Table(table) = owner {
+                let has_metatable = self.heap.tables[table as usize].metatable.is_some();
+                if has_metatable && self.heap.get(table, key).is_nil() {
+                    handler = self.heap.metafield(owner, self.strings, "__newindex");
+                }
+                if handler.is_nil() {
+                    return self.set(table, key, new);
+                }
+            } else {
+                handler = self.heap.metafield(owner, self.strings, "__newindex");
+            }
+            match handler {
+                Value::Nil => return Err(self.wrong_operand("index", source, owner)),
+                handler if handler.is_function() => {
+                    return self.call_first(handler, &[owner, key, new]).map(drop);
+                }
+                _ => owner = handler,
+            }
+            self.spend(1)?;
+        }
+        Err(self.fail("loop in settable"))
+    }
+
+    /// Sets a key, without metatables.
+    pub fn set(&mut self, table: Id, key: Value, value: Value) -> Run<()> {
+        if self.heap.tables[table as usize].is_readonly {
+            return Err(self.fail("Attempt to modify a readonly table"));
+        }
+        match key {
+            Value::Nil => return Err(self.fail("table index is nil")),
+            Value::Number(number) if number.is_nan() => return Err(self.fail("table index is NaN")),
+            _ => {}
+        }
+        if self.heap.set(table, key, value) {
+            self.spend(2)?;
+        }
+        Ok(())
+    }
+
+    /// An operator with two operands that are not both numbers of a simple one.
+    pub(super) fn binary(
+        &mut self,
+        operator: Operator,
+        left: Value,
+        right: Value,
+        sources: (Source, Source),
+    ) -> Run<Value> {
+        Ok(Value::Bool(match operator {
+            Operator::Equal => self.equal(left, right)?,
+            Operator::Unequal => !self.equal(left, right)?,
+            Operator::Less => self.less(left, right, false)?,
+            Operator::LessOrEqual => self.less(left, right, true)?,
+            Operator::Greater => self.less(right, left, false)?,
+            Operator::GreaterOrEqual => self.less(right, left, true)?,
+            _ => return self.arithmetic(operator, left, right, sources),
+        }))
+    }
+
+    fn arithmetic(
+        &mut self,
+        operator: Operator,
+        left: Value,
+        right: Value,
+        sources: (Source, Source),
+    ) -> Run<Value> {
+        if let (Some(first), Some(second)) = (self.number(left)?, self.number(right)?) {
+            return Ok(Value::Number(match operator {
+                Operator::Add => first + second,
+                Operator::Subtract => first - second,
+                Operator::Multiply => first * second,
+                Operator::Divide => first / second,
+                Operator::Modulo => first - (first / second).floor() * second,
+                _ => {
+                    self.surcharge(3)?;
+                    libm::pow(first, second)
+                }
+            }));
+        }
+        let name = match operator {
+            Operator::Add => "__add",
+            Operator::Subtract => "__sub",
+            Operator::Multiply => "__mul",
+            Operator::Divide => "__div",
+            Operator::Modulo => "__mod",
+            _ => "__pow",
+        };
+        let handler = self.handler(left, right, name);
+        if !handler.is_nil() {
+            return self.call_first(handler, &[left, right]);
+        }
+        let is_left = self.number(left)?.is_none();
+        let (source, value) = if is_left { (sources.0, left) } else { (sources.1, right) };
+        Err(self.wrong_operand("perform arithmetic on", source, value))
+    }
+
+    /// The metamethod of the first operand that has it.
+    fn handler(&self, left: Value, right: Value, name: &str) -> Value {
+        let own = self.heap.metafield(left, self.strings, name);
+        if own.is_nil() { self.heap.metafield(right, self.strings, name) } else { own }
+    }
+
+    pub(super) fn minus(&mut self, value: Value, source: Source) -> Run<Value> {
+        if let Some(number) = self.number(value)? {
+            return Ok(Value::Number(-number));
+        }
+        let handler = self.heap.metafield(value, self.strings, "__unm");
+        if handler.is_nil() {
+            return Err(self.wrong_operand("perform arithmetic on", source, value));
+        }
+        self.call_first(handler, &[value, value])
+    }
+
+    pub(super) fn length(&mut self, value: Value, source: Source) -> Run<Value> {
+        Ok(Value::Number(match value {
+            Value::Text(text) => self.heap.bytes(text).len() as f64,
+            Value::Table(table) => self.heap.len(table) as f64,
+            _ => return Err(self.wrong_operand("get length of", source, value)),
+        }))
+    }
+
+    /// Joins values that lie in the stack.
+    pub(super) fn concat(&mut self, first: usize, count: usize, source: Source) -> Run<Value> {
+        let mut joined = Vec::with_capacity(64);
+        let is_plain = |value: &Value| matches!(value, Value::Text(_) | Value::Number(_));
+        if self.stack[first..first + count].iter().all(is_plain) {
+            self.surcharge(count / 2)?;
+            let head = match self.stack[first] {
+                Value::Text(head) if !self.is_legacy() => Some(head),
+                _ => None,
+            };
+            let head = head.filter(|&head| self.heap.bytes(head).len() >= APPEND_BYTES_MIN);
+            for at in first + usize::from(head.is_some())..first + count {
+                self.write(self.stack[at], &mut joined)?;
+            }
+            let Some(head) = head else {
+                return self.new_text(joined);
+            };
+            self.spend(2 + joined.len() / super::STEP_BYTES)?;
+            return self.heap.append(head, &joined).ok_or(Stop::Limit);
+        }
+        // From the right, as the operator binds.
+        let mut right = self.stack[first + count - 1];
+        for at in (first..first + count - 1).rev() {
+            let left = self.stack[at];
+            if is_plain(&left) && is_plain(&right) {
+                joined.clear();
+                self.write(left, &mut joined)?;
+                self.write(right, &mut joined)?;
+                right = self.new_text(joined.as_slice())?;
+                continue;
+            }
+            let handler = self.handler(left, right, "__concat");
+            if handler.is_nil() {
+                let is_left = !is_plain(&left);
+                let place = (if is_left { at } else { at + 1 }) - first;
+                let wrong = if is_left { left } else { right };
+                return Err(self.wrong_operand("concatenate", source + place as Source, wrong));
+            }
+            right = self.call_first(handler, &[left, right])?;
+        }
+        Ok(right)
+    }
+
+    /// Writes a text or a number.
+    pub(super) fn write(&mut self, value: Value, out: &mut Vec<u8>) -> Run<()> {
+        match value {
+            Value::Text(text) => {
+                let len = self.heap.bytes(text).len();
+                self.spend_bytes(len)?;
+                self.reserve(out.len() + len)?;
+                out.extend_from_slice(self.heap.bytes(text));
+            }
+            Value::Number(number) => {
+                self.spend_number(number)?;
+                self.reserve(out.len())?;
+                number::write(number, out);
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Charges for writing a number.
+    pub(super) fn spend_number(&mut self, number: f64) -> Run<()> {
+        self.spend(number::steps(number))?;
+        self.surcharge(1 + number::extreme_steps(number))
+    }
+
+    /// The same where the legacy dialect charges nothing.
+    pub fn surcharge_number(&mut self, number: f64) -> Run<()> {
+        if self.is_legacy() { Ok(()) } else { self.spend_number(number) }
+    }
+
+    pub(crate) fn equal(&mut self, left: Value, right: Value) -> Run<bool> {
+        match (left, right) {
+            (Value::Text(first), Value::Text(second)) => {
+                let len = self.heap.bytes(first).len().min(self.heap.bytes(second).len());
+                self.spend_bytes(len)?;
+            }
+            (Value::Table(first), Value::Table(second)) if first != second => {
+                let handler = self.heap.metafield(left, None, "__eq");
+                let other = self.heap.metafield(right, None, "__eq");
+                if handler.is_nil() || !self.heap.equal(handler, other) {
+                    return Ok(false);
+                }
+                return Ok(self.call_first(handler, &[left, right])?.is_true());
+            }
+            _ => {}
+        }
+        Ok(self.heap.equal(left, right))
+    }
+
+    /// Whether a value is less than another one, or also equal.
+    pub(crate) fn less(&mut self, left: Value, right: Value, or_equal: bool) -> Run<bool> {
+        let order = match (left, right) {
+            (Value::Number(first), Value::Number(second)) => first.partial_cmp(&second),
+            (Value::Text(first), Value::Text(second)) => {
+                let (first, second) = (self.heap.bytes(first), self.heap.bytes(second));
+                let (order, len) = (first.cmp(second), first.len().min(second.len()));
+                self.spend_bytes(len)?;
+                Some(order)
+            }
+            _ => return self.less_by_handler(left, right, or_equal),
+        };
+        Ok(order == Some(Ordering::Less) || or_equal && order == Some(Ordering::Equal))
+    }
+
+    fn less_by_handler(&mut self, left: Value, right: Value, or_equal: bool) -> Run<bool> {
+        let common = |vm: &mut Self, name: &str| {
+            let own = vm.heap.metafield(left, vm.strings, name);
+            let other = vm.heap.metafield(right, vm.strings, name);
+            Some(own).filter(|own| !own.is_nil() && vm.heap.equal(*own, other))
+        };
+        if let Some(handler) = common(self, if or_equal { "__le" } else { "__lt" }) {
+            return Ok(self.call_first(handler, &[left, right])?.is_true());
+        }
+        if or_equal && let Some(handler) = common(self, "__lt") {
+            return Ok(!self.call_first(handler, &[right, left])?.is_true());
+        }
+        let (first, second) = (left.type_name(), right.type_name());
+        Err(self.fail(&match first == second {
+            true => format!("attempt to compare two {first} values"),
+            false => format!("attempt to compare {first} with {second}"),
+        }))
+    }
+
+    /// Checks a loop over numbers, and steps back once.
+    pub(super) fn count_from(&mut self, place: usize) -> Run<()> {
+        let mut range = [0.0; 3];
+        for (at, name) in ["initial value", "limit", "step"].iter().enumerate() {
+            let Some(number) = self.number(self.stack[place + at])? else {
+                return Err(self.fail(&format!("'for' {name} must be a number")));
+            };
+            range[at] = number;
+        }
+        range[0] -= range[2];
+        for (at, number) in range.into_iter().enumerate() {
+            self.stack[place + at] = Value::Number(number);
+        }
+        Ok(())
+    }
+
+    /// A number, or a text that is one.
+    pub fn number(&mut self, value: Value) -> Run<Option<f64>> {
+        Ok(match value {
+            Value::Number(number) => Some(number),
+            Value::Text(text) => {
+                self.surcharge(number::parse_steps(self.heap.bytes(text).len()))?;
+                number::parse(self.heap.bytes(text))
+            }
+            _ => None,
+        })
+    }
+
+    /// A value as `tostring` shows it, without metatables. Tables and functions have the numbers in which they were shown.
+    pub(super) fn shown(&mut self, value: Value) -> Vec<u8> {
+        let key = match value {
+            Value::Nil => return b"nil".to_vec(),
+            Value::Bool(is) => return is.to_string().into_bytes(),
+            Value::Null => return b"userdata: (nil)".to_vec(),
+            Value::Text(_) | Value::Number(_) => {
+                let mut out = Vec::new();
+                match value {
+                    Value::Number(number) => number::write(number, &mut out),
+                    Value::Text(text) => out.extend_from_slice(self.heap.bytes(text)),
+                    _ => {}
+                }
+                return out;
+            }
+            _ => self.heap.key(value),
+        };
+        self.heap.meter.surcharge(12);
+        self.heap.meter.allocate(2 * SLOT_BYTES);
+        let count = self.state.shown.len();
+        let number = *self.state.shown.entry(key).or_insert(count);
+        format!("{}: {:#010x}", value.type_name(), number + 1).into_bytes()
+    }
+}

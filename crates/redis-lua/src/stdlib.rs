@@ -1,0 +1,141 @@
+//! The libraries of scripts, and how their functions read arguments.
+
+pub(super) mod base;
+pub(super) mod bits;
+pub(super) mod format;
+pub(super) mod json;
+pub(super) mod json_options;
+pub(super) mod math;
+pub(super) mod msgpack;
+pub(super) mod pattern;
+pub(super) mod strings;
+pub(super) mod structs;
+pub(super) mod tables;
+
+use super::code::Source;
+use super::heap::{Id, Value};
+use super::number;
+use super::texts::Text;
+use super::vm::{Arguments, Run, Stop, Vm};
+
+/// A function of a library. It puts its results on the stack, and returns how many.
+pub(crate) type Native = fn(&mut Vm<'_>, Arguments) -> Run<usize>;
+
+/// More results than Lua's stack had room for.
+pub(super) const RESULTS_MAX: usize = 8_000;
+
+impl Vm<'_> {
+    pub fn argument(&self, arguments: Arguments, at: usize) -> Value {
+        if at < arguments.count { self.stack[arguments.at + at] } else { Value::Nil }
+    }
+
+    pub fn rest(&self, arguments: Arguments, from: usize) -> &[Value] {
+        let end = arguments.at + arguments.count;
+        &self.stack[(arguments.at + from).min(end)..end]
+    }
+
+    /// Puts a result on the stack.
+    pub fn give(&mut self, value: Value) -> Run<usize> {
+        self.stack.push(value);
+        Ok(1)
+    }
+
+    pub fn give_text(&mut self, bytes: impl AsRef<[u8]>) -> Run<usize> {
+        let text = self.new_text(bytes)?;
+        self.give(text)
+    }
+
+    /// Gives a hidden function of a library with its first argument.
+    pub(super) fn give_bound(&mut self, name: &str, first: Value) -> Run<usize> {
+        self.spend(4)?;
+        self.surcharge(10)?;
+        let Some(function) = self.hidden(name) else {
+            return self.give(Value::Nil);
+        };
+        let bound = self.heap.bind(function, first);
+        self.give(bound)
+    }
+
+    /// An error about an argument, counted from zero.
+    pub(crate) fn wrong_argument(&mut self, at: usize, text: &str) -> Stop {
+        let called = self.called();
+        let (kind, name) = called.unwrap_or(("", "?".to_owned()));
+        if kind == "method" && at == 0 {
+            return self.fail(&format!("calling '{name}' on bad self ({text})"));
+        }
+        let number = if kind == "method" { at } else { at + 1 };
+        self.fail(&format!("bad argument #{number} to '{name}' ({text})"))
+    }
+
+    /// What the script calls the function that runs.
+    fn called(&self) -> Option<(&'static str, String)> {
+        use super::code::Instruction::{Call, TailCall};
+        let frame = self.frames.last().filter(|_| !self.is_called_inside)?;
+        match frame.function.code.instructions.get(self.at)? {
+            Call { at, .. } | TailCall { at, .. } => self.name_of(Source::from(*at)),
+            _ => None,
+        }
+    }
+
+    fn wrong_type(&mut self, arguments: Arguments, at: usize, expected: &str) -> Stop {
+        let is_there = at < arguments.count;
+        let given = if is_there { self.argument(arguments, at).type_name() } else { "no value" };
+        self.wrong_argument(at, &format!("{expected} expected, got {given}"))
+    }
+
+    pub fn text_argument(&mut self, arguments: Arguments, at: usize) -> Run<Text> {
+        let value = self.argument(arguments, at);
+        match value {
+            Value::Text(text) => Ok(self.heap.shared(text)),
+            Value::Number(number) => {
+                self.surcharge_number(number)?;
+                Ok(self.shown(value)[..].into())
+            }
+            _ => Err(self.wrong_type(arguments, at, "string")),
+        }
+    }
+
+    pub(crate) fn number_argument(&mut self, arguments: Arguments, at: usize) -> Run<f64> {
+        let number = self.number(self.argument(arguments, at))?;
+        number.ok_or_else(|| self.wrong_type(arguments, at, "number"))
+    }
+
+    pub(crate) fn integer_argument(&mut self, arguments: Arguments, at: usize) -> Run<i64> {
+        self.number_argument(arguments, at).map(number::whole)
+    }
+
+    pub(super) fn optional_integer(
+        &mut self,
+        arguments: Arguments,
+        at: usize,
+        default: i64,
+    ) -> Run<i64> {
+        if self.argument(arguments, at).is_nil() {
+            return Ok(default);
+        }
+        self.integer_argument(arguments, at)
+    }
+
+    pub(crate) fn table_argument(&mut self, arguments: Arguments, at: usize) -> Run<Id> {
+        match self.argument(arguments, at) {
+            Value::Table(table) => Ok(table),
+            _ => Err(self.wrong_type(arguments, at, "table")),
+        }
+    }
+
+    pub(super) fn function_argument(&mut self, arguments: Arguments, at: usize) -> Run<Value> {
+        let value = self.argument(arguments, at);
+        if value.is_function() {
+            Ok(value)
+        } else {
+            Err(self.wrong_type(arguments, at, "function"))
+        }
+    }
+
+    pub(super) fn any_argument(&mut self, arguments: Arguments, at: usize) -> Run<Value> {
+        if at < arguments.count {
+            return Ok(self.argument(arguments, at));
+        }
+        Err(self.wrong_argument(at, "value expected"))
+    }
+}

@@ -1,0 +1,526 @@
+//! The virtual machine: frames, and the loop that executes instructions.
+//!
+//! The values of a frame lie in the stack from its base on. The arguments of a call follow its function there, and the
+//! results take the place of the function.
+
+use std::rc::Rc;
+
+use foldhash::HashMap;
+
+use super::code::{CONSTANTS, Instruction, Operator, Source};
+use super::coroutine::Coroutine;
+use super::heap::{Closure, Heap, Id, Loaded, Value};
+use super::image::Image;
+use super::shape::Shape;
+use super::stdlib::json_options::Options;
+use super::table::{Key, Table};
+use super::{CHUNK, Host, Library, Registry};
+
+/// Why a run does not go on.
+#[derive(Debug)]
+pub enum Stop {
+    /// An error, which `pcall` catches.
+    Error(Value),
+    /// The steps or the memory are exhausted. Nothing catches that.
+    Limit,
+    /// A coroutine hands over the values in [`Vm::passed`].
+    Yield,
+}
+
+pub type Run<T> = Result<T, Stop>;
+
+pub struct Vm<'a> {
+    pub heap: Heap,
+    pub host: &'a mut dyn Host,
+    /// The library of the host.
+    pub(super) extra: &'static Library,
+    pub(super) stack: Vec<Value>,
+    pub(super) frames: Vec<Frame>,
+    /// The end of values whose number is open.
+    pub(super) top: usize,
+    /// The instruction that the last frame executes.
+    pub(super) at: usize,
+    /// The memory limit of the run.
+    pub(super) granted_bytes: u64,
+    /// How many calls from libraries are under way.
+    pub(super) nesting: u32,
+    /// Whether a library and no script calls the present native function.
+    pub(super) is_called_inside: bool,
+    pub(super) image: Image,
+    pub(super) strings: Option<Id>,
+    pub(super) coroutines: Vec<Coroutine>,
+    pub(super) running: Option<Id>,
+    pub(super) passed: Vec<Value>,
+    pub state: State,
+    /// The name of the script in errors.
+    pub place: &'static str,
+    /// The functions of a library, while it is loaded.
+    pub registry: Option<Registry>,
+    /// A buffer for the replies of commands.
+    pub reply: Vec<u8>,
+}
+
+impl std::fmt::Debug for Vm<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Vm").field("place", &self.place).finish_non_exhaustive()
+    }
+}
+
+/// What the libraries keep outside the heap.
+#[derive(Clone, Debug)]
+pub struct State {
+    /// The state of the random numbers.
+    pub(super) random: u64,
+    pub(super) json: Options,
+    /// The options of each result of `cjson.new`.
+    pub(super) json_instances: Vec<Options>,
+    /// The version of the Redis protocol in which the script wants replies.
+    pub protocol: u8,
+    /// The numbers that `tostring` has shown in place of addresses.
+    pub(super) shown: HashMap<Key, usize>,
+}
+
+#[derive(Debug)]
+pub(super) struct Frame {
+    pub(super) function: Rc<Loaded>,
+    cells: Rc<[Id]>,
+    pub(super) base: usize,
+    pub(super) at: usize,
+    /// Where its results go, and how many are wanted: one too high, or zero for all.
+    to: usize,
+    results: u8,
+    /// How many values `...` has. They lie before the base.
+    extra: usize,
+}
+
+/// Why the instruction loop has left its frame. A function lies in the stack before its `count` arguments.
+enum Exit {
+    Call { at: usize, count: usize, results: u8 },
+    TailCall { at: usize, count: usize },
+    Return,
+}
+
+const STACK_MAX: usize = 1 << 18;
+const FRAMES_MAX: usize = 16_000;
+
+/// So many values are moved in one step.
+pub(super) const MOVED_VALUES: usize = 32;
+
+impl<'a> Vm<'a> {
+    pub(super) fn new(
+        heap: Heap,
+        image: Image,
+        extra: &'static Library,
+        host: &'a mut dyn Host,
+    ) -> Self {
+        Self {
+            granted_bytes: heap.meter.left.bytes,
+            heap,
+            host,
+            extra,
+            stack: Vec::with_capacity(60),
+            frames: Vec::with_capacity(8),
+            top: 0,
+            at: 0,
+            nesting: 0,
+            is_called_inside: false,
+            strings: Some(image.strings),
+            image,
+            coroutines: Vec::new(),
+            running: None,
+            passed: Vec::new(),
+            state: State {
+                random: 0,
+                json: Options::default(),
+                json_instances: Vec::new(),
+                protocol: 2,
+                shown: HashMap::default(),
+            },
+            place: CHUNK,
+            registry: None,
+            reply: Vec::new(),
+        }
+    }
+
+    pub fn new_text(&mut self, bytes: impl AsRef<[u8]>) -> Run<Value> {
+        let bytes = bytes.as_ref();
+        self.spend(2 + bytes.len() / super::STEP_BYTES)?;
+        self.reserve(bytes.len())?;
+        Ok(self.heap.text(bytes))
+    }
+
+    /// The same for a string that many calls return, such as the name of a type. It is stored once.
+    pub fn common_text(&mut self, bytes: &[u8]) -> Run<Value> {
+        self.spend(2 + bytes.len() / super::STEP_BYTES)?;
+        Ok(self.heap.interned(bytes))
+    }
+
+    pub fn new_table(&mut self) -> Run<Id> {
+        self.shaped_table(Shape::default())
+    }
+
+    fn shaped_table(&mut self, shape: Shape) -> Run<Id> {
+        self.spend(5)?;
+        Ok(self.heap.table(Table::with_shape(shape)))
+    }
+
+    /// The table `arg` of a vararg function, whose `count` values end at `end`.
+    fn argument_table(&mut self, end: usize, count: usize) -> Run<Value> {
+        self.spend(4 + count)?;
+        let table = self.shaped_table(Shape::new(count, 1))?;
+        self.heap.append_values(table, 1, &self.stack[end - count..end]);
+        self.heap.set_named(table, "n", Value::Number(count as f64));
+        Ok(Value::Table(table))
+    }
+
+    /// Begins a call. A native function ends at once; `true`: there is a new frame.
+    pub(super) fn call(&mut self, at: usize, mut count: usize, results: u8) -> Run<bool> {
+        let mut function = self.stack[at];
+        if !function.is_function() {
+            let handler = self.heap.metafield(function, self.strings, "__call");
+            if !handler.is_function() {
+                let source = self.frames.last().and_then(|frame| at.checked_sub(frame.base));
+                let source = source.and_then(|source| Source::try_from(source).ok());
+                return Err(self.wrong_operand("call", source.unwrap_or(CONSTANTS), function));
+            }
+            self.surcharge((self.stack.len() - at) / MOVED_VALUES)?;
+            self.stack.insert(at, handler);
+            (function, count) = (handler, count + 1);
+        }
+        let (library, place, arguments) = match function {
+            Value::Native(library, place) => (library, place, Arguments { at: at + 1, count }),
+            Value::Bound(id) => {
+                let (library, place, first) = self.heap.bound[id as usize];
+                self.stack[at] = first;
+                (library, place, Arguments { at, count: count + 1 })
+            }
+            Value::Function(id) => {
+                let Closure { function, cells } = self.heap.closures[id as usize].clone();
+                self.enter(function, cells, at, count, results)?;
+                return Ok(true);
+            }
+            _ => return Ok(false),
+        };
+        let native = self.library(library.into()).functions[usize::from(place)].1;
+        let len = self.stack.len();
+        self.surcharge(count / 4)?;
+        let given = native(self, arguments)?;
+        let first = self.stack.len() - given;
+        self.deliver(first, given, at, results);
+        let end = if results == 0 { self.top } else { at + usize::from(results) };
+        self.stack.truncate(len.max(end));
+        Ok(false)
+    }
+
+    fn enter(
+        &mut self,
+        function: Rc<Loaded>,
+        cells: Rc<[Id]>,
+        at: usize,
+        count: usize,
+        results: u8,
+    ) -> Run<()> {
+        let code = &function.code;
+        let (first, parameters) = (at + 1, usize::from(code.parameters));
+        let base = if code.is_vararg { first + count } else { first };
+        let end = base + usize::from(code.registers).max(parameters);
+        let registers = usize::from(code.registers);
+        if end > STACK_MAX || self.frames.len() >= FRAMES_MAX {
+            return Err(self.fail("stack overflow"));
+        }
+        if self.stack.len() < end {
+            self.stack.resize(end, Value::Nil);
+        }
+        let mut extra = 0;
+        if code.is_vararg {
+            let fixed = count.min(parameters);
+            self.stack.copy_within(first..first + fixed, base);
+            // The values of `...` must lie right before the base.
+            extra = count - fixed;
+        }
+        let missing = count.min(parameters)..parameters;
+        self.stack[base..][missing].fill(Value::Nil);
+        self.frames.push(Frame { function, cells, base, at: 0, to: at, results, extra });
+        self.spend(registers / 16)
+    }
+
+    /// Moves values to where results are expected.
+    fn deliver(&mut self, first: usize, count: usize, to: usize, results: u8) {
+        let wanted = if results == 0 { count } else { usize::from(results) - 1 };
+        if self.stack.len() < to + wanted {
+            self.stack.resize(to + wanted, Value::Nil);
+        }
+        let given = count.min(wanted);
+        if wanted > 4 {
+            self.heap.meter.surcharge(wanted / 8);
+        }
+        self.stack.copy_within(first..first + given, to);
+        self.stack[to + given..to + wanted].fill(Value::Nil);
+        self.top = to + wanted;
+    }
+
+    /// Ends the last frame with these values.
+    pub(super) fn leave(&mut self, first: usize, count: usize) {
+        if let Some(frame) = self.frames.pop() {
+            self.deliver(first, count, frame.to, frame.results);
+        }
+    }
+
+    /// Gives values to the call at which the last frame waits.
+    pub(super) fn answer(&mut self, first: usize, count: usize) {
+        let Some(frame) = self.frames.last() else {
+            return;
+        };
+        match frame.function.code.instructions[frame.at - 1] {
+            Instruction::Call { at, results, .. } => {
+                self.deliver(first, count, frame.base + usize::from(at), results);
+            }
+            _ => self.leave(first, count),
+        }
+    }
+
+    /// Executes until no more than `floor` frames are left.
+    pub(super) fn execute(&mut self, floor: usize) -> Run<()> {
+        while self.frames.len() > floor {
+            // Calls begin here, because libraries can recurse, and the native frame of the instruction loop is large.
+            match self.execute_frame()? {
+                Exit::Call { at, count, results } => _ = self.call(at, count, results)?,
+                Exit::TailCall { at, count } => self.tail_call(at, count)?,
+                Exit::Return => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Executes the last frame until it ends or calls a function.
+    fn execute_frame(&mut self) -> Run<Exit> {
+        let Some(frame) = self.frames.last() else {
+            return Ok(Exit::Return);
+        };
+        let (function, cells) = (Rc::clone(&frame.function), Rc::clone(&frame.cells));
+        let (base, extra, mut at) = (frame.base, frame.extra, frame.at);
+        let instructions = &function.code.instructions[..];
+        let constants = &function.constants[..];
+        macro_rules! register {
+            ($register:expr) => {
+                self.stack[base + usize::from($register)]
+            };
+        }
+        macro_rules! value {
+            ($source:expr) => {
+                match $source {
+                    source if source < CONSTANTS => register!(source),
+                    source => constants[usize::from(source - CONSTANTS)],
+                }
+            };
+        }
+        loop {
+            self.at = at;
+            let instruction = instructions[at];
+            at += 1;
+            match self.heap.meter.left.steps.checked_sub(1) {
+                Some(left) => self.heap.meter.left.steps = left,
+                None => return Err(Stop::Limit),
+            }
+            match instruction {
+                Instruction::Move { to, from } => register!(to) = value!(from),
+                Instruction::Constant { to, at } => register!(to) = constants[at as usize],
+                Instruction::Nil { from, count } => {
+                    self.heap.meter.surcharge(usize::from(count) / MOVED_VALUES);
+                    self.stack[base + usize::from(from)..][..usize::from(count)].fill(Value::Nil);
+                }
+                Instruction::Enclose { at } => register!(at) = self.heap.cell(register!(at)),
+                Instruction::GetCell { to, cell } => {
+                    if let Value::Cell(cell) = register!(cell) {
+                        register!(to) = self.heap.cells[cell as usize];
+                    }
+                }
+                Instruction::SetCell { cell, from } => {
+                    if let Value::Cell(cell) = register!(cell) {
+                        self.heap.set_cell(cell, value!(from));
+                    }
+                }
+                Instruction::GetUpvalue { to, at } => {
+                    register!(to) = self.heap.cells[cells[usize::from(at)] as usize];
+                }
+                Instruction::SetUpvalue { at, from } => {
+                    self.heap.set_cell(cells[usize::from(at)], value!(from));
+                }
+                Instruction::GetGlobal { to, name } => {
+                    let globals = Value::Table(self.image.globals);
+                    register!(to) = self.index(globals, constants[name as usize], CONSTANTS)?;
+                }
+                Instruction::SetGlobal { from, name } => {
+                    let globals = Value::Table(self.image.globals);
+                    self.set_index(globals, constants[name as usize], value!(from), CONSTANTS)?;
+                }
+                Instruction::Index { to, value, key } => {
+                    register!(to) = self.index(value!(value), value!(key), value)?;
+                }
+                Instruction::SetIndex { value, key, from } => {
+                    self.set_index(value!(value), value!(key), value!(from), value)?;
+                }
+                Instruction::Method { to, value, name } => {
+                    let object = value!(value);
+                    let method = self.index(object, value!(name), value)?;
+                    register!(to) = method;
+                    register!(to + 1) = object;
+                }
+                Instruction::Table { to, values, keys } => {
+                    let shape = Shape::new(values.into(), keys.into());
+                    register!(to) = Value::Table(self.shaped_table(shape)?);
+                }
+                Instruction::Arguments { to } => {
+                    register!(to) = self.argument_table(base, extra)?
+                }
+                Instruction::Append { table, from, count, at } => {
+                    let first = base + usize::from(from);
+                    let end = if count == 0 { self.top } else { first + usize::from(count) - 1 };
+                    self.spend(end - first)?;
+                    if let Value::Table(table) = register!(table) {
+                        self.heap.append_values(table, at as usize, &self.stack[first..end]);
+                    }
+                }
+                Instruction::Binary { to, operator, left, right } => {
+                    let sides = (value!(left), value!(right));
+                    register!(to) = match (operator, sides) {
+                        (Operator::Add, (Value::Number(left), Value::Number(right))) => {
+                            Value::Number(left + right)
+                        }
+                        (Operator::Subtract, (Value::Number(left), Value::Number(right))) => {
+                            Value::Number(left - right)
+                        }
+                        (Operator::Less, (Value::Number(left), Value::Number(right))) => {
+                            Value::Bool(left < right)
+                        }
+                        _ => self.binary(operator, sides.0, sides.1, (left, right))?,
+                    };
+                }
+                Instruction::Concat { to, from, count } => {
+                    let first = base + usize::from(from);
+                    register!(to) = self.concat(first, usize::from(count), from.into())?;
+                }
+                Instruction::Not { to, from } => {
+                    register!(to) = Value::Bool(!value!(from).is_true())
+                }
+                Instruction::Minus { to, from } => {
+                    register!(to) = self.minus(value!(from), from)?
+                }
+                Instruction::Length { to, from } => {
+                    register!(to) = self.length(value!(from), from)?;
+                }
+                Instruction::Jump { to } => at = to as usize,
+                Instruction::JumpIf { from, to } => {
+                    if value!(from).is_true() {
+                        at = to as usize;
+                    }
+                }
+                Instruction::JumpUnless { from, to } => {
+                    if !value!(from).is_true() {
+                        at = to as usize;
+                    }
+                }
+                Instruction::Call { at: place, arguments, results } => {
+                    let first = base + usize::from(place);
+                    let end =
+                        if arguments == 0 { self.top } else { first + usize::from(arguments) };
+                    self.wait_at(at);
+                    return Ok(Exit::Call { at: first, count: end - first - 1, results });
+                }
+                Instruction::TailCall { at: place, arguments } => {
+                    let first = base + usize::from(place);
+                    let end =
+                        if arguments == 0 { self.top } else { first + usize::from(arguments) };
+                    self.wait_at(at);
+                    return Ok(Exit::TailCall { at: first, count: end - first - 1 });
+                }
+                Instruction::Return { from, count } => {
+                    let first = base + usize::from(from);
+                    let end = if count == 0 { self.top } else { first + usize::from(count) - 1 };
+                    self.leave(first, end - first);
+                    return Ok(Exit::Return);
+                }
+                Instruction::Vararg { to, count } => {
+                    self.spend(extra)?;
+                    self.deliver(base - extra, extra, base + usize::from(to), count);
+                }
+                Instruction::Closure { to, at } => {
+                    let code = &function.code.functions[at as usize];
+                    let inner = Rc::clone(&function.inner[at as usize]);
+                    let place = |&(is_local, at): &(bool, u8)| match register!(at) {
+                        Value::Cell(cell) if is_local => cell,
+                        _ => cells[usize::from(at)],
+                    };
+                    let cells = code.upvalues.iter().map(place).collect();
+                    register!(to) = self.heap.function(inner, cells);
+                    self.spend(4)?;
+                }
+                Instruction::CountFrom { at: place, to } => {
+                    self.count_from(base + usize::from(place))?;
+                    at = to as usize;
+                }
+                Instruction::CountOn { at: place, to } => {
+                    let place = base + usize::from(place);
+                    let [Value::Number(start), Value::Number(limit), Value::Number(step)] =
+                        [self.stack[place], self.stack[place + 1], self.stack[place + 2]]
+                    else {
+                        continue;
+                    };
+                    let next = start + step;
+                    let goes_on = if step > 0.0 { next <= limit } else { limit <= next };
+                    if goes_on {
+                        self.stack[place] = Value::Number(next);
+                        self.stack[place + 3] = Value::Number(next);
+                        at = to as usize;
+                    }
+                }
+                Instruction::EachFrom { at } => {
+                    let place = base + usize::from(at);
+                    self.stack.copy_within(place..place + 3, place + 3);
+                }
+                Instruction::EachOn { at: place, to } => {
+                    let next = register!(place + 3);
+                    if !next.is_nil() {
+                        register!(place + 2) = next;
+                        at = to as usize;
+                    }
+                }
+            }
+        }
+    }
+
+    fn wait_at(&mut self, at: usize) {
+        if let Some(frame) = self.frames.last_mut() {
+            frame.at = at;
+        }
+    }
+
+    /// Calls a function whose results are those of the last frame. The frame of a script's function takes its place.
+    fn tail_call(&mut self, at: usize, count: usize) -> Run<()> {
+        if !self.call(at, count, 0)? {
+            self.leave(at, self.top - at);
+            return Ok(());
+        }
+        let Some(mut callee) = self.frames.pop() else {
+            return Ok(());
+        };
+        let Some(caller) = self.frames.pop() else {
+            return Ok(());
+        };
+        // The values of `...` come along.
+        let first = callee.base - callee.extra;
+        let end = callee.base + usize::from(callee.function.code.registers);
+        let to = caller.to + 1;
+        self.stack.copy_within(first..end, to);
+        (callee.base, callee.to, callee.results) = (to + callee.extra, caller.to, caller.results);
+        self.frames.push(callee);
+        Ok(())
+    }
+}
+
+/// The arguments of a native function in the stack. It puts its results on the stack, and returns how many.
+#[derive(Clone, Copy, Debug)]
+pub struct Arguments {
+    pub at: usize,
+    pub count: usize,
+}

@@ -1,0 +1,256 @@
+//! Places on the earth as scores: a geohash of 52 bits, whose bits are those of the latitude and of the longitude in turn.
+//!
+//! A cell is the area of all places whose hashes begin alike. The functions of `libm` give the same digits on all machines.
+
+use std::f64::consts::PI;
+
+/// Degrees east, and degrees north.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Place {
+    pub longitude: f64,
+    pub latitude: f64,
+}
+
+/// The earth of Redis, in metres.
+const RADIUS: f64 = 6_372_797.560856;
+/// Half the way around the equator of a Mercator map, in metres.
+const MERCATOR: f64 = 20_037_726.37;
+
+/// Places nearer to a pole have no hash.
+const LATITUDE_MAX: f64 = 85.05112878;
+const LONGITUDE_MAX: f64 = 180.0;
+
+/// The bits of each direction.
+const STEPS_MAX: u32 = 26;
+
+impl Place {
+    /// `None`: it has no hash.
+    pub fn new(longitude: f64, latitude: f64) -> Option<Self> {
+        let is_inside = longitude.abs() <= LONGITUDE_MAX && latitude.abs() <= LATITUDE_MAX;
+        is_inside.then_some(Self { longitude, latitude })
+    }
+
+    pub fn score(self) -> f64 {
+        Cell::of(self, STEPS_MAX, LATITUDE_MAX).bits() as f64
+    }
+
+    /// The middle of the smallest cell.
+    pub fn from_score(score: f64) -> Self {
+        let cell = Cell::from_bits(score as u64, STEPS_MAX);
+        let (low, high) = cell.corners();
+        let middle = |low: f64, high: f64, most: f64| ((low + high) / 2.0).clamp(-most, most);
+        Self {
+            longitude: middle(low.longitude, high.longitude, LONGITUDE_MAX),
+            latitude: middle(low.latitude, high.latitude, LATITUDE_MAX),
+        }
+    }
+
+    /// The text that other systems use. It counts latitudes from pole to pole.
+    pub fn text(self) -> [u8; 11] {
+        const LETTERS: &[u8; 32] = b"0123456789bcdefghjkmnpqrstuvwxyz";
+        let bits = Cell::of(self, STEPS_MAX, 90.0).bits();
+        // The last letter would need more bits than there are.
+        std::array::from_fn(|at| match at {
+            10 => LETTERS[0],
+            at => LETTERS[(bits >> (47 - 5 * at) & 31) as usize],
+        })
+    }
+
+    /// The metres between two places, on a sphere.
+    pub fn distance(self, other: Self) -> f64 {
+        let (own, others) = (radians(self.latitude), radians(other.latitude));
+        let north = libm::sin((others - own) / 2.0);
+        let east = libm::sin((radians(other.longitude) - radians(self.longitude)) / 2.0);
+        let half = north * north + libm::cos(own) * libm::cos(others) * east * east;
+        2.0 * RADIUS * libm::asin(libm::sqrt(half))
+    }
+}
+
+fn radians(degrees: f64) -> f64 {
+    degrees * (PI / 180.0)
+}
+
+fn degrees(radians: f64) -> f64 {
+    radians / (PI / 180.0)
+}
+
+/// The places whose hashes begin with so many bits of each direction.
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct Cell {
+    north: u32,
+    east: u32,
+    steps: u32,
+}
+
+impl Cell {
+    fn of(place: Place, steps: u32, latitude_max: f64) -> Self {
+        let parts = f64::from(1_u32 << steps);
+        let part = |degrees: f64, most: f64| ((degrees + most) / (2.0 * most) * parts) as u32;
+        Self {
+            north: part(place.latitude, latitude_max),
+            east: part(place.longitude, LONGITUDE_MAX),
+            steps,
+        }
+    }
+
+    fn from_bits(bits: u64, steps: u32) -> Self {
+        let every_second =
+            |bits: u64| (0..32).fold(0, |part, at| part | (bits >> (2 * at) & 1) << at) as u32;
+        Self { north: every_second(bits), east: every_second(bits >> 1), steps }
+    }
+
+    fn bits(self) -> u64 {
+        let spread =
+            |part: u32| (0..32).fold(0, |bits, at| bits | (u64::from(part) >> at & 1) << (2 * at));
+        spread(self.north) | spread(self.east) << 1
+    }
+
+    /// The lowest and the highest place.
+    fn corners(self) -> (Place, Place) {
+        let parts = f64::from(1_u32 << self.steps);
+        let edge = |part: f64, most: f64| -most + part / parts * (2.0 * most);
+        let corner = |more: f64| Place {
+            longitude: edge(f64::from(self.east) + more, LONGITUDE_MAX),
+            latitude: edge(f64::from(self.north) + more, LATITUDE_MAX),
+        };
+        (corner(0.0), corner(1.0))
+    }
+
+    /// The cell beside this one. The map has no edges here. A place on the last meridian has a cell of its own behind the map, as in Redis.
+    fn beside(self, east: i32, north: i32) -> Self {
+        let steps = self.steps;
+        let mask = (1 << steps) - 1;
+        let moved = |part: u32, by: i32| match by {
+            0 => part,
+            by => part.wrapping_add_signed(by) & mask,
+        };
+        Self { north: moved(self.north, north), east: moved(self.east, east), steps }
+    }
+
+    /// The scores from the first on that are below the second.
+    fn scores(self) -> (f64, f64) {
+        let rest = 2 * (STEPS_MAX - self.steps);
+        ((self.bits() << rest) as f64, ((self.bits() + 1) << rest) as f64)
+    }
+}
+
+/// An area around a place, in metres.
+#[derive(Clone, Copy, Debug)]
+pub enum Shape {
+    Circle { radius: f64 },
+    Box { width: f64, height: f64 },
+}
+
+impl Shape {
+    /// The distance from the middle, if a place is inside.
+    pub fn distance(self, middle: Place, place: Place) -> Option<f64> {
+        let is_inside = match self {
+            Self::Circle { radius } => middle.distance(place) <= radius,
+            Self::Box { width, height } => {
+                let north = RADIUS * (radians(place.latitude) - radians(middle.latitude)).abs();
+                let same_latitude = Place { latitude: place.latitude, ..middle };
+                north <= height / 2.0 && place.distance(same_latitude) <= width / 2.0
+            }
+        };
+        is_inside.then(|| middle.distance(place))
+    }
+
+    /// The scores of cells that cover the area: that of the middle, and those beside it that are needed, in the order of Redis.
+    pub fn scores(self, middle: Place) -> Vec<(f64, f64)> {
+        let (low, high) = self.bounds(middle);
+        let cell = self.cell(middle, low, high);
+        let (cell_low, cell_high) = cell.corners();
+        let is_needed = |east: i32, north: i32| {
+            cell.steps < 2
+                || !(north < 0 && cell_low.latitude < low.latitude
+                    || north > 0 && cell_high.latitude > high.latitude
+                    || east < 0 && cell_low.longitude < low.longitude
+                    || east > 0 && cell_high.longitude > high.longitude)
+        };
+        const BESIDE: [(i32, i32); 9] =
+            [(0, 0), (0, 1), (0, -1), (1, 0), (-1, 0), (1, 1), (-1, 1), (1, -1), (-1, -1)];
+        let mut cells: Vec<Cell> = Vec::new();
+        for (east, north) in BESIDE.into_iter().filter(|&(east, north)| is_needed(east, north)) {
+            let beside = cell.beside(east, north);
+            // Large cells meet themselves behind the edge of the map.
+            if !cells.contains(&beside) {
+                cells.push(beside);
+            }
+        }
+        cells.into_iter().map(Cell::scores).collect()
+    }
+
+    /// The corners of a box around the area.
+    fn bounds(self, middle: Place) -> (Place, Place) {
+        let (width, height) = match self {
+            Self::Circle { radius } => (radius, radius),
+            Self::Box { width, height } => (width / 2.0, height / 2.0),
+        };
+        let north = degrees(height / RADIUS);
+        // The longer side is the one nearer to a pole.
+        let side =
+            if middle.latitude < 0.0 { middle.latitude - north } else { middle.latitude + north };
+        let east = degrees(width / RADIUS / libm::cos(radians(side)));
+        let corner = |sign: f64| Place {
+            longitude: middle.longitude + sign * east,
+            latitude: middle.latitude + sign * north,
+        };
+        (corner(-1.0), corner(1.0))
+    }
+
+    /// The smallest cell around the middle that covers the area together with the eight beside it.
+    fn cell(self, middle: Place, low: Place, high: Place) -> Cell {
+        let radius = match self {
+            Self::Circle { radius } => radius,
+            Self::Box { width, height } => {
+                libm::sqrt(width / 2.0 * (width / 2.0) + height / 2.0 * (height / 2.0))
+            }
+        };
+        let steps = steps(radius, middle.latitude);
+        let cell = Cell::of(middle, steps, LATITUDE_MAX);
+        let corners = |east, north| cell.beside(east, north).corners();
+        let covers = corners(0, 1).1.latitude >= high.latitude
+            && corners(0, -1).0.latitude <= low.latitude
+            && corners(1, 0).1.longitude >= high.longitude
+            && corners(-1, 0).0.longitude <= low.longitude;
+        if covers || steps == 1 { cell } else { Cell::of(middle, steps - 1, LATITUDE_MAX) }
+    }
+}
+
+/// The bits of each direction for an area of this radius.
+fn steps(mut radius: f64, latitude: f64) -> u32 {
+    if radius == 0.0 {
+        return STEPS_MAX;
+    }
+    let mut steps = 1;
+    while radius < MERCATOR {
+        radius *= 2.0;
+        steps += 1;
+    }
+    // Cells are narrow near the poles.
+    let near_pole = i32::from(latitude.abs() > 66.0) + i32::from(latitude.abs() > 80.0);
+    (steps - 2 - near_pole).clamp(1, STEPS_MAX as i32) as u32
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    quickcheck::quickcheck! {
+        fn a_place_is_found_in_its_cells(longitude: i16, latitude: i16, east: i16, north: i16, size: u32) -> bool {
+            let place = |east: i16, north: i16| Place {
+                longitude: f64::from(east) / 183.0,
+                latitude: f64::from(north) / 390.0,
+            };
+            let (middle, near) = (place(longitude, latitude), place(east, north));
+            let near = Place::from_score(near.score());
+            let distance = middle.distance(near);
+            // Redis misses places of larger areas, which reach around the map.
+            let shape = Shape::Circle { radius: distance + f64::from(size % 1_000) };
+            let score = near.score();
+            let reaches_edge = { let (low, high) = shape.bounds(middle); low.longitude < -180.0 || high.longitude > 180.0
+                || low.latitude < -85.0 || high.latitude > 85.0 };
+            reaches_edge || shape.scores(middle).iter().any(|&(first, end)| (first..end).contains(&score))
+        }
+    }
+}

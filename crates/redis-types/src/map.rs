@@ -1,0 +1,209 @@
+//! Maps from byte strings to byte strings, for the members of hashes, sets and sorted sets.
+//!
+//! A small map keeps the order in which its keys came, as Redis does. A large one has the order of its keys' hashes: then a key is found
+//! in a few steps, and a scan goes on from any hash, whatever came and went since. The hash depends on the key alone, so a scan may go
+//! on at another node.
+//!
+//! An element of the sequence is the hash in 4 bytes, the length of the key, the key, and its value.
+
+use super::packed::Packed;
+use crate::varint::{read_number, write_number};
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Map {
+    elements: Packed,
+    is_sorted: bool,
+}
+
+/// A key and its value.
+pub type Pair<'a> = (&'a [u8], &'a [u8]);
+
+impl Map {
+    /// An empty map in the order of hashes.
+    pub fn sorted() -> Self {
+        Self { is_sorted: true, ..Self::default() }
+    }
+
+    pub const fn is_sorted(&self) -> bool {
+        self.is_sorted
+    }
+
+    pub const fn len(&self) -> usize {
+        self.elements.len()
+    }
+
+    pub const fn bytes(&self) -> usize {
+        self.elements.bytes()
+    }
+
+    pub const fn weight_bytes(&self) -> usize {
+        self.elements.weight_bytes()
+    }
+
+    /// The value of a key.
+    pub fn get(&self, key: &[u8]) -> Option<&[u8]> {
+        let head = head(key);
+        self.find(&head).1.map(|element| &element[head.len()..])
+    }
+
+    /// The key at a place, and its value.
+    pub fn at(&self, place: usize) -> Option<Pair<'_>> {
+        self.elements.get(place).map(split)
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = Pair<'_>> {
+        self.elements.iter().map(split)
+    }
+
+    /// The pairs from a place on, until they have so many bytes: at least one of them.
+    pub fn part(&self, first: usize, bytes_max: usize) -> impl Iterator<Item = Pair<'_>> {
+        self.elements.part(first, bytes_max).map(split)
+    }
+
+    /// Sets the value of a key, and returns whether the key is new.
+    pub fn insert(&mut self, key: &[u8], value: &[u8]) -> bool {
+        let mut element = head(key);
+        let (place, old) = self.find(&element);
+        let is_new = old.is_none();
+        element.extend_from_slice(value);
+        if is_new {
+            self.elements.insert(place, &element);
+        } else {
+            self.elements.replace(place, &element);
+        }
+        is_new
+    }
+
+    /// Removes a key, and returns whether it was there.
+    pub fn remove(&mut self, key: &[u8]) -> bool {
+        let (place, found) = self.find(&head(key));
+        let is_found = found.is_some();
+        if is_found {
+            self.elements.remove(place);
+        }
+        is_found
+    }
+
+    pub fn remove_at(&mut self, place: usize) {
+        self.elements.remove(place);
+    }
+
+    /// Takes the order of hashes.
+    pub fn sort(&mut self) {
+        if !self.is_sorted {
+            let unsorted = std::mem::take(&mut self.elements);
+            self.is_sorted = true;
+            for element in unsorted.iter() {
+                let (place, _) = self.elements.search(element);
+                self.elements.insert(place, element);
+            }
+        }
+    }
+
+    /// Some pairs from a cursor on, at least `count` if there are so many, and the next cursor. A small map has no cursors.
+    pub fn scan(&self, cursor: u64, count: usize) -> (Vec<Pair<'_>>, u64) {
+        if !self.is_sorted {
+            return (self.iter().collect(), 0);
+        }
+        let Ok(cursor) = u32::try_from(cursor) else {
+            return (Vec::new(), 0);
+        };
+        let (first, _) = self.elements.search(&cursor.to_be_bytes());
+        let (mut found, mut last) = (Vec::new(), None);
+        for element in self.elements.iter_from(first) {
+            let hash = element.first_chunk().map_or(0, |hash| u32::from_be_bytes(*hash));
+            // Keys with one hash come together.
+            if found.len() >= count && last != Some(hash) {
+                return (found, hash.into());
+            }
+            last = Some(hash);
+            found.push(split(element));
+        }
+        (found, 0)
+    }
+
+    /// The place of the element that begins so, or where it belongs, and the element.
+    fn find(&self, head: &[u8]) -> (usize, Option<&[u8]>) {
+        let is_it = |element: &&[u8]| element.starts_with(head);
+        if self.is_sorted {
+            let (place, found) = self.elements.search(head);
+            return (place, found.filter(is_it));
+        }
+        let mut elements = self.elements.iter().enumerate();
+        let found = elements.find(|(_, element)| is_it(element));
+        found.map_or((self.elements.len(), None), |(place, element)| (place, Some(element)))
+    }
+}
+
+fn head(key: &[u8]) -> Vec<u8> {
+    let mut head = Vec::with_capacity(key.len() + 24);
+    let hash = crate::hash(key);
+    head.extend_from_slice(&((hash ^ (hash >> 32)) as u32).to_be_bytes());
+    write_number(key.len(), &mut head);
+    head.extend_from_slice(key);
+    head
+}
+
+fn split(element: &[u8]) -> Pair<'_> {
+    let mut rest = element.get(4..).unwrap_or_default();
+    let len = read_number(&mut rest).unwrap_or_default();
+    rest.split_at_checked(len).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::{BTreeMap, BTreeSet};
+
+    use quickcheck::quickcheck;
+
+    use super::*;
+
+    quickcheck! {
+        fn both_orders_make_a_map(changes: Vec<(u8, u8)>, sorts: bool) -> bool {
+            let (mut map, mut expected) = (Map::default(), BTreeMap::new());
+            if sorts {
+                map.sort();
+            }
+            for &(key, value) in &changes {
+                let key = vec![b'k'; usize::from(key % 16)];
+                let is_same = if value % 4 == 0 {
+                    map.remove(&key) == expected.remove(&key).is_some()
+                } else {
+                    let text = vec![b'v'; usize::from(value)];
+                    map.insert(&key, &text) == expected.insert(key, text).is_none()
+                };
+                if !is_same {
+                    return false;
+                }
+            }
+            map.sort();
+            let found: BTreeMap<_, _> = map.iter().map(|(key, value)| (key.to_vec(), value.to_vec())).collect();
+            found == expected && expected.iter().all(|(key, value)| map.get(key) == Some(value))
+        }
+    }
+
+    #[test]
+    fn a_scan_finds_all_that_stays_while_others_come_and_go() {
+        let mut map = Map::sorted();
+        for key in 0..2_000_u32 {
+            map.insert(&key.to_be_bytes(), b"");
+        }
+        let (mut cursor, mut found) = (0, BTreeSet::new());
+        for turn in 0.. {
+            let (part, next) = map.scan(cursor, 100);
+            found.extend(part.iter().map(|(key, _)| key.to_vec()));
+            assert!((100..110).contains(&part.len()) || next == 0, "{} at once", part.len());
+            if next == 0 {
+                assert!(turn > 10, "{turn} turns");
+                break;
+            }
+            cursor = next;
+            // Odd keys go, and new ones come.
+            for key in 0..50 {
+                map.remove(&(100 * turn + 2 * key + 1_u32).to_be_bytes());
+                map.insert(&(1_000_000 + 100 * turn + key).to_be_bytes(), b"");
+            }
+        }
+        assert!((0..2_000_u32).step_by(2).all(|key| found.contains(&key.to_be_bytes()[..])));
+    }
+}
