@@ -8,7 +8,7 @@
 //! Only version 1.3 is spoken, and no session is resumed: each connection checks the certificates again. Without the
 //! feature `tls` no certificate can be read, and every stream is plain.
 
-#[cfg_attr(not(feature = "tls"), path = "absent.rs")]
+#[cfg_attr(not(feature = "tls"), path = "tls/absent.rs")]
 mod session;
 
 mod stream;
