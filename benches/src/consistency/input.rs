@@ -4,9 +4,9 @@ use std::fs::File;
 use std::io::{BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 
-use checker::generate::{self, Settings};
-use checker::transactions::{self, MicroOperation, Plan, Transactions};
-use checker::{
+use consistency::generate::{self, Settings};
+use consistency::transactions::{self, MicroOperation, Plan, Transactions};
+use consistency::{
     CasRegister, Consistency, Format, History, KeyValue, KvInput, KvOutput, Notation, Operation,
     OperationId, Operations, ProcessId, Register, RegisterInput, RegisterOutput, Value, causal,
     parse, write_json_lines,

@@ -4,9 +4,9 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
 
-use checker::generate::{self, Settings};
-use checker::transactions::{self, Transactions};
-use checker::{
+use consistency::generate::{self, Settings};
+use consistency::transactions::{self, Transactions};
+use consistency::{
     CasRegister, Consistency, Counter, Event, FifoQueue, Format, Judgement, KeyValue, Limits,
     Model, Operation, OperationsBuilder, PriorityQueue, Reader, Recorded, RecordedReader, Register,
     Set, Stack, Value, Verdict, Whole, causal, check_linearizable, check_linearizable_by_search,

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use checker::{
+use consistency::{
     Completion, KvInput, KvOutput, Operation, RegisterCall, RegisterInput, RegisterOutput, Value,
 };
 use porcupine_rs::{CheckResult, Model, check_operations_timeout};

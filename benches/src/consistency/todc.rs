@@ -1,6 +1,6 @@
 //! The search of todc-utils, with a register of integers.
 
-use checker::{Operation, RegisterCall, RegisterInput, RegisterOutput};
+use consistency::{Operation, RegisterCall, RegisterInput, RegisterOutput};
 use todc_utils::linearizability::WGLChecker;
 use todc_utils::linearizability::history::{Action, History};
 use todc_utils::specifications::Specification;

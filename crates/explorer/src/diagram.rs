@@ -2,8 +2,8 @@
 
 use core::fmt::Debug;
 
-use checker::report::Finding;
-use checker::space_time::{Condition, NodeState, Point, SpaceTime};
+use diagram::Finding;
+use diagram::space_time::{Condition, NodeState, Point, SpaceTime};
 use transport::{Envelope, NodeId, Summary, Words};
 
 use crate::{Cause, Ended, Explorable, Explored, Happening};

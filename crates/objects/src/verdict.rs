@@ -136,7 +136,7 @@ pub enum UnknownReason {
     /// Parallel snapshot isolation only: the orders of versions that were tried do not explain every answer, and others
     /// may.
     NoOrderFound,
-    /// Objects with an unknown beginning (`checker::transactions::Transactions::with_initial_unknown`) only: the
+    /// Objects with an unknown beginning (`consistency::transactions::Transactions::with_initial_unknown`) only: the
     /// evidence found is no violation if its objects began otherwise.
     BeginningOpen,
     /// [`check_every_order`](crate::check_every_order) only: the history has more than

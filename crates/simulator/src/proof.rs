@@ -23,7 +23,7 @@ use std::hash::Hash;
 use std::ops::Range;
 use std::time::Duration;
 
-use checker::{
+use consistency_linearizable::{
     Completion, Limits, Model, Operation, OperationId, Recorder, Verdict, check_linearizable,
     replay,
 };
@@ -225,7 +225,7 @@ impl fmt::Display for Proof {
 /// A correct object as a function: it changes the state, and returns the only right answer. All operations share one state.
 ///
 /// ```
-/// use checker::Model;
+/// use consistency::Model;
 /// use simulator::Specification;
 /// let counter = Specification::new(0, |count: &mut u64, by: &u64| { *count += by; *count });
 /// assert_eq!(counter.step(&1, &2, Some(&3)), Some(3));

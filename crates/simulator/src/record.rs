@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use checker::report::Finding;
-use checker::space_time::{self, NodeState, Point, SpaceTime};
+use diagram::Finding;
+use diagram::space_time::{self, NodeState, Point, SpaceTime};
 use transport::{Input, Summary, Words};
 
 use crate::network::Route;
@@ -20,7 +20,7 @@ use crate::{
 /// of the diagram is one file, on which a reader steps from moment to moment.
 ///
 /// ```
-/// use checker::space_time::SpaceTime;
+/// use consistency::space_time::SpaceTime;
 /// use simulator::{Settings, Tape, record};
 /// use transport::Words;
 /// # use transport::*;

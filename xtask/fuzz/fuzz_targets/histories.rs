@@ -3,7 +3,7 @@
 
 #![no_main]
 
-use checker::{Format, Recorded, RecordedReader, parse, parse_recorded, write_json_lines};
+use consistency::{Format, Recorded, RecordedReader, parse, parse_recorded, write_json_lines};
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|data: &[u8]| {
@@ -14,9 +14,7 @@ fuzz_target!(|data: &[u8]| {
     let format = Format::ALL[choice % Format::ALL.len()];
     let whole = parse_recorded(bytes, format);
     let mut reader = RecordedReader::new(format);
-    let fed = bytes
-        .chunks(1 + choice / Format::ALL.len())
-        .try_for_each(|piece| reader.feed(piece));
+    let fed = bytes.chunks(1 + choice / Format::ALL.len()).try_for_each(|piece| reader.feed(piece));
     let in_pieces = fed.and_then(|()| reader.finish());
     match (whole, in_pieces) {
         (Ok(Recorded::Operations(one)), Ok(Recorded::Operations(other))) => {

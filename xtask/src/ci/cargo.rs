@@ -364,7 +364,7 @@ mod tests {
     fn only_packages_with_ignored_tests_are_built_for_them() {
         let workspace = Workspace::load().unwrap();
         let names = with_ignored_tests(&workspace).unwrap();
-        assert!(names.contains("checker") && !names.contains("xtask"), "{names:?}");
+        assert!(names.contains("consistency") && !names.contains("xtask"), "{names:?}");
     }
 
     #[test]

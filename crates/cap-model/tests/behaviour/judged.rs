@@ -1,7 +1,7 @@
 //! The verdicts on short histories, beside those of the crate `checker`.
 
 use cap_model::objects::{Verdict, check_every_order};
-use checker::{
+use consistency_linearizable::{
     Completion, Limits, Moment, Operation, OperationId, ProcessId, Register, RegisterInput,
     RegisterOutput, Value, check_linearizable, replay,
 };

@@ -7,7 +7,7 @@ use cap_model::{
     Adversary, Ask, CapError, Finding, Heard, Laboratory, Operation, Outcome, Settings, Shape,
     Side, Subject, Witness, refute,
 };
-use checker::{Register, RegisterInput, RegisterOutput, Value};
+use consistency_linearizable::{Register, RegisterInput, RegisterOutput, Value};
 use transport::{Context, Input, NodeId, Process, RequestId, Time, Token};
 
 /// What is odd about a process. Reads are answered at once with zero, unless said otherwise.

@@ -7,7 +7,7 @@ use cap_model::pacelc::{
 };
 use cap_model::sample::{SampleEvent, SampleNode, SampleRequest, SampleRules, SampleStore};
 use cap_model::{Adversary, Ask, CapError, Heard, Operation, Settings, Subject};
-use checker::{
+use consistency_linearizable::{
     Limits, Model, Register, RegisterInput, RegisterOutput, Value, Verdict, check_linearizable,
 };
 use transport::{NodeId, RequestId};

@@ -4,7 +4,7 @@ use cap_model::{
     Ask, Availability, Heard, Laboratory, Operation, Outcome, Settings, Shape, Side, Subject,
     Unanswered, Witness, refute,
 };
-use checker::{Register, RegisterInput, RegisterOutput, Value};
+use consistency_linearizable::{Register, RegisterInput, RegisterOutput, Value};
 use transport::{Context, Input, NodeId, Process, RequestId, Time};
 
 /// Refuses everything until its clock says so, and arms no timer for that: as a lease that is

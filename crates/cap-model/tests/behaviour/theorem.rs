@@ -5,7 +5,7 @@ use cap_model::sample::{SampleRules, SampleStore};
 use cap_model::{
     Adversary, ControlKind, Finding, Operation, Settings, Side, Subject, Witness, splits,
 };
-use checker::{Limits, Verdict, check_linearizable};
+use consistency_linearizable::{Limits, Verdict, check_linearizable};
 use transport::NodeId;
 
 /// Cases, and how they ended.
@@ -228,7 +228,7 @@ fn operations_that_do_not_conflict_are_reported_as_such() {
 
     impl Subject for Readers {
         type Process = cap_model::sample::SampleNode;
-        type Model = checker::Register;
+        type Model = consistency_linearizable::Register;
 
         fn nodes(&self) -> u32 {
             self.0.nodes()
@@ -239,7 +239,7 @@ fn operations_that_do_not_conflict_are_reported_as_such() {
         fn model(&self) -> Self::Model {
             self.0.model()
         }
-        fn input(&self, _: Operation) -> checker::RegisterInput {
+        fn input(&self, _: Operation) -> consistency_linearizable::RegisterInput {
             self.0.input(Operation::Observe)
         }
         fn request(
@@ -251,7 +251,10 @@ fn operations_that_do_not_conflict_are_reported_as_such() {
         fn hear(
             &self,
             event: &cap_model::sample::SampleEvent,
-        ) -> Option<(transport::RequestId, cap_model::Heard<checker::RegisterOutput>)> {
+        ) -> Option<(
+            transport::RequestId,
+            cap_model::Heard<consistency_linearizable::RegisterOutput>,
+        )> {
             self.0.hear(event)
         }
     }

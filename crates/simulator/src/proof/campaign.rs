@@ -3,7 +3,7 @@
 use std::fmt::{self, Debug};
 use std::ops::Range;
 
-use checker::Model;
+use consistency_linearizable::Model;
 use transport::{Choose, Ended, Ends, NodeId, Process, RequestId};
 
 use super::clients::{Clients, Reopen};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use checker::{OperationId, ProcessId, Recorder};
+use consistency_linearizable::{OperationId, ProcessId, Recorder};
 use transport::{Choose, Ended, Ends, NodeId, Process, RequestId};
 
 use crate::{Simulated, Violation, Workload, WorkloadContext};

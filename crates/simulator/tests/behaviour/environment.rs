@@ -181,7 +181,7 @@ fn a_requested_restart_takes_the_new_configuration_and_keeps_the_log() {
 fn a_recorded_run_has_its_environment() {
     let (environment, asks) = (Environment::new().bandwidth(10), vec![Ask::Send(7_u8)]);
     let (mut script, tape) = (Script::new(asks.clone()), Tape::seeded(1));
-    let diagram = checker::space_time::SpaceTime::new("relay", ["n0", "n1"]);
+    let diagram = consistency::space_time::SpaceTime::new("relay", ["n0", "n1"]);
     environment.clone().record(&settings(), &[1, 1], &mut script, &mut (), tape, diagram).unwrap();
     assert_eq!(script.told[0], (100, Told::Received(7)));
     assert_eq!(script.told, run(environment, asks).1);

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 
-use checker::{KvInput, KvOutput, OperationId, ProcessId, Recorder, Value};
+use consistency_linearizable::{KvInput, KvOutput, OperationId, ProcessId, Recorder, Value};
 use stores::registers::{Event, OperationName, Record, Request, Timestamp, Version};
 use transport::cluster::{Cluster, Monitor, Nodes};
 use transport::{Bytes, Choose, Ends, Envelope, Input, NodeId, Recover, RequestId, Seeded, Stored};

@@ -4,7 +4,7 @@ use cap_model::partition::{
     Election, PartitionError, Protocol, Reason, Row, Word, named_shapes, rows,
 };
 use cap_model::{Availability, CapError, Operation, Shape, Side, link_states};
-use checker::Consistency;
+use consistency_linearizable::Consistency;
 use quorum::QuorumSystem;
 use transport::NodeId;
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cap_model::partition::{Protocol, Row, Word, alike, named_shapes, rows, shape_count};
 use cap_model::{Operation, Shape, ShapeKind};
-use checker::Consistency;
+use consistency_linearizable::Consistency;
 use transport::NodeId;
 
 use super::candidates;

@@ -308,13 +308,13 @@ fn a_delete_is_a_write() {
 /// The judge of these tests can convict: a history with an inversion is violated.
 #[test]
 fn the_checker_finds_an_inversion() {
-    use checker::{KvInput, KvOutput, ProcessId};
+    use consistency_linearizable::{KvInput, KvOutput, ProcessId};
     let mut world = World::new(1);
     let invoke = |world: &mut World, process, input| {
         world.monitor.recorder.invoke(ProcessId(process), input, 0).unwrap()
     };
     invoke(&mut world, 0, KvInput::put("x", "new"));
-    for (process, seen) in [(1, "new".into()), (2, checker::Value::Nil)] {
+    for (process, seen) in [(1, "new".into()), (2, consistency_linearizable::Value::Nil)] {
         let read = invoke(&mut world, process, KvInput::get("x"));
         world.monitor.recorder.ok(read, KvOutput::Value(seen), 0).unwrap();
     }

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use checker::{KeyValue, Limits, Value, Verdict, check_linearizable, replay};
+use consistency_linearizable::{KeyValue, Limits, Value, Verdict, check_linearizable, replay};
 use quorum::QuorumSystem;
 use stores::strong::invariants::{Broken, Ledger, one_value_per_timestamp};
 use stores::strong::{Answer, Config, Event, Message, Record, Store};

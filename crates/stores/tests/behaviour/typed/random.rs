@@ -2,17 +2,11 @@
 
 use std::time::Duration;
 
-use checker::{
-    Consistency, Judgement, Limits, Object, ObjectInput, ObjectOutput, ProcessId, Recorder,
-    Register, RegisterInput, RegisterOutput, Value, causal,
-};
-use stores::crdt::{Counter, LwwRegister};
+use stores::crdt::Counter;
 use stores::eventual::typed::{Config, Refusal, Request, Session};
 use transport::{Choose, NodeId, Seeded, Time};
 
 use super::world::{ID, Outcome, Storable, World};
-
-const KEYS: [&str; 3] = ["a", "b", "c"];
 
 struct Run<T: Storable> {
     world: World<T>,
@@ -58,42 +52,6 @@ impl<T: Storable> Run<T> {
             self.world.outcome(node).expect("a request ends by its deadline")
         })
     }
-}
-
-#[test]
-fn sessions_on_registers_keep_causal_convergence() {
-    let mut timeouts = 0;
-    for seed in 0..30 {
-        let mut run = Run::<LwwRegister<i64>>::new(seed);
-        let (mut sessions, mut recorder) = (vec![Session::new(); 3], Recorder::new());
-        for step in 0..60 {
-            let (client, key) = (run.below(3), KEYS[run.below(3)]);
-            let is_write = run.below(2) == 0;
-            let (request, input) = match is_write {
-                true => (Request::update(ID, key, step), RegisterInput::write(Value::from(step))),
-                false => (Request::get(ID, key), RegisterInput::read()),
-            };
-            let (value, session) = match run.request(request.in_session(sessions[client].clone())) {
-                Err(Refusal::Behind { .. }) => {
-                    timeouts += 1;
-                    continue;
-                }
-                outcome => outcome.unwrap(),
-            };
-            sessions[client] = session.unwrap();
-            let read = value.and_then(|it| it.get().copied()).map_or(Value::Nil, Value::from);
-            let output = if is_write { RegisterOutput::Done } else { RegisterOutput::Value(read) };
-            let input = ObjectInput::Register(input.at(key));
-            let id = recorder.invoke(ProcessId(client as u64), input, 0).unwrap();
-            recorder.ok(id, ObjectOutput::Register(output), 0).unwrap();
-        }
-        let model = Object::Register(Register::new(Value::Nil));
-        let history = model.reads_and_writes(&recorder.finish()).unwrap();
-        let level = Consistency::CausalConvergence;
-        let judgement = causal::check(&history, level, &Limits::default(), &mut || true);
-        assert!(matches!(judgement, Judgement::Holds(_)), "seed {seed}: {judgement:?}");
-    }
-    assert!(timeouts > 30, "the schedules must put nodes behind: {timeouts}");
 }
 
 /// Each update adds its own bit, so a value shows exactly which updates it contains.

@@ -1,0 +1,10 @@
+//! The items of `consistency` are available under the name `checker`.
+
+use checker::{Limits, Value, check_linearizable, generate};
+
+#[test]
+fn the_alias_exports_the_types_of_consistency() {
+    let history = generate::register(&generate::Settings::default());
+    let model = consistency::Register::new(Value::Nil);
+    assert!(check_linearizable(&model, &history, &Limits::default(), &mut || true).holds());
+}

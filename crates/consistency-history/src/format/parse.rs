@@ -1,0 +1,55 @@
+//! Reads a whole text at once.
+
+use super::{
+    Format, Recorded, reader,
+    recorded::{Events, Gathering},
+};
+use crate::{Error, History};
+
+/// Reads a history. Its length is unlimited, but an event or a line has at most 64 MiB, and values nest at most 64
+/// deep. O(length), apart from pairing (O(n log processes)).
+///
+/// Events are in the order in which they happened. An `index`, if present, must rise. Without one, times that fall show
+/// that the file was put together from several logs, and the events are sorted by their times
+/// ([`History::is_sorted_by_time`]). Operations that touch within one tick are then concurrent.
+///
+/// # Errors
+/// [`Error::Parse`] or [`Error::Transaction`] with the place, [`Error::TimeFalls`], or a pairing error as
+/// [`History::from_events`].
+///
+/// ```
+/// # use consistency_history as consistency;
+/// use consistency::{Error, Format, parse};
+///
+/// let text = b"[{:process 0, :type :invoke, :f :write, :value 3}\n {:process 0, :type :okay}]";
+/// let Err(Error::Parse { line, column, expected, found }) = parse(text, Format::JepsenEdn) else { panic!() };
+/// assert_eq!((line, column), (2, 21));
+/// assert_eq!((expected, found.as_str()), ("invoke, ok, fail or info", ":okay"));
+/// ```
+pub fn parse(bytes: &[u8], format: Format) -> Result<History, Error> {
+    let mut events = Events::default();
+    let read = reader::read(bytes, format, &mut events)?;
+    events.finish(read)
+}
+
+/// Reads a history of single operations or of transactions. The first event decides which. Limits and cost are those of
+/// [`parse`]. [`RecordedReader`](crate::RecordedReader) gives the same result from a file in pieces.
+///
+/// # Errors
+/// As [`parse`]. Also [`Error::Transaction`] or [`Error::NotTransaction`] when the two are mixed,
+/// [`Error::KeyOfTwoKinds`], and [`Error::TwoSessions`].
+///
+/// ```
+/// # use consistency_history as consistency;
+/// use consistency::{Format, Recorded, parse_recorded};
+///
+/// let text = b"{:type :invoke, :value [[:append 1 7] [:r 2 nil]]} {:type :ok, :value [[:append 1 7] [:r 2 [3]]]}";
+/// let recorded = parse_recorded(text, Format::JepsenEdn)?;
+/// assert!(matches!(recorded, Recorded::Transactions(history) if history.len() == 1));
+/// # Ok::<(), consistency::Error>(())
+/// ```
+pub fn parse_recorded(bytes: &[u8], format: Format) -> Result<Recorded, Error> {
+    let mut gathering = Gathering::new(format);
+    let read = reader::read(bytes, format, &mut gathering)?;
+    gathering.finish(read)
+}

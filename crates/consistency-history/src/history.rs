@@ -1,0 +1,32 @@
+//! Histories: events as they are written, and operations as checkers read them.
+
+mod builder;
+mod calls;
+mod drains;
+mod earlier;
+mod event;
+pub(crate) mod in_time;
+mod keys;
+mod lines;
+mod marks;
+mod open;
+mod outcome;
+pub(crate) mod positions;
+mod record;
+mod recorder;
+#[doc(hidden)]
+pub mod source;
+pub(crate) mod table;
+mod tally;
+pub(crate) mod values;
+
+pub use builder::OperationsBuilder;
+pub use event::{Event, EventKind, Function};
+pub use keys::KeyPlace;
+pub(crate) use keys::asks;
+pub use lines::Lines;
+pub(crate) use marks::{Marks, has_result};
+pub use record::OperationOf;
+pub use record::{History, Operations};
+pub use recorder::{Recorder, Refused};
+pub use tally::Outcomes;

@@ -1,0 +1,158 @@
+//! Sets, queues and stacks that held values before their history.
+//!
+//! A value that was there before is left out of the history: an object that allows the operations on all values also allows
+//! those on the others. So leaving out too much never convicts a correct object.
+//!
+//! **Queues and stacks.** A value that was taken before any put of it was called was there before. A value that was taken
+//! later is taken for the one that was put in, or every order of takes would be explained.
+//!
+//! **Sets.** An element may have been there before if an operation saw it that was called before every change of it had
+//! returned. If nothing ever removes the element, it was then there all the time: either every answer shows it, or it was not
+//! there before.
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    vec::Vec,
+};
+
+use once_cell::race::OnceBox;
+
+use super::{Event, EventKind, Function, History, keys::asks};
+use crate::{Value, order::set_of};
+
+/// A value, and the key of its object.
+type Place = (Option<Value>, Value);
+
+/// The answers about one element of a set.
+struct Element {
+    /// The first call of an operation that saw it.
+    seen: usize,
+    /// The first return of an operation that changed it.
+    changed: usize,
+    /// The reads that have it.
+    reads: usize,
+    is_missed: bool,
+    is_removed: bool,
+}
+
+impl Default for Element {
+    fn default() -> Self {
+        let (seen, changed) = (usize::MAX, usize::MAX);
+        Self { seen, changed, reads: 0, is_missed: false, is_removed: false }
+    }
+}
+
+impl Element {
+    const fn may_be_earlier(&self, reads: usize) -> bool {
+        let is_always_there = !self.is_missed && self.reads == reads;
+        self.seen < self.changed && (self.is_removed || is_always_there)
+    }
+}
+
+impl History {
+    /// The same history without the values that were in a set, a queue or a stack before it. O(n log n).
+    #[must_use]
+    #[doc(hidden)]
+    pub fn without_earlier_values(mut self) -> Self {
+        let taken = self.taken_before_they_were_put();
+        self.table.fail(&taken, EARLIER);
+        let earlier = self.earlier_elements();
+        let mut unsaid = Vec::new();
+        for [call, end] in self.pairs.clone() {
+            let (Some(call), Some(answer)) = self.answered(call, end) else {
+                continue;
+            };
+            let is_earlier = |value: &Value| earlier.contains(&(call.key.clone(), value.clone()));
+            match answer.value {
+                Value::List(elements) if call.function == Function::Read => {
+                    let left = elements.iter().filter(|it| !is_earlier(it)).cloned();
+                    self.table.set_value(end as usize, Value::list(left));
+                }
+                _ if is_earlier(&call.value) => unsaid.push(end),
+                _ => {}
+            }
+        }
+        unsaid.sort_unstable();
+        self.table.fail(&unsaid, EARLIER);
+        self.listed = OnceBox::new();
+        self
+    }
+
+    /// The call and the `ok` of an operation.
+    fn answered(&self, call: u32, end: u32) -> (Option<Event>, Option<Event>) {
+        let end = self.table.event(end as usize).filter(|end| end.kind == EventKind::Ok);
+        (self.table.event(call as usize), end)
+    }
+
+    /// The returns of takes whose value no operation had begun to put in.
+    fn taken_before_they_were_put(&self) -> Vec<u32> {
+        let (mut put, mut taken) = (BTreeSet::<Place>::new(), Vec::new());
+        for (place, event) in self.table.iter().enumerate() {
+            match event.kind {
+                EventKind::Invoke if !asks(&event.function) => {
+                    put.insert((event.key, event.value));
+                }
+                EventKind::Ok
+                    if asks(&event.function)
+                        && !matches!(event.value, Value::Nil | Value::List(_))
+                        && !put.contains(&(event.key, event.value)) =>
+                {
+                    taken.push(place as u32);
+                }
+                _ => {}
+            }
+        }
+        taken
+    }
+
+    /// The elements of sets that may have been there before.
+    fn earlier_elements(&self) -> BTreeSet<Place> {
+        let mut elements: BTreeMap<Place, Element> = BTreeMap::new();
+        let mut reads: BTreeMap<Option<Value>, usize> = BTreeMap::new();
+        for [call_place, end_place] in self.pairs.iter().copied() {
+            let (Some(call), answer) = self.answered(call_place, end_place) else {
+                continue;
+            };
+            let (call_place, end_place) = (call_place as usize, end_place as usize);
+            if call.function == Function::Read {
+                let Some(Value::List(values)) = answer.map(|it| it.value) else {
+                    continue;
+                };
+                let count = reads.entry(call.key.clone()).or_default();
+                *count = count.saturating_add(1);
+                for value in set_of(values.iter().cloned()) {
+                    let element = elements.entry((call.key.clone(), value)).or_default();
+                    element.reads = element.reads.saturating_add(1);
+                    element.seen = element.seen.min(call_place);
+                }
+                continue;
+            }
+            let is_removal = call.function == Function::Remove;
+            let is_question = call.function == Function::Contains;
+            let element = elements.entry((call.key, call.value)).or_default();
+            element.is_removed |= is_removal;
+            let Some(answer) = answer else { continue };
+            // Whether the element was there, where the answer says so: `true` says that an update changed something.
+            let was_there = match answer.value {
+                Value::Bool(truth) => Some(truth == (is_removal || is_question)),
+                _ => None,
+            };
+            match was_there {
+                Some(true) => element.seen = element.seen.min(call_place),
+                Some(false) => element.is_missed = true,
+                None => {}
+            }
+            if !is_question && answer.value != Value::Bool(false) {
+                element.changed = element.changed.min(end_place);
+            }
+        }
+        let elements = elements.into_iter();
+        let earlier = elements.filter(|((key, _), element)| {
+            element.may_be_earlier(reads.get(key).copied().unwrap_or(0))
+        });
+        earlier.map(|(place, _)| place).collect()
+    }
+}
+
+/// The error of an operation that says nothing about the history.
+const EARLIER: &str = "its value was there before";

@@ -1,0 +1,153 @@
+//! Marks of events: facts of a file that an [`Event`] has no field for.
+//!
+//! | mark | in the file | effect |
+//! |---|---|---|
+//! | [`Marks::FINAL`] | `final?` is true | the system was given time to settle before this operation |
+//! | [`Marks::BARE`] | an `ok` without a value | if the function is called for its result, the event becomes an `info` |
+//!
+//! A value of nil is a recorded result. Only a missing value is unknown.
+
+use alloc::{collections::BTreeSet, vec::Vec};
+
+use once_cell::race::OnceBox;
+
+use super::{Event, EventKind, Function, History, values::Code};
+use crate::{OperationId, Value};
+
+/// A set of marks, in two bits.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Marks(pub(super) u32);
+
+impl Marks {
+    pub(crate) const NONE: Self = Self(0);
+    pub(crate) const FINAL: Self = Self(1);
+    pub(crate) const BARE: Self = Self(2);
+    pub(super) const ALL: Self = Self(3);
+
+    /// The marks of an event of a file. An `ok` whose result is missing becomes an `info`.
+    pub(crate) fn settle(event: &mut Event, has_value: bool, is_final: bool) -> Self {
+        let is_bare = !has_value && event.kind == EventKind::Ok;
+        if is_bare && has_result(event.function.name()) {
+            event.kind = EventKind::Info;
+        }
+        Self(if is_bare { Self::BARE.0 } else { 0 } | if is_final { Self::FINAL.0 } else { 0 })
+    }
+
+    pub(crate) const fn contain(self, mark: Self) -> bool {
+        self.0 & mark.0 != 0
+    }
+}
+
+/// Whether every model calls the function of this name for its result.
+pub(crate) fn has_result(function: &str) -> bool {
+    matches!(
+        function,
+        "read"
+            | "get"
+            | "contains"
+            | "dequeue"
+            | "pop"
+            | "take-max"
+            | "drain"
+            | "generate"
+            | "echo"
+            | "poll"
+    )
+}
+
+impl History {
+    /// The operations whose call or completion has the field `final?`, ascending. Maelstrom marks the reads that follow the
+    /// recovery from all faults in this way. O(n).
+    ///
+    /// ```
+    /// # use consistency_history as consistency;
+    /// use consistency::{Format, OperationId, parse};
+    ///
+    /// let text = b"{:process 0, :type :invoke, :f :read} {:process 1, :type :invoke, :f :read, :final? true}";
+    /// assert_eq!(parse(text, Format::JepsenEdn)?.final_operations(), [OperationId(1)]);
+    /// # Ok::<(), consistency::Error>(())
+    /// ```
+    #[must_use]
+    pub fn final_operations(&self) -> Vec<OperationId> {
+        let is_final = |place: &u32| self.table.marks(*place as usize).contain(Marks::FINAL);
+        let pairs = self.pairs.iter().enumerate();
+        pairs.filter(|(_, pair)| pair.iter().any(is_final)).map(|(id, _)| OperationId(id)).collect()
+    }
+
+    /// The operations that returned `ok` without a recorded result, ascending: a read without a value, or a step `[poll]`
+    /// without its messages. Their results constrain nothing. O(n).
+    ///
+    /// ```
+    /// # use consistency_history as consistency;
+    /// use consistency::{Format, OperationId, parse};
+    ///
+    /// let read = |end: &str| format!("{{:process 0, :type :invoke, :f :read}} {{:process 0, :type :ok, :f :read {end}}}");
+    /// let history = parse((read(":value nil") + &read("")).as_bytes(), Format::JepsenEdn)?;
+    /// assert_eq!(history.unrecorded_operations(), [OperationId(1)]);
+    /// # Ok::<(), consistency::Error>(())
+    /// ```
+    #[must_use]
+    pub fn unrecorded_operations(&self) -> Vec<OperationId> {
+        let pairs = self.pairs.iter().enumerate();
+        let unrecorded = pairs.filter(|(_, [_, end])| self.is_unrecorded(*end as usize));
+        unrecorded.map(|(id, _)| OperationId(id)).collect()
+    }
+
+    /// Makes the outcome of an update unknown if its `ok` has no value, although it should have one: `has_result` says so of
+    /// its function, or the function can be rejected and another call of it answered `true`. O(n).
+    ///
+    /// ```
+    /// # use consistency_history as consistency;
+    /// use consistency::{Format, Function, parse};
+    ///
+    /// let text = b"{:process 0, :type :invoke, :f :put, :value 1} {:process 0, :type :ok, :f :put}";
+    /// let mut history = parse(text, Format::JepsenEdn)?;
+    /// history.require_results(|function| *function == Function::Put); // a put of a map returns the old value
+    /// assert_eq!(history.unrecorded_operations().len(), 1);
+    /// # Ok::<(), consistency::Error>(())
+    /// ```
+    pub fn require_results(&mut self, has_result: impl Fn(&Function) -> bool) {
+        let table = &self.table;
+        let oks = || (0..table.len()).filter(|place| table.kind(*place) == Some(EventKind::Ok));
+        let mut bare: Vec<usize> =
+            oks().filter(|place| table.marks(*place).contain(Marks::BARE)).collect();
+        if bare.is_empty() {
+            return;
+        }
+        let is_true = |place: &usize| matches!(table.key_and_value(*place), Some([_, Code::TRUE]));
+        let mut confirmed = BTreeSet::new();
+        confirmed.extend(oks().filter(is_true).filter_map(|place| table.function_of(place)));
+        bare.retain(|place| {
+            let function = table.function_of(*place);
+            function
+                .is_some_and(|it| has_result(it) || can_be_rejected(it) && confirmed.contains(it))
+        });
+        for place in bare {
+            self.table.leave_open(place);
+        }
+        self.listed = OnceBox::new();
+    }
+
+    /// Whether the completion at this place lacks its result.
+    pub(super) fn is_unrecorded(&self, end: usize) -> bool {
+        let has_polls =
+            || self.table.function_of(end).is_some_and(|it| matches!(it.name(), "poll" | "txn"));
+        match self.table.kind(end) {
+            Some(EventKind::Info) => self.table.marks(end).contain(Marks::BARE),
+            Some(EventKind::Ok) if has_polls() => {
+                self.table.event(end).is_some_and(|event| has_bare_poll(&event.value))
+            }
+            _ => false,
+        }
+    }
+}
+
+fn can_be_rejected(function: &Function) -> bool {
+    let names = ["cas", "acquire", "lock", "release", "enqueue", "transfer", "delete"];
+    names.contains(&function.name())
+}
+
+fn has_bare_poll(value: &Value) -> bool {
+    let is_bare = |step: &Value| matches!(step, Value::List(words) if matches!(words.as_ref(), [Value::Text(word)] if word.as_ref() == "poll"));
+    matches!(value, Value::List(steps) if steps.iter().any(is_bare))
+}

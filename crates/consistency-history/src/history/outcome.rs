@@ -1,0 +1,107 @@
+//! The evidence that the completions of a history can give at all.
+
+use alloc::vec::Vec;
+
+use once_cell::race::OnceBox;
+
+use super::{EventKind, Function, History, calls::gathered, keys::asks, values::Code};
+use crate::Value;
+
+impl History {
+    /// Whether an operation with a function that `is_wanted` returned ok. An `ok` with `false` counts only for a function
+    /// that asks for a value. It stops at the first one.
+    ///
+    /// ```
+    /// # use consistency_history as consistency;
+    /// use consistency::{Format, Function, parse};
+    ///
+    /// let text = b"{:process 0, :type :invoke, :f :write, :value 1} {:process 0, :type :ok, :f :write, :value 1}";
+    /// let history = parse(text, Format::JepsenEdn)?;
+    /// assert!(history.has_success(|_| true));
+    /// assert!(!history.has_success(|function| *function == Function::Read));
+    /// # Ok::<(), consistency::Error>(())
+    /// ```
+    pub fn has_success(&self, is_wanted: impl Fn(&Function) -> bool) -> bool {
+        (0..self.table.len()).any(|place| {
+            self.table.kind(place) == Some(EventKind::Ok)
+                && self.table.function_of(place).is_some_and(|function| {
+                    let value = self.table.key_and_value(place).map(|[_, value]| value);
+                    is_wanted(function) && (asks(function) || value != Some(Code::FALSE))
+                })
+        })
+    }
+
+    /// The line and the error of the first failed operation that has one.
+    #[must_use]
+    pub fn first_error(&self) -> Option<(u64, Value)> {
+        let places = (0..self.table.len()).filter(|place| {
+            matches!(self.table.kind(*place), Some(EventKind::Fail | EventKind::Info))
+        });
+        let mut errors = places.filter_map(|place| {
+            let error = self.table.event(place)?.error?;
+            Some((self.lines.get(place).unwrap_or(0), error))
+        });
+        errors.next()
+    }
+
+    /// Takes each acquire of a lock that answered nil for one that had no effect, if others answered `true` or `OK`: some
+    /// client libraries answer a refusal so. Where all of them answer nil, each got its lock. Returns whether there were
+    /// such refusals. O(n).
+    ///
+    /// ```
+    /// # use consistency_history as consistency;
+    /// use consistency::{Format, parse};
+    ///
+    /// let acquire = |process: u8, answer: &str| format!(
+    ///     "{{:process {process}, :type :invoke, :f :acquire}} {{:process {process}, :type :ok, :f :acquire, :value {answer}}}"
+    /// );
+    /// let mut history = parse((acquire(0, "true") + &acquire(1, "nil")).as_bytes(), Format::JepsenEdn)?;
+    /// assert!(history.refuse_nil_acquires());
+    /// assert!(!parse(acquire(1, "nil").as_bytes(), Format::JepsenEdn)?.refuse_nil_acquires());
+    /// # Ok::<(), consistency::Error>(())
+    /// ```
+    pub fn refuse_nil_acquires(&mut self) -> bool {
+        let is_acquire = |place: usize| {
+            let function = self.table.function_of(place);
+            let is_named = function.is_some_and(|it| matches!(it.name(), "acquire" | "lock"));
+            is_named && self.table.kind(place) == Some(EventKind::Ok)
+        };
+        let (mut refused, mut is_granted) = (Vec::new(), false);
+        for place in (0..self.table.len()).filter(|place| is_acquire(*place)) {
+            match self.table.key_and_value(place) {
+                Some([_, Code::NIL]) => refused.push(place as u32),
+                Some([_, value]) => {
+                    is_granted |= match self.table.values.value(value) {
+                        Value::Text(word) => word.eq_ignore_ascii_case("ok"),
+                        value => value == Value::Bool(true),
+                    };
+                }
+                None => {}
+            }
+        }
+        if !is_granted || refused.is_empty() {
+            return false;
+        }
+        self.table.fail(&refused, "it answered nil, and others true");
+        self.listed = OnceBox::new();
+        true
+    }
+
+    /// The same events in the order of their lines, where they were sorted by time: clocks of clients may differ. `None` if the
+    /// lines are in no order, because an operation stands on one line or ends before its call.
+    #[must_use]
+    pub fn in_order_of_lines(&self) -> Option<Self> {
+        let line = |place: u32| self.lines.get(place as usize);
+        let is_whole = |[call, end]: &[u32; 2]| line(*call) == line(*end);
+        if self.pairs.first().is_some_and(is_whole) {
+            return None;
+        }
+        let events = self.table.iter().enumerate();
+        let placed = events.map(|(place, event)| {
+            let line = self.lines.get(place).unwrap_or(0);
+            (line, line, event)
+        });
+        let (table, lines) = gathered(placed.collect()).ok()?;
+        Self::from_lines(table, lines, self.skipped()).ok()
+    }
+}

@@ -1,0 +1,408 @@
+//! A validated list of events, and its translation to and from typed operations.
+//!
+//! Pairing. A process has at most one open operation. `ok`, `fail` and `info` end it. They must repeat its function,
+//! and its key if they name one. After an `info` the same process number may invoke again (some logs renumber
+//! processes, some do not). The unknown operation stays open for ever in both cases. An operation that is open at the
+//! end is `info`. A `fail` without a call is passed over.
+
+use alloc::{
+    boxed::Box,
+    string::{String, ToString},
+    vec::Vec,
+};
+use core::fmt;
+
+use once_cell::race::OnceBox;
+
+use super::{Lines, open::Open, positions::Positions, table::EventTable};
+use crate::order::Arrange;
+use crate::{
+    Completion, Error, Event, EventKind, Function, Model, Moment, Notation, Operation, OperationId,
+    Value, value::in_words,
+};
+
+/// The operations of a model, in the order of their calls.
+///
+/// ```
+/// # use consistency_history as consistency;
+/// use consistency::{CasRegister, Operations};
+///
+/// let none: Operations<CasRegister> = Vec::new();
+/// assert!(none.is_empty());
+/// ```
+pub type Operations<M> = Vec<Operation<<M as Model>::Input, <M as Model>::Output>>;
+
+#[doc(hidden)]
+pub type OperationOf<M> = Operation<<M as Model>::Input, <M as Model>::Output>;
+
+/// Events in the order in which they happened. Every completion is paired with its invocation.
+///
+/// An operation takes some 60 bytes, and the memory of texts that do not repeat. [`History::events`] and
+/// [`History::events_of`] build a list of all events, which takes four times as much and stays; [`History::iter`] and
+/// [`History::call_and_end`] do not.
+///
+/// ```
+/// # use consistency_history as consistency;
+/// use consistency::{Format, KeyValue, Value, parse};
+///
+/// let text = br#"
+/// {"process":0,"type":"invoke","f":"put","key":"x","value":3,"time":17}
+/// {"process":0,"type":"ok","f":"put","key":"x","value":3,"time":29}
+/// "#;
+/// let history = parse(text, Format::JsonLines)?;
+/// assert_eq!(history.events().len(), 2);
+/// let operations = history.operations(&KeyValue::new(Value::Nil))?;
+/// assert_eq!(operations.len(), 1);
+/// # Ok::<(), consistency::Error>(())
+/// ```
+#[derive(Clone, Default)]
+pub struct History {
+    pub(super) table: EventTable,
+    pub(super) lines: Lines,
+    /// The call of each operation, and its completion or [`NO_END`].
+    pub(super) pairs: Vec<[u32; 2]>,
+    /// The positions of events that were sorted by time. Without it, the position of an event is its index.
+    pub(super) sorted: Option<Positions>,
+    skipped: u64,
+    /// The list of all events, from the first call of [`History::events`] on.
+    pub(super) listed: OnceBox<Vec<Event>>,
+}
+
+/// The place of a completion that the history does not have.
+const NO_END: u32 = u32::MAX;
+
+/// Two histories are equal when their events are. The lines in their files do not count.
+impl PartialEq for History {
+    fn eq(&self, other: &Self) -> bool {
+        self.iter().eq(other.iter())
+    }
+}
+
+impl fmt::Debug for History {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.iter()).finish()
+    }
+}
+
+impl Eq for History {}
+
+impl History {
+    /// Checks the pairing of these events. O(n log processes).
+    ///
+    /// # Errors
+    /// [`Error::ProcessBusy`], [`Error::NeverInvoked`] or [`Error::PairDiffers`], with the event's number as its line.
+    ///
+    /// ```
+    /// # use consistency_history as consistency;
+    /// use consistency::History;
+    ///
+    /// assert_eq!(History::from_events(Vec::new())?.operations_count(), 0);
+    /// # Ok::<(), consistency::Error>(())
+    /// ```
+    pub fn from_events(events: Vec<Event>) -> Result<Self, Error> {
+        Self::of_events(events)
+    }
+
+    /// The history of these operations in the notation of `model`. O(n log n).
+    ///
+    /// # Errors
+    /// As [`History::from_events`]: operations that do not come from a [`Recorder`](crate::Recorder) may overlap on one
+    /// process.
+    ///
+    /// ```
+    /// # use consistency_history as consistency;
+    /// use consistency::{History, KeyValue, KvInput, KvOutput, ProcessId, Recorder, Value};
+    ///
+    /// let model = KeyValue::new(Value::Nil);
+    /// let mut recorder = Recorder::new();
+    /// let get = recorder.invoke(ProcessId(0), KvInput::get("x"), 0)?;
+    /// recorder.ok(get, KvOutput::Value(Value::Nil), 1)?;
+    /// let operations = recorder.finish();
+    /// let history = History::from_operations(&model, &operations)?;
+    /// assert_eq!(history.operations(&model)?, operations);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn from_operations<M: Notation>(
+        model: &M,
+        operations: &[Operation<M::Input, M::Output>],
+    ) -> Result<Self, Error> {
+        let mut placed = Vec::with_capacity(operations.len().saturating_mul(2));
+        for operation in operations {
+            let (function, key, argument) = model.write_call(&operation.input);
+            let event = |kind, value, error: Option<Value>, at: Moment| Event {
+                process: operation.process,
+                kind,
+                function: function.clone(),
+                key: key.clone(),
+                value,
+                error,
+                time_ns: at.time_ns,
+            };
+            let call = operation.call;
+            let invoke = event(EventKind::Invoke, argument.clone(), None, call);
+            placed.push((call.position, false, invoke));
+            let (at, end) = match &operation.completion {
+                Completion::Ok { at, output } => {
+                    let (kind, value) = model.write_output(&operation.input, output);
+                    let error = model.write_error(&operation.input, output);
+                    (*at, event(kind, value, error, *at))
+                }
+                Completion::Fail { at } => {
+                    let error = Some("not executed".into());
+                    (*at, event(EventKind::Fail, argument, error, *at))
+                }
+                Completion::Info { at: Some(at) } => {
+                    (*at, event(EventKind::Info, argument, None, *at))
+                }
+                Completion::Info { at: None } => continue,
+            };
+            placed.push((at.position.max(call.position), true, end));
+        }
+        placed.arrange_by_key(|(position, is_end, _)| (*position, *is_end));
+        Self::of_events(placed.into_iter().map(|(_, _, event)| event))
+    }
+
+    /// The operations in the order of their calls, as `model` reads them. The argument is that of the invocation, and
+    /// the result that of the `ok`. O(n).
+    ///
+    /// # Errors
+    /// [`Error::Notation`] for a function that the model does not have, or a value of the wrong shape.
+    pub fn operations<M: Notation>(&self, model: &M) -> Result<Operations<M>, Error> {
+        let mut operations = Vec::with_capacity(self.pairs.len());
+        for number in 0..self.pairs.len() {
+            if let Some(operation) = self.operation(model, number) {
+                operations.push(operation?);
+            }
+        }
+        Ok(operations)
+    }
+
+    /// One of the [`operations`](History::operations). `None` for a number that no operation has.
+    #[doc(hidden)]
+    pub fn operation<M: Notation>(
+        &self,
+        model: &M,
+        number: usize,
+    ) -> Option<Result<OperationOf<M>, Error>> {
+        let [call, end] = self.pairs.get(number)?.map(|place| place as usize);
+        let invoke = self.table.event(call)?;
+        let refuse = |place, event: &Event, expected| {
+            Some(Err(self.refuse(model.name(), place, event, expected)))
+        };
+        let input = match model.read_call(&invoke) {
+            Ok(input) => input,
+            Err(expected) => return refuse(call, &invoke, expected),
+        };
+        let completion = match self.table.event(end) {
+            None => Completion::Info { at: None },
+            Some(event) => match completion(model, &input, &event, self.moment(end, &event)) {
+                Ok(completion) => completion,
+                Err(expected) => return refuse(end, &event, expected),
+            },
+        };
+        Some(Ok(Operation {
+            process: invoke.process,
+            call: self.moment(call, &invoke),
+            input,
+            completion,
+        }))
+    }
+
+    /// The events, in order. The first call builds the list. O(n) memory.
+    #[must_use]
+    pub fn events(&self) -> &[Event] {
+        self.listed.get_or_init(|| Box::new(self.table.iter().collect()))
+    }
+
+    /// The events, in order, one after the other.
+    ///
+    /// ```
+    /// # use consistency_history as consistency;
+    /// use consistency::{EventKind, Format, parse};
+    ///
+    /// let history = parse(b"{:process 0, :type :invoke, :f :read}", Format::JepsenEdn)?;
+    /// assert!(history.iter().all(|event| event.kind == EventKind::Invoke));
+    /// # Ok::<(), consistency::Error>(())
+    /// ```
+    pub fn iter(&self) -> impl Iterator<Item = Event> {
+        self.table.iter()
+    }
+
+    /// The call and the completion of an operation. Uses [`History::events`].
+    #[must_use]
+    pub fn events_of(&self, operation: OperationId) -> Option<(&Event, Option<&Event>)> {
+        let [call, end] = self.pairs.get(operation.0)?.map(|place| place as usize);
+        Some((self.events().get(call)?, self.events().get(end)))
+    }
+
+    /// The call and the completion of an operation, without a list of all events.
+    ///
+    /// ```
+    /// # use consistency_history as consistency;
+    /// use consistency::{Format, OperationId, parse};
+    ///
+    /// let history = parse(b"{:process 0, :type :invoke, :f :read}", Format::JepsenEdn)?;
+    /// let (call, end) = history.call_and_end(OperationId(0)).ok_or("an operation")?;
+    /// assert_eq!((call.function.name(), end), ("read", None));
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    #[must_use]
+    pub fn call_and_end(&self, operation: OperationId) -> Option<(Event, Option<Event>)> {
+        let [call, end] = self.pairs.get(operation.0)?.map(|place| place as usize);
+        Some((self.table.event(call)?, self.table.event(end)))
+    }
+
+    /// The number of operations.
+    #[must_use]
+    pub const fn operations_count(&self) -> usize {
+        self.pairs.len()
+    }
+
+    #[doc(hidden)]
+    pub const fn events_count(&self) -> usize {
+        self.table.len()
+    }
+
+    /// The line of an operation's call in its file, from 1.
+    ///
+    /// ```
+    /// # use consistency_history as consistency;
+    /// use consistency::{Format, OperationId, parse};
+    ///
+    /// let history = parse(b"\n{:process 0, :type :invoke, :f :read}", Format::JepsenEdn)?;
+    /// assert_eq!(history.line_of(OperationId(0)), Some(2));
+    /// # Ok::<(), consistency::Error>(())
+    /// ```
+    #[must_use]
+    pub fn line_of(&self, operation: OperationId) -> Option<u64> {
+        let [call, _] = self.pairs.get(operation.0)?;
+        self.lines.get(*call as usize)
+    }
+
+    /// The line of the event at this position in its file, from 1.
+    #[must_use]
+    pub fn line(&self, position: u64) -> Option<u64> {
+        let place = usize::try_from(position).ok()?;
+        let sorted = self.sorted.as_ref();
+        self.lines.get(sorted.map_or(Some(place), |sorted| sorted.event(position))?)
+    }
+
+    /// Whether the events were sorted by their times, because these fell in the file: it was put together from the logs
+    /// of several clients.
+    #[must_use]
+    pub const fn is_sorted_by_time(&self) -> bool {
+        self.sorted.is_some()
+    }
+
+    /// The number of events or lines that the reader skipped: those of named processes (a nemesis), and lines of other
+    /// loggers.
+    #[must_use]
+    pub const fn skipped(&self) -> u64 {
+        self.skipped
+    }
+
+    fn of_events(events: impl IntoIterator<Item = Event>) -> Result<Self, Error> {
+        let table = EventTable::of(events)?;
+        let mut lines = Lines::new();
+        (1..).take(table.len()).for_each(|line| lines.push(line));
+        Self::from_lines(table, lines, 0)
+    }
+
+    pub(crate) fn from_lines(table: EventTable, lines: Lines, skipped: u64) -> Result<Self, Error> {
+        let mut pairs: Vec<[u32; 2]> = Vec::new();
+        let mut open = Open::default();
+        let line_of = |place: u32| lines.get(place as usize).unwrap_or(0);
+        for (place, (process, kind)) in (0..).zip(table.heads()) {
+            if kind == EventKind::Invoke {
+                let before = open.insert(process, pairs.len() as u32);
+                if let Some([opened, _]) = before.and_then(|pair| pairs.get(pair as usize)) {
+                    return Err(Error::ProcessBusy {
+                        line: line_of(place),
+                        process,
+                        opened_line: line_of(*opened),
+                    });
+                }
+                pairs.push([place, NO_END]);
+                continue;
+            }
+            let pair = open.remove(process);
+            let pair = pair.and_then(|pair| pairs.get_mut(pair as usize));
+            let Some([opened, end]) = pair else {
+                // It says that something without a call had no effect.
+                if kind == EventKind::Fail {
+                    continue;
+                }
+                let line = line_of(place);
+                return Err(Error::NeverInvoked { line, process });
+            };
+            if !table.repeats(*opened as usize, place as usize) {
+                return Err(Error::PairDiffers {
+                    line: line_of(place),
+                    opened_line: line_of(*opened),
+                });
+            }
+            *end = place;
+        }
+        pairs.shrink_to_fit();
+        Ok(Self { table, lines, pairs, skipped, ..Self::default() })
+    }
+
+    fn moment(&self, place: usize, event: &Event) -> Moment {
+        let sorted = self.sorted.as_ref();
+        Moment {
+            position: sorted.map_or(place as u64, |sorted| sorted.position(place)),
+            time_ns: event.time_ns,
+        }
+    }
+
+    pub(super) fn refuse(
+        &self,
+        model: &'static str,
+        place: usize,
+        event: &Event,
+        expected: &'static str,
+    ) -> Error {
+        Error::Notation {
+            line: self.lines.get(place).unwrap_or(0),
+            model,
+            function: event.function.to_string(),
+            expected,
+            found: found_of(event, expected),
+        }
+    }
+}
+
+/// The part of an event that stands in place of the `expected` notation: its value, or its function where functions are expected.
+pub(super) fn found_of(event: &Event, expected: &str) -> String {
+    let word = expected.split([' ', ',']).next().unwrap_or_default();
+    let is_function = !matches!(Function::from_name(word), Function::Other(_))
+        || matches!(word, "echo" | "generate" | "send");
+    if is_function { event.function.to_string() } else { in_words(&event.value) }
+}
+
+/// How an operation ended, by its completion.
+pub(super) fn completion<M: Notation>(
+    model: &M,
+    input: &M::Input,
+    event: &Event,
+    at: Moment,
+) -> Result<Completion<M::Output>, &'static str> {
+    Ok(match event.kind {
+        EventKind::Ok if event.value == Value::Bool(false) && model.can_refuse(input) => {
+            Completion::Fail { at }
+        }
+        EventKind::Ok => match model.read_ok(input, event) {
+            Ok(output) => Completion::Ok { at, output },
+            // Where nil cannot be the answer of a read, the answer is not known, and the read shows nothing.
+            Err(_) if event.value == Value::Nil && model.is_pure(input, None) => {
+                Completion::Fail { at }
+            }
+            Err(expected) => return Err(expected),
+        },
+        EventKind::Fail => match model.read_fail(input, event) {
+            Some(output) => Completion::Ok { at, output },
+            None => Completion::Fail { at },
+        },
+        EventKind::Info | EventKind::Invoke => Completion::Info { at: Some(at) },
+    })
+}

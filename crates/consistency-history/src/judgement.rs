@@ -1,0 +1,566 @@
+//! The results of the checkers for the weaker models, and the argument behind a violation, with one sentence for each
+//! edge.
+//!
+//! (Linearizability has its own result, [`Verdict`](crate::Verdict), which covers the objects one by one.)
+
+use alloc::{boxed::Box, format, string::String, vec::Vec};
+
+use crate::{Consistency, OperationId, ProcessId, UnknownReason, Value};
+
+/// The result of a check, with its certificate. Neither `Unknown` nor `NotCheckable` is success.
+///
+/// ```
+/// # use consistency_history as consistency;
+/// use consistency::Judgement;
+///
+/// let judgement = Judgement::Holds(vec![0, 1]);
+/// assert!(judgement.holds());
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[must_use]
+pub enum Judgement<W> {
+    /// It holds. Separate code can verify this witness.
+    Holds(W),
+    /// It does not hold, with the evidence.
+    Violated(Box<Anomaly>),
+    /// Not decided within the budget.
+    Unknown(UnknownReason),
+    /// The question has no answer for such a history, or none that this checker can find.
+    NotCheckable(NotCheckable),
+}
+
+impl<W> Judgement<W> {
+    /// Whether the history was shown to keep the model.
+    #[must_use]
+    pub const fn holds(&self) -> bool {
+        matches!(self, Self::Holds(_))
+    }
+
+    /// The anomaly, if there is one.
+    #[must_use]
+    pub fn anomaly(&self) -> Option<&Anomaly> {
+        match self {
+            Self::Violated(anomaly) => Some(anomaly),
+            _ => None,
+        }
+    }
+
+    /// The same judgement with another witness.
+    pub fn map<V>(self, witness: impl FnOnce(W) -> V) -> Judgement<V> {
+        match self {
+            Self::Holds(held) => Judgement::Holds(witness(held)),
+            Self::Violated(anomaly) => Judgement::Violated(anomaly),
+            Self::Unknown(reason) => Judgement::Unknown(reason),
+            Self::NotCheckable(reason) => Judgement::NotCheckable(reason),
+        }
+    }
+}
+
+/// The reason why a model cannot be decided from this history.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[non_exhaustive]
+pub enum NotCheckable {
+    /// Two writes wrote one value to one key, so a read of it does not identify its writer. (Causal consistency with
+    /// repeated values is NP-complete: Bouajjani and others 2017.)
+    #[error(
+        "the value {value} is written to {key} more than once, so a read of it has no one writer"
+    )]
+    WrittenTwice {
+        /// The key.
+        key: Value,
+        /// The value.
+        value: Value,
+    },
+    /// A process called an operation while an earlier one of it was open, so it has no order of its own.
+    #[error(
+        "process {process} calls operation {operation} while an earlier one of it is open, so it has no order of its own"
+    )]
+    ProcessOverlaps {
+        /// The process.
+        process: ProcessId,
+        /// The later operation.
+        operation: OperationId,
+    },
+    /// The operations are not in the order of their calls, so that order is not the processes' own.
+    #[error("operation {operation} was called before an earlier one of its process")]
+    OutOfOrder {
+        /// The operation that is too late.
+        operation: OperationId,
+    },
+    /// One key is a list in some transactions and a register in others.
+    #[error("the key {key} is read or written both as a list and as a register")]
+    ListAndRegister {
+        /// The key.
+        key: Value,
+    },
+    /// The model is one of single operations, and the history is of transactions.
+    #[error("{level} is a model of single operations, not of transactions")]
+    NotTransactional {
+        /// The model.
+        level: Consistency,
+    },
+    /// Convergence concerns reads that were called after all writes had ended, and there are none.
+    #[error(
+        "no read was called after the writes had ended, so nothing shows whether the replicas agree"
+    )]
+    NeverQuiet,
+    /// The model covers only reads and writes, and this operation is something else.
+    #[error(
+        "operation {operation} is neither a read nor a write, and this model speaks of these only"
+    )]
+    NotReadOrWrite {
+        /// The operation.
+        operation: OperationId,
+    },
+    /// A transaction of several steps, but the model covers single operations: at most one read, then at most one
+    /// write.
+    #[error("operation {operation} has several steps, and this model speaks of single operations")]
+    SeveralSteps {
+        /// The operation.
+        operation: OperationId,
+    },
+    /// This check decides other models.
+    #[error("this check does not decide {level}")]
+    OtherModel {
+        /// The model.
+        level: Consistency,
+    },
+}
+
+/// A violated rule, by its name in the literature.
+///
+/// ```
+/// # use consistency_history as consistency;
+/// use consistency::Rule;
+///
+/// const LOST: Rule = Rule { name: "lost-update", about: "two transactions read one version and both replace it" };
+/// assert_eq!(LOST.name, "lost-update");
+/// ```
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+pub struct Rule {
+    /// The name: `G-single`, `write-co-read`.
+    pub name: &'static str,
+    /// The behaviour that it forbids, in a sentence without an end mark.
+    pub about: &'static str,
+}
+
+/// The evidence against a history: the rule, the operations and the argument.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+pub struct Anomaly {
+    /// The violated rule.
+    pub rule: Rule,
+    /// The operations of the evidence, ascending. (In a history of transactions, an operation is a transaction.)
+    pub operations: Vec<OperationId>,
+    /// The argument. Each step of a [cycle](Self::cycle) begins at the end of the previous one, and the last ends where the
+    /// first begins. Steps before the cycle are those on which it rests. Without a cycle, these are facts that contradict
+    /// each other or the model.
+    pub edges: Vec<Edge>,
+    /// Whether removing any one of the operations leaves a history that holds.
+    pub is_minimal: bool,
+}
+
+impl Anomaly {
+    /// The evidence of these steps, with all operations that they name. It may not be minimal.
+    #[doc(hidden)]
+    pub fn of(rule: Rule, edges: Vec<Edge>) -> Self {
+        let mut operations = Vec::new();
+        for edge in &edges {
+            edge.clone().each_operation(&mut |operation| operations.push(*operation));
+        }
+        operations.sort_unstable();
+        operations.dedup();
+        Self { rule, operations, edges, is_minimal: false }
+    }
+
+    /// The last steps of the argument, if they put an operation before itself. Empty otherwise.
+    ///
+    /// ```
+    /// # use consistency_history as consistency;
+    /// use consistency::{Anomaly, Edge, OperationId, Reason, Rule};
+    ///
+    /// let edge = |source, target, reason| Edge { source: OperationId(source), target: OperationId(target), reason };
+    /// let mut anomaly = Anomaly {
+    ///     rule: Rule { name: "session-against-time", about: "a session whose order contradicts real time" },
+    ///     operations: vec![OperationId(0), OperationId(1)],
+    ///     edges: vec![edge(0, 1, Reason::Session), edge(1, 0, Reason::RealTime)],
+    ///     is_minimal: true,
+    /// };
+    /// assert_eq!(anomaly.cycle().len(), 2);
+    /// anomaly.edges.pop();
+    /// assert!(anomaly.cycle().is_empty());
+    /// ```
+    #[must_use]
+    pub fn cycle(&self) -> &[Edge] {
+        let Some(end) = self.edges.last().map(|last| last.target) else {
+            return &[];
+        };
+        let mut next = end;
+        for (place, edge) in self.edges.iter().enumerate().rev() {
+            if edge.target != next || !edge.reason.is_order() {
+                break;
+            }
+            next = edge.source;
+            if next == end {
+                return self.edges.get(place..).unwrap_or_default();
+            }
+        }
+        &[]
+    }
+
+    /// Gives every operation another number, in the evidence of a part of a history.
+    #[doc(hidden)]
+    pub fn rename(&mut self, real: &dyn Fn(OperationId) -> OperationId) {
+        for operation in &mut self.operations {
+            *operation = real(*operation);
+        }
+        for edge in &mut self.edges {
+            edge.each_operation(&mut |operation| *operation = real(*operation));
+        }
+    }
+}
+
+/// One step of an argument: `source` must precede `target`, with the reason.
+///
+/// ```
+/// # use consistency_history as consistency;
+/// use consistency::{Edge, OperationId, Reason};
+///
+/// let edge = Edge {
+///     source: OperationId(3),
+///     target: OperationId(1),
+///     reason: Reason::ReadsFrom { key: "x".into(), value: 5.into() },
+/// };
+/// assert_eq!(
+///     edge.in_words(&|operation| format!("T{operation}")),
+///     "T3 wrote 5 to \"x\", which T1 read, so T3 comes before T1",
+/// );
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+pub struct Edge {
+    /// The earlier operation.
+    pub source: OperationId,
+    /// The later operation.
+    pub target: OperationId,
+    /// The reason for this order.
+    pub reason: Reason,
+}
+
+/// The reason why one operation must precede another.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[non_exhaustive]
+pub enum Reason {
+    /// Both belong to one session, in this order.
+    Session,
+    /// The earlier one had returned before the later one was called.
+    RealTime,
+    /// The later one read the value that the earlier one wrote (Adya's *wr*).
+    ReadsFrom {
+        /// The key.
+        key: Value,
+        /// The value written and read.
+        value: Value,
+    },
+    /// The later one replaced the value that the earlier one wrote, or appended after it (*ww*).
+    Overwrites {
+        /// The key.
+        key: Value,
+        /// The replaced value.
+        older: Value,
+        /// The value that replaced it.
+        newer: Value,
+    },
+    /// The earlier one read a state without the later one's write (*rw*, an anti-dependency).
+    Misses {
+        /// The key.
+        key: Value,
+        /// The value that the earlier one read: the version before `newer`.
+        read: Value,
+        /// The first write it did not see.
+        newer: Value,
+    },
+    /// The later one read a list that contains the earlier one's append (*wr*).
+    ReadsAppend {
+        /// The list.
+        key: Value,
+        /// The last element that the earlier one appended.
+        value: Value,
+    },
+    /// The later one appended after the earlier one's elements, as the list that `reader` read shows (*ww*).
+    AppendsBehind {
+        /// The list.
+        key: Value,
+        /// The earlier element.
+        older: Value,
+        /// The element after it.
+        newer: Value,
+        /// The reader of the list.
+        reader: OperationId,
+    },
+    /// The list that `reader` read ends with the earlier one's append and does not contain the later one's. A list
+    /// never loses an element, so the later append follows all of it (*ww*).
+    AppendsBeyond {
+        /// The list.
+        key: Value,
+        /// The last element of the list.
+        older: Value,
+        /// The element that the list does not contain.
+        newer: Value,
+        /// The reader of the list.
+        reader: OperationId,
+    },
+    /// The earlier one read a list without the later one's element (*rw*).
+    MissesAppend {
+        /// The list.
+        key: Value,
+        /// The first element that it did not see.
+        newer: Value,
+    },
+    /// In every order that the model allows, the earlier one's write precedes a read that saw the later one's, so it
+    /// had been overwritten by then. (The argument may be of any kind. [`Self::Outdated`] also gives the path by which
+    /// it was seen.)
+    Hidden {
+        /// The key.
+        key: Value,
+        /// The value that the earlier one wrote.
+        older: Value,
+        /// The value that the later one wrote.
+        newer: Value,
+        /// The reader of `newer`.
+        reader: OperationId,
+    },
+    /// The earlier one read the version of `writer`, which the later one's write follows (*rw*).
+    MissesLater {
+        /// The key.
+        key: Value,
+        /// The value that the earlier one read.
+        read: Value,
+        /// The value that the later one wrote.
+        newer: Value,
+        /// The writer of the value read.
+        writer: OperationId,
+        /// The path from `writer` to the later one, in this order.
+        through: Vec<OperationId>,
+    },
+    /// The earlier one read a version without the later one's write, and replaced it. The model lets no write come between
+    /// the two (*ww*).
+    Replaces {
+        /// The key.
+        key: Value,
+        /// The write that the earlier one did not see.
+        newer: Value,
+    },
+    /// Both write one key, and the model lets no two such transactions overlap (*ww*).
+    NoOverlap {
+        /// The key.
+        key: Value,
+        /// The path from the begin of the earlier one to the commit of the later one, in this order.
+        through: Vec<OperationId>,
+    },
+    /// A transaction that had seen the earlier one read the later one's write. So the earlier one's write had already
+    /// been replaced.
+    Outdated {
+        /// The reader.
+        reader: OperationId,
+        /// The path by which the reader had seen the earlier one, in this order.
+        through: Vec<OperationId>,
+        /// The key.
+        key: Value,
+        /// The value that the earlier one wrote there.
+        older: Value,
+        /// The value read there, which the later one wrote.
+        read: Value,
+    },
+    /// The second one read what the first wrote, and the first aborted. This orders nothing.
+    ReadsAborted {
+        /// The key.
+        key: Value,
+        /// The value written and read.
+        value: Value,
+    },
+    /// The second one read what the first wrote over, or appended to, before it committed. This orders nothing.
+    ReadsIntermediate {
+        /// The key.
+        key: Value,
+        /// The value written and read.
+        value: Value,
+        /// The last value that the first one wrote there.
+        newer: Value,
+    },
+    /// No other operation can have inserted the value that the later one took or read.
+    OnlySource {
+        /// The value.
+        value: Value,
+    },
+    /// A violation in any order, as a clause of its own.
+    Because(String),
+}
+
+impl Reason {
+    /// The kind of an edge in one or two words.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn kind(&self) -> &'static str {
+        match self {
+            Self::Session => "same session",
+            Self::RealTime => "real time",
+            Self::ReadsFrom { .. } | Self::ReadsAppend { .. } => "wr: read by",
+            Self::Overwrites { .. }
+            | Self::AppendsBehind { .. }
+            | Self::AppendsBeyond { .. }
+            | Self::Hidden { .. }
+            | Self::Replaces { .. }
+            | Self::Outdated { .. } => "ww: followed by",
+            Self::Misses { .. } | Self::MissesAppend { .. } | Self::MissesLater { .. } => {
+                "rw: missed"
+            }
+            Self::NoOverlap { .. } => "no overlap",
+            Self::OnlySource { .. } => "only source",
+            Self::ReadsAborted { .. } | Self::ReadsIntermediate { .. } | Self::Because(_) => "",
+        }
+    }
+
+    /// Whether it puts one operation before the other. The other reasons are violations in any order.
+    #[must_use]
+    pub const fn is_order(&self) -> bool {
+        !matches!(
+            self,
+            Self::Because(_) | Self::ReadsAborted { .. } | Self::ReadsIntermediate { .. }
+        )
+    }
+
+    /// The key that it is about.
+    #[doc(hidden)]
+    pub const fn key(&self) -> Option<&Value> {
+        match self {
+            Self::ReadsFrom { key, .. }
+            | Self::Overwrites { key, .. }
+            | Self::Misses { key, .. }
+            | Self::ReadsAppend { key, .. }
+            | Self::AppendsBehind { key, .. }
+            | Self::AppendsBeyond { key, .. }
+            | Self::MissesAppend { key, .. }
+            | Self::Hidden { key, .. }
+            | Self::MissesLater { key, .. }
+            | Self::Replaces { key, .. }
+            | Self::NoOverlap { key, .. }
+            | Self::Outdated { key, .. }
+            | Self::ReadsAborted { key, .. }
+            | Self::ReadsIntermediate { key, .. } => Some(key),
+            Self::Session | Self::RealTime | Self::OnlySource { .. } | Self::Because(_) => None,
+        }
+    }
+
+    /// The operation that shows it, beside the two of its edge.
+    #[doc(hidden)]
+    pub const fn reader(&self) -> Option<OperationId> {
+        match self {
+            Self::AppendsBehind { reader, .. }
+            | Self::AppendsBeyond { reader, .. }
+            | Self::Hidden { reader, .. }
+            | Self::Outdated { reader, .. }
+            | Self::MissesLater { writer: reader, .. } => Some(*reader),
+            _ => None,
+        }
+    }
+}
+
+impl Edge {
+    /// Visits every operation that the step names.
+    fn each_operation(&mut self, visit: &mut dyn FnMut(&mut OperationId)) {
+        visit(&mut self.source);
+        visit(&mut self.target);
+        match &mut self.reason {
+            Reason::Outdated { reader: operation, through, .. }
+            | Reason::MissesLater { writer: operation, through, .. } => {
+                visit(operation);
+                through.iter_mut().for_each(visit);
+            }
+            Reason::NoOverlap { through, .. } => through.iter_mut().for_each(visit),
+            Reason::AppendsBehind { reader, .. }
+            | Reason::AppendsBeyond { reader, .. }
+            | Reason::Hidden { reader, .. } => visit(reader),
+            _ => {}
+        }
+    }
+
+    /// The step as a sentence, without an end mark. `name` gives the name of an operation, such as `T3`.
+    #[must_use]
+    pub fn in_words(&self, name: &dyn Fn(OperationId) -> String) -> String {
+        let (source, target) = (name(self.source), name(self.target));
+        let why = match &self.reason {
+            Reason::Session => format!("{source} and {target} are of one session, in this order"),
+            Reason::RealTime => format!("{source} had returned before {target} was called"),
+            Reason::ReadsFrom { key, value } => {
+                format!("{source} wrote {value} to {key}, which {target} read")
+            }
+            Reason::Overwrites { key, older, newer } => {
+                format!("{source} wrote {older} to {key}, which {target} followed with {newer}")
+            }
+            Reason::Misses { key, read, newer } => format!(
+                "{source} read {read} from {key}, without the {newer} that {target} wrote next"
+            ),
+            Reason::ReadsAppend { key, value } => {
+                format!("{source} appended {value} to {key}, which {target} read")
+            }
+            Reason::AppendsBehind { key, older, newer, reader } => format!(
+                "{source} appended {older} to {key} and {target} appended {newer} behind it, as {} read",
+                name(*reader)
+            ),
+            Reason::AppendsBeyond { key, older, newer, reader } => format!(
+                "{} read {key} up to the {older} that {source} appended, without the {newer} that {target} appended",
+                name(*reader)
+            ),
+            Reason::MissesAppend { key, newer } => {
+                format!("{source} read {key} without the {newer} that {target} appended")
+            }
+            Reason::Hidden { key, older, newer, reader } => format!(
+                "{source} wrote {older} to {key} before {}, which read the {newer} of {target}",
+                name(*reader)
+            ),
+            Reason::Outdated { reader, through, key, older, read } => {
+                let (reader, way) = (name(*reader), by_way_of(through, name));
+                format!(
+                    "{reader} had seen {source}{way}, which wrote {older} to {key}, and read the {read} of {target} there"
+                )
+            }
+            Reason::MissesLater { key, read, newer, writer, through } => format!(
+                "{source} read the {read} of {writer} from {key}, and {target} wrote {newer} there after {writer}{}",
+                by_way_of(through, name),
+                writer = name(*writer)
+            ),
+            Reason::Replaces { key, newer } => format!(
+                "{source} read {key} without the {newer} of {target}, and wrote to {key} itself"
+            ),
+            Reason::NoOverlap { key, through } => format!(
+                "{source} and {target} write {key} and may not overlap, and {source} began before {target} committed{}",
+                by_way_of(through, name)
+            ),
+            Reason::ReadsAborted { key, value } => {
+                return format!(
+                    "{target} read the {value} that {source} wrote to {key}, and {source} aborted"
+                );
+            }
+            Reason::ReadsIntermediate { key, value, newer } => {
+                return format!(
+                    "{target} read the {value} that {source} wrote to {key} and followed with {newer} before it committed"
+                );
+            }
+            Reason::OnlySource { value } => {
+                format!("{target} got {value}, which only {source} can have put there")
+            }
+            Reason::Because(clause) => return clause.clone(),
+        };
+        format!("{why}, so {source} comes before {target}")
+    }
+}
+
+fn by_way_of(path: &[OperationId], name: &dyn Fn(OperationId) -> String) -> String {
+    let names: Vec<String> = path.iter().map(|step| name(*step)).collect();
+    if names.is_empty() { String::new() } else { format!(" by way of {}", names.join(", ")) }
+}

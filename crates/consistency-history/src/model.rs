@@ -1,0 +1,162 @@
+//! Models of correct objects, and their written form. The trait and the registers are in the crate `objects`.
+
+mod bank;
+mod contents;
+mod counter;
+mod in_use;
+mod key_value;
+mod multi_register;
+mod mutex;
+mod pool;
+mod priority_queue;
+mod queue;
+mod register;
+mod set;
+mod stack;
+mod unique_ids;
+mod unordered_queue;
+mod whole;
+
+use alloc::{format, string::String};
+
+pub use bank::{Bank, BankInput, BankOutput};
+pub use contents::Contents;
+pub use counter::{Counter, CounterCall, CounterInput, CounterOutput};
+pub use in_use::{Held, InUse};
+pub use key_value::{KeyValue, KvInput, KvOutput};
+pub use multi_register::{MultiInput, MultiOutput, MultiRegister, MultiStep};
+pub use mutex::{Mutex, MutexCall, MutexInput, OwnedMutex};
+pub use pool::{PoolCall, PoolInput, PoolOutput};
+pub use priority_queue::PriorityQueue;
+pub use queue::FifoQueue;
+pub use set::{Set, SetCall, SetInput, SetOutput};
+pub use stack::Stack;
+pub use unique_ids::UniqueIds;
+pub use unordered_queue::UnorderedQueue;
+pub use whole::{Whole, WholeState};
+
+use crate::{Event, EventKind, Function, Model, Value};
+
+/// A model with a written form: it defines the notation of its inputs and outputs in a history's events.
+///
+/// The readers return the accepted notation as their error. [`History`](crate::History) adds line and value.
+///
+/// ```
+/// # use consistency_history as consistency;
+/// use consistency::{CasRegister, Notation};
+///
+/// assert_eq!(CasRegister::NAME, "cas-register");
+/// ```
+pub trait Notation: Model {
+    /// The model's name on a command line and in errors.
+    const NAME: &'static str;
+
+    /// The name of this particular model: [`Notation::NAME`], unless one type represents several models.
+    fn name(&self) -> &'static str {
+        Self::NAME
+    }
+
+    /// The input of an invocation.
+    ///
+    /// # Errors
+    /// The notation that the model expects.
+    fn read_call(&self, invoke: &Event) -> Result<Self::Input, &'static str>;
+
+    /// The output of an `ok`.
+    ///
+    /// # Errors
+    /// The notation that the model expects.
+    fn read_ok(&self, input: &Self::Input, ok: &Event) -> Result<Self::Output, &'static str>;
+
+    /// Whether an `ok` with the value `false` says that this operation had no effect: a compare-and-set that did not match, a
+    /// lock that was taken, a full queue. Default: no, and [`Notation::read_ok`] reads the value.
+    fn can_refuse(&self, input: &Self::Input) -> bool {
+        let _ = input;
+        false
+    }
+
+    /// The observation that a `fail` states, although the operation did not happen; `None` when it states nothing. That
+    /// an operation failed is no observation, since it may have failed for any reason.
+    fn read_fail(&self, input: &Self::Input, fail: &Event) -> Option<Self::Output>;
+
+    /// Function, key and argument of this input.
+    fn write_call(&self, input: &Self::Input) -> (Function, Option<Value>, Value);
+
+    /// Kind (ok or fail) and value of the completion with this output.
+    fn write_output(&self, input: &Self::Input, output: &Self::Output) -> (EventKind, Value);
+
+    /// The error of a `fail` that states this output, for [`Notation::read_fail`]. Default: none.
+    fn write_error(&self, input: &Self::Input, output: &Self::Output) -> Option<Value> {
+        let _ = (input, output);
+        None
+    }
+
+    /// A state in words, for explanations. Default: its debug form.
+    fn write_state(&self, state: &Self::State) -> String {
+        format!("{state:?}")
+    }
+}
+
+/// The counts of a shared allocation, and the header that an allocator adds.
+const ALLOCATION_BYTES: usize = 32;
+
+/// The memory of a B-tree map with this many entries, without what they refer to. Its nodes have room for 11 entries and
+/// are at least half full.
+const fn map_bytes<K, V>(len: usize) -> usize {
+    let node = size_of::<(K, V)>().saturating_mul(11).saturating_add(3 * ALLOCATION_BYTES);
+    len.div_ceil(5).saturating_mul(node)
+}
+
+/// The statement of a failed compare-and-set on the value that it met.
+enum Met {
+    /// This value.
+    Value(Value),
+    /// A value other than the expected one.
+    Other,
+}
+
+/// In files the error `{"found":value}` or `{"mismatch":true}`.
+fn read_met(fail: &Event) -> Option<Met> {
+    let error = fail.error.as_ref()?;
+    if let Some(found) = error.entry(&"found".into()) {
+        return Some(Met::Value(found.clone()));
+    }
+    (error.entry(&"mismatch".into()) == Some(&Value::Bool(true))).then_some(Met::Other)
+}
+
+fn write_met(met: Met) -> Value {
+    Value::map([match met {
+        Met::Value(value) => ("found".into(), value),
+        Met::Other => ("mismatch".into(), true.into()),
+    }])
+}
+
+/// Checks the value of an `ok` of a write. It repeats the value of the call, unless it is a plain acknowledgement.
+fn read_written(written: &Value, ok: &Event) -> Result<(), &'static str> {
+    let is_acknowledgement = match &ok.value {
+        Value::Nil | Value::Bool(true) => true,
+        Value::Text(word) => word.eq_ignore_ascii_case("ok"),
+        _ => false,
+    };
+    if is_acknowledgement || ok.value == *written { Ok(()) } else { Err("the value of its call") }
+}
+
+/// Checks the value of an `ok` of a compare-and-set. It repeats the pair of the call, unless it is a plain
+/// acknowledgement. A number could be the value that was met, or the count of the changed rows.
+fn read_swapped(expected: &Value, new: &Value, ok: &Event) -> Result<(), &'static str> {
+    match &ok.value {
+        Value::List(pair) if **pair == [expected.clone(), new.clone()] => Ok(()),
+        _ => read_written(&Value::Nil, ok).map_err(|_| "the pair of its call, true or false"),
+    }
+}
+
+/// `[expected new]` of a compare-and-set.
+fn read_pair(value: &Value) -> Result<(Value, Value), &'static str> {
+    match value {
+        Value::List(pair) => match pair.as_ref() {
+            [expected, new] => Ok((expected.clone(), new.clone())),
+            _ => Err("a pair [expected new]"),
+        },
+        _ => Err("a pair [expected new]"),
+    }
+}

@@ -1,0 +1,353 @@
+//! The contents of a set, a queue, a stack or a priority queue, for searches that keep thousands of states.
+//!
+//! The values are stored in shared pieces of at most [`PIECE_MAX`], and the pieces in shared groups of at most as many. A
+//! changed copy shares all but one piece and one group, so a state of n values costs O(n / 1,024) words more than its
+//! neighbour. The contents carry a digest, so that hashing is O(1) and unequal states are distinguished without comparing
+//! values.
+//!
+//! There are two disciplines, never mixed on one object: *sequence* (push at the back, pop at either end; the digest is
+//! a polynomial in the positions) and *sorted* (insert and remove by order; the digest is a sum).
+
+use alloc::{sync::Arc, vec::Vec};
+use core::{
+    fmt,
+    hash::{Hash, Hasher},
+    ops::Range,
+};
+
+use super::ALLOCATION_BYTES;
+use crate::{Value, intern::Mixer};
+
+const PIECE_MAX: usize = 32;
+/// Odd, so that it has an inverse among the 64-bit words.
+const BASE: u64 = 0x9e37_79b9_7f4a_7c15;
+const BASE_INVERSE: u64 = inverse(BASE);
+
+type Piece = Arc<[Value]>;
+type Group = Arc<[Piece]>;
+
+/// An ordered collection of values, the state of [`FifoQueue`](crate::FifoQueue), [`Stack`](crate::Stack),
+/// [`PriorityQueue`](crate::PriorityQueue) and [`Set`](crate::Set). Clones share their memory. A change copies O(n / 1,024)
+/// words.
+///
+/// ```
+/// # use consistency_history as consistency;
+/// use consistency::{Model, Stack, PoolInput};
+///
+/// let empty = Stack.initial(&None);
+/// let full = Stack.step(&empty, &PoolInput::put(7), None).ok_or("a push is always allowed")?;
+/// assert_eq!(full.iter().collect::<Vec<_>>(), [&7.into()]);
+/// assert!(empty.is_empty() && full.len() == 1);
+/// # Ok::<(), &str>(())
+/// ```
+#[derive(Clone)]
+pub struct Contents {
+    /// No group and no piece is empty.
+    groups: Arc<[Group]>,
+    len: usize,
+    digest: u64,
+}
+
+impl Contents {
+    /// The number of values.
+    #[must_use]
+    pub const fn len(&self) -> usize {
+        self.len
+    }
+
+    /// Whether it is empty.
+    #[must_use]
+    pub const fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
+    /// The values: the oldest first in a queue or stack, the smallest first in a set or priority queue.
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Value> {
+        let pieces = self.groups.iter().flat_map(|group| group.iter());
+        pieces.flat_map(|piece| piece.iter())
+    }
+
+    /// The memory that a change of its neighbour took: the list of groups, and the group and the piece that differ.
+    pub(super) fn bytes(&self) -> usize {
+        let groups = self.groups.len().saturating_mul(size_of::<Group>());
+        let pieces = self.len.div_ceil(PIECE_MAX).min(PIECE_MAX);
+        let group = pieces.saturating_mul(size_of::<Piece>());
+        let piece = self.len.min(PIECE_MAX).saturating_mul(size_of::<Value>());
+        let lists = groups.saturating_add(group).saturating_add(piece);
+        lists.saturating_add(3 * ALLOCATION_BYTES)
+    }
+
+    pub(super) fn new() -> Self {
+        Self { groups: Arc::new([]), len: 0, digest: 0 }
+    }
+
+    pub(super) fn front(&self) -> Option<&Value> {
+        self.groups.first()?.first()?.first()
+    }
+
+    pub(super) fn back(&self) -> Option<&Value> {
+        self.groups.last()?.last()?.last()
+    }
+
+    /// Sequence: a copy with `value` at the back.
+    pub(super) fn push_back(&self, value: &Value) -> Self {
+        let at = self.groups.len().saturating_sub(1);
+        let pieces = self.group(at);
+        let last = pieces.last().filter(|last| last.len() < PIECE_MAX);
+        let kept = pieces.len().saturating_sub(usize::from(last.is_some()));
+        let grown = last.into_iter().flat_map(|last| last.iter());
+        let grown: Piece = grown.chain([value]).cloned().collect();
+        Self {
+            groups: self.replaced(at, kept..pieces.len(), [grown]),
+            len: self.len.saturating_add(1),
+            digest: self.digest.wrapping_mul(BASE).wrapping_add(digest_of(value)),
+        }
+    }
+
+    /// Sequence: a copy without the last value.
+    pub(super) fn pop_back(&self) -> Option<Self> {
+        let at = self.groups.len().checked_sub(1)?;
+        let (last, rest) = self.group(at).split_last()?;
+        let (value, shrunk) = last.split_last()?;
+        let digest = self.digest.wrapping_sub(digest_of(value));
+        Some(Self {
+            groups: self.replaced(at, rest.len()..rest.len().saturating_add(1), piece(shrunk)),
+            len: self.len.saturating_sub(1),
+            digest: digest.wrapping_mul(BASE_INVERSE),
+        })
+    }
+
+    /// Sequence: a copy without the first value.
+    pub(super) fn pop_front(&self) -> Option<Self> {
+        let (value, shrunk) = self.group(0).first()?.split_first()?;
+        let len = self.len.saturating_sub(1);
+        let weight = power(BASE, len as u64);
+        Some(Self {
+            groups: self.replaced(0, 0..1, piece(shrunk)),
+            len,
+            digest: self.digest.wrapping_sub(digest_of(value).wrapping_mul(weight)),
+        })
+    }
+
+    /// Sorted: whether `value` is there.
+    pub(super) fn contains(&self, value: &Value) -> bool {
+        let (group, place) = self.place_of(value);
+        let piece = self.group(group).get(place);
+        piece.is_some_and(|piece| piece.binary_search(value).is_ok())
+    }
+
+    /// Sorted: a copy with `value` in its place, before equal values.
+    pub(super) fn insert(&self, value: &Value) -> Self {
+        let (group, place) = self.place_of(value);
+        let old = self.group(group).get(place);
+        let until = place.saturating_add(usize::from(old.is_some()));
+        let old = old.map_or(&[][..], |old| old.as_ref());
+        let at = old.partition_point(|other| other < value);
+        let mut grown: Vec<Value> = Vec::with_capacity(old.len().saturating_add(1));
+        grown.extend_from_slice(old.get(..at).unwrap_or_default());
+        grown.push(value.clone());
+        grown.extend_from_slice(old.get(at..).unwrap_or_default());
+        let half = if grown.len() > PIECE_MAX { PIECE_MAX / 2 + 1 } else { grown.len() };
+        let grown = grown.chunks(half.max(1)).map(Arc::from);
+        Self {
+            groups: self.replaced(group, place..until, grown),
+            len: self.len.saturating_add(1),
+            digest: self.digest.wrapping_add(digest_of(value)),
+        }
+    }
+
+    /// Sorted: a copy without one `value`; `None` when it is not there.
+    pub(super) fn remove(&self, value: &Value) -> Option<Self> {
+        let (group, place) = self.place_of(value);
+        let old = self.group(group).get(place)?;
+        let at = old.binary_search(value).ok()?;
+        let head = old.get(..at)?;
+        let shrunk: Vec<Value> =
+            head.iter().chain(old.get(at..)?.iter().skip(1)).cloned().collect();
+        let until = place.saturating_add(1);
+        Some(Self {
+            groups: self.replaced(group, place..until, piece(&shrunk)),
+            len: self.len.saturating_sub(1),
+            digest: self.digest.wrapping_sub(digest_of(value)),
+        })
+    }
+
+    /// The pieces of a group; none if there is no such group.
+    fn group(&self, at: usize) -> &[Piece] {
+        self.groups.get(at).map_or(&[], |group| group.as_ref())
+    }
+
+    /// The first piece whose last value is not smaller, or the last piece: its group, and its place there.
+    fn place_of(&self, value: &Value) -> (usize, usize) {
+        let is_smaller = |piece: &Piece| piece.last().is_some_and(|last| last < value);
+        let ends_smaller = |group: &Group| group.last().is_some_and(is_smaller);
+        let last = self.groups.len().saturating_sub(1);
+        let group = self.groups.partition_point(ends_smaller).min(last);
+        let pieces = self.group(group);
+        let place = pieces.partition_point(is_smaller);
+        (group, place.min(pieces.len().saturating_sub(1)))
+    }
+
+    /// The groups, with other pieces in place of some of this group.
+    fn replaced(
+        &self,
+        at: usize,
+        places: Range<usize>,
+        fresh: impl IntoIterator<Item = Piece>,
+    ) -> Arc<[Group]> {
+        let old = self.group(at);
+        let mut pieces: Vec<Piece> = Vec::with_capacity(old.len().saturating_add(1));
+        pieces.extend_from_slice(old.get(..places.start).unwrap_or_default());
+        pieces.extend(fresh);
+        pieces.extend_from_slice(old.get(places.end..).unwrap_or_default());
+        // A sequence grows at its end, where a full group stays full.
+        let is_split = pieces.len() > PIECE_MAX && places.start < PIECE_MAX;
+        let most = if is_split { PIECE_MAX / 2 + 1 } else { PIECE_MAX };
+        let before = self.groups.get(..at).unwrap_or_default();
+        let after = self.groups.get(at.saturating_add(1)..).unwrap_or_default();
+        let changed = pieces.chunks(most).map(Group::from);
+        let groups = before.iter().cloned().chain(changed);
+        groups.chain(after.iter().cloned()).collect()
+    }
+}
+
+/// A piece, unless it is empty.
+fn piece(values: &[Value]) -> Option<Piece> {
+    (!values.is_empty()).then(|| values.into())
+}
+
+fn digest_of(value: &Value) -> u64 {
+    let mut mixer = Mixer::default();
+    value.hash(&mut mixer);
+    mixer.finish()
+}
+
+const fn power(base: u64, mut exponent: u64) -> u64 {
+    let (mut square, mut product) = (base, 1_u64);
+    while exponent > 0 {
+        if exponent & 1 == 1 {
+            product = product.wrapping_mul(square);
+        }
+        square = square.wrapping_mul(square);
+        exponent >>= 1;
+    }
+    product
+}
+
+/// The inverse by Newton's method. Each round doubles the number of correct bits, and an odd number starts with three.
+const fn inverse(odd: u64) -> u64 {
+    let mut guess = odd;
+    let mut round = 0;
+    while round < 5 {
+        guess = guess.wrapping_mul(2_u64.wrapping_sub(odd.wrapping_mul(guess)));
+        round += 1;
+    }
+    guess
+}
+
+impl PartialEq for Contents {
+    fn eq(&self, other: &Self) -> bool {
+        self.len == other.len
+            && self.digest == other.digest
+            && (Arc::ptr_eq(&self.groups, &other.groups) || self.iter().eq(other.iter()))
+    }
+}
+
+impl Eq for Contents {}
+
+impl Hash for Contents {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write_u64(self.digest);
+    }
+}
+
+impl fmt::Debug for Contents {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.iter()).finish()
+    }
+}
+
+/// As a list of JSON.
+impl fmt::Display for Contents {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Value::list(self.iter().cloned()).fmt(f)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use alloc::collections::VecDeque;
+
+    /// A linear congruential generator with small steps, the only source of randomness in the test.
+    fn numbers(count: u32) -> impl Iterator<Item = i64> {
+        let mut word = 7_u64;
+        (0..count).map(move |_| {
+            word = word.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            (word >> 40) as i64
+        })
+    }
+
+    #[test]
+    fn a_sequence_equals_and_hashes_as_the_same_values_built_anew() {
+        let (mut contents, mut expected) = (Contents::new(), VecDeque::new());
+        for number in numbers(3_000) {
+            match number % 5 {
+                0 => {
+                    contents = contents.pop_front().unwrap_or(contents);
+                    expected.pop_front();
+                }
+                1 => {
+                    contents = contents.pop_back().unwrap_or(contents);
+                    expected.pop_back();
+                }
+                _ => {
+                    contents = contents.push_back(&number.into());
+                    expected.push_back(Value::from(number));
+                }
+            }
+            assert!(contents.iter().eq(expected.iter()));
+            assert_eq!(contents.front(), expected.front());
+            assert_eq!(contents.back(), expected.back());
+            if number % 16 == 0 {
+                let anew = expected.iter().fold(Contents::new(), |it, value| it.push_back(value));
+                assert_eq!(contents, anew);
+                assert_eq!(contents.digest, anew.digest);
+            }
+        }
+        assert!(contents.len() > 100);
+    }
+
+    #[test]
+    fn a_sorted_one_equals_the_same_values_inserted_in_another_order() {
+        let (mut contents, mut expected) = (Contents::new(), Vec::new());
+        for number in numbers(3_000) {
+            let value = Value::from(number / 8 % 400);
+            if number % 3 == 0 {
+                let place = expected.iter().position(|other| *other == value);
+                assert_eq!(contents.contains(&value), place.is_some());
+                match (contents.remove(&value), place) {
+                    (Some(shrunk), Some(place)) => {
+                        contents = shrunk;
+                        expected.remove(place);
+                    }
+                    (removed, place) => assert!(removed.is_none() && place.is_none()),
+                }
+            } else {
+                contents = contents.insert(&value);
+                expected.push(value);
+                expected.sort();
+            }
+            assert!(contents.iter().eq(expected.iter()));
+            let sizes = contents.groups.iter().flat_map(|group| {
+                let pieces = group.iter().map(|piece| piece.len());
+                pieces.chain([group.len()])
+            });
+            assert!(sizes.into_iter().all(|size| (1..=PIECE_MAX).contains(&size)));
+        }
+        let anew = expected.iter().rev().fold(Contents::new(), |it, value| it.insert(value));
+        assert_eq!((contents.len(), contents.digest), (anew.len(), anew.digest));
+        assert_eq!(contents, anew);
+        assert!(contents.len() > 100);
+    }
+}

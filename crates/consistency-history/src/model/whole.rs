@@ -1,0 +1,142 @@
+//! Several objects as a single one that must not be split.
+
+use alloc::sync::Arc;
+use core::{
+    fmt,
+    hash::{Hash, Hasher},
+};
+
+use super::ALLOCATION_BYTES;
+use crate::{Event, EventKind, Function, Model, Notation, Value, intern::Mixer};
+
+/// All the objects of a model as one object, whose state is that of all keys. Linearizability gives the same verdict on
+/// it as on the model split by key (Herlihy and Wing 1990, theorem 1), so it is an oracle for that split. It also
+/// serves to check custom operations that affect several keys. And it shows the benefit of splitting, because the
+/// configurations of all keys multiply. A step costs O(keys used so far).
+///
+/// ```
+/// # use consistency_history as consistency;
+/// use consistency::{KeyValue, KvInput, Model, Value, Whole};
+///
+/// let model = Whole::new(KeyValue::new(Value::Nil));
+/// assert_eq!(model.key(&KvInput::put("x", 1)), model.key(&KvInput::put("y", 1)));
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Whole<M> {
+    parts: M,
+}
+
+impl<M> Whole<M> {
+    /// Combines all objects of `parts` into one.
+    #[must_use]
+    pub const fn new(parts: M) -> Self {
+        Self { parts }
+    }
+}
+
+/// The states of all objects of a [`Whole`] that are not in their initial state. Clones share them. States that differ
+/// in one object share the others.
+#[derive(Clone, PartialEq, Eq)]
+pub struct WholeState<K, S> {
+    /// The sum of the hashes of all objects. A step changes one of them.
+    hash: u64,
+    objects: Arc<[Arc<(K, S)>]>,
+}
+
+impl<K, S> Hash for WholeState<K, S> {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        hasher.write_u64(self.hash);
+    }
+}
+
+impl<K: fmt::Debug, S: fmt::Debug> fmt::Debug for WholeState<K, S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_map().entries(self.objects.iter().map(|it| (&it.0, &it.1))).finish()
+    }
+}
+
+impl<M: Model<Key: Hash>> Model for Whole<M> {
+    type State = WholeState<M::Key, M::State>;
+    type Input = M::Input;
+    type Output = M::Output;
+    type Key = ();
+
+    fn key(&self, _: &M::Input) {}
+
+    fn initial(&self, (): &()) -> Self::State {
+        WholeState { hash: 0, objects: Arc::new([]) }
+    }
+
+    fn step(
+        &self,
+        state: &Self::State,
+        input: &M::Input,
+        output: Option<&M::Output>,
+    ) -> Option<Self::State> {
+        let key = self.parts.key(input);
+        let place = state.objects.binary_search_by(|other| other.0.cmp(&key));
+        let initial = self.parts.initial(&key);
+        let known = place.ok().and_then(|place| state.objects.get(place));
+        let before = known.map_or(&initial, |object| &object.1);
+        let after = self.parts.step(before, input, output)?;
+        if after == *before {
+            return Some(state.clone());
+        }
+        let split = place.unwrap_or_else(|place| place);
+        let (left, right) = state.objects.split_at_checked(split)?;
+        let right = right.get(usize::from(place.is_ok())..)?;
+        let changed = (after != initial).then(|| Arc::new((key, after)));
+        let hash_of = |object: Option<&Arc<_>>| object.map_or(0, hash);
+        let hash =
+            (state.hash).wrapping_sub(hash_of(known)).wrapping_add(hash_of(changed.as_ref()));
+        let all = left.iter().cloned().chain(changed).chain(right.iter().cloned());
+        Some(WholeState { hash, objects: all.collect() })
+    }
+
+    fn is_pure(&self, input: &M::Input, output: Option<&M::Output>) -> bool {
+        self.parts.is_pure(input, output)
+    }
+
+    fn state_bytes(&self, state: &Self::State) -> usize {
+        let list = size_of_val::<[_]>(&state.objects);
+        let objects = state.objects.iter();
+        let changed = objects
+            .map(|object| self.parts.state_bytes(&object.1).max(size_of_val(object.as_ref())));
+        list.saturating_add(changed.max().unwrap_or(0)).saturating_add(2 * ALLOCATION_BYTES)
+    }
+
+    /// Keys with equal numbers form one part, which is safe.
+    fn part(&self, input: &M::Input) -> u64 {
+        hash(&self.parts.key(input))
+    }
+}
+
+fn hash(value: &impl Hash) -> u64 {
+    let mut mixer = Mixer::default();
+    value.hash(&mut mixer);
+    mixer.finish()
+}
+
+impl<M: Notation<Key: Hash>> Notation for Whole<M> {
+    const NAME: &'static str = M::NAME;
+
+    fn read_call(&self, invoke: &Event) -> Result<M::Input, &'static str> {
+        self.parts.read_call(invoke)
+    }
+
+    fn read_ok(&self, input: &M::Input, ok: &Event) -> Result<M::Output, &'static str> {
+        self.parts.read_ok(input, ok)
+    }
+
+    fn read_fail(&self, input: &M::Input, fail: &Event) -> Option<M::Output> {
+        self.parts.read_fail(input, fail)
+    }
+
+    fn write_call(&self, input: &M::Input) -> (Function, Option<Value>, Value) {
+        self.parts.write_call(input)
+    }
+
+    fn write_output(&self, input: &M::Input, output: &M::Output) -> (EventKind, Value) {
+        self.parts.write_output(input, output)
+    }
+}

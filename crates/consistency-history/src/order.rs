@@ -1,0 +1,87 @@
+//! Sorting with little machine code.
+//!
+//! The standard library compiles a sort of its own, some 9 KiB, for each type of item and each closure, and
+//! one more for each iterator that is collected into a `BTreeMap`. Such sorts would be over a quarter of this
+//! crate's machine code. Here one sort of numbers serves every type. It costs a call for each comparison, so
+//! lists of plain numbers use the standard library directly.
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    vec::Vec,
+};
+use core::cmp::Ordering;
+
+/// Stable sorts of a slice.
+pub trait Arrange<T> {
+    fn arrange_by(&mut self, compare: impl FnMut(&T, &T) -> Ordering);
+
+    fn arrange_by_key<K: Ord>(&mut self, mut key: impl FnMut(&T) -> K) {
+        self.arrange_by(|one, other| key(one).cmp(&key(other)));
+    }
+
+    fn arrange(&mut self)
+    where
+        T: Ord,
+    {
+        self.arrange_by(T::cmp);
+    }
+}
+
+impl<T> Arrange<T> for [T] {
+    fn arrange_by(&mut self, mut compare: impl FnMut(&T, &T) -> Ordering) {
+        let mut sources: Vec<usize> = (0..self.len()).collect();
+        sort(&mut sources, &mut |one, other| match (self.get(one), self.get(other)) {
+            (Some(one), Some(other)) => compare(one, other),
+            _ => Ordering::Equal,
+        });
+        // Along each cycle of the permutation: an item that is in its place is its own source.
+        for start in 0..self.len() {
+            let mut place = start;
+            while let Some(source) = sources.get_mut(place) {
+                let from = core::mem::replace(source, place);
+                if from == start {
+                    break;
+                }
+                self.swap(place, from);
+                place = from;
+            }
+        }
+    }
+}
+
+#[inline(never)]
+fn sort(places: &mut [usize], compare: &mut dyn FnMut(usize, usize) -> Ordering) {
+    places.sort_by(|one, other| compare(*one, *other));
+}
+
+/// The map of these entries; the last of equal keys counts, as with `collect`.
+pub fn map_of<K: Ord, V>(entries: impl IntoIterator<Item = (K, V)>) -> BTreeMap<K, V> {
+    let mut map = BTreeMap::new();
+    map.extend(entries);
+    map
+}
+
+/// The set of these values.
+pub fn set_of<T: Ord>(values: impl IntoIterator<Item = T>) -> BTreeSet<T> {
+    let mut set = BTreeSet::new();
+    set.extend(values);
+    set
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quickcheck::quickcheck;
+
+    quickcheck! {
+        fn equals_the_stable_sort_of_the_standard_library(items: Vec<(u8, u8)>) -> bool {
+            let (mut expected, mut arranged) = (items.clone(), items);
+            expected.sort_by_key(|item| item.0);
+            arranged.arrange_by_key(|item| item.0);
+            let by_key = expected == arranged;
+            expected.sort();
+            arranged.arrange();
+            by_key && expected == arranged
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! Other readings of a history of transactions: rows loaded before it, several recorders, transactions as operations of
+//! one object.
+
+use alloc::{vec, vec::Vec};
+
+use super::{Ending, MicroKind, MicroOperation, Transactions};
+use crate::order::Arrange;
+use crate::{
+    Error, Event, EventKind, Function, History, NotCheckable, OperationId, Value,
+    history::{
+        Lines,
+        positions::{Positions, Timed},
+        table::EventTable,
+    },
+};
+
+impl Transactions {
+    /// The same history of keys that held `initial` before the first transaction. A read of it from a register is one of
+    /// "never written". A list began with the elements of `initial`, or with `initial` as its one element. O(its size).
+    ///
+    /// # Errors
+    /// [`NotCheckable::WrittenTwice`] if a transaction writes `initial` to a key from which it was read. Such a read has
+    /// no one writer.
+    ///
+    /// ```
+    /// # use consistency_history as consistency;
+    /// use consistency::{Format, Recorded, parse_recorded};
+    ///
+    /// let text = b"{:type :invoke, :value [[:r 1 nil]]} {:type :ok, :value [[:r 1 0]]}";
+    /// let Recorded::Transactions(history) = parse_recorded(text, Format::JepsenEdn)? else { panic!() };
+    /// // No transaction wrote 0: it is the initial value.
+    /// let history = history.with_initial(0.into())?;
+    /// # Ok::<(), consistency::Error>(())
+    /// ```
+    pub fn with_initial(mut self, initial: Value) -> Result<Self, NotCheckable> {
+        match &initial {
+            Value::Nil => return Ok(self),
+            Value::List(elements) => self.settle_initial_list(elements),
+            element => self.settle_initial_list(core::slice::from_ref(element)),
+        }
+        let number = self.number_of(initial.clone());
+        if number == Self::NIL {
+            return Ok(self);
+        }
+        let mut is_read = vec![false; self.keys_count()];
+        for micro in self.micros() {
+            if micro.kind == MicroKind::Read && micro.value == number {
+                set(&mut is_read, micro.key);
+            }
+        }
+        for (transaction, header) in self.headers().iter().enumerate() {
+            let micros = self.micros_of(transaction).iter();
+            let mut writes = micros.filter(|it| it.is_write() && it.value == number);
+            let twice = writes.find(|write| is_read.get(write.key as usize) == Some(&true));
+            if let Some(write) = twice.filter(|_| header.ending != Ending::Aborted) {
+                return Err(NotCheckable::WrittenTwice {
+                    key: self.key(write.key),
+                    value: initial,
+                });
+            }
+        }
+        self.settle_initial(initial);
+        Ok(self)
+    }
+
+    /// The same transactions as operations of one object, in the notation of
+    /// [`MultiRegister`](crate::MultiRegister). O(its size).
+    ///
+    /// # Errors
+    /// As [`History::from_events`]. The model refuses lists.
+    pub fn as_operations(&self) -> Result<History, Error> {
+        let mut events: Vec<(u64, bool, u64, Event)> = Vec::new();
+        for id in (0..self.len()).map(OperationId) {
+            let (Some(mut transaction), line) = (self.get(id), self.line(id).unwrap_or(0)) else {
+                continue;
+            };
+            // The notation has no word for a read without its result, which constrains nothing.
+            let is_committed = transaction.ending == Ending::Committed;
+            transaction.steps.retain(|step| !is_committed || !step.is_unrecorded());
+            let call = transaction.call;
+            let end = transaction.end.unwrap_or(call);
+            let event = |kind, time_ns| Event {
+                process: transaction.process,
+                kind,
+                function: Function::Txn,
+                key: None,
+                value: in_words(&transaction.steps, kind == EventKind::Ok),
+                error: None,
+                time_ns,
+            };
+            let kind = match transaction.ending {
+                Ending::Committed => EventKind::Ok,
+                Ending::Aborted => EventKind::Fail,
+                Ending::Indeterminate => EventKind::Info,
+            };
+            let invoke = event(EventKind::Invoke, call.time_ns);
+            events.push((call.position, false, line, invoke));
+            events.push((end.position, true, line, event(kind, end.time_ns)));
+        }
+        if !self.is_sorted_by_time() {
+            events.arrange_by_key(|(position, is_end, ..)| (*position, *is_end));
+        }
+        let lines = events.iter().map(|(_, _, line, _)| *line);
+        let lines = Lines::in_any_order(lines.collect());
+        let table = EventTable::of(events.into_iter().map(|(.., event)| event))?;
+        History::from_file(table, lines, 0, !self.is_sorted_by_time())
+    }
+
+    /// The same history with a session of its own for each transaction. O(its size).
+    #[doc(hidden)]
+    pub fn without_sessions(&self) -> Self {
+        let mut alone = self.clone();
+        alone.end_sessions();
+        alone
+    }
+
+    /// Puts the transactions in the order of their times, which every event has.
+    pub(crate) fn sort_by_time(&mut self) {
+        let mut timed: Vec<Timed> = Vec::new();
+        let mut add = |time: Option<u64>, is_end| {
+            timed.push((time.unwrap_or(0), is_end, timed.len() as u32));
+        };
+        for header in self.headers() {
+            add(header.call.time_ns, false);
+            add(header.end_time_ns.or(header.call.time_ns), true);
+        }
+        let positions = Positions::new(&timed);
+        self.reorder(&|transaction| {
+            let call = positions.position(transaction.saturating_mul(2));
+            let end = positions.position(transaction.saturating_mul(2).saturating_add(1));
+            (call, end)
+        });
+    }
+}
+
+fn set(flags: &mut [bool], place: u32) {
+    if let Some(flag) = flags.get_mut(place as usize) {
+        *flag = true;
+    }
+}
+
+/// The steps as events write them. Only a committed transaction has answers.
+fn in_words(steps: &[MicroOperation], is_heard: bool) -> Value {
+    let heard = |value: Option<Value>| value.filter(|_| is_heard).unwrap_or_default();
+    Value::list(steps.iter().map(|step| {
+        let (word, value) = match step {
+            MicroOperation::Append { value, .. } => ("append", value.clone()),
+            MicroOperation::Write { value, .. } => ("w", value.clone()),
+            MicroOperation::Read { value, .. } => ("r", heard(value.clone())),
+            MicroOperation::ReadList { values, .. } => {
+                ("r", heard(values.clone().map(Value::list)))
+            }
+        };
+        Value::list([word.into(), step.key().clone(), value])
+    }))
+}

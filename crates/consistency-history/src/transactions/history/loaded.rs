@@ -1,0 +1,311 @@
+//! Rows and lists that had values before the first transaction.
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    vec,
+    vec::Vec,
+};
+
+use super::{Ending, Header, Micro, MicroKind, Transactions};
+use crate::{Anomaly, Consistency, Value};
+
+/// The first calls of transactions that write.
+struct Writes {
+    /// By key and value.
+    of_values: BTreeMap<(u32, u32), u64>,
+    /// By key.
+    of_keys: BTreeMap<u32, u64>,
+}
+
+impl Writes {
+    fn of(history: &Transactions) -> Self {
+        let (mut of_values, mut of_keys) = (BTreeMap::new(), BTreeMap::new());
+        for (place, header) in history.headers.iter().enumerate() {
+            let call = header.call.position;
+            for micro in history.micros_of(place).iter().filter(|micro| micro.is_write()) {
+                of_values.entry((micro.key, micro.value)).or_insert(call);
+                of_keys.entry(micro.key).or_insert(call);
+            }
+        }
+        Self { of_values, of_keys }
+    }
+
+    fn contain(&self, key: u32, value: u32) -> bool {
+        self.of_values.contains_key(&(key, value))
+    }
+
+    /// Whether a read that ended here saw a value that no transaction had begun to write.
+    fn are_after(&self, read: Micro, end: u64) -> bool {
+        self.of_values.get(&(read.key, read.value)).is_none_or(|call| end < *call)
+    }
+
+    fn have_not_begun(&self, key: u32, end: u64) -> bool {
+        self.of_keys.get(&key).is_some_and(|call| end < *call)
+    }
+}
+
+/// By key and value: when its writes had returned, `u64::MAX` if one may still take effect.
+type Returned = BTreeMap<(u32, u32), u64>;
+
+fn returned<'a>(writes: impl Iterator<Item = (&'a Header, Micro)>) -> Returned {
+    let mut returned = Returned::new();
+    for (header, write) in writes {
+        let end = returned.entry((write.key, write.value)).or_default();
+        *end = header.end_position.max(*end);
+    }
+    returned
+}
+
+impl Transactions {
+    /// Takes these elements off the front of every list to which no transaction appends any of them. The rest is the
+    /// history of lists that began empty. A read of a part of them stays as it is: it shows a list that never was.
+    pub(crate) fn settle_initial_list(&mut self, elements: &[Value]) {
+        let elements = elements.iter().cloned();
+        let head: Vec<u32> = elements.map(|it| self.values.intern_bounded(it)).collect();
+        let mut is_appended = vec![false; self.keys.len()];
+        for micro in &self.micros {
+            if micro.kind == MicroKind::Append
+                && head.contains(&micro.value)
+                && let Some(known) = is_appended.get_mut(micro.key as usize)
+            {
+                *known = true;
+            }
+        }
+        let heads = is_appended.iter().map(|it| if *it { Vec::new() } else { head.clone() });
+        self.take_heads(&heads.collect::<Vec<_>>());
+    }
+
+    /// The same history of keys that held something unknown before the first transaction. A value was there before if it was
+    /// read from a key to which no transaction had begun to write it. A register held the first such value, unless a read found
+    /// nothing. A list began with the elements that no transaction appended, and with all that were read before the first
+    /// append. O(n log n).
+    ///
+    /// The reads may leave open how a key began. Evidence that another beginning would explain is then
+    /// [no violation](crate::UnknownReason::BeginningOpen).
+    ///
+    /// ```
+    /// # use consistency_history as consistency;
+    /// use consistency::{Format, Recorded, parse_recorded};
+    ///
+    /// let text = b"{:type :ok, :value [[:r 1 41] [:r 2 42] [:r 3 [7]]]}";
+    /// let Recorded::Transactions(history) = parse_recorded(text, Format::JepsenEdn)? else { panic!() };
+    /// // The three values were written before the history began.
+    /// let history = history.with_initial_unknown();
+    /// # Ok::<(), consistency::Error>(())
+    /// ```
+    #[must_use]
+    pub fn with_initial_unknown(mut self) -> Self {
+        let writes = Writes::of(&self);
+        let mut before: Vec<Option<u32>> = vec![None; self.keys.len()];
+        let mut listed: Vec<u32> = vec![0; self.keys.len()];
+        // A list only grows.
+        let mut began_empty: Vec<bool> = vec![false; self.keys.len()];
+        for (header, micro) in self.committed_steps() {
+            let key = micro.key as usize;
+            match micro.kind {
+                MicroKind::Read if writes.are_after(micro, header.end_position) => {
+                    let Some(known) = before.get_mut(key) else { continue };
+                    // A value that nobody wrote tells more than one that was written later.
+                    let is_certain = !writes.contain(micro.key, micro.value);
+                    let is_better = known.is_none_or(|known| {
+                        is_certain && known != Self::NIL && writes.contain(micro.key, known)
+                    });
+                    if is_better || micro.value == Self::NIL {
+                        *known = Some(micro.value);
+                    }
+                }
+                MicroKind::ReadPrefix if micro.value == 0 => {
+                    if let Some(known) = began_empty.get_mut(key) {
+                        *known = true;
+                    }
+                }
+                MicroKind::ReadPrefix if writes.have_not_begun(micro.key, header.end_position) => {
+                    if let Some(known) = listed.get_mut(key) {
+                        *known = micro.value.max(*known);
+                    }
+                }
+                _ => {}
+            }
+        }
+        let Self { headers, micros, spines, originals, .. } = &mut self;
+        for header in headers.iter() {
+            let first = header.first as usize;
+            let steps = micros.get_mut(first..first.saturating_add(header.count as usize));
+            for (place, micro) in (first..).zip(steps.unwrap_or_default()) {
+                if micro.kind == MicroKind::Read
+                    && before.get(micro.key as usize) == Some(&Some(micro.value))
+                    && writes.are_after(*micro, header.end_position)
+                {
+                    originals.keep_value(place, micro.value);
+                    micro.value = Self::NIL;
+                }
+            }
+        }
+        let heads = spines.iter().zip(&listed).zip(0..).map(|((spine, listed), key)| {
+            if began_empty.get(key as usize) == Some(&true) {
+                return Vec::new();
+            }
+            let strangers = spine.iter().take_while(|value| !writes.contain(key, **value)).count();
+            spine.get(..strangers.max(*listed as usize)).unwrap_or_default().to_vec()
+        });
+        let heads: Vec<Vec<u32>> = heads.collect();
+        self.take_heads(&heads);
+        // A value that was there before and was written too has two sources, so its reads show nothing.
+        let beginnings = before.iter().zip(&heads).zip(0..);
+        let is_known = beginnings.map(|((value, head), key)| {
+            let mut values = value.iter().chain(head);
+            values.all(|value| !writes.contain(key, *value))
+        });
+        let is_known: Vec<bool> = is_known.collect();
+        self.open_beginnings = self.open_keys(&is_known);
+        self
+    }
+
+    /// By key: whether no read shows the beginning for certain. `is_known` tells which beginnings no transaction wrote.
+    fn open_keys(&self, is_known: &[bool]) -> Vec<bool> {
+        let mut is_open = vec![true; self.keys.len()];
+        for (_, read) in self.committed_steps() {
+            let key = read.key as usize;
+            let is_shown = match read.kind {
+                MicroKind::Read => read.value == Self::NIL,
+                MicroKind::ReadPrefix => read.value == 0,
+                _ => false,
+            };
+            let is_shown = is_shown && is_known.get(key) == Some(&true);
+            if let Some(open) = is_open.get_mut(key).filter(|_| is_shown) {
+                *open = false;
+            }
+        }
+        is_open
+    }
+
+    /// The steps that have answers: the reads of any other transaction are its plan.
+    fn committed_steps(&self) -> impl Iterator<Item = (&Header, Micro)> {
+        let headers = self.headers.iter().enumerate();
+        let committed = headers.filter(|(_, header)| header.ending == Ending::Committed);
+        committed.flat_map(|(place, header)| {
+            self.micros_of(place).iter().map(move |micro| (header, *micro))
+        })
+    }
+
+    /// Whether this violation of `level` may vanish if the rows and lists began otherwise: a value that was read while it was
+    /// written may have been there before too. O(evidence · log(evidence)).
+    #[doc(hidden)]
+    pub fn rests_on_beginning(&self, violation: &Anomaly, level: Consistency) -> bool {
+        let is_open = |micro: &&Micro| self.open_beginnings.get(micro.key as usize) == Some(&true);
+        let evidence = || {
+            let transactions = violation.operations.iter();
+            let transactions =
+                transactions.filter_map(|id| Some((self.headers.get(id.0)?, self.micros_of(id.0))));
+            transactions.flat_map(|(header, micros)| {
+                micros.iter().filter(is_open).map(move |micro| (header, *micro))
+            })
+        };
+        if !violation.is_minimal {
+            // It may rest on further transactions.
+            return evidence().next().is_some();
+        }
+        let writes = evidence().filter(|(_, micro)| micro.is_write());
+        let returned = returned(writes);
+        evidence().any(|(header, read)| self.may_be_older(read, header, level, &returned))
+    }
+
+    /// The same history without the answers of the reads that another beginning may explain. Forgetting them only allows more.
+    #[doc(hidden)]
+    pub fn without_open_reads(&self, level: Consistency) -> Self {
+        let steps = || {
+            let headers = self.headers.iter().enumerate();
+            headers.flat_map(|(place, header)| {
+                self.micros_of(place).iter().map(move |micro| (header, *micro))
+            })
+        };
+        let returned = returned(steps().filter(|(_, micro)| micro.is_write()));
+        let is_open = |key: u32| self.open_beginnings.get(key as usize) == Some(&true);
+        let mut certain = self.clone();
+        for header in &self.headers {
+            let first = header.first as usize;
+            let steps = first..first.saturating_add(header.count as usize);
+            for micro in certain.micros.get_mut(steps).unwrap_or_default() {
+                let is_of_list =
+                    matches!(micro.kind, MicroKind::ReadPrefix | MicroKind::ReadStrange);
+                let may_be_older = || self.may_be_older(*micro, header, level, &returned);
+                if is_open(micro.key) && (is_of_list || may_be_older()) {
+                    (micro.kind, micro.value) = (MicroKind::ReadUnheard, 0);
+                }
+            }
+        }
+        // These show the order of the appends.
+        for (spine, key) in certain.spines.iter_mut().zip(0..) {
+            if is_open(key) {
+                spine.clear();
+            }
+        }
+        certain
+    }
+
+    /// Whether this read of an open row or list may have seen a value from before, although a transaction wrote it too.
+    fn may_be_older(
+        &self,
+        read: Micro,
+        header: &Header,
+        level: Consistency,
+        returned: &Returned,
+    ) -> bool {
+        let has_time = level == Consistency::StrictSerializable;
+        // In real time, a read behind a write sees that write or a later one, and nothing older.
+        let is_open = |value: u32| {
+            let end = returned.get(&(read.key, value));
+            end.is_some_and(|end| !has_time || *end >= header.call.position)
+        };
+        match read.kind {
+            MicroKind::Read if read.value == Self::NIL => !has_time,
+            MicroKind::Read => is_open(read.value),
+            MicroKind::ReadPrefix | MicroKind::ReadStrange => {
+                let list = self.list(read);
+                let distinct: BTreeSet<u32> = list.iter().copied().collect();
+                distinct.len() < list.len() || list.iter().any(|value| is_open(*value))
+            }
+            _ => false,
+        }
+    }
+
+    /// Takes the head of each key off the front of its list.
+    fn take_heads(&mut self, heads: &[Vec<u32>]) {
+        let head_of = |key: u32| heads.get(key as usize).filter(|head| !head.is_empty());
+        let Self { micros, spines, strange, originals, .. } = self;
+        for (place, micro) in micros.iter_mut().enumerate() {
+            let Some(head) = head_of(micro.key) else { continue };
+            let (index, count) = (micro.value as usize, head.len() as u32);
+            match micro.kind {
+                MicroKind::ReadPrefix if micro.value > 0 => {
+                    let spine = spines.get(micro.key as usize);
+                    let Some(spine) = spine.filter(|spine| spine.starts_with(head)) else {
+                        continue;
+                    };
+                    if micro.value >= count {
+                        originals.keep_head(place, micro.key, head);
+                        micro.value = micro.value.saturating_sub(count);
+                    } else {
+                        let part = spine.get(..index).unwrap_or_default().to_vec();
+                        micro.kind = MicroKind::ReadStrange;
+                        micro.value = strange.len() as u32;
+                        strange.push(part);
+                    }
+                }
+                MicroKind::ReadStrange => {
+                    if let Some(list) = strange.get_mut(index).filter(|it| it.starts_with(head)) {
+                        originals.keep_head(place, micro.key, head);
+                        list.drain(..head.len());
+                    }
+                }
+                _ => {}
+            }
+        }
+        originals.sort();
+        for (spine, key) in spines.iter_mut().zip(0..) {
+            if let Some(head) = head_of(key).filter(|head| spine.starts_with(head)) {
+                spine.drain(..head.len());
+            }
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! Transactions as their file has them. The checkers see a read of an initial value as a read of "never written", and a list
+//! without its initial elements. Reports show the recorded values.
+
+use alloc::{collections::BTreeMap, vec::Vec};
+
+use super::{Ending, MicroKind, MicroOperation, Transaction, Transactions};
+use crate::{OperationId, Value};
+
+/// The parts of reads that were removed because they are initial values.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Originals {
+    /// The index of a read of a register, and the number of its value.
+    values: Vec<(u32, u32)>,
+    /// The indices of the reads of lists that lost their initial elements.
+    shortened: Vec<u32>,
+    /// The initial elements, by key.
+    heads: BTreeMap<u32, Vec<u32>>,
+}
+
+impl Originals {
+    pub(super) fn keep_value(&mut self, read: usize, value: u32) {
+        self.values.push((read as u32, value));
+    }
+
+    pub(super) fn keep_head(&mut self, read: usize, key: u32, head: &[u32]) {
+        self.shortened.push(read as u32);
+        self.heads.entry(key).or_insert_with(|| head.to_vec());
+    }
+
+    /// Sorts the reads for the search. Call it after the last of them was kept.
+    pub(super) fn sort(&mut self) {
+        self.values.sort_unstable();
+        self.shortened.sort_unstable();
+    }
+}
+
+impl Transactions {
+    /// The committed transactions with a read whose result was not recorded, ascending. Such a read constrains nothing. O(steps).
+    ///
+    /// ```
+    /// # use consistency_history as consistency;
+    /// use consistency::{Format, OperationId, Recorded, parse_recorded};
+    ///
+    /// let text = b"{:type :invoke, :f :txn, :value [[:r 1 nil]]} {:type :ok, :f :txn, :value [[:r 1]]}";
+    /// let Recorded::Transactions(history) = parse_recorded(text, Format::JepsenEdn)? else { panic!() };
+    /// assert_eq!(history.unrecorded_transactions(), [OperationId(0)]);
+    /// # Ok::<(), consistency::Error>(())
+    /// ```
+    #[must_use]
+    pub fn unrecorded_transactions(&self) -> Vec<OperationId> {
+        let is_unrecorded = |place: &usize| {
+            self.ending(*place as u32) == Some(Ending::Committed)
+                && self.micros_of(*place).iter().any(|micro| micro.kind == MicroKind::ReadUnheard)
+        };
+        (0..self.len()).filter(is_unrecorded).map(OperationId).collect()
+    }
+
+    /// [`Transactions::get`] with the initial values that the reads returned.
+    #[doc(hidden)]
+    pub fn as_recorded(&self, id: OperationId) -> Option<Transaction> {
+        let mut transaction = self.get(id)?;
+        let Originals { values, shortened, heads } = &self.originals;
+        let micros = (self.headers.get(id.0)?.first..=u32::MAX).zip(self.micros_of(id.0));
+        for ((place, micro), step) in micros.zip(&mut transaction.steps) {
+            if let Ok(found) = values.binary_search_by_key(&place, |(place, _)| *place) {
+                let value = values.get(found).map(|(_, value)| self.value(*value));
+                *step = MicroOperation::Read { key: step.key().clone(), value };
+            } else if let MicroOperation::ReadList { values: Some(list), .. } = step
+                && shortened.binary_search(&place).is_ok()
+            {
+                let head = heads.get(&micro.key).into_iter().flatten();
+                list.splice(0..0, head.map(|it| self.value(*it)).collect::<Vec<Value>>());
+            }
+        }
+        Some(transaction)
+    }
+}

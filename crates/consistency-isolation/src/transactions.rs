@@ -1,0 +1,26 @@
+//! Histories of transactions, and the isolation levels that they keep.
+
+mod anomalies;
+mod budget;
+mod check;
+mod facts;
+mod generate;
+mod graph;
+mod restrict;
+mod rules;
+mod shrink;
+mod strong;
+mod uncommitted;
+mod verify;
+mod weak;
+
+pub use anomalies::{Found, FoundAnomaly, anomalies};
+pub use check::check;
+pub use consistency_history::transactions::{
+    Builder, Ending, MicroOperation, Transaction, Transactions,
+};
+pub(crate) use consistency_history::transactions::{Header, Micro, MicroKind};
+pub use generate::{Plan, Planted, generate};
+#[doc(hidden)]
+pub use rules::{INTERNAL, NON_REPEATABLE};
+pub use verify::verify;

@@ -1,0 +1,205 @@
+//! One function that checks every level of isolation.
+
+use alloc::vec::Vec;
+
+use super::{
+    Transactions,
+    budget::{Budget, Stop},
+    restrict::keep_only,
+    shrink::shrink,
+    strong, uncommitted, weak,
+};
+use crate::{Anomaly, Consistency, Judgement, Limits, NotCheckable, OperationId, UnknownReason};
+
+/// Decides whether a history of transactions keeps `level`, which must be a level for transactions
+/// ([`Consistency::is_transactional`]).
+///
+/// *Holds* carries a commit order: the committed transactions, and those indeterminate ones whose writes were read.
+/// Each transaction's writes take effect at its place.
+///
+/// Values identify their writers: a value that was read must have been written to its key by one transaction only.
+/// Otherwise the question is not checkable. Every key is a list (appended to) or a register (written), initially empty
+/// or never written.
+///
+/// Lists take O(n log n) for n steps and elements read, with linear memory, because the reads show the order of the
+/// appends (Kingsbury and Alvaro 2020). Under snapshot isolation, however, appends without a reader are ordered as
+/// blind writes of registers are. Registers take polynomial time if each writer read the version it replaced (Adya's
+/// read-modify-write; "mini-transactions" of Huang and others 2025), otherwise a search (Biswas and Enea 2019).
+///
+/// Monotonic atomic view and read atomic take O(n^1.5), and the levels below them O(n log n). Causal takes O(n·k) for k
+/// sessions and indeterminate transactions with readers, so it is quadratic where each transaction has a session of its
+/// own. For lists and registers alike, these need linear memory besides the edges that the model forces (AWDIT, 2025).
+/// Parallel snapshot isolation looks for an order of the versions in a few rounds. If it finds none and excludes none, and
+/// snapshot isolation, which is stronger, does not hold either, the result is [`UnknownReason::NoOrderFound`](crate::UnknownReason::NoOrderFound).
+///
+/// ```
+/// # use consistency_isolation as consistency;
+/// use consistency::{Consistency, Limits, Moment, OperationId, ProcessId};
+/// use consistency::transactions::{Builder, Ending, MicroOperation, check};
+///
+/// let mut builder = Builder::new();
+/// let at = |position| Moment { position, time_ns: None };
+/// let append = MicroOperation::Append { key: "x".into(), value: 1.into() };
+/// let read = MicroOperation::ReadList { key: "x".into(), values: Some(vec![1.into()]) };
+/// let (first, second) = (builder.invoke(ProcessId(0), at(0)), builder.invoke(ProcessId(1), at(1)));
+/// builder.complete(first, Ending::Committed, Some(at(2)), [read])?;
+/// builder.complete(second, Ending::Committed, Some(at(3)), [append])?;
+/// let history = builder.finish();
+/// let judgement = check(&history, Consistency::StrictSerializable, &Limits::default(), &mut || true);
+/// assert_eq!(judgement, consistency::Judgement::Holds(vec![second, first]));
+/// # Ok::<(), consistency::Error>(())
+/// ```
+pub fn check(
+    history: &Transactions,
+    level: Consistency,
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Judgement<Vec<OperationId>> {
+    if !level.is_transactional() {
+        return Judgement::NotCheckable(NotCheckable::NotTransactional { level });
+    }
+    let judgement = with_beginning(history, level, limits, keep_going);
+    let is_open = |anomaly: &Anomaly| history.rests_on_beginning(anomaly, level);
+    if !judgement.anomaly().is_some_and(is_open) {
+        return judgement;
+    }
+    // Other evidence may convict however the rows began.
+    let certain = history.without_open_reads(level);
+    match with_beginning(&certain, level, limits, keep_going) {
+        Judgement::Violated(anomaly) if !certain.rests_on_beginning(&anomaly, level) => {
+            Judgement::Violated(anomaly)
+        }
+        _ => Judgement::Unknown(UnknownReason::BeginningOpen),
+    }
+}
+
+/// [`check`] of rows and lists that began as the history says.
+fn with_beginning(
+    history: &Transactions,
+    level: Consistency,
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Judgement<Vec<OperationId>> {
+    let of_sessions = level.with_sessions();
+    if of_sessions == level || history.sessions_count() == history.len() {
+        judge(history, of_sessions, limits, keep_going)
+    } else {
+        plain(history, of_sessions, limits, keep_going)
+    }
+}
+
+/// The most transactions of a history that is checked a second time as a whole.
+const SHORT_MAX: usize = 256;
+/// The effort for a second opinion: questions, and bytes.
+const QUESTIONS_MAX: u32 = 1_000;
+const BYTES_MAX: usize = 1 << 26;
+
+/// Decides a level without the order of sessions, by its form with them: each transaction has a session of its own.
+///
+/// Most histories keep both forms or neither, and a few long sessions are quicker to check than many short ones. So the
+/// form with sessions is checked first, and its order is a witness of both. If it is violated, its evidence mostly convicts
+/// without sessions too. A short history is checked again as a whole all the same: then the evidence is the same for every
+/// assignment of its transactions to processes.
+fn plain(
+    history: &Transactions,
+    level: Consistency,
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Judgement<Vec<OperationId>> {
+    let anomaly = match decide(history, level, limits, keep_going) {
+        Ok(order) => return Judgement::Holds(order),
+        Err(Stop::Violated(anomaly)) => Some(anomaly),
+        Err(Stop::Unknown(UnknownReason::NoOrderFound)) => None,
+        Err(stop) => return stop.into(),
+    };
+    let alone = history.without_sessions();
+    if history.len() <= SHORT_MAX {
+        let small = Limits { bytes_max: limits.bytes_max.min(BYTES_MAX), ..*limits };
+        let quick = judge(&alone, level, &small, &mut at_most(QUESTIONS_MAX, keep_going));
+        if !matches!(quick, Judgement::Unknown(_)) {
+            return quick;
+        }
+    }
+    if let Some(anomaly) = anomaly {
+        let found = shrink(history, level, anomaly, limits, keep_going);
+        let core = &found.operations;
+        let small = keep_only(&alone, core);
+        if let Judgement::Violated(mut found) = judge(&small, level, limits, keep_going) {
+            found.rename(&|id| core.get(id.0).copied().unwrap_or(id));
+            return Judgement::Violated(found);
+        }
+    }
+    judge(&alone, level, limits, keep_going)
+}
+
+/// Decides a level that has the order of sessions, and shrinks the evidence.
+fn judge(
+    history: &Transactions,
+    level: Consistency,
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Judgement<Vec<OperationId>> {
+    match decide(history, level, limits, keep_going) {
+        Ok(order) => Judgement::Holds(order),
+        Err(Stop::Violated(anomaly)) => {
+            Judgement::Violated(shrink(history, level, anomaly, limits, keep_going))
+        }
+        Err(Stop::Unknown(UnknownReason::NoOrderFound)) => {
+            by_stronger(history, level, limits, &mut at_most(QUESTIONS_MAX, keep_going))
+        }
+        Err(stop) => stop.into(),
+    }
+}
+
+/// Asks snapshot isolation about a history in which parallel snapshot isolation found neither an order nor a cycle. An
+/// order of the stronger level is a witness of both. Its evidence is small, and may convict the weaker one too.
+fn by_stronger(
+    history: &Transactions,
+    level: Consistency,
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Judgement<Vec<OperationId>> {
+    let stronger = Consistency::StrongSessionSnapshotIsolation;
+    let core = match decide(history, stronger, limits, keep_going) {
+        Ok(order) => return Judgement::Holds(order),
+        Err(Stop::Violated(anomaly)) => {
+            shrink(history, stronger, anomaly, limits, keep_going).operations
+        }
+        Err(_) => Vec::new(),
+    };
+    let small = keep_only(history, &core);
+    let Err(Stop::Violated(anomaly)) = decide(&small, level, limits, keep_going) else {
+        return Judgement::Unknown(UnknownReason::NoOrderFound);
+    };
+    let mut found = shrink(&small, level, anomaly, limits, keep_going);
+    found.rename(&|id| core.get(id.0).copied().unwrap_or(id));
+    Judgement::Violated(found)
+}
+
+/// Decides a level that has the order of sessions, once. The witness is a commit order.
+pub(super) fn decide(
+    history: &Transactions,
+    level: Consistency,
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Result<Vec<OperationId>, Stop> {
+    match level {
+        Consistency::StrongSessionPrefix
+        | Consistency::StrongSessionSnapshotIsolation
+        | Consistency::StrongSessionSerializable
+        | Consistency::StrongSnapshotIsolation
+        | Consistency::StrongReadCommitted
+        | Consistency::StrictSerializable => strong::decide(history, level, limits, keep_going),
+        Consistency::ReadUncommitted => {
+            uncommitted::decide(history, &mut Budget::new(limits, keep_going)?)
+        }
+        level => weak::decide(history, level, &mut Budget::new(limits, keep_going)?),
+    }
+}
+
+fn at_most(mut questions: u32, keep_going: &mut dyn FnMut() -> bool) -> impl FnMut() -> bool {
+    move || {
+        questions = questions.saturating_sub(1);
+        questions > 0 && keep_going()
+    }
+}

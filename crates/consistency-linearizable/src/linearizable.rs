@@ -1,0 +1,101 @@
+//! Linearizability: whether one order of all operations, within real time, is allowed by the object.
+
+mod ahead;
+mod attempt;
+mod fast;
+mod grow;
+mod keys;
+mod memo;
+mod partition;
+mod replay;
+mod search;
+mod shrink;
+mod tally;
+
+pub(crate) use attempt::Attempt;
+pub use fast::order_of_events;
+pub(crate) use memo::{Configuration, Memo};
+pub(crate) use search::{Outcome, Stuck};
+pub(crate) use shrink::forget;
+
+pub use keys::{Checked, Keys, Method, split_by_key};
+pub use replay::replay;
+pub use replay::replay_source;
+
+use crate::{Limits, Linearization, Model, Operation, UnknownReason, Verdict, Violation};
+
+/// Decides whether `history` is linearizable (Herlihy and Wing 1990), object by object.
+///
+/// The function calls `keep_going` before any work and then every [`Limits::steps_per_question`] steps. The check ends
+/// when it returns `false`. This crate has no clock: the caller's closure is the deadline.
+///
+/// Time is exponential in the number of concurrently open operations in the worst case. Memory is O(open operations)
+/// for each configuration visited. For a counter or a bank ([`Model::tally`]) a beam search comes first, which finds an
+/// order of most valid histories in linear time.
+///
+/// ```
+/// # use consistency_linearizable as consistency;
+/// use consistency::{CasRegister, Limits, ProcessId, Recorder, RegisterInput, RegisterOutput};
+/// use consistency::{Value, Verdict, check_linearizable, replay};
+///
+/// let mut recorder = Recorder::new();
+/// let write = recorder.invoke(ProcessId(0), RegisterInput::write(1), 0)?;
+/// let read = recorder.invoke(ProcessId(1), RegisterInput::read(), 1)?;
+/// recorder.ok(read, RegisterOutput::Value(1.into()), 2)?;
+/// let history = recorder.finish();
+///
+/// let model = CasRegister::new(Value::Nil);
+/// let Verdict::Holds(order) = check_linearizable(&model, &history, &Limits::default(), &mut || true)
+/// else { panic!() };
+/// assert_eq!(order.orders, [(None, vec![write, read])]);
+/// replay(&model, &history, &order)?;
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+pub fn check_linearizable<M: Model>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Verdict<M::Key> {
+    check_linearizable_in_full(model, history, limits, keep_going).verdict
+}
+
+/// [`check_linearizable`], with the method that decided each key.
+///
+/// ```
+/// # use consistency_linearizable as consistency;
+/// use consistency::{CasRegister, Limits, Value, check_linearizable_in_full};
+///
+/// let model = CasRegister::new(Value::Nil);
+/// let checked = check_linearizable_in_full(&model, &[], &Limits::default(), &mut || true);
+/// assert!(checked.verdict.holds() && checked.methods.is_empty());
+/// ```
+pub fn check_linearizable_in_full<M: Model>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Checked<M::Key> {
+    split_by_key(model, history).check_all(limits, keep_going)
+}
+
+/// [`check_linearizable_in_full`] by the general search alone, without the checks for objects of a known shape. It
+/// serves as an oracle for those checks, and for measuring the search.
+///
+/// ```
+/// # use consistency_linearizable as consistency;
+/// use consistency::{Limits, Register, Value, check_linearizable_by_search};
+///
+/// let model = Register::new(Value::Nil);
+/// let checked = check_linearizable_by_search(&model, &[], &Limits::default(), &mut || true);
+/// assert!(checked.verdict.holds());
+/// ```
+pub fn check_linearizable_by_search<M: Model>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Checked<M::Key> {
+    let keys = split_by_key(model, history).by_search();
+    keys.check_all(limits, keep_going)
+}

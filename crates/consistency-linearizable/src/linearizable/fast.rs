@@ -1,0 +1,252 @@
+//! Checks without a search, for objects of a known shape whose inserted values are all distinct: O(n log n) steps and
+//! O(n) memory. The register's is from Gibbons and Korach 1997. The idea to settle one value after the other is from
+//! Lee and Mathur 2025, "Efficient decrease-and-conquer linearizability monitoring". The header of each file proves its
+//! check.
+//!
+//! All of them reason with *points*. A history is linearizable exactly when every operation can get a point between its
+//! call and its return, and operations of equal points an order, so that the object allows the outputs. Points are
+//! ranks of events. Each check shows that ranks suffice.
+//!
+//! All checks treat unusual endings alike. A failed operation is left out. An indeterminate insert counts, without a
+//! return, when another operation observed its value. Otherwise it is left out, which never hurts, because no operation
+//! needs the value. An indeterminate take is left to the search.
+//!
+//! A violation is found as a few operations. The search then checks these alone. If it does not agree, it decides the
+//! whole history itself. So two independent arguments support each violation. A history that holds has an order that
+//! `replay` can check.
+
+mod columns;
+mod distinct;
+mod finding;
+mod pace;
+mod priority_queue;
+mod queue;
+mod register;
+mod set;
+mod spans;
+mod stack;
+mod tree;
+mod whole_set;
+
+use alloc::{boxed::Box, vec::Vec};
+
+use super::{
+    Limits, UnknownReason, Violation,
+    partition::Partition,
+    search::{Outcome, Search},
+    shrink,
+};
+use crate::{
+    Model, Notation, Operation, OperationId, Shape,
+    source::{Source as _, Typed},
+};
+use columns::{Collector, Columns, Ranks, Row};
+use finding::Finding;
+use pace::Pace;
+
+pub(super) use finding::Decision;
+
+/// An upper bound on the size of all tables together, for each operation.
+const BYTES_PER_OPERATION: usize = 96;
+
+/// The decision, where a fast check applies. `None` leaves the object to the search.
+pub(super) fn decide<M: Model>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    key: &M::Key,
+    operations: &[OperationId],
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Option<Decision<M::Key>> {
+    let shape = model.shape()?;
+    if !keep_going() {
+        return Some(Decision::Unknown(UnknownReason::Interrupted));
+    }
+    if operations.len().saturating_mul(BYTES_PER_OPERATION) > limits.bytes_max {
+        return Some(Decision::Unknown(UnknownReason::MemoryBound));
+    }
+    let mut pace = Pace::new(keep_going);
+    if matches!(shape, Shape::Set | Shape::Distinct) {
+        let decided = if shape == Shape::Set {
+            whole_set::decide(model, history, key, operations, &mut pace)
+        } else {
+            distinct::decide(model, history, key, operations, &mut pace)
+        };
+        match decided {
+            Ok(None) => {}
+            Ok(Some(Decision::Violated(mut violation))) => {
+                in_the_whole(model, history, operations, limits, keep_going, &mut violation);
+                return Some(Decision::Violated(violation));
+            }
+            decision => {
+                return decision.unwrap_or_else(|reason| Some(Decision::Unknown(reason)));
+            }
+        }
+    }
+    let (finding, rows) = match find(model, shape, history, key, operations, &mut pace) {
+        Ok(found) => found?,
+        Err(reason) => return Some(Decision::Unknown(reason)),
+    };
+    let id = |row: u32| Some(OperationId(rows.get(row as usize)?.id as usize));
+    match finding {
+        Finding::Order(order) => Some(Decision::Holds(order.into_iter().filter_map(id).collect())),
+        Finding::Conflict(conflict) => {
+            let mut core: Vec<OperationId> = conflict.into_iter().filter_map(id).collect();
+            core.sort_unstable();
+            core.dedup();
+            drop(rows);
+            let mut violation = convict(model, history, key, &core, limits, keep_going)?;
+            in_the_whole(model, history, operations, limits, keep_going, &mut violation);
+            Some(Decision::Violated(Box::new(violation)))
+        }
+        Finding::IsForTheSearch => None,
+    }
+}
+
+/// The most operations of an object whose longest order is looked for.
+const ORDERED_MAX: usize = 100_000;
+
+/// Finds how far an order of all operations goes. The evidence is only a part of them.
+fn in_the_whole<M: Model>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    operations: &[OperationId],
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+    violation: &mut Violation<M::Key>,
+) {
+    (violation.longest, violation.blocked) = (Vec::new(), Vec::new());
+    if operations.len() > ORDERED_MAX || limits.shrink_steps_max == 0 {
+        return;
+    }
+    let partition = Partition::of(model, history, &violation.key, operations);
+    let steps_max = (operations.len() as u64).saturating_mul(2);
+    let steps_max = steps_max.saturating_add(10_000).min(limits.shrink_steps_max);
+    let mut search = Search::new(model, &partition, limits, Some(steps_max));
+    let stuck = match search.run(keep_going) {
+        Outcome::Violated(stuck) => stuck,
+        _ => search.so_far(),
+    };
+    (violation.longest, violation.blocked) = (stuck.longest, stuck.blocked);
+}
+
+fn find<M: Model>(
+    model: &M,
+    shape: Shape,
+    history: &[Operation<M::Input, M::Output>],
+    key: &M::Key,
+    operations: &[OperationId],
+    pace: &mut Pace<'_>,
+) -> Result<Option<(Finding, Vec<Row>)>, UnknownReason> {
+    let Some(columns) = Columns::collect(model, shape, history, operations, pace)? else {
+        return Ok(None);
+    };
+    let initial = model.initial(key);
+    let sees_initial = |row: &Row| {
+        let operation = history.get(row.id as usize);
+        operation.is_some_and(|it| {
+            let output = it.completion.output();
+            model.step(&initial, &it.input, output).is_some()
+        })
+    };
+    let finding = check(shape, &columns, &sees_initial, pace)?;
+    Ok(Some((finding, columns.rows)))
+}
+
+/// Checks the columns of an object of this shape. `sees_initial` says whether a read saw the value from before every
+/// event.
+fn check(
+    shape: Shape,
+    columns: &Columns,
+    sees_initial: &dyn Fn(&Row) -> bool,
+    pace: &mut Pace<'_>,
+) -> Result<Finding, UnknownReason> {
+    match shape {
+        Shape::Register => register::check(columns, sees_initial, pace),
+        Shape::Set => set::check(columns, pace),
+        Shape::Queue => queue::check(columns, pace),
+        Shape::Stack => stack::check(columns, pace),
+        Shape::PriorityQueue => priority_queue::check(columns, pace),
+        // Distinct values have a check of their own.
+        _ => Ok(Finding::IsForTheSearch),
+    }
+}
+
+/// An order of these operations of one object, if a fast check finds one. Each operation is made from its events when its
+/// row is. `None` decides nothing and leaves the object to [`decide`].
+#[doc(hidden)]
+pub fn order_of_events<M: Notation>(
+    typed: &Typed<'_, M>,
+    shape: Shape,
+    key: &M::Key,
+    members: &[u32],
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Option<Vec<OperationId>> {
+    // These two have checks of their own, which compare whole reads.
+    let is_other = matches!(shape, Shape::Set | Shape::Distinct);
+    let bytes = members.len().saturating_mul(BYTES_PER_OPERATION);
+    if is_other || bytes > limits.bytes_max || !keep_going() {
+        return None;
+    }
+    let mut pace = Pace::new(keep_going);
+    let ranks = Ranks::of_events(typed.history.events_count(), members.len())?;
+    let mut collector = Collector::new(shape, ranks, members.len());
+    for id in members.iter().map(|member| *member as usize) {
+        pace.step().ok()?;
+        if !collector.take(typed.model, id, typed.operation(id)?.as_ref()) {
+            return None;
+        }
+    }
+    let columns = collector.finish();
+    let initial = typed.model.initial(key);
+    let sees_initial = |row: &Row| {
+        let operation = typed.operation(row.id as usize);
+        operation.is_some_and(|it| {
+            let output = it.completion.output();
+            typed.model.step(&initial, &it.input, output).is_some()
+        })
+    };
+    let finding = check(shape, &columns, &sees_initial, &mut pace).ok()?;
+    let Finding::Order(order) = finding else {
+        return None;
+    };
+    let id = |row: u32| Some(OperationId(columns.row(row)?.id as usize));
+    let mut ids = Vec::with_capacity(order.len());
+    ids.extend(order.into_iter().filter_map(id));
+    Some(ids)
+}
+
+/// The evidence that the search derives from the conflicting operations alone. `None` when the search does not agree.
+fn convict<M: Model>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    key: &M::Key,
+    core: &[OperationId],
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Option<Violation<M::Key>> {
+    let partition = Partition::of(model, history, key, core);
+    let steps_max = Some(limits.shrink_steps_max.max(1));
+    let mut search = Search::new(model, &partition, limits, steps_max);
+    match search.run(keep_going) {
+        Outcome::Violated(stuck) => {
+            Some(shrink::shrink(model, &partition, stuck, limits, keep_going))
+        }
+        Outcome::Unknown(_) => Some(Violation {
+            key: key.clone(),
+            operations: core.to_vec(),
+            forgotten: Vec::new(),
+            is_minimal: false,
+            longest: Vec::new(),
+            blocked: Vec::new(),
+        }),
+        Outcome::Holds(_) => {
+            debug_assert!(
+                false,
+                "a fast check and the search disagree on {core:?} of {history:#?}"
+            );
+            None
+        }
+    }
+}

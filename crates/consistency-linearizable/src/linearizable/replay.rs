@@ -1,0 +1,85 @@
+//! The separate verifier of witnesses. It shares no code with the search.
+
+use alloc::collections::BTreeSet;
+
+use super::Linearization;
+use crate::{Completion, Error, Model, Operation, OperationId, source::Source};
+
+/// Checks a witness against a history from first principles: no operation appears twice, no failed one appears, every
+/// one that returned ok appears, real time is respected, and the model gives every output. O(n log n) and one model
+/// step per operation.
+///
+/// # Errors
+/// The first `Witness..` error of [`Error`] that applies.
+///
+/// ```
+/// # use consistency_linearizable as consistency;
+/// use consistency::{Error, Linearization, OperationId, ProcessId, Recorder, Register, RegisterInput};
+/// use consistency::{RegisterOutput, Value, replay};
+///
+/// let mut recorder = Recorder::new();
+/// let write = recorder.invoke(ProcessId(0), RegisterInput::write(1), 0)?;
+/// recorder.ok(write, RegisterOutput::Done, 1)?;
+/// let model = Register::new(Value::Nil);
+/// let history = recorder.finish();
+/// let witness = Linearization { orders: vec![(None, vec![])] };
+/// assert_eq!(
+///     replay(&model, &history, &witness),
+///     Err(Error::WitnessMisses { operation: OperationId(0) }),
+/// );
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+pub fn replay<M: Model>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    witness: &Linearization<M::Key>,
+) -> Result<(), Error> {
+    replay_source(model, &history, witness)
+}
+
+/// [`replay`] for operations that are read one by one.
+#[doc(hidden)]
+pub fn replay_source<M: Model>(
+    model: &M,
+    history: &dyn Source<M>,
+    witness: &Linearization<M::Key>,
+) -> Result<(), Error> {
+    let mut keys = BTreeSet::new();
+    let mut is_placed = alloc::vec![false; history.count()];
+    for (key, order) in &witness.orders {
+        let is_first_order_of_key = keys.insert(key);
+        let mut state = model.initial(key);
+        let mut latest_call = 0;
+        for &id in order {
+            let (Some(operation), Some(placed)) =
+                (history.operation(id.0), is_placed.get_mut(id.0))
+            else {
+                return Err(Error::WitnessStranger { operation: id });
+            };
+            if !is_first_order_of_key || model.key(&operation.input) != *key {
+                return Err(Error::WitnessStranger { operation: id });
+            }
+            if core::mem::replace(placed, true) {
+                return Err(Error::WitnessRepeats { operation: id });
+            }
+            if matches!(operation.completion, Completion::Fail { .. }) {
+                return Err(Error::WitnessFailed { operation: id });
+            }
+            if operation.return_position() < latest_call {
+                return Err(Error::WitnessOrder { operation: id });
+            }
+            latest_call = latest_call.max(operation.call.position);
+            state = model
+                .step(&state, &operation.input, operation.completion.output())
+                .ok_or(Error::WitnessIllegal { operation: id })?;
+        }
+    }
+    for (place, _) in is_placed.iter().enumerate().filter(|(_, it)| !**it) {
+        let operation = history.operation(place);
+        if operation.is_some_and(|it| matches!(it.completion, Completion::Ok { .. })) {
+            let operation = OperationId(place);
+            return Err(Error::WitnessMisses { operation });
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,148 @@
+//! Causal consistency in its three meanings, PRAM, and the session guarantees. They apply to single operations on many
+//! keys, where a read's value identifies the write it saw.
+//!
+//! All of these models use *sessions* (a process's operations in the order of their calls) and *reads-from*, never
+//! time. So every write whose value is read must write a value that no other write of its key wrote. With repeated
+//! values the question is NP-complete (Bouajjani, Enea, Guerraoui, Hamza: *On verifying causal consistency*, POPL
+//! 2017), and the answer is [`NotCheckable`]. The models relate operations of different keys, so the check does not
+//! split a history by key.
+//!
+//! # The models
+//! *Causality* (CO) is the transitive closure of the sessions' orders and reads-from. It must have no cycle. A *version*
+//! of a key is a write of it, or "never written".
+//!
+//! | model | holds when | decided by |
+//! |---|---|---|
+//! | causal, CC | each read has an order of its causal past in which it sees the last write of its key | four patterns of the paper, one walk |
+//! | causal convergence, CCv | the same with one order of all writes for all reads | a fifth pattern, one more walk |
+//! | causal memory, CM | each process has one order of all writes within causality that explains all its reads | two more patterns, per process |
+//! | PRAM | each process has one order of all writes within every process's own order that explains all its reads | the same per process, without others' reads |
+//!
+//! # The session guarantees
+//! Terry and others 1994 define the guarantees by versions and by which version is newer. A history shows that order
+//! only in part. Here a version is *certainly newer* than "never written", and than a version of the same key that its
+//! session wrote earlier. For writes follow reads it is also certainly newer than a version that its session read
+//! before writing it. The relation is transitive. For a read of key x by a session s, each guarantee *requires* certain
+//! versions:
+//!
+//! | guarantee | required |
+//! |---|---|
+//! | read your writes | the versions of x that s wrote before |
+//! | monotonic reads | the versions of x that s read before |
+//! | monotonic writes | for each write that s has read, of any key, up to this read: the versions of x that its session wrote before it |
+//! | writes follow reads | for each write that s has read, of any key, up to this read: the versions of x that its session had read before it, or in the same operation |
+//!
+//! A read violates the guarantee when it returns a version that is certainly older than a required one. Every other
+//! violation is invisible from outside.
+//!
+//! # Why these form a lattice
+//! - CM and CCv imply CC: an order of all writes that explains several reads explains each. CM implies PRAM: causality
+//!   contains the orders of the processes.
+//! - CC implies all four guarantees. A required version is causally before the read (a session's order, or reads-from and
+//!   the orders of two sessions), and *certainly newer* is contained in causality. So the read sees a version that is
+//!   causally before another that is causally before the read: WriteCORead, or WriteCOInitRead.
+//! - PRAM implies the first three. The order of p = s contains its own operations before the read, each version that it
+//!   read before (after the write of it), and the earlier operations of every session from which p has read a write. A
+//!   version that one session wrote before another precedes it there. So the required version stands between the older
+//!   one and the read.
+//! - Sequential consistency implies CM and CCv: its one order serves for every process and every read.
+//!
+//! # Indeterminate operations
+//! An indeterminate write counts when a read returned its value. It follows the earlier operations of its session and
+//! precedes none of the later ones. Indeterminate reads constrain nothing. A failed write never happened.
+
+mod certificate;
+mod conflict;
+mod flaw;
+mod follow;
+mod graph;
+mod linear;
+mod model;
+mod operations;
+pub(crate) mod order;
+mod rules;
+mod sessions;
+mod shrink;
+mod verify;
+mod view;
+mod visibility;
+mod watched;
+
+use alloc::boxed::Box;
+
+pub use certificate::Certificate;
+pub use operations::{Access, ReadWrite, of_operations};
+pub use verify::verify;
+
+use crate::{
+    Consistency, Judgement, Limits, NotCheckable, UnknownReason, transactions::Transactions,
+};
+use graph::Graph;
+use model::Model;
+
+/// Decides one of the models of this module for a history of single operations ([`of_operations`] makes one).
+///
+/// A violation's operations are 1-minimal: without any one of them the rest holds. Removing a write also removes the
+/// reads-from edges of its value. Otherwise each read of it would become the next violation.
+///
+/// CC, CCv: O(n · k) for n operations and k sessions. CM, PRAM: O(n · p) for p processes as a rule, polynomial at
+/// worst. Session guarantees: O(n log n), writes follow reads O(n · k).
+///
+/// The function calls `keep_going` before any work and then every few thousand cheap steps. [`Limits::bytes_max`]
+/// bounds the memory. Its default is enough for a million operations of 1,000 sessions. With 20,000 sessions and 100,000 keys
+/// they take 2.5 GB.
+///
+/// ```
+/// use consistency::causal::{check, of_operations};
+/// use consistency::{Consistency, KeyValue, KvInput, KvOutput, Limits, ProcessId, Recorder, Value};
+///
+/// // Alice writes a question, Bob reads it and answers; Carol sees the answer, but not the question.
+/// let mut recorder = Recorder::new();
+/// let mut ok = |process, input, output| {
+///     let operation = recorder.invoke(ProcessId(process), input, 0)?;
+///     recorder.ok(operation, output, 0)?;
+///     Ok::<_, Box<dyn std::error::Error>>(operation)
+/// };
+/// ok(0, KvInput::put("question", "?"), KvOutput::Done)?;
+/// ok(1, KvInput::get("question"), KvOutput::Value("?".into()))?;
+/// ok(1, KvInput::put("answer", "!"), KvOutput::Done)?;
+/// ok(2, KvInput::get("answer"), KvOutput::Value("!".into()))?;
+/// ok(2, KvInput::get("question"), KvOutput::Value(Value::Nil))?;
+/// let history = of_operations(&KeyValue::new(Value::Nil), &recorder.finish())?;
+///
+/// let mut judge = |level| check(&history, level, &Limits::default(), &mut || true);
+/// let judgement = judge(Consistency::Causal);
+/// let anomaly = judgement.anomaly().expect("violated");
+/// assert_eq!(anomaly.rule.name, "write-co-init-read");
+/// assert_eq!(anomaly.operations.len(), 5);
+/// assert!(judge(Consistency::Pram).holds());
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+pub fn check(
+    history: &Transactions,
+    level: Consistency,
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Judgement<Certificate> {
+    let Some(model) = Model::of(level) else {
+        return Judgement::NotCheckable(NotCheckable::OtherModel { level });
+    };
+    if !keep_going() {
+        return Judgement::Unknown(UnknownReason::Interrupted);
+    }
+    if history.len() > graph::OPERATIONS_MAX {
+        return Judgement::Unknown(UnknownReason::MemoryBound);
+    }
+    let graph = match Graph::of(history) {
+        Ok(graph) => graph,
+        Err(reason) => return Judgement::NotCheckable(reason),
+    };
+    match model.examine(history, &graph, limits, keep_going) {
+        Ok(Ok(certificate)) => Judgement::Holds(certificate),
+        Ok(Err(flaw)) => {
+            let shrinker = shrink::Shrinker::new(history, &graph, model, limits, keep_going);
+            Judgement::Violated(Box::new(shrinker.anomaly(&flaw)))
+        }
+        Err(reason) => Judgement::Unknown(reason),
+    }
+}

@@ -1,0 +1,67 @@
+//! Checks certificates. It shares no code with the checks: it reads the history anew, by values, and replays it.
+
+mod guarantees;
+mod lines;
+mod order;
+mod views;
+
+use super::Certificate;
+use crate::{Consistency, Error, transactions::Transactions};
+use lines::Lines;
+
+/// Checks that this certificate shows that the history keeps this model.
+///
+/// An order is replayed with a clock for each session, in O(n · k) for k sessions. Memory holds as many clocks as there
+/// are writes with a later read. Views take O(n) each. The session guarantees have no certificate: the definition is
+/// applied read by read, in O(n²) and more, for histories of some thousand operations.
+///
+/// # Errors
+/// [`Error::WitnessKind`] for a certificate of another model. Otherwise the first operation that does not fit: an
+/// unknown one, one that is placed twice, left out, before an earlier one of its session or before the write it read,
+/// or a read of the wrong version ([`Error::WitnessIllegal`]).
+///
+/// ```
+/// use consistency::causal::{Certificate, check, of_operations, verify};
+/// use consistency::{Consistency, Error, Limits, ProcessId, Recorder, Register, RegisterInput, RegisterOutput, Value};
+///
+/// let mut recorder = Recorder::new();
+/// let write = recorder.invoke(ProcessId(0), RegisterInput::write(1), 0)?;
+/// recorder.ok(write, RegisterOutput::Done, 1)?;
+/// let read = recorder.invoke(ProcessId(1), RegisterInput::read(), 2)?;
+/// recorder.ok(read, RegisterOutput::Value(1.into()), 3)?;
+/// let history = of_operations(&Register::new(Value::Nil), &recorder.finish())?;
+///
+/// let right = Certificate::Order(vec![write, read]);
+/// assert_eq!(verify(&history, Consistency::Causal, &right), Ok(()));
+/// let wrong = Certificate::Order(vec![read, write]);
+/// let refused = verify(&history, Consistency::Causal, &wrong);
+/// assert_eq!(refused, Err(Error::WitnessBeforeSource { operation: read }));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+pub fn verify(
+    history: &Transactions,
+    level: Consistency,
+    certificate: &Certificate,
+) -> Result<(), Error> {
+    let lines = Lines::of(history);
+    match (level, certificate) {
+        (Consistency::Causal, Certificate::Order(order)) => order::replay(&lines, order, false),
+        (Consistency::CausalConvergence, Certificate::Order(order)) => {
+            order::replay(&lines, order, true)
+        }
+        (Consistency::CausalMemory, Certificate::Views(views)) => {
+            views::replay(history, &lines, views, true)
+        }
+        (Consistency::Pram, Certificate::Views(views)) => {
+            views::replay(history, &lines, views, false)
+        }
+        (
+            Consistency::ReadYourWrites
+            | Consistency::MonotonicReads
+            | Consistency::MonotonicWrites
+            | Consistency::WritesFollowReads,
+            Certificate::ReadByRead,
+        ) => guarantees::apply(&lines, level),
+        _ => Err(Error::WitnessKind { level }),
+    }
+}

@@ -1,0 +1,445 @@
+//! The map of all models: the strongest guarantees that a history keeps.
+//!
+//! # Algorithm
+//! The models imply one another ([`Consistency::weaker`]). So a model that holds settles all weaker ones, and a
+//! violated one settles all stronger ones. The strongest is checked first, so a correct system takes one check. The
+//! remaining models are checked in an order that places expensive searches after the polynomial checks that could
+//! refute them. Staleness and convergence, which are cheap, precede them all.
+//!
+//! The checks run in rounds. In the first, each gets [`PROBE_QUESTIONS`] calls of `keep_going` and a small share of the time,
+//! so the cheap questions are answered first. In the second, the undecided ones share the remaining time equally. In the
+//! third, they share what the others did not use.
+//!
+//! # Exceptions to the implications
+//! Linearizability and strict serializability depend on time, the other models on the order of each session. If a
+//! session has operations that overlap (or touch in one position, which counts as overlapping), time does not contain
+//! the order of their calls. Then these two imply nothing, and each model is checked by itself.
+
+mod show;
+mod timeout;
+
+use alloc::{boxed::Box, collections::BTreeMap, vec::Vec};
+
+pub use timeout::Timeout;
+use timeout::Undivided;
+
+use crate::order::Arrange;
+use crate::{
+    Anomaly, Completion, Consistency, Converged, Judgement, Limits, Model, NotCheckable, Operation,
+    OperationId, ProcessId, Rule, Staleness, UnknownReason, Verdict,
+    causal::{self, Certificate, ReadWrite},
+    check_linearizable, check_sequential, convergence, staleness,
+    transactions::{self, Ending, Found, Transactions},
+};
+
+/// The calls of `keep_going` that each check may make at first; see [`check_all`].
+pub const PROBE_QUESTIONS: u64 = 20_000;
+
+/// A share of the first round is this much smaller than an equal share.
+const PROBE_DIVISOR: usize = 8;
+
+/// Every model that applies to a history, with its result. Its display form is a table.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+pub struct ModelMap {
+    /// A row for each model, in the order of [`Consistency::ALL`]. A real-time form precedes the form with sessions.
+    pub rows: Vec<MapRow>,
+    /// The staleness of the reads of each key; `None` for transactions.
+    pub staleness: Option<Judgement<Vec<Staleness>>>,
+    /// Whether the reads after the last write agree; `None` for transactions.
+    pub convergence: Option<Judgement<Converged>>,
+    /// The anomalies of transactions by name, with the level that each excludes; `None` for single operations, and when
+    /// the strongest level holds.
+    pub named: Option<Found>,
+}
+
+/// One model of a [`ModelMap`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+pub struct MapRow {
+    /// The model.
+    pub level: Consistency,
+    /// Whether the history keeps it.
+    pub judgement: Judgement<Proof>,
+    /// The source of the result.
+    pub source: Source,
+}
+
+/// The source of a row of a [`ModelMap`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub enum Source {
+    /// The check of this model.
+    Check,
+    /// This other model: a stronger one that holds, or a weaker one that is violated.
+    FollowsFrom(Consistency),
+}
+
+/// The proof that a model holds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+pub enum Proof {
+    /// An order for each key: [`replay`](crate::replay) checks them, keys ascending.
+    OrderOfEachKey(Vec<Vec<OperationId>>),
+    /// One order of all operations.
+    Order(Vec<OperationId>),
+    /// A certificate for [`causal::verify`].
+    Causal(Certificate),
+    /// A stronger model holds. Its row has the proof.
+    Stronger,
+}
+
+impl ModelMap {
+    /// The row of this model.
+    #[must_use]
+    pub fn row(&self, level: Consistency) -> Option<&MapRow> {
+        self.rows.iter().find(|row| row.level == level)
+    }
+
+    /// The strongest models that the history was shown to keep: those that hold and that no other holding model
+    /// implies. There are several if they do not imply each other, and none when no model holds. The
+    /// [`Consistency::REAL_TIME_FORMS`] do not take part.
+    #[must_use]
+    pub fn strongest(&self) -> Vec<Consistency> {
+        let holding = || {
+            let rows = self.rows.iter().filter(|row| row.judgement.holds());
+            rows.map(|row| row.level).filter(|level| !Consistency::REAL_TIME_FORMS.contains(level))
+        };
+        let is_implied = |level: Consistency| holding().any(|it| it != level && it.implies(level));
+        holding().filter(|level| !is_implied(*level)).collect()
+    }
+
+    /// The distinct anomalies of the rows, strongest model first.
+    #[must_use]
+    pub fn anomalies(&self) -> Vec<&Anomaly> {
+        let mut found: Vec<&Anomaly> = Vec::new();
+        for anomaly in self.rows.iter().filter_map(|row| row.judgement.anomaly()) {
+            if !found.contains(&anomaly) {
+                found.push(anomaly);
+            }
+        }
+        found
+    }
+}
+
+/// The strongest model that a history of single operations on registers keeps, with the results for all other models.
+///
+/// The cost is that of the necessary checks: one when the history is linearizable. Staleness and convergence at the end
+/// of the history are always checked.
+///
+/// ```
+/// use consistency::{Consistency, KeyValue, KvInput, KvOutput, Limits, ProcessId, Recorder, Value, check_all};
+///
+/// let mut recorder = Recorder::new();
+/// let put = recorder.invoke(ProcessId(0), KvInput::put("x", 1), 0)?;
+/// recorder.ok(put, KvOutput::Done, 1)?;
+/// let get = recorder.invoke(ProcessId(1), KvInput::get("x"), 2)?;
+/// recorder.ok(get, KvOutput::Value(Value::Nil), 3)?; // stale
+/// let model = KeyValue::new(Value::Nil);
+/// let map = check_all(&model, &recorder.finish(), &Limits::default(), &mut || true);
+/// assert_eq!(map.strongest(), [Consistency::Sequential]);
+/// assert!(map.to_string().contains("follows from causal-memory"));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+pub fn check_all<M: ReadWrite>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> ModelMap {
+    let flat = causal::of_operations(model, history);
+    check_all_beside(model, history, flat, limits, keep_going)
+}
+
+/// [`check_all`] for any object: linearizability and sequential consistency. The other models cover only reads and
+/// writes, and are not checkable.
+///
+/// ```
+/// use consistency::{Consistency, Limits, Mutex, MutexInput, ProcessId, Recorder, check_all_of_object};
+///
+/// let mut recorder = Recorder::new();
+/// let acquire = recorder.invoke(ProcessId(0), MutexInput::acquire(ProcessId(0)), 0)?;
+/// recorder.ok(acquire, (), 1)?;
+/// let map = check_all_of_object(&Mutex, &recorder.finish(), &Limits::default(), &mut || true);
+/// assert_eq!(map.strongest(), [Consistency::Linearizable]);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+pub fn check_all_of_object<M: Model>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> ModelMap {
+    let operation = OperationId(0);
+    let flat = Err(NotCheckable::NotReadOrWrite { operation });
+    check_all_beside(model, history, flat, limits, keep_going)
+}
+
+/// The strongest level of isolation that a history of transactions keeps, with the results for all other levels.
+///
+/// ```
+/// use consistency::{Consistency, Limits, check_all_transactions, transactions::Builder};
+///
+/// let map = check_all_transactions(&Builder::new().finish(), &Limits::default(), &mut || true);
+/// assert_eq!(map.strongest(), [Consistency::StrictSerializable]);
+/// ```
+pub fn check_all_transactions(
+    history: &Transactions,
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> ModelMap {
+    check_all_transactions_within(history, &[], limits, &mut Undivided::new(keep_going))
+}
+
+/// [`check_all_transactions`] with a share of the timeout for each level, and with rows for the levels in `more`, such as the
+/// [`Consistency::REAL_TIME_FORMS`]. [`Timeout`] has an example.
+pub fn check_all_transactions_within(
+    history: &Transactions,
+    more: &[Consistency],
+    limits: &Limits,
+    timeout: &mut dyn Timeout,
+) -> ModelMap {
+    let headers = history.headers().iter();
+    let moments = headers.filter(|it| it.ending != Ending::Aborted).map(|it| {
+        let end = (it.ending == Ending::Committed).then_some(it.end_position);
+        (history.process(it.session), it.call.position, end)
+    });
+    let is_asked = |it: &Consistency| Consistency::ALL.contains(it) || more.contains(it);
+    let levels = Consistency::every().filter(|it| it.is_transactional() && is_asked(it));
+    let order: Vec<Consistency> = levels.collect();
+    let mut survey = Survey::new(&order, is_apart(moments));
+    // One share remains for the names of the anomalies.
+    survey.run(timeout, 1, &mut |level, keep_going| {
+        transactions::check(history, level, limits, keep_going).map(Proof::Order)
+    });
+    let rows = survey.rows();
+    let is_clean = rows.first().is_some_and(|row| row.judgement.holds());
+    ModelMap {
+        rows,
+        staleness: None,
+        convergence: None,
+        named: (!is_clean).then(|| {
+            timeout.share(1);
+            transactions::anomalies(history, limits, &mut || timeout.keep_going())
+        }),
+    }
+}
+
+/// The models of single operations, in the order of their checks. The search for sequential consistency follows the
+/// checks that could refute it.
+const ASKED: [Consistency; 10] = [
+    Consistency::Linearizable,
+    Consistency::CausalMemory,
+    Consistency::CausalConvergence,
+    Consistency::Sequential,
+    Consistency::Causal,
+    Consistency::Pram,
+    Consistency::ReadYourWrites,
+    Consistency::MonotonicReads,
+    Consistency::MonotonicWrites,
+    Consistency::WritesFollowReads,
+];
+
+/// [`check_all`] with a flat history from the caller, made with [`causal::of_operations`], or with the reason why there
+/// is none.
+pub fn check_all_beside<M: Model>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    flat: Result<Transactions, NotCheckable>,
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> ModelMap {
+    check_all_within(model, history, flat, limits, &mut Undivided::new(keep_going))
+}
+
+/// [`check_all_beside`] with a share of the timeout for each model. [`Timeout`] has an example.
+pub fn check_all_within<M: Model>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    flat: Result<Transactions, NotCheckable>,
+    limits: &Limits,
+    timeout: &mut dyn Timeout,
+) -> ModelMap {
+    let moments = history.iter().filter_map(|it| match it.completion {
+        Completion::Fail { .. } => None,
+        Completion::Info { .. } => Some((it.process, it.call.position, None)),
+        Completion::Ok { .. } => Some((it.process, it.call.position, Some(it.return_position()))),
+    });
+    let mut survey = Survey::new(&ASKED, is_apart(moments));
+    let mut stale = Judgement::Unknown(UnknownReason::Interrupted);
+    let mut converged = Judgement::Unknown(UnknownReason::Interrupted);
+    // Checks those of the two that are undecided, each with one of `parts`, and returns how many still are.
+    let mut beside = |timeout: &mut dyn Timeout, parts: usize| {
+        let flat = flat.as_ref().map_err(NotCheckable::clone);
+        if is_interrupted(&stale) {
+            timeout.share(parts);
+            let check = |flat| staleness(flat, limits, &mut || timeout.keep_going());
+            stale = flat.clone().map_or_else(Judgement::NotCheckable, check);
+        }
+        if is_interrupted(&converged) {
+            timeout.share(parts.saturating_sub(1));
+            let check = |flat| convergence(flat, None, limits, &mut || timeout.keep_going());
+            converged = flat.map_or_else(Judgement::NotCheckable, check);
+        }
+        usize::from(is_interrupted(&stale)).saturating_add(is_interrupted(&converged).into())
+    };
+    let undecided = beside(timeout, ASKED.len().saturating_add(2));
+    survey.run(timeout, undecided, &mut |level, keep_going| match level {
+        Consistency::Linearizable => linearizable(model, history, limits, keep_going),
+        Consistency::Sequential => {
+            check_sequential(model, history, limits, keep_going).map(Proof::Order)
+        }
+        _ => match &flat {
+            Ok(flat) => causal::check(flat, level, limits, keep_going).map(Proof::Causal),
+            Err(reason) => Judgement::NotCheckable(reason.clone()),
+        },
+    });
+    beside(timeout, undecided);
+    ModelMap {
+        rows: survey.rows(),
+        staleness: Some(stale),
+        convergence: Some(converged),
+        named: None,
+    }
+}
+
+const fn is_interrupted<W>(judgement: &Judgement<W>) -> bool {
+    matches!(judgement, Judgement::Unknown(UnknownReason::Interrupted))
+}
+
+const LINEARIZABLE: Rule = Rule {
+    name: "not-linearizable",
+    about: "no order of all operations on an object, within real time, gives these answers",
+};
+
+fn linearizable<M: Model>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Judgement<Proof> {
+    match check_linearizable(model, history, limits, keep_going) {
+        Verdict::Holds(found) => {
+            let orders = found.orders.into_iter().map(|(_, order)| order);
+            Judgement::Holds(Proof::OrderOfEachKey(orders.collect()))
+        }
+        Verdict::Violated(found) => {
+            let mut operations = found.operations;
+            operations.sort_unstable();
+            Judgement::Violated(Box::new(Anomaly {
+                rule: LINEARIZABLE,
+                operations,
+                edges: Vec::new(),
+                is_minimal: found.is_minimal,
+            }))
+        }
+        Verdict::Unknown { reason, .. } => Judgement::Unknown(reason),
+    }
+}
+
+/// Whether the operations of each process are apart in time. The items are process, call and return of each operation
+/// that may have happened.
+fn is_apart(moments: impl Iterator<Item = (ProcessId, u64, Option<u64>)>) -> bool {
+    let mut processes: BTreeMap<ProcessId, Vec<(u64, Option<u64>)>> = BTreeMap::new();
+    for (process, call, end) in moments {
+        processes.entry(process).or_default().push((call, end));
+    }
+    processes.into_values().all(|mut moments| {
+        moments.sort_unstable();
+        let mut open_until = None;
+        moments.into_iter().all(|(call, end)| {
+            let is_apart = open_until.is_none_or(|open| open < call);
+            // An operation without a return is unordered in both views.
+            open_until = open_until.max(end);
+            is_apart
+        })
+    })
+}
+
+/// A check of one model, with its deadline.
+type Check<'a> = dyn FnMut(Consistency, &mut dyn FnMut() -> bool) -> Judgement<Proof> + 'a;
+
+/// The result for a model, and its source.
+type Answer = (Judgement<Proof>, Source);
+
+/// The rows while they are filled.
+struct Survey {
+    /// In the order of their checks.
+    rows: Vec<(Consistency, Option<Answer>)>,
+    /// Whether time contains the order of each session.
+    is_apart: bool,
+}
+
+impl Survey {
+    fn new(order: &[Consistency], is_apart: bool) -> Self {
+        Self { rows: order.iter().map(|level| (*level, None)).collect(), is_apart }
+    }
+
+    /// Checks the rows in rounds. `reserved` shares of the time are left for the caller.
+    fn run(&mut self, timeout: &mut dyn Timeout, reserved: usize, check: &mut Check<'_>) {
+        let rounds = [(PROBE_QUESTIONS, PROBE_DIVISOR), (u64::MAX, 1), (u64::MAX, 1)];
+        for (questions_max, divisor) in rounds {
+            for place in 0..self.rows.len() {
+                let Some((level, _)) = self.rows.get(place).filter(|it| it.1.is_none()) else {
+                    continue;
+                };
+                let level = *level;
+                let waiting = self.rows.iter().skip(place).filter(|it| it.1.is_none()).count();
+                timeout.share(waiting.saturating_add(reserved).saturating_mul(divisor));
+                let mut questions = 0..questions_max;
+                let judgement =
+                    check(level, &mut || questions.next().is_some() && timeout.keep_going());
+                if !is_interrupted(&judgement) {
+                    self.settle(place, level, judgement);
+                }
+            }
+        }
+    }
+
+    /// Records the result of a check and its implications.
+    fn settle(&mut self, place: usize, level: Consistency, judgement: Judgement<Proof>) {
+        let is_apart = self.is_apart;
+        let implies = |stronger: Consistency, weaker: Consistency| {
+            let looks_at_time = stronger.keeps_real_time();
+            (is_apart || !looks_at_time) && stronger != weaker && stronger.implies(weaker)
+        };
+        for (other, row) in &mut self.rows {
+            let is_open = !row.as_ref().is_some_and(|(known, _)| {
+                matches!(known, Judgement::Holds(_) | Judgement::Violated(_))
+            });
+            let follows = match &judgement {
+                Judgement::Holds(_) if implies(level, *other) => Judgement::Holds(Proof::Stronger),
+                Judgement::Violated(anomaly) if implies(*other, level) => {
+                    Judgement::Violated(anomaly.clone())
+                }
+                _ => continue,
+            };
+            if is_open {
+                *row = Some((follows, Source::FollowsFrom(level)));
+            }
+        }
+        if let Some((_, row)) = self.rows.get_mut(place) {
+            *row = Some((judgement, Source::Check));
+        }
+    }
+
+    fn rows(self) -> Vec<MapRow> {
+        let mut rows: Vec<MapRow> = self
+            .rows
+            .into_iter()
+            .map(|(level, row)| {
+                let interrupted = Judgement::Unknown(UnknownReason::Interrupted);
+                let (judgement, source) = row.unwrap_or((interrupted, Source::Check));
+                MapRow { level, judgement, source }
+            })
+            .collect();
+        rows.arrange_by_key(|row| match row.level {
+            Consistency::StrongSnapshotIsolation => {
+                (Consistency::StrongSessionSnapshotIsolation, false)
+            }
+            Consistency::StrongReadCommitted => (Consistency::StrongSessionReadCommitted, false),
+            level => (level, true),
+        });
+        rows
+    }
+}

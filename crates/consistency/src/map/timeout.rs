@@ -1,0 +1,58 @@
+//! A timeout that the checks of a map share, so that one expensive search cannot starve the others.
+
+/// A timeout that can be divided. The crate has no clock, so the caller measures the time.
+///
+/// ```
+/// use std::time::{Duration, Instant};
+///
+/// use consistency::{Consistency, Limits, Timeout, check_all_transactions_within, transactions::Builder};
+///
+/// struct Deadlines {
+///     all: Instant,
+///     share: Instant,
+/// }
+///
+/// impl Timeout for Deadlines {
+///     fn share(&mut self, parts: usize) {
+///         let now = Instant::now();
+///         self.share = now + self.all.saturating_duration_since(now) / parts.max(1) as u32;
+///     }
+///
+///     fn keep_going(&mut self) -> bool {
+///         Instant::now() < self.share
+///     }
+/// }
+///
+/// let all = Instant::now() + Duration::from_secs(600);
+/// let (history, more) = (Builder::new().finish(), Consistency::REAL_TIME_FORMS);
+/// let map = check_all_transactions_within(&history, &more, &Limits::default(), &mut Deadlines { all, share: all });
+/// assert!(map.row(Consistency::StrongSnapshotIsolation).is_some_and(|row| row.judgement.holds()));
+/// ```
+pub trait Timeout {
+    /// Begins the next check, which may use one of `parts` equal parts of the remaining time. Zero parts count as one.
+    fn share(&mut self, parts: usize);
+
+    /// Whether the share of the current check has time left.
+    fn keep_going(&mut self) -> bool;
+}
+
+/// A deadline that cannot be divided: each share is all that remains.
+pub(super) struct Undivided<'a> {
+    keep_going: &'a mut dyn FnMut() -> bool,
+    is_over: bool,
+}
+
+impl<'a> Undivided<'a> {
+    pub(super) fn new(keep_going: &'a mut dyn FnMut() -> bool) -> Self {
+        Self { keep_going, is_over: false }
+    }
+}
+
+impl Timeout for Undivided<'_> {
+    fn share(&mut self, _: usize) {}
+
+    fn keep_going(&mut self) -> bool {
+        self.is_over = self.is_over || !(self.keep_going)();
+        !self.is_over
+    }
+}

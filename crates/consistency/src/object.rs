@@ -1,0 +1,148 @@
+//! The models of this crate as one type, [`Object`], and the checkers compiled for it.
+
+mod any;
+mod before;
+mod keys;
+mod reads_and_writes;
+
+use alloc::{string::ToString, vec::Vec};
+
+pub use any::{Object, ObjectInput, ObjectOutput, ObjectState};
+pub use keys::HistoryKeys;
+
+use crate::{
+    Bank, CasRegister, Checked, Counter, Error, FifoQueue, Judgement, KeyValue, Keys, Limits,
+    ModelMap, MultiRegister, Mutex, Notation, Operation, OperationId, OwnedMutex, PriorityQueue,
+    Register, Set, Stack, Timeout, UniqueIds, UnorderedQueue, Value, Verdict, check_all_beside,
+    check_all_within, check_linearizable, check_sequential,
+};
+
+/// Its methods are the functions of the same names for this one type. They are compiled in this crate, where the
+/// functions are compiled again in each program, for each model.
+impl Object {
+    /// The model with this name ([`Object::NAMES`]), in its initial state.
+    ///
+    /// `initial` is the value of a register or key before its first write, a counter's number (nil: 0), or a map of a
+    /// bank's balances. The other models begin empty and ignore it.
+    ///
+    /// # Errors
+    /// [`Error::UnknownModel`]; [`Error::InitialValue`] for a counter or a bank that cannot begin so.
+    ///
+    /// ```
+    /// use consistency::{Object, Value};
+    ///
+    /// let bank = Object::named("bank", Value::map([("alice".into(), 10.into())]))?;
+    /// assert!(matches!(bank, Object::Bank(_)));
+    /// let refused = Object::named("bank", Value::Nil).unwrap_err();
+    /// assert_eq!(refused.to_string(), "a bank begins with a map of whole numbers, not with null");
+    /// # Ok::<(), consistency::Error>(())
+    /// ```
+    pub fn named(name: &str, initial: Value) -> Result<Self, Error> {
+        let refused =
+            |model, expected| Error::InitialValue { model, expected, found: initial.to_string() };
+        Ok(match name {
+            Register::NAME => Self::Register(Register::new(initial)),
+            CasRegister::NAME => Self::CasRegister(CasRegister::new(initial)),
+            KeyValue::NAME => Self::Kv(KeyValue::new(initial)),
+            KeyValue::MAP => Self::Kv(KeyValue::new(initial).answering_replaced_values()),
+            MultiRegister::NAME => Self::MultiRegister(MultiRegister::new(initial)),
+            Set::NAME => Self::Set(Set),
+            FifoQueue::NAME => Self::Queue(FifoQueue),
+            Stack::NAME => Self::Stack(Stack),
+            UnorderedQueue::NAME => Self::UnorderedQueue(UnorderedQueue),
+            UniqueIds::NAME => Self::UniqueIds(UniqueIds),
+            PriorityQueue::NAME => Self::PriorityQueue(PriorityQueue),
+            Counter::NAME => match initial {
+                Value::Nil => Self::Counter(Counter::new(0)),
+                Value::Int(number) => Self::Counter(Counter::new(number)),
+                _ => return Err(refused(Counter::NAME, "a whole number")),
+            },
+            Mutex::NAME => Self::Mutex(Mutex),
+            OwnedMutex::NAME => Self::OwnedMutex(OwnedMutex),
+            Bank::NAME => {
+                let balances = balances(&initial);
+                let balances =
+                    balances.ok_or_else(|| refused(Bank::NAME, "a map of whole numbers"))?;
+                Self::Bank(Bank::new(balances))
+            }
+            _ => {
+                let name = name.into();
+                return Err(Error::UnknownModel { name });
+            }
+        })
+    }
+
+    /// [`check_linearizable`](crate::check_linearizable) for this type.
+    pub fn check_linearizable(
+        &self,
+        history: &[Operation<ObjectInput, ObjectOutput>],
+        limits: &Limits,
+        keep_going: &mut dyn FnMut() -> bool,
+    ) -> Verdict<Option<Value>> {
+        check_linearizable(self, history, limits, keep_going)
+    }
+
+    /// [`Keys::check`] for this type: decides one key, so that threads can share the keys of a history.
+    ///
+    /// ```
+    /// use consistency::{Checked, Limits, Object, Value, split_by_key};
+    ///
+    /// let object = Object::named("kv", Value::Nil)?;
+    /// let keys = split_by_key(&object, &[]);
+    /// let check = |index| Object::check_key(&keys, index, &Limits::default(), &mut || true);
+    /// assert!(Checked::combine((0..keys.len()).map(check)).verdict.holds());
+    /// # Ok::<(), consistency::Error>(())
+    /// ```
+    pub fn check_key(
+        keys: &Keys<'_, Self>,
+        index: usize,
+        limits: &Limits,
+        keep_going: &mut dyn FnMut() -> bool,
+    ) -> Checked<Option<Value>> {
+        keys.check(index, limits, keep_going)
+    }
+
+    /// [`check_sequential`](crate::check_sequential) for this type.
+    pub fn check_sequential(
+        &self,
+        history: &[Operation<ObjectInput, ObjectOutput>],
+        limits: &Limits,
+        keep_going: &mut dyn FnMut() -> bool,
+    ) -> Judgement<Vec<OperationId>> {
+        check_sequential(self, history, limits, keep_going)
+    }
+
+    /// The strongest model that the history keeps, with every other model's answer: as
+    /// [`check_all`](crate::check_all) for an object of reads and writes, as
+    /// [`check_all_of_object`](crate::check_all_of_object) for any other.
+    pub fn check_all(
+        &self,
+        history: &[Operation<ObjectInput, ObjectOutput>],
+        limits: &Limits,
+        keep_going: &mut dyn FnMut() -> bool,
+    ) -> ModelMap {
+        let flat = self.reads_and_writes(history);
+        check_all_beside(self, history, flat, limits, keep_going)
+    }
+
+    /// [`Object::check_all`] with a share of the timeout for each model. [`Timeout`] has an example.
+    pub fn check_all_within(
+        &self,
+        history: &[Operation<ObjectInput, ObjectOutput>],
+        limits: &Limits,
+        timeout: &mut dyn Timeout,
+    ) -> ModelMap {
+        check_all_within(self, history, self.reads_and_writes(history), limits, timeout)
+    }
+}
+
+fn balances(initial: &Value) -> Option<Vec<(Value, i64)>> {
+    let Value::Map(entries) = initial else {
+        return None;
+    };
+    let entries = entries.iter().map(|(account, balance)| match balance {
+        Value::Int(balance) => Some((account.clone(), *balance)),
+        _ => None,
+    });
+    entries.collect()
+}

@@ -1,0 +1,304 @@
+//! Objects that were in use before their history began, as a server is at the second run of a test.
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    vec,
+    vec::Vec,
+};
+
+use super::reads_and_writes::ReadsAndWrites;
+use crate::{
+    Completion, Consistency, Error, History, InUse, KvInput, Limits, Model as _, Object,
+    ObjectInput, OperationId, Operations, RegisterCall, RegisterInput, Value, Verdict,
+    causal::{self, ReadWrite as _},
+    order::set_of,
+    value::without_end,
+};
+
+/// The most combinations of first values that are tried for one evidence.
+const BEGINNINGS_MAX: usize = 4_096;
+/// The most beginnings of a text, or expected values, that are all tried.
+const HEADS_MAX: usize = 32;
+/// The effort for each of them, in questions.
+const QUESTIONS_MAX: u32 = 1_000;
+
+/// The operations of one key so far, for the value before them.
+#[derive(Default)]
+struct Beginning {
+    /// The first call of a write of each value.
+    written: BTreeMap<Value, u64>,
+    /// The return and the value of each read.
+    reads: Vec<(u64, Value)>,
+}
+
+impl Beginning {
+    /// The value of the first read that no write explains; else that of the first read, which a write may explain too.
+    fn value(self) -> Option<Value> {
+        let Self { written, mut reads } = self;
+        reads.sort();
+        let is_explained =
+            |end: &u64, value: &Value| written.get(value).is_some_and(|call| call < end);
+        let stranger = reads.iter().find(|(end, value)| !is_explained(end, value));
+        stranger.or(reads.first()).map(|(_, value)| value.clone())
+    }
+}
+
+impl Object {
+    /// This object and its history, if it was in use before: each register or key began with what its first reads show, and a
+    /// set, a queue or a stack with the values that were read or taken before an operation put them in. `None` for an object
+    /// whose first state its reads do not show.
+    ///
+    /// A violation by a register or a store counts only if it could not have
+    /// [begun otherwise](Self::begun_otherwise).
+    ///
+    /// # Errors
+    /// As [`History::operations`].
+    ///
+    /// ```
+    /// use consistency::{Format, Limits, Object, Value, parse};
+    ///
+    /// let get = |key: &str, value: u8| format!(
+    ///     "{{:process 0, :type :invoke, :f :get, :key :{key}}} {{:process 0, :type :ok, :f :get, :key :{key}, :value {value}}}"
+    /// );
+    /// let history = parse((get("x", 41) + &get("y", 42)).as_bytes(), Format::JepsenEdn)?;
+    /// let (object, history) = Object::named("kv", Value::Nil)?.in_use_before(history)?.ok_or("a store")?;
+    /// let operations = history.operations(&object)?;
+    /// assert!(object.check_linearizable(&operations, &Limits::default(), &mut || true).holds());
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn in_use_before(self, history: History) -> Result<Option<(Self, History)>, Error> {
+        Ok(match self {
+            Self::Register(_) | Self::CasRegister(_) | Self::Kv(_) => {
+                let values = self.first_values(&history)?;
+                Some((self.beginning_with(values), history))
+            }
+            Self::Set(_)
+            | Self::Queue(_)
+            | Self::UnorderedQueue(_)
+            | Self::Stack(_)
+            | Self::PriorityQueue(_) => Some((self, history.without_earlier_values())),
+            _ => None,
+        })
+    }
+
+    /// The same object with other values before the history, for each choice of them with which this evidence is no violation of
+    /// `level`, whatever became of the other operations. With `in_use_before`, reads may leave open what was there first: a value that was read while it
+    /// was written may have been there before too. So a violation by such an object counts only if this list is empty, or if
+    /// the whole history violates `level` with each of these objects too.
+    ///
+    /// Empty for an object other than registers and stores. `None` where the evidence has too many keys to try all choices.
+    ///
+    /// # Errors
+    /// As [`History::operations`].
+    ///
+    /// ```
+    /// use consistency::{Consistency, Format, Model, Object, OperationId, parse};
+    ///
+    /// // The read saw the 3 that is being written, or one from before. The compare-and-set found a 1.
+    /// let text = b"{:process 0, :type :invoke, :f :write, :value 3} {:process 1, :type :invoke, :f :cas, :value [1 2]}
+    ///     {:process 2, :type :invoke, :f :read} {:process 2, :type :ok, :f :read, :value 3}
+    ///     {:process 1, :type :ok, :f :cas, :value [1 2]} {:process 0, :type :ok, :f :write, :value 3}";
+    /// let history = parse(text, Format::JepsenEdn)?;
+    /// let [one, three] = [1, 3].map(|value| Object::named("cas-register", value.into()));
+    /// let others = three?.begun_otherwise(&history, &[0, 1, 2].map(OperationId), Consistency::Linearizable)?;
+    /// let initial = |object: &Object| object.initial(&None);
+    /// assert_eq!(others.iter().flatten().map(initial).collect::<Vec<_>>(), [initial(&one?)]);
+    /// # Ok::<(), consistency::Error>(())
+    /// ```
+    pub fn begun_otherwise(
+        &self,
+        history: &History,
+        evidence: &[OperationId],
+        level: Consistency,
+    ) -> Result<Option<Vec<Self>>, Error> {
+        if !self.has_reads_and_writes() {
+            return Ok(Some(Vec::new()));
+        }
+        let evidence = set_of(evidence.iter().map(|id| id.0));
+        let known = evidence.iter().filter_map(|number| history.operation(self, *number));
+        let known = known.collect::<Result<Operations<Self>, Error>>()?;
+        let keys = set_of(known.iter().map(|it| self.key(&it.input)));
+        // Every other update may have happened at any time after its call, or never.
+        let mut operations: Operations<Self> = Vec::new();
+        for number in 0..history.operations_count() {
+            let Some(mut operation) = history.operation(self, number).transpose()? else {
+                continue;
+            };
+            if !keys.contains(&self.key(&operation.input)) {
+                continue;
+            }
+            if !evidence.contains(&number) {
+                match &operation.completion {
+                    Completion::Ok { output, .. }
+                        if !self.is_pure(&operation.input, Some(output)) =>
+                    {
+                        operation.completion = Completion::Info { at: None };
+                    }
+                    Completion::Info { .. } => {}
+                    Completion::Ok { .. } | Completion::Fail { .. } => continue,
+                }
+            }
+            operations.push(operation);
+        }
+        let mut choices: Vec<Vec<(Option<Value>, Value)>> = vec![Vec::new()];
+        for (key, values) in self.possible_beginnings(&operations) {
+            if choices.len().saturating_mul(values.len()) > BEGINNINGS_MAX {
+                return Ok(None);
+            }
+            let longer = choices.iter().flat_map(|choice| {
+                values.iter().map(|value| {
+                    let more = (key.clone(), value.clone());
+                    choice.iter().cloned().chain([more]).collect()
+                })
+            });
+            choices = longer.collect();
+        }
+        let objects = choices.into_iter().map(|values| self.clone().beginning_with(values));
+        let others = objects.filter(|it| it != self && !it.is_violated_by(&operations, level));
+        Ok(Some(others.collect()))
+    }
+
+    /// This queue or stack with unknown contents before the history; `None` for another object.
+    ///
+    /// [`Object::in_use_before`] takes a value that was taken after a put of it had begun for the one that was put in. Each
+    /// violation by the object returned here needs no such assumption.
+    ///
+    /// ```
+    /// use consistency::{Format, Limits, Object, Value, parse};
+    ///
+    /// let text = b"{:process 0, :type :invoke, :f :dequeue} {:process 0, :type :ok, :f :dequeue, :value 5}";
+    /// let queue = Object::named("queue", Value::Nil)?.in_use().ok_or("a queue")?;
+    /// let operations = parse(text, Format::JepsenEdn)?.operations(&queue)?;
+    /// assert!(queue.check_linearizable(&operations, &Limits::default(), &mut || true).holds());
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    #[must_use]
+    pub const fn in_use(&self) -> Option<Self> {
+        Some(Self::InUse(match self {
+            Self::Queue(_) => InUse::Queue,
+            Self::Stack(_) => InUse::Stack,
+            Self::PriorityQueue(_) => InUse::PriorityQueue,
+            Self::UnorderedQueue(_) => InUse::UnorderedQueue,
+            _ => return None,
+        }))
+    }
+
+    fn beginning_with(self, values: Vec<(Option<Value>, Value)>) -> Self {
+        match self {
+            Self::Register(model) => Self::Register(model.with_initials(values)),
+            Self::CasRegister(model) => Self::CasRegister(model.with_initials(values)),
+            Self::Kv(model) => {
+                let values = values.into_iter().filter_map(|(key, value)| Some((key?, value)));
+                Self::Kv(model.with_initials(values))
+            }
+            other => other,
+        }
+    }
+
+    /// By key: each value that makes a difference to these operations, and one that no operation names.
+    fn possible_beginnings(
+        &self,
+        operations: &Operations<Self>,
+    ) -> BTreeMap<Option<Value>, BTreeSet<Value>> {
+        let model = ReadsAndWrites(self);
+        let mut keys: BTreeMap<Option<Value>, BTreeSet<Value>> = BTreeMap::new();
+        let mut tails: BTreeMap<Option<Value>, Vec<Value>> = BTreeMap::new();
+        for operation in operations {
+            let key = self.key(&operation.input);
+            let values = keys.entry(key.clone()).or_insert_with(|| {
+                let unnamed = Value::from("a value from before the history");
+                set_of([Value::Nil, unnamed])
+            });
+            // A swap that may have happened leads from a first value that no answer shows. Only the first calls can.
+            if let Some(expected) =
+                expected_of(&operation.input).filter(|_| values.len() < HEADS_MAX)
+            {
+                values.insert(expected.clone());
+            }
+            if let ObjectInput::Kv(KvInput::Append { value, .. }) = &operation.input {
+                tails.entry(key).or_default().push(value.clone());
+            } else if let Some(access) =
+                model.access(&operation.input, operation.completion.output())
+            {
+                values.extend(access.read);
+            }
+        }
+        // A text that was read may be a text from before and what was appended to it.
+        for (key, tails) in tails {
+            let Some(values) = keys.get_mut(&key) else { continue };
+            let mut open: Vec<Value> = values.iter().cloned().collect();
+            let (mut heads, mut shortest) = (BTreeSet::new(), BTreeSet::new());
+            while let Some(text) = open.pop() {
+                let shorter = tails.iter().filter_map(|tail| without_end(&text, tail));
+                let shorter: Vec<Value> = shorter.collect();
+                if shorter.is_empty() {
+                    shortest.insert(text);
+                } else if heads.len() < BEGINNINGS_MAX {
+                    open.extend(shorter.into_iter().filter(|head| heads.insert(head.clone())));
+                }
+            }
+            // In a long text, only what was appended in this history is taken off, and all of it.
+            values.extend(if heads.len() > HEADS_MAX { shortest } else { heads });
+        }
+        keys
+    }
+
+    fn is_violated_by(&self, operations: &Operations<Self>, level: Consistency) -> bool {
+        let (limits, mut questions) = (Limits::default(), QUESTIONS_MAX);
+        let keep_going = &mut || {
+            questions = questions.saturating_sub(1);
+            questions > 0
+        };
+        match level {
+            Consistency::Linearizable => {
+                let verdict = self.check_linearizable(operations, &limits, keep_going);
+                matches!(verdict, Verdict::Violated(_))
+            }
+            Consistency::Sequential => {
+                self.check_sequential(operations, &limits, keep_going).anomaly().is_some()
+            }
+            level => self.reads_and_writes(operations).is_ok_and(|flat| {
+                causal::check(&flat, level, &limits, keep_going).anomaly().is_some()
+            }),
+        }
+    }
+
+    /// The value of each key before the history, as far as a read shows it.
+    fn first_values(&self, history: &History) -> Result<Vec<(Option<Value>, Value)>, Error> {
+        let model = ReadsAndWrites(self);
+        let mut keys: BTreeMap<Option<Value>, Beginning> = BTreeMap::new();
+        for number in 0..history.operations_count() {
+            let Some(operation) = history.operation(self, number).transpose()? else {
+                continue;
+            };
+            if matches!(operation.completion, Completion::Fail { .. }) {
+                continue;
+            }
+            let Some(access) = model.access(&operation.input, operation.completion.output()) else {
+                continue;
+            };
+            let beginning = keys.entry(self.key(&operation.input)).or_default();
+            if let Some(read) = access.read {
+                beginning.reads.push((operation.return_position(), read));
+            }
+            if let Some(written) = access.written {
+                let call = operation.call.position;
+                beginning.written.entry(written).or_insert(call);
+            }
+        }
+        let values = keys.into_iter();
+        Ok(values.filter_map(|(key, beginning)| Some((key, beginning.value()?))).collect())
+    }
+}
+
+/// The value that a compare-and-set expects.
+const fn expected_of(input: &ObjectInput) -> Option<&Value> {
+    match input {
+        ObjectInput::Kv(KvInput::Cas { expected, .. })
+        | ObjectInput::CasRegister(RegisterInput {
+            call: RegisterCall::Cas { expected, .. },
+            ..
+        }) => Some(expected),
+        _ => None,
+    }
+}

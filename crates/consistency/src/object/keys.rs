@@ -1,0 +1,192 @@
+//! The keys of a history of events. The typed operations of a key exist while it is checked.
+//!
+//! A typed operation takes three times the memory of its events. So the operations of one key are made when it is
+//! checked, and given back after it. A key with very many operations is first tried without a list of them: the fast
+//! checks need only a row of small numbers for each ([`order_of_events`]).
+
+use alloc::{boxed::Box, vec::Vec};
+
+use consistency_linearizable::{order_of_events, replay_source};
+
+use crate::{
+    Checked, Error, History, Limits, Linearization, Method, Model, Object, OperationId, Operations,
+    UnknownReason, Value, Verdict, Violation, intern::Interner, order::Arrange, report::Report,
+    source::Typed, split_by_key,
+};
+
+/// Keys with more operations than this are first tried without a list of them.
+const LISTED_MAX: usize = 1 << 17;
+
+/// The keys of a history, as [`Object::split`] returns them. It is [`Keys`](crate::Keys) for a [`History`], and takes four
+/// bytes for an operation.
+///
+/// Threads may share it and check different keys at the same time.
+///
+/// ```
+/// use consistency::{Checked, Format, Limits, Object, Value, Verdict, parse};
+///
+/// let text = br#"
+/// {"process":0,"type":"invoke","f":"put","key":"x","value":3}
+/// {"process":1,"type":"invoke","f":"get","key":"y"}
+/// {"process":0,"type":"ok","f":"put","key":"x","value":3}
+/// {"process":1,"type":"ok","f":"get","key":"y","value":null}
+/// "#;
+/// let history = parse(text, Format::JsonLines)?;
+/// let object = Object::named("kv", Value::Nil)?;
+/// let keys = object.split(&history)?;
+/// let check = |index| keys.check(index, &Limits::default(), &mut || true);
+/// let Verdict::Holds(orders) = Checked::combine((0..keys.len()).map(check)).verdict else { panic!() };
+/// keys.replay(&orders)?;
+/// # Ok::<(), consistency::Error>(())
+/// ```
+#[derive(Debug)]
+pub struct HistoryKeys<'a> {
+    object: &'a Object,
+    history: &'a History,
+    /// Ascending, each with the end of its operations in `members`.
+    keys: Vec<(Option<Value>, usize)>,
+    /// The operations of each key, in their order.
+    members: Vec<u32>,
+}
+
+impl Object {
+    /// Groups the operations of a history by key, as [`split_by_key`] does for typed operations. O(n log keys).
+    ///
+    /// # Errors
+    /// As [`History::operations`].
+    pub fn split<'a>(&'a self, history: &'a History) -> Result<HistoryKeys<'a>, Error> {
+        let mut found: Interner<Option<Value>> = Interner::new();
+        let mut key_of: Vec<u32> = Vec::with_capacity(history.operations_count());
+        for number in 0..history.operations_count() {
+            if let Some(operation) = history.operation(self, number) {
+                key_of.push(found.intern_bounded(self.key(&operation?.input)));
+            }
+        }
+        let numbers = 0..found.len() as u32;
+        let mut keys: Vec<(Option<Value>, u32)> =
+            numbers.filter_map(|number| Some((found.get(number)?.clone(), number))).collect();
+        keys.arrange_by(|(one, _), (other, _)| one.cmp(other));
+        // Where the next operation of each key goes: behind all operations of the keys before.
+        let mut next = alloc::vec![0_usize; keys.len()];
+        for key in &key_of {
+            if let Some(count) = next.get_mut(*key as usize) {
+                *count = count.saturating_add(1);
+            }
+        }
+        let mut end = 0_usize;
+        let keys = keys.into_iter().map(|(key, number)| {
+            if let Some(next) = next.get_mut(number as usize) {
+                end = end.saturating_add(core::mem::replace(next, end));
+            }
+            (key, end)
+        });
+        let keys = keys.collect();
+        let mut members = alloc::vec![0; key_of.len()];
+        for (operation, key) in (0..).zip(&key_of) {
+            if let Some(next) = next.get_mut(*key as usize)
+                && let Some(member) = members.get_mut(*next)
+            {
+                *member = operation;
+                *next = next.saturating_add(1);
+            }
+        }
+        Ok(HistoryKeys { object: self, history, keys, members })
+    }
+}
+
+impl HistoryKeys<'_> {
+    /// The number of keys.
+    #[must_use]
+    pub const fn len(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// Whether the history has no operation.
+    #[must_use]
+    pub const fn is_empty(&self) -> bool {
+        self.keys.is_empty()
+    }
+
+    /// Decides the key at this index, keys ascending, as [`Keys::check`](crate::Keys::check) does.
+    pub fn check(
+        &self,
+        index: usize,
+        limits: &Limits,
+        keep_going: &mut dyn FnMut() -> bool,
+    ) -> Checked<Option<Value>> {
+        let Some((key, _)) = self.keys.get(index) else {
+            return Checked::combine([]);
+        };
+        let members = self.members_of(index);
+        let typed = Typed { model: self.object, history: self.history };
+        if members.len() > LISTED_MAX
+            && let Some(shape) = self.object.shape()
+            && let Some(order) = order_of_events(&typed, shape, key, members, limits, keep_going)
+        {
+            return Checked {
+                verdict: Verdict::Holds(Linearization { orders: [(key.clone(), order)].into() }),
+                methods: [(key.clone(), Method::Fast(shape))].into(),
+            };
+        }
+        let operations = members
+            .iter()
+            .filter_map(|member| self.history.operation(self.object, *member as usize));
+        let Ok(operations) = operations.collect::<Result<Operations<Object>, Error>>() else {
+            // It could be read when the keys were found, so this never happens.
+            let (key, reason) = (key.clone(), UnknownReason::Interrupted);
+            let verdict = Verdict::Unknown { key, reason };
+            return Checked { verdict, methods: Vec::new() };
+        };
+        let checked = split_by_key(self.object, &operations).check(0, limits, keep_going);
+        in_the_history(checked, members)
+    }
+
+    /// The operations of the key at this index.
+    fn members_of(&self, index: usize) -> &[u32] {
+        let end = |index: usize| self.keys.get(index).map_or(0, |(_, end)| *end);
+        let start = index.checked_sub(1).map_or(0, end);
+        self.members.get(start..end(index)).unwrap_or_default()
+    }
+
+    /// Verifies an order of all operations, as [`replay`](crate::replay) does.
+    ///
+    /// # Errors
+    /// As [`replay`](crate::replay).
+    pub fn replay(&self, witness: &Linearization<Option<Value>>) -> Result<(), Error> {
+        let typed = Typed { model: self.object, history: self.history };
+        replay_source(self.object, &typed, witness)
+    }
+
+    /// [`Report::linearizable`] on a verdict on these keys. It reads only the operations that it shows.
+    #[must_use]
+    pub fn report(&self, title: &str, verdict: &Verdict<Option<Value>>) -> Report {
+        let typed = Typed { model: self.object, history: self.history };
+        let lines = |position| self.history.line(position);
+        let members = |key: &Option<Value>| {
+            let place = self.keys.binary_search_by(|(known, _)| known.cmp(key));
+            let members = place.map_or(&[][..], |place| self.members_of(place));
+            members.iter().map(|member| *member as usize).collect()
+        };
+        Report::of_source(title, self.object, &typed, verdict, &lines, &members)
+    }
+}
+
+/// The result on the operations of one key, with their numbers in the whole history.
+fn in_the_history(mut checked: Checked<Option<Value>>, members: &[u32]) -> Checked<Option<Value>> {
+    let rename = |ids: &mut Vec<OperationId>| {
+        for id in ids {
+            id.0 = members.get(id.0).map_or(usize::MAX, |member| *member as usize);
+        }
+    };
+    match &mut checked.verdict {
+        Verdict::Holds(found) => found.orders.iter_mut().for_each(|(_, ids)| rename(ids)),
+        Verdict::Violated(violation) => {
+            let Violation { operations, forgotten, longest, blocked, .. } = Box::as_mut(violation);
+            for ids in [operations, forgotten, longest, blocked] {
+                rename(ids);
+            }
+        }
+        Verdict::Unknown { .. } => {}
+    }
+    checked
+}

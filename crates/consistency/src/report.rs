@@ -1,0 +1,286 @@
+//! Reports of verdicts: an explanation as text, and a page with a diagram of the history.
+//!
+//! A [`Report`] is made from a history and its verdict, and holds all data that is shown. So the text in a terminal and
+//! the page in a browser agree. The page is one file that contains its styles, its script and its data. It makes no
+//! network request, and its policy forbids any. The same report gives the same bytes.
+//!
+//! In the diagram time runs to the right. Each process has a lane, and an operation is a bar from its call to its
+//! return. The bar of an operation that may take effect later, or never, fades out. The operations of the evidence are
+//! marked with letters.
+
+mod argument;
+mod convergence;
+mod cycle;
+mod data;
+mod diagram;
+mod html;
+mod misread;
+mod object;
+mod staleness;
+mod steps;
+mod text;
+mod transactions;
+mod visibility;
+mod workload;
+
+use alloc::{format, string::String, vec::Vec};
+use core::fmt::Write as _;
+
+#[doc(inline)]
+pub use ::diagram::Finding;
+pub use object::describe;
+
+use crate::{Anomaly, Consistency, OperationId};
+use diagram::{Arrow, Bar, Order};
+use text::grouped;
+
+/// The lines of a section in the text. The page shows all of them.
+const LINES_MAX: usize = 30;
+/// The lines of an order in the text.
+const ORDER_LINES_MAX: usize = 8;
+
+/// A verdict with its reasons and its diagram. O(operations shown) memory.
+///
+/// ```
+/// use consistency::{Limits, ProcessId, Recorder, Register, RegisterInput, RegisterOutput, Value, check_linearizable};
+/// use consistency::report::{Finding, Report};
+///
+/// let mut recorder = Recorder::new();
+/// for value in [1, 2] {
+///     let write = recorder.invoke(ProcessId(0), RegisterInput::write(value), 0)?;
+///     recorder.ok(write, RegisterOutput::Done, 0)?;
+/// }
+/// let read = recorder.invoke(ProcessId(1), RegisterInput::read(), 0)?;
+/// recorder.ok(read, RegisterOutput::Value(1.into()), 0)?;
+/// let history = recorder.finish();
+/// let model = Register::new(Value::Nil);
+/// let verdict = check_linearizable(&model, &history, &Limits::default(), &mut || true);
+/// let report = Report::linearizable("stale read", &model, &history, &verdict, &|position| Some(position + 1));
+/// assert_eq!(report.finding(), Finding::Violated);
+/// assert!(report.explain().contains("line 5"));
+/// assert!(report.html().starts_with("<!doctype html>"));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone, Debug)]
+pub struct Report {
+    title: String,
+    finding: Finding,
+    /// The word in front of the headline on the page, if it is not that of the finding.
+    word: Option<String>,
+    headline: String,
+    /// The contradiction in a sentence, which the page shows before all else.
+    because: Option<String>,
+    sections: Vec<Section>,
+    bars: Vec<Bar>,
+    /// The number of operations, including those not shown.
+    bars_count: usize,
+    /// Operations or transactions.
+    noun: &'static str,
+    /// Whether the bars are placed by time. Otherwise each process has its operations side by side.
+    is_timed: bool,
+    orders: Vec<Order>,
+    arrows: Vec<Arrow>,
+}
+
+/// A heading, sentences, and preformatted lines.
+#[derive(Clone, Debug)]
+struct Section {
+    heading: String,
+    sentences: Vec<String>,
+    lines: Vec<String>,
+}
+
+impl Report {
+    /// The verdict.
+    #[must_use]
+    pub const fn finding(&self) -> Finding {
+        self.finding
+    }
+
+    /// The verdict in a sentence.
+    #[must_use]
+    pub fn headline(&self) -> &str {
+        &self.headline
+    }
+
+    /// The operations of the evidence, a line each, as in the text; empty unless violated.
+    #[must_use]
+    pub fn evidence(&self) -> &[String] {
+        let named = |section: &&Section| section.heading == EVIDENCE;
+        let section = self.sections.iter().find(named);
+        section.map_or(&[], |section| &section.lines)
+    }
+
+    /// The operations of the evidence with a heading; empty unless violated.
+    #[must_use]
+    pub fn evidence_text(&self) -> String {
+        let named = |section: &&Section| section.heading == EVIDENCE;
+        let mut text = String::new();
+        for section in self.sections.iter().filter(named) {
+            section.write(&mut text);
+        }
+        text
+    }
+
+    /// Adds a section at the end, for example on the method of the check. Sentences precede the preformatted lines.
+    pub fn add(&mut self, heading: &str, sentences: &[String], lines: &[String]) {
+        self.sections.push(Section {
+            heading: heading.into(),
+            sentences: sentences.to_vec(),
+            lines: lines.to_vec(),
+        });
+    }
+
+    /// Adds a more general result in front of this one: another finding and headline, and a first section.
+    pub fn lead(
+        &mut self,
+        finding: Finding,
+        headline: &str,
+        heading: &str,
+        sentences: &[String],
+        lines: &[String],
+    ) {
+        self.finding = finding;
+        self.headline = headline.into();
+        self.add(heading, sentences, lines);
+        self.sections.rotate_right(1);
+    }
+
+    /// Gives the page another word in front of its headline, such as the strongest model that a history keeps.
+    ///
+    /// ```
+    /// use consistency::report::Report;
+    ///
+    /// let mut report = Report::nothing("a run");
+    /// report.call("sequential");
+    /// assert!(report.html().contains("<strong>sequential</strong>"));
+    /// ```
+    pub fn call(&mut self, word: &str) {
+        self.word = Some(word.into());
+    }
+
+    /// The explanation as text.
+    #[must_use]
+    pub fn explain(&self) -> String {
+        let mut text = format!("{}\n", self.headline);
+        for section in &self.sections {
+            let _ = write!(text, "\n{}\n", section.heading);
+            section.write(&mut text);
+        }
+        text
+    }
+
+    fn new(title: &str, finding: Finding, headline: String) -> Self {
+        Self {
+            title: title.into(),
+            finding,
+            word: None,
+            headline,
+            because: None,
+            sections: Vec::new(),
+            bars: Vec::new(),
+            bars_count: 0,
+            noun: "operations",
+            is_timed: true,
+            orders: Vec::new(),
+            arrows: Vec::new(),
+        }
+    }
+
+    fn section(
+        &mut self,
+        heading: &str,
+        sentences: impl IntoIterator<Item = String>,
+        lines: Vec<String>,
+    ) {
+        self.sections.push(Section {
+            heading: heading.into(),
+            sentences: sentences.into_iter().collect(),
+            lines,
+        });
+    }
+
+    /// Shows the beginning of an order that explains all outputs, and draws it.
+    fn order(
+        &mut self,
+        level: Consistency,
+        ids: &[OperationId],
+        line: &dyn Fn(OperationId) -> String,
+    ) {
+        if ids.is_empty() {
+            return;
+        }
+        let beginning = ids.get(..ORDER_LINES_MAX).unwrap_or(ids);
+        let mut lines: Vec<String> = beginning.iter().map(|id| line(*id)).collect();
+        let more = ids.len().saturating_sub(beginning.len());
+        if more > 0 {
+            lines.push(format!("… and {} more", grouped(more)));
+        }
+        let sentence = "An order that explains every answer begins so:".into();
+        self.section("The order", [sentence], lines);
+        self.orders.push(Order {
+            label: String::new(),
+            is_timed: level.is_transactional() && level.keeps_real_time(),
+            ids: ids.to_vec(),
+        });
+    }
+
+    /// Describes an anomaly: its rule, its operations, its argument.
+    fn anomaly(
+        &mut self,
+        anomaly: &Anomaly,
+        name: &dyn Fn(OperationId) -> String,
+        line: &dyn Fn(OperationId) -> String,
+    ) {
+        let rule = format!("{}: {}.", anomaly.rule.name, anomaly.rule.about);
+        self.section("The rule it breaks", [rule], Vec::new());
+        let smallest = if anomaly.is_minimal {
+            "Without any one of these, the rest would hold."
+        } else {
+            "These are enough; perhaps fewer would be."
+        };
+        let lines = anomaly.operations.iter().map(|id| line(*id)).collect();
+        self.section(EVIDENCE, [smallest.into()], lines);
+        if anomaly.edges.is_empty() {
+            return;
+        }
+        let mut lines = Vec::new();
+        let cycle = anomaly.cycle();
+        let before = anomaly.edges.len().checked_sub(cycle.len());
+        let before = before.filter(|_| !cycle.is_empty()).unwrap_or(0);
+        let (before, steps) = anomaly.edges.split_at(before);
+        lines.extend(before.iter().map(|edge| format!("First, {}.", edge.in_words(name))));
+        for (place, edge) in (1..).zip(steps) {
+            let sentence = format!("{}.", edge.in_words(name));
+            lines.push(format!("{place}. {sentence}"));
+            self.arrows.push(Arrow {
+                source: edge.source,
+                target: edge.target,
+                kind: edge.reason.kind(),
+                sentence,
+            });
+        }
+        if let Some(first) = cycle.first().map(|edge| name(edge.source)) {
+            lines.push(format!("So {first} would come before itself, which no order allows."));
+        }
+        self.section("The argument", [], lines);
+    }
+}
+
+impl Section {
+    fn write(&self, text: &mut String) {
+        for sentence in &self.sentences {
+            let _ = writeln!(text, "  {sentence}");
+        }
+        for line in self.lines.iter().take(LINES_MAX) {
+            let _ = writeln!(text, "    {line}");
+        }
+        let more = self.lines.len().saturating_sub(LINES_MAX);
+        if more > 0 {
+            let _ = writeln!(text, "    … and {} more", grouped(more));
+        }
+    }
+}
+
+/// The heading of the operations of the evidence.
+const EVIDENCE: &str = "The operations that convict it";

@@ -1,0 +1,215 @@
+//! Draws the cycle of an argument: its operations in a ring, with an arrow for each reason.
+//!
+//! The ring has two rows. The first half of the operations runs to the right, the second half back to the left. All
+//! numbers are whole, so the drawing is the same on every platform.
+
+use alloc::{format, string::String, vec::Vec};
+use core::fmt::Write as _;
+
+use super::diagram::{Arrow, Bar, Mark};
+use crate::OperationId;
+use crate::page::escaped;
+
+/// Longer cycles are described in sentences only.
+const NODES_MAX: usize = 40;
+const BOX_WIDTH_MIN: usize = 200;
+const BOX_HEIGHT: usize = 46;
+/// The space between boxes, for the label of an arrow.
+const GAP: usize = 150;
+/// The width of a drawing that fits a window. Longer cycles are wider.
+const WIDTH: usize = 1_300;
+const ROW: usize = 140;
+const MARGIN: usize = 24;
+/// The space for a label to the left of the first column.
+const LEFT: usize = 160;
+/// The width of two letters of the text in a box.
+const TWO_LETTERS: usize = 15;
+
+/// Whether each arrow begins at the end of the previous one, and the last ends where the first begins.
+pub(super) fn is_cycle(arrows: &[Arrow]) -> bool {
+    let nexts = arrows.iter().cycle().skip(1);
+    !arrows.is_empty() && arrows.iter().zip(nexts).all(|(arrow, next)| arrow.target == next.source)
+}
+
+/// The drawing, if the argument is a cycle of at least two operations that is short enough.
+pub(super) fn drawing(arrows: &[Arrow], bars: &[Bar]) -> Option<String> {
+    let count = arrows.len();
+    if !is_cycle(arrows) || !(2..=NODES_MAX).contains(&count) {
+        return None;
+    }
+    let words: Vec<Words> = arrows.iter().map(|arrow| Words::of(arrow.source, bars)).collect();
+    let ring = Ring::of(&words);
+    let width = LEFT + LEFT + (ring.columns() - 1) * ring.column() + ring.box_width;
+    let height = MARGIN + ROW + BOX_HEIGHT + MARGIN;
+    let mut svg = format!(
+        "<svg class=\"cycle\" role=\"img\" aria-label=\"The cycle of {count} operations; its arrows are the sentences \
+         below\" viewBox=\"0 0 {width} {height}\" width=\"{width}\" height=\"{height}\">\
+         <defs><marker id=\"tip\" viewBox=\"0 0 10 10\" refX=\"9\" refY=\"5\" markerWidth=\"8\" markerHeight=\"8\" \
+         orient=\"auto-start-reverse\"><path d=\"M0 0L10 5L0 10z\"/></marker></defs>"
+    );
+    for (place, arrow) in arrows.iter().enumerate() {
+        draw_arrow(&mut svg, place, ring.shape(place), arrow);
+    }
+    for (place, words) in words.iter().enumerate() {
+        draw_node(&mut svg, ring.corner(place), ring.box_width, words);
+    }
+    svg.push_str("</svg>");
+    Some(svg)
+}
+
+/// The positions of the boxes.
+struct Ring {
+    count: usize,
+    box_width: usize,
+}
+
+impl Ring {
+    /// The boxes are as wide as their texts, if the window has room for that.
+    fn of(words: &[Words]) -> Self {
+        let count = words.len();
+        let columns = count.div_ceil(2);
+        let letters = words.iter().map(|words| words.text.chars().count()).max();
+        let wanted = letters.unwrap_or(0).saturating_add(3) * TWO_LETTERS / 2;
+        let room = WIDTH.saturating_sub(LEFT + LEFT + (columns - 1) * GAP) / columns.max(1);
+        let box_width = wanted.min(room).max(BOX_WIDTH_MIN);
+        Self { count, box_width }
+    }
+
+    const fn columns(&self) -> usize {
+        self.count.div_ceil(2)
+    }
+
+    /// The distance between the left sides of two boxes.
+    const fn column(&self) -> usize {
+        self.box_width + GAP
+    }
+
+    /// The upper left corner of a box.
+    const fn corner(&self, place: usize) -> (usize, usize) {
+        if place < self.columns() {
+            (LEFT + place * self.column(), MARGIN)
+        } else {
+            let back = (2 * self.columns()).saturating_sub(place + 1);
+            (LEFT + back * self.column(), MARGIN + ROW)
+        }
+    }
+}
+
+/// The line of an arrow, and the position of its label.
+struct Shape {
+    from: (usize, usize),
+    to: (usize, usize),
+    label: (usize, usize),
+    anchor: &'static str,
+}
+
+impl Ring {
+    fn shape(&self, place: usize) -> Shape {
+        let count = self.count;
+        let next = if place + 1 == count { 0 } else { place + 1 };
+        let ((x, y), (next_x, next_y)) = (self.corner(place), self.corner(next));
+        let (middle, next_middle) = (x + self.box_width / 2, next_x + self.box_width / 2);
+        let half = BOX_HEIGHT / 2;
+        if y == next_y {
+            let (from, to) = if next_x > x {
+                ((x + self.box_width, y + half), (next_x, next_y + half))
+            } else {
+                ((x, y + half), (next_x + self.box_width, next_y + half))
+            };
+            let label = (usize::midpoint(from.0, to.0), from.1 - 8);
+            let anchor = "middle";
+            return Shape { from, to, label, anchor };
+        }
+        let is_down = next_y > y;
+        let (from_y, to_y) =
+            if is_down { (y + BOX_HEIGHT, next_y) } else { (y, next_y + BOX_HEIGHT) };
+        // Between two operations, one arrow goes down on the left and the other up on the right.
+        let aside = if count == 2 { 50 } else { 0 };
+        let (from, to) = if is_down {
+            ((middle - aside, from_y), (next_middle - aside, to_y))
+        } else {
+            ((middle + aside, from_y), (next_middle + aside, to_y))
+        };
+        let (x, y) = (usize::midpoint(from.0, to.0), usize::midpoint(from_y, to_y));
+        let is_left = (count == 2 && is_down) || (count != 2 && !is_down);
+        // To the left of a slanted arrow, the label is below it.
+        let below = if from.0 == to.0 { 4 } else { 20 };
+        let (label, anchor) =
+            if is_left { ((x - 10, y + below), "end") } else { ((x + 10, y + 4), "start") };
+        Shape { from, to, label, anchor }
+    }
+}
+
+fn draw_arrow(svg: &mut String, place: usize, shape: Shape, arrow: &Arrow) {
+    let Shape { from, to, label, anchor } = shape;
+    let _ = write!(
+        svg,
+        "<g class=\"arrow\"><title>{}</title><line x1=\"{}\" y1=\"{}\" x2=\"{}\" y2=\"{}\" \
+         marker-end=\"url(#tip)\"/><text x=\"{}\" y=\"{}\" text-anchor=\"{anchor}\">{} {}</text></g>",
+        escaped(&arrow.sentence),
+        from.0,
+        from.1,
+        to.0,
+        to.1,
+        label.0,
+        label.1,
+        place + 1,
+        escaped(arrow.kind),
+    );
+}
+
+/// The words in a box.
+struct Words {
+    name: String,
+    process: String,
+    text: String,
+}
+
+impl Words {
+    fn of(id: OperationId, bars: &[Bar]) -> Self {
+        let bar = bars.iter().find(|bar| bar.id == id.0);
+        let name = match bar.map(|bar| &bar.mark) {
+            Some(Mark::Core(letter)) => letter.clone(),
+            _ => format!("{id}"),
+        };
+        let (process, text) = bar.map_or_else(Default::default, |bar| {
+            let text = match &bar.short {
+                Some(short) => short.clone(),
+                None if bar.is_update => bar.call_text.clone(),
+                None => format!("{} → {}", bar.call_text, bar.end_text),
+            };
+            (format!("process {}", bar.process), text)
+        });
+        Self { name, process, text }
+    }
+}
+
+fn draw_node(svg: &mut String, (x, y): (usize, usize), width: usize, words: &Words) {
+    let Words { name, process, text } = words;
+    let _ = write!(
+        svg,
+        "<g class=\"node\"><title>{}</title><rect x=\"{x}\" y=\"{y}\" width=\"{width}\" height=\"{BOX_HEIGHT}\" \
+         rx=\"6\"/><text class=\"name\" x=\"{}\" y=\"{}\">{}</text><text class=\"who\" x=\"{}\" y=\"{}\" \
+         text-anchor=\"end\">{}</text><text x=\"{}\" y=\"{}\">{}</text></g>",
+        escaped(text),
+        x + 10,
+        y + 18,
+        escaped(name),
+        x + width - 10,
+        y + 18,
+        escaped(process),
+        x + 10,
+        y + 36,
+        escaped(&shortened(text, (width - 20) * 2 / TWO_LETTERS)),
+    );
+}
+
+/// The first letters of a text, at most so many.
+fn shortened(text: &str, letters_max: usize) -> String {
+    if text.chars().count() <= letters_max {
+        return text.into();
+    }
+    let mut short: String = text.chars().take(letters_max.saturating_sub(1)).collect();
+    short.push('…');
+    short
+}

@@ -1,0 +1,468 @@
+//! Reports on single operations: linearizability, and the weaker models of single objects.
+
+use alloc::{
+    collections::BTreeMap,
+    format,
+    string::{String, ToString},
+    vec::Vec,
+};
+use core::fmt::Write as _;
+
+use super::{
+    EVIDENCE, Finding, ORDER_LINES_MAX, Report,
+    diagram::{Bar, Fate, Mark, Order, shown},
+    misread,
+    text::{grouped, letter, those},
+};
+use crate::order::set_of;
+use crate::source::Source;
+use crate::{
+    Completion, Consistency, Judgement, Notation, Operation, OperationId, Shape, Value, Verdict,
+    Violation, value::in_words,
+};
+
+/// One operation in words: `process 1 read x -> ok 3`.
+///
+/// ```
+/// use consistency::{ProcessId, Recorder, Register, RegisterInput, RegisterOutput, Value};
+/// use consistency::report::describe;
+///
+/// let mut recorder = Recorder::new();
+/// let read = recorder.invoke(ProcessId(1), RegisterInput::read().at("x"), 0)?;
+/// recorder.ok(read, RegisterOutput::Value(3.into()), 0)?;
+/// let model = Register::new(Value::Nil);
+/// assert_eq!(describe(&model, &recorder.finish()[0]), r#"process 1 read "x" -> ok 3"#);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[must_use]
+pub fn describe<M: Notation>(model: &M, operation: &Operation<M::Input, M::Output>) -> String {
+    let words = Words::of(model, operation);
+    format!("process {} {} -> {}", operation.process, words.call, words.end)
+}
+
+/// Call and end of an operation in words.
+struct Words {
+    call: String,
+    end: String,
+    key: Option<Value>,
+}
+
+impl Words {
+    fn of<M: Notation>(model: &M, operation: &Operation<M::Input, M::Output>) -> Self {
+        let (function, key, argument) = model.write_call(&operation.input);
+        let mut call = function.name().to_string();
+        if let Some(key) = &key {
+            let _ = write!(call, " {key}");
+        }
+        if argument != Value::Nil {
+            let _ = write!(call, " {}", shortened(in_words(&argument)));
+        }
+        let end = match &operation.completion {
+            Completion::Ok { output, .. } => {
+                let (kind, value) = model.write_output(&operation.input, output);
+                format!("{} {}", kind.name(), shortened(in_words(&value)))
+            }
+            Completion::Fail { .. } => "did not happen".into(),
+            Completion::Info { .. } => "unknown, may happen at any later time".into(),
+        };
+        Self { call, end, key }
+    }
+}
+
+/// A history in the form that the reports need.
+pub(super) struct View<'a, M: Notation> {
+    pub(super) model: &'a M,
+    pub(super) history: &'a dyn Source<M>,
+    lines: &'a dyn Fn(u64) -> Option<u64>,
+}
+
+impl<'a, M: Notation> View<'a, M> {
+    pub(super) const fn new(
+        model: &'a M,
+        history: &'a dyn Source<M>,
+        lines: &'a dyn Fn(u64) -> Option<u64>,
+    ) -> Self {
+        Self { model, history, lines }
+    }
+
+    pub(super) fn line(&self, id: OperationId) -> String {
+        let Some(operation) = self.history.operation(id.0) else {
+            return format!("operation {id}");
+        };
+        let line = (self.lines)(operation.call.position);
+        let place = line.map_or_else(String::new, |line| format!("line {line:<5} "));
+        format!("{place}{}", describe(self.model, &operation))
+    }
+
+    /// The line of the call of this operation.
+    pub(super) fn line_number(&self, id: OperationId) -> Option<u64> {
+        (self.lines)(self.history.operation(id.0)?.call.position)
+    }
+
+    /// The operation in a sentence: `the put in line 7`.
+    pub(super) fn place(&self, id: OperationId) -> String {
+        let Some(operation) = self.history.operation(id.0) else {
+            return format!("operation {id}");
+        };
+        let function = self.model.write_call(&operation.input).0;
+        match (self.lines)(operation.call.position) {
+            Some(line) => format!("the {function} in line {line}"),
+            None => format!("the {function} of process {}", operation.process),
+        }
+    }
+
+    fn lines(&self, ids: &[OperationId]) -> Vec<String> {
+        ids.iter().map(|id| self.line(*id)).collect()
+    }
+
+    fn bar(&self, id: usize, mark: Mark) -> Option<Bar> {
+        let operation = self.history.operation(id)?;
+        let words = Words::of(self.model, &operation);
+        let (fate, end) = match &operation.completion {
+            Completion::Ok { at, .. } => (Fate::Happened, Some(*at)),
+            Completion::Fail { at } => (Fate::Failed, Some(*at)),
+            Completion::Info { at } => (Fate::Open, *at),
+        };
+        let output = operation.completion.output();
+        Some(Bar {
+            id,
+            process: operation.process.0,
+            call: operation.call,
+            end,
+            fate,
+            is_update: !self.model.is_pure(&operation.input, output),
+            key: words.key.map(|key| key.to_string()),
+            short: None,
+            call_text: words.call,
+            end_text: words.end,
+            line: (self.lines)(operation.call.position),
+            end_line: end.and_then(|at| (self.lines)(at.position)),
+            mark,
+        })
+    }
+
+    pub(super) fn draw(&self, report: &mut Report, marks: &BTreeMap<usize, Mark>) {
+        let marked = set_of(marks.keys().copied());
+        let mark = |id: &usize| marks.get(id).cloned().unwrap_or(Mark::None);
+        let ids = shown(self.history.count(), &marked);
+        report.bars_count = self.history.count();
+        report.bars = ids.iter().filter_map(|id| self.bar(*id, mark(id))).collect();
+    }
+
+    /// The state after these operations of one key, and the key in words.
+    fn state_after(&self, key: &M::Key, order: &[OperationId]) -> Option<M::State> {
+        let mut state = self.model.initial(key);
+        for id in order {
+            let operation = self.history.operation(id.0)?;
+            let output = operation.completion.output();
+            state = self.model.step(&state, &operation.input, output)?;
+        }
+        Some(state)
+    }
+}
+
+impl Report {
+    /// A report on a history without any operation, which is never success.
+    #[must_use]
+    pub fn nothing(title: &str) -> Self {
+        Self::unchecked(title, "It contains no operation, so there is nothing to check.")
+    }
+
+    /// A report on a history that was not checked, with the reason in a sentence.
+    #[must_use]
+    pub fn unchecked(title: &str, reason: &str) -> Self {
+        Self::new(title, Finding::Unknown, reason.into())
+    }
+
+    /// A report on a verdict of [`check_linearizable`](crate::check_linearizable). `lines` gives the line in the file
+    /// for an event, by position. For a history without a file it returns `None`, or another number that readers count
+    /// by.
+    #[must_use]
+    pub fn linearizable<M: Notation>(
+        title: &str,
+        model: &M,
+        history: &[Operation<M::Input, M::Output>],
+        verdict: &Verdict<M::Key>,
+        lines: &dyn Fn(u64) -> Option<u64>,
+    ) -> Self {
+        let members = |key: &M::Key| {
+            let operations = history.iter().enumerate();
+            let of_key = operations.filter(|(_, it)| model.key(&it.input) == *key);
+            of_key.map(|(id, _)| id).collect()
+        };
+        Self::of_source(title, model, &history, verdict, lines, &members)
+    }
+
+    /// [`Report::linearizable`] for operations that are read one by one. `members` gives the operations of a key.
+    pub(crate) fn of_source<M: Notation>(
+        title: &str,
+        model: &M,
+        history: &dyn Source<M>,
+        verdict: &Verdict<M::Key>,
+        lines: &dyn Fn(u64) -> Option<u64>,
+        members: &dyn Fn(&M::Key) -> Vec<usize>,
+    ) -> Self {
+        let view = View::new(model, history, lines);
+        let count = grouped(history.count());
+        let mut marks = BTreeMap::new();
+        let mut report = match verdict {
+            Verdict::Holds(order) => {
+                let headline = match history.count() {
+                    1 => "Linearizable: the operation can have its answer.".into(),
+                    _ => format!(
+                        "Linearizable: one order of the {count} operations, within real time, gives every answer."
+                    ),
+                };
+                let mut report = Self::new(title, Finding::Holds, headline);
+                for (key, ids) in &order.orders {
+                    let label = label::<M>(&view, key, ids);
+                    let ids = ids.clone();
+                    report.orders.push(Order { label, is_timed: true, ids });
+                }
+                let first = order.orders.first();
+                if let Some((_, ids)) = first {
+                    let beginning = ids.get(..ORDER_LINES_MAX).unwrap_or(ids);
+                    let more = ids.len().saturating_sub(beginning.len());
+                    let sentence = match order.orders.len() {
+                        0 | 1 => "An order that explains every answer begins so:".into(),
+                        keys => format!(
+                            "Each of the {} keys has an order that explains its answers. That of the first begins so:",
+                            grouped(keys)
+                        ),
+                    };
+                    let mut lines = view.lines(beginning);
+                    if more > 0 {
+                        lines.push(format!("… and {} more", grouped(more)));
+                    }
+                    report.section("The order", [sentence], lines);
+                }
+                report
+            }
+            Verdict::Violated(violation) => {
+                let headline = match model.shape() {
+                    Some(Shape::Distinct) => NOT_UNIQUE.into(),
+                    _ => not_linearizable(history.count()),
+                };
+                let mut report = Self::new(title, Finding::Violated, headline);
+                let core = view.violated(&mut report, violation, &|| members(&violation.key));
+                // Where a sentence tells the contradiction, only its operations are marked.
+                if report.because.is_none() {
+                    marks.extend(violation.blocked.iter().map(|id| (id.0, Mark::Blocked)));
+                }
+                for (place, id) in core.iter().enumerate() {
+                    marks.insert(id.0, Mark::Core(letter(place)));
+                }
+                report
+            }
+            Verdict::Unknown { reason, .. } => {
+                let headline = format!("Not decided: {reason}. This is not success.");
+                Self::new(title, Finding::Unknown, headline)
+            }
+        };
+        view.draw(&mut report, &marks);
+        report
+    }
+
+    /// The report of [`Report::linearizable`] on some keys of a history of `count` operations: its headline is about the
+    /// whole history, which a violated key refutes.
+    #[must_use]
+    pub fn within(mut self, count: usize) -> Self {
+        if self.finding == Finding::Violated && self.headline != NOT_UNIQUE {
+            self.headline = not_linearizable(count);
+        }
+        self
+    }
+
+    /// A report on a judgement of a weaker model of single operations: sequential, causal, a session guarantee. Its
+    /// witness is an order of operations that explains the outputs, or empty if the model has none.
+    #[must_use]
+    pub fn judged<M: Notation>(
+        title: &str,
+        model: &M,
+        history: &[Operation<M::Input, M::Output>],
+        level: Consistency,
+        judgement: &Judgement<Vec<OperationId>>,
+        lines: &dyn Fn(u64) -> Option<u64>,
+    ) -> Self {
+        let view = View::new(model, &history, lines);
+        let those = those(history.len(), "operation");
+        let (finding, headline) = match judgement {
+            Judgement::Holds(_) => {
+                let headline = format!("{those} {level}.");
+                (Finding::Holds, headline)
+            }
+            Judgement::Violated(_) => {
+                let headline = format!("{those} not {level}.");
+                (Finding::Violated, headline)
+            }
+            Judgement::Unknown(reason) => {
+                let headline = format!("Not decided: {reason}. This is not success.");
+                (Finding::Unknown, headline)
+            }
+            Judgement::NotCheckable(reason) => {
+                let headline = format!("Whether it is {level} cannot be told: {reason}.");
+                (Finding::Unknown, headline)
+            }
+        };
+        let mut report = Self::new(title, finding, headline);
+        let mut marks = BTreeMap::new();
+        if let Some(anomaly) = judgement.anomaly() {
+            for (place, id) in anomaly.operations.iter().enumerate() {
+                marks.insert(id.0, Mark::Core(letter(place)));
+            }
+            let name = |id: OperationId| match marks.get(&id.0) {
+                Some(Mark::Core(letter)) => letter.clone(),
+                _ => format!("operation {id}"),
+            };
+            let line = |id: OperationId| format!("{:<3}{}", name(id), view.line(id));
+            report.anomaly(anomaly, &name, &line);
+        }
+        if let Judgement::Holds(order) = judgement {
+            report.order(level, order, &|id| view.line(id));
+        }
+        view.draw(&mut report, &marks);
+        report
+    }
+}
+
+const NOT_UNIQUE: &str = "The identifiers are not unique.";
+
+fn not_linearizable(count: usize) -> String {
+    match count {
+        1 => "Not linearizable: the operation cannot have its answer.".into(),
+        _ => format!(
+            "Not linearizable: no order of the {} operations, within real time, gives these answers.",
+            grouped(count)
+        ),
+    }
+}
+
+fn label<M: Notation>(view: &View<'_, M>, key: &M::Key, ids: &[OperationId]) -> String {
+    let operation = ids.first().and_then(|id| view.history.operation(id.0));
+    let written = operation.and_then(|operation| view.model.write_call(&operation.input).1);
+    written.map_or_else(
+        || format!("{key:?}").replace("None", "").replace("()", ""),
+        |key| key.to_string(),
+    )
+}
+
+impl<M: Notation> View<'_, M> {
+    /// Describes a violation. Returns the operations of the evidence, whose names are letters in this order.
+    fn violated(
+        &self,
+        report: &mut Report,
+        violation: &Violation<M::Key>,
+        members: &dyn Fn() -> Vec<usize>,
+    ) -> Vec<OperationId> {
+        let smallest = if violation.is_minimal { "A smallest set" } else { "A set" };
+        let set = format!(
+            "{smallest} of operations that no order explains, even if every other operation happened at any time after \
+             its call, or never."
+        );
+        let mut core = violation.operations.clone();
+        let mut sentences = Vec::new();
+        if let Some(misread) = misread::found(self, violation, members) {
+            report.because = Some(misread.sentence.clone());
+            sentences.push(misread.sentence);
+            if core.len() > misread::SHORT_MAX || self.model.shape() == Some(Shape::Distinct) {
+                core.clear();
+            } else {
+                sentences.push(set);
+            }
+            core.extend(misread.operations);
+            core.sort_unstable();
+            core.dedup();
+        } else {
+            sentences.push(set);
+        }
+        let lines = core.iter().enumerate();
+        let lines = lines.map(|(place, id)| format!("{:<3}{}", letter(place), self.line(*id)));
+        report.section(EVIDENCE, sentences, lines.collect());
+        self.longest(report, violation, &core);
+        core
+    }
+
+    /// Describes the longest order that goes well, and the operations that cannot come next.
+    fn longest(&self, report: &mut Report, violation: &Violation<M::Key>, core: &[OperationId]) {
+        if violation.longest.is_empty() && violation.blocked.is_empty() {
+            return;
+        }
+
+        let longest = &violation.longest;
+        let label = label::<M>(self, &violation.key, &violation.operations);
+        let of_key = match label.as_str() {
+            "" => String::new(),
+            label => format!(" of key {label}"),
+        };
+        let start = longest.len().saturating_sub(ORDER_LINES_MAX);
+        let (place, end) = match (longest.len(), start) {
+            (0, _) => ("The longest order that goes well is empty.".into(), ""),
+            (count, 0) => {
+                (format!("The longest order that goes well{of_key} has {}:", operations(count)), "")
+            }
+            (count, _) => (
+                format!("The longest order that goes well{of_key} has {}.", operations(count)),
+                "It ends so:",
+            ),
+        };
+        let sentences = [place, end.into()].into_iter().filter(|it| !it.is_empty());
+        let ending = longest.get(start..).unwrap_or_default();
+        report.section("How far an order goes", sentences, self.lines(ending));
+
+        let state = self.state_after(&violation.key, longest);
+        let then = match &state {
+            Some(state) => format!(
+                "Then the object is in the state {}. Of these one must come next, since everything else was called \
+                 after one of them had returned, and none can:",
+                self.model.write_state(state)
+            ),
+            None => "Of these one must come next, and none can:".into(),
+        };
+        let lines = violation.blocked.iter().map(|id| {
+            let place = core.iter().position(|core| core == id);
+            let name = place.map_or_else(String::new, |place| format!("{:<3}", letter(place)));
+            format!("{name}{}", self.blocked(*id, state.as_ref()))
+        });
+        report.section("Where it stops", [then], lines.collect());
+        report.orders.push(Order { label, is_timed: true, ids: longest.clone() });
+    }
+
+    /// An operation that cannot be next, with the reason.
+    fn blocked(&self, id: OperationId, state: Option<&M::State>) -> String {
+        let line = self.line(id);
+        let operation = self.history.operation(id.0);
+        let (Some(state), Some(operation)) = (state, operation) else {
+            return line;
+        };
+        let output = operation.completion.output();
+        match self.model.step(state, &operation.input, output) {
+            Some(_) => format!("{line}: it can, but then no order goes further"),
+            None => format!("{line}: this state does not give that answer"),
+        }
+    }
+}
+
+/// The most letters of a value. Of a longer one, such as a set of thousands, both ends are shown.
+const VALUE_LETTERS_MAX: usize = 400;
+
+fn shortened(value: String) -> String {
+    if value.len() <= VALUE_LETTERS_MAX {
+        return value;
+    }
+    let letters: Vec<char> = value.chars().collect();
+    let half = VALUE_LETTERS_MAX / 2;
+    let tail = letters.len().saturating_sub(half);
+    if tail <= half {
+        return value;
+    }
+    let ends = [letters.get(..half), letters.get(tail..)];
+    let [head, tail] = ends.map(|part| part.unwrap_or_default().iter().collect::<String>());
+    format!("{head} … {tail}")
+}
+
+fn operations(count: usize) -> String {
+    match count {
+        1 => "1 operation".into(),
+        count => format!("{} operations", grouped(count)),
+    }
+}

@@ -1,0 +1,131 @@
+//! Reports on transactions.
+
+use alloc::{collections::BTreeMap, format, vec::Vec};
+
+use super::{
+    Finding, Report,
+    argument::retold,
+    diagram::{Bar, Fate, Mark, shown},
+    steps::{ending, line, name, steps, used_steps},
+    text::those,
+};
+use crate::order::set_of;
+use crate::{
+    Consistency, Judgement, OperationId,
+    transactions::{Ending, MicroOperation, Transactions},
+};
+
+impl Report {
+    /// A report on a judgement of transactions, with the commit order as its witness.
+    ///
+    /// ```
+    /// use consistency::{Consistency, Judgement, report::Report, transactions::Builder};
+    ///
+    /// let history = Builder::new().finish();
+    /// let judgement = Judgement::Holds(vec![]);
+    /// let report = Report::transactions("none", &history, Consistency::Serializable, &judgement);
+    /// assert_eq!(report.headline(), "The 0 transactions are serializable.");
+    /// ```
+    #[must_use]
+    pub fn transactions(
+        title: &str,
+        history: &Transactions,
+        level: Consistency,
+        judgement: &Judgement<Vec<OperationId>>,
+    ) -> Self {
+        let those = those(history.len(), "transaction");
+        let (finding, headline) = match judgement {
+            Judgement::Holds(_) => {
+                let headline = format!("{those} {level}.");
+                (Finding::Holds, headline)
+            }
+            Judgement::Violated(anomaly) => {
+                let rule = anomaly.rule.name;
+                let headline = format!("{those} not {level}: {rule}.");
+                (Finding::Violated, headline)
+            }
+            Judgement::Unknown(reason) => {
+                let headline = format!("Not decided: {reason}. This is not success.");
+                (Finding::Unknown, headline)
+            }
+            Judgement::NotCheckable(reason) => {
+                let headline = format!("Whether they are {level} cannot be told: {reason}.");
+                (Finding::Unknown, headline)
+            }
+        };
+        let mut report = Self::new(title, finding, headline);
+        let mut marks = BTreeMap::new();
+        let anomaly = judgement.anomaly().map(|anomaly| retold(history, anomaly));
+        if let Some(anomaly) = &anomaly {
+            for id in &anomaly.operations {
+                marks.insert(id.0, Mark::Core(name(*id)));
+            }
+            report.anomaly(anomaly, &name, &|id| line(history, id, &anomaly.edges));
+        }
+        if let Judgement::Holds(order) = judgement {
+            report.order(level, order, &|id| line(history, id, &[]));
+        }
+        let marked = set_of(marks.keys().copied());
+        let mark = |id: &usize| marks.get(id).cloned().unwrap_or(Mark::None);
+        report.bars_count = history.len();
+        report.noun = "transactions";
+        report.bars = shown(history.len(), &marked)
+            .iter()
+            .filter_map(|id| bar(history, *id, mark(id)))
+            .collect();
+        if let Some(anomaly) = &anomaly {
+            let is_marked = |bar: &&mut Bar| bar.mark != Mark::None;
+            for bar in report.bars.iter_mut().filter(is_marked) {
+                bar.short = used_steps(history, OperationId(bar.id), &anomaly.edges);
+            }
+        }
+        report.is_timed = has_times(&report.bars);
+        if !report.is_timed {
+            place_in_sessions(&mut report.bars);
+        }
+        report
+    }
+}
+
+/// Formats without times give every event the position 0.
+fn has_times(bars: &[Bar]) -> bool {
+    let is_placed = |bar: &Bar| bar.call.position > 0 || bar.end.is_some_and(|at| at.position > 0);
+    bars.iter().any(is_placed)
+}
+
+/// Places the transactions of each session side by side.
+fn place_in_sessions(bars: &mut [Bar]) {
+    let mut nexts: BTreeMap<u64, u64> = BTreeMap::new();
+    for bar in bars {
+        let next = nexts.entry(bar.process).or_default();
+        bar.call.position = *next;
+        if let Some(end) = &mut bar.end {
+            end.position = next.saturating_add(1);
+        }
+        *next = next.saturating_add(2);
+    }
+}
+
+fn bar(history: &Transactions, id: usize, mark: Mark) -> Option<Bar> {
+    let transaction = history.as_recorded(OperationId(id))?;
+    let is_update = transaction.steps.iter().any(MicroOperation::is_write);
+    Some(Bar {
+        id,
+        process: transaction.process.0,
+        call: transaction.call,
+        end: transaction.end,
+        fate: match transaction.ending {
+            Ending::Committed => Fate::Happened,
+            Ending::Aborted => Fate::Failed,
+            Ending::Indeterminate => Fate::Open,
+        },
+        is_update,
+        key: None,
+        short: None,
+        call_text: steps(&transaction),
+        end_text: ending(transaction.ending).into(),
+        line: history.line(OperationId(id)),
+        end_line: None,
+        mark,
+    })
+}

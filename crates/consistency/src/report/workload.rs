@@ -1,0 +1,64 @@
+//! Reports on workloads with rules of their own.
+
+use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
+
+use super::{
+    EVIDENCE, Finding, Report,
+    diagram::Mark,
+    object::View,
+    text::{grouped, letter},
+};
+use crate::source::Typed;
+use crate::workload::Plain;
+use crate::{Faults, History, Workload};
+
+impl Report {
+    /// A report on the result of [`Workload::check`].
+    #[must_use]
+    pub fn workload(title: &str, history: &History, workload: Workload, found: &Faults) -> Self {
+        let (finding, headline) = match found.holds() {
+            Some(true) => {
+                let headline = format!("No fault in {} answers.", grouped(found.judged));
+                (Finding::Holds, headline)
+            }
+            None if found.undecided > 0 => {
+                let headline = format!(
+                    "Polls without a recorded result may have returned the acknowledged messages that no other poll did: {}.",
+                    grouped(found.undecided)
+                );
+                (Finding::Unknown, headline)
+            }
+            None => {
+                let headline = "No answer shows whether the rules were kept.".into();
+                (Finding::Unknown, headline)
+            }
+            Some(false) => {
+                let counts = found.counts.iter();
+                let counts = counts.map(|(name, count)| format!("{} {name}", grouped(*count)));
+                let headline = format!("Faults: {}.", counts.collect::<Vec<_>>().join(", "));
+                (Finding::Violated, headline)
+            }
+        };
+        let mut report = Self::new(title, finding, headline);
+        let model = Plain(workload);
+        let typed = Typed { model: &model, history };
+        let lines = |position| history.line(position);
+        let view = View::new(&model, &typed, &lines);
+        let mut marks: BTreeMap<usize, Mark> = BTreeMap::new();
+        let mut evidence: Vec<String> = Vec::new();
+        for id in found.faults.iter().flat_map(|fault| &fault.operations) {
+            let place = marks.len();
+            marks.entry(id.0).or_insert_with(|| {
+                evidence.push(format!("{:<3}{}", letter(place), view.line(*id)));
+                Mark::Core(letter(place))
+            });
+        }
+        if finding == Finding::Violated {
+            let faults = found.faults.iter();
+            let sentences = faults.map(|fault| format!("{}: {}.", fault.name, fault.about));
+            report.section(EVIDENCE, sentences, evidence);
+        }
+        view.draw(&mut report, &marks);
+        report
+    }
+}

@@ -1,0 +1,368 @@
+//! Sets that may be late: each element must become visible to all and stay so.
+//!
+//! A broadcast, a set that replicas exchange in the background, or a search index is not linearizable, and is still
+//! wrong if it loses an element. The rules are those of the checker `set-full` of Jepsen, which Maelstrom uses for its
+//! broadcast. An element is *known* from the moment at which its add or the first read that contains it returns. The
+//! last read that was called with it and the last one called without it decide:
+//!
+//! - it is **visible** if the last read without it was called before the last one with it;
+//! - it is **lost** if a read without it was called after it was known, and none with it later;
+//! - otherwise no read tells, and it is **unread**.
+//!
+//! A *final* read is taken after the replicas had time to converge. An element is also lost if a final read lacks it although
+//! its add had returned before that read was called, whatever later reads of other replicas contain.
+//!
+//! A read of an element that no operation tried to add convicts too, and so does a read that has an element twice.
+//!
+//! Method. The reads are visited from the last call to the first. The first visit with an element gives the last read
+//! that contains it. The elements that every read so far contained form a list. Each read shortens it by the elements
+//! that it misses, so it costs no more than its own length and what it takes from the list.
+
+use alloc::{collections::BTreeMap, vec::Vec};
+
+use crate::order::{Arrange, set_of};
+use crate::{
+    Completion, Moment, NotCheckable, Operation, OperationId, SetCall, SetInput, SetOutput, Value,
+    intern::Interner,
+};
+
+/// The elements of a set, and whether each one lasts. See [`visibility`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[non_exhaustive]
+pub struct Visibility {
+    /// The elements in the order of their adds.
+    pub elements: Vec<Element>,
+    /// Reads that contain an element which no operation tried to add, each with such an element.
+    pub unexpected: Vec<(OperationId, Value)>,
+    /// Reads that have an element twice, each with such an element.
+    pub repeated: Vec<(OperationId, Value)>,
+}
+
+/// An element of a set.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[non_exhaustive]
+pub struct Element {
+    /// The element.
+    pub value: Value,
+    /// Its first add.
+    pub add: OperationId,
+    /// Its fate.
+    pub fate: ElementFate,
+}
+
+/// The fate of an element.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[non_exhaustive]
+pub enum ElementFate {
+    /// Every read called later than `delay_ns` after the element was known contains it.
+    Visible {
+        /// In nanoseconds; `None` if the history tells no times.
+        delay_ns: Option<u64>,
+    },
+    /// It was known, and the last reads do not contain it.
+    Lost {
+        /// The last final read without it, or else the last read without it.
+        missed_by: OperationId,
+    },
+    /// No read was called after it was known.
+    Unread,
+}
+
+impl Visibility {
+    /// Whether nothing was lost and nothing unexpected was read; `None` if no element was ever visible, so that nothing
+    /// was shown.
+    #[must_use]
+    pub fn holds(&self) -> Option<bool> {
+        if self.lost().next().is_some() || !self.unexpected.is_empty() || !self.repeated.is_empty()
+        {
+            return Some(false);
+        }
+        let mut fates = self.elements.iter().map(|element| element.fate);
+        fates.any(|fate| matches!(fate, ElementFate::Visible { .. })).then_some(true)
+    }
+
+    /// The lost elements, each with the last read that misses it.
+    pub fn lost(&self) -> impl Iterator<Item = (&Element, OperationId)> {
+        self.elements.iter().filter_map(|element| match element.fate {
+            ElementFate::Lost { missed_by } => Some((element, missed_by)),
+            _ => None,
+        })
+    }
+
+    /// The time until an element was in every read, in nanoseconds: for each of these percentages the smallest delay that
+    /// so many of the visible elements do not exceed. `None` if the history tells no times. O(n log n).
+    #[must_use]
+    pub fn delays_ns<const N: usize>(&self, percents: [usize; N]) -> Option<[u64; N]> {
+        let delays = self.elements.iter().filter_map(|element| match element.fate {
+            ElementFate::Visible { delay_ns } => delay_ns,
+            _ => None,
+        });
+        let mut delays: Vec<u64> = delays.collect();
+        delays.sort_unstable();
+        let last = delays.len().checked_sub(1)?;
+        Some(percents.map(|percent| {
+            let rank = delays.len().saturating_mul(percent).div_ceil(100);
+            let place = rank.saturating_sub(1).min(last);
+            delays.get(place).copied().unwrap_or_default()
+        }))
+    }
+}
+
+/// Finds out which elements of a set became visible to all, and which were lost. The set need not be linearizable: an
+/// element may be late. O(n log n) for n elements in all reads together.
+///
+/// # Errors
+/// [`NotCheckable::NotReadOrWrite`] for a remove, after which an element may be gone.
+///
+/// ```
+/// use consistency::{ElementFate, ProcessId, Recorder, SetInput, SetOutput, visibility};
+///
+/// let mut recorder = Recorder::new();
+/// let add = recorder.invoke(ProcessId(0), SetInput::add(7), 0)?;
+/// recorder.ok(add, SetOutput::Done, 10)?;
+/// for (time_ns, seen) in [(20, vec![]), (30, vec![7.into()])] {
+///     let read = recorder.invoke(ProcessId(1), SetInput::read(), time_ns)?;
+///     recorder.ok(read, SetOutput::Values(seen), time_ns + 5)?;
+/// }
+/// let found = visibility(recorder.operations())?;
+/// assert_eq!(found.holds(), Some(true)); // late, and not lost
+/// assert_eq!(found.elements[0].fate, ElementFate::Visible { delay_ns: Some(11) });
+/// assert_eq!(found.delays_ns([50, 100]), Some([11, 11]));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+pub fn visibility(history: &[Operation<SetInput, SetOutput>]) -> Result<Visibility, NotCheckable> {
+    visibility_with_final_reads(history, &[])
+}
+
+/// [`visibility`] of a history with final reads, such as its [`final_operations`](crate::History::final_operations). Each of
+/// them must contain every element that was acknowledged before its call.
+///
+/// # Errors
+/// As [`visibility`].
+///
+/// ```
+/// use consistency::{OperationId, ProcessId, Recorder, SetInput, SetOutput, visibility_with_final_reads};
+///
+/// let mut recorder = Recorder::new();
+/// let add = recorder.invoke(ProcessId(0), SetInput::add(7), 0)?;
+/// recorder.ok(add, SetOutput::Done, 0)?;
+/// for (process, seen) in [(1, vec![]), (0, vec![7.into()])] {
+///     let read = recorder.invoke(ProcessId(process), SetInput::read(), 0)?;
+///     recorder.ok(read, SetOutput::Values(seen), 0)?;
+/// }
+/// let found = visibility_with_final_reads(recorder.operations(), &[OperationId(1), OperationId(2)])?;
+/// assert_eq!(found.holds(), Some(false)); // the replica of process 1 never received it
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+pub fn visibility_with_final_reads(
+    history: &[Operation<SetInput, SetOutput>],
+    final_reads: &[OperationId],
+) -> Result<Visibility, NotCheckable> {
+    let final_reads = set_of(final_reads.iter().copied());
+    let mut keys: BTreeMap<&Option<Value>, Timelines<'_>> = BTreeMap::new();
+    let mut reads = Vec::new();
+    for (place, operation) in history.iter().enumerate() {
+        let id = OperationId(place);
+        let timelines = keys.entry(&operation.input.key).or_default();
+        match (&operation.input.call, &operation.completion) {
+            // An add that failed or timed out may be seen: that it was tried is enough.
+            (SetCall::Add(value), _) => timelines.added(value, id, operation),
+            (SetCall::Remove(_), _) => return Err(NotCheckable::NotReadOrWrite { operation: id }),
+            (SetCall::Read, completion) => {
+                if let Completion::Ok { at, output } = completion
+                    && let SetOutput::Values(values) = output
+                {
+                    let (call, end) = (operation.call, *at);
+                    let read = Read { id, call, end, values, is_final: final_reads.contains(&id) };
+                    reads.push((&operation.input.key, read));
+                }
+            }
+            _ => {}
+        }
+    }
+    reads.arrange_by_key(|(_, read)| core::cmp::Reverse(read.call.position));
+    let (mut unexpected, mut repeated) = (Vec::new(), Vec::new());
+    for (key, read) in &reads {
+        let stranger = keys.get_mut(key).and_then(|timelines| timelines.read(read));
+        unexpected.extend(stranger.map(|stranger| (read.id, stranger.clone())));
+        // The values of a read are in their order.
+        let twice = read.values.windows(2).find_map(|pair| match pair {
+            [one, next] if one == next => Some(one),
+            _ => None,
+        });
+        repeated.extend(twice.map(|twice| (read.id, twice.clone())));
+    }
+    unexpected.reverse();
+    repeated.reverse();
+    let mut elements: Vec<Element> = keys.into_values().flat_map(Timelines::finish).collect();
+    elements.arrange_by_key(|element| element.add);
+    Ok(Visibility { elements, unexpected, repeated })
+}
+
+/// A read of a whole set.
+struct Read<'a> {
+    id: OperationId,
+    call: Moment,
+    end: Moment,
+    values: &'a [Value],
+    is_final: bool,
+}
+
+/// The elements of one set.
+struct Timelines<'a> {
+    numbers: Interner<&'a Value>,
+    elements: Vec<Timeline>,
+    /// The elements that every read so far contained.
+    never_missed: Option<Vec<u32>>,
+    /// The elements that every final read so far had to contain, and did.
+    owed: Option<Vec<u32>>,
+    reads_count: u32,
+}
+
+struct Timeline {
+    add: OperationId,
+    known: Option<Moment>,
+    /// The first return of an add of it.
+    acknowledged: Option<u64>,
+    /// The last final read that had to contain it, and did not.
+    missed_finally: Option<OperationId>,
+    /// The call of the last read that contains it.
+    seen: Option<u64>,
+    /// The last read without it, and its call.
+    missed: Option<(OperationId, Moment)>,
+    /// The number of the last visited read that contains it.
+    read: u32,
+}
+
+impl Default for Timelines<'_> {
+    fn default() -> Self {
+        Self {
+            numbers: Interner::new(),
+            elements: Vec::new(),
+            never_missed: None,
+            owed: None,
+            reads_count: 0,
+        }
+    }
+}
+
+impl<'a> Timelines<'a> {
+    fn added(
+        &mut self,
+        value: &'a Value,
+        add: OperationId,
+        operation: &Operation<SetInput, SetOutput>,
+    ) {
+        let number = self.numbers.intern_bounded(value) as usize;
+        if number == self.elements.len() {
+            self.elements.push(Timeline {
+                add,
+                known: None,
+                acknowledged: None,
+                missed_finally: None,
+                seen: None,
+                missed: None,
+                read: 0,
+            });
+        }
+        if let (Completion::Ok { at, .. }, Some(element)) =
+            (&operation.completion, self.elements.get_mut(number))
+        {
+            element.is_known(*at);
+            element.acknowledged = Some(at.position.min(element.acknowledged.unwrap_or(u64::MAX)));
+        }
+    }
+
+    /// Takes a read that was called before all others so far. Returns an element that no operation tried to add.
+    fn read(&mut self, read: &Read<'a>) -> Option<&'a Value> {
+        self.reads_count = self.reads_count.saturating_add(1);
+        let count = self.reads_count;
+        let mut stranger = None;
+        for value in read.values {
+            // All adds have their numbers by now.
+            let number = self.numbers.intern_bounded(value) as usize;
+            let Some(element) = self.elements.get_mut(number) else {
+                stranger = stranger.or(Some(value));
+                continue;
+            };
+            element.read = count;
+            element.seen.get_or_insert(read.call.position);
+            element.is_known(read.end);
+        }
+        let all = 0..self.elements.len() as u32;
+        let mut left = self.never_missed.take().unwrap_or_else(|| all.collect());
+        let elements = &mut self.elements;
+        left.retain(|number| {
+            let element = elements.get_mut(*number as usize);
+            let missed = element.filter(|element| element.read != count);
+            missed.is_none_or(|element| {
+                element.missed = Some((read.id, read.call));
+                false
+            })
+        });
+        self.never_missed = Some(left);
+        if read.is_final {
+            self.read_finally(read);
+        }
+        stranger
+    }
+
+    /// Finds the acknowledged elements that the last visited read lacks. An element that was acknowledged too late for this
+    /// read is too late for the remaining ones.
+    fn read_finally(&mut self, read: &Read<'a>) {
+        let all = 0..self.elements.len() as u32;
+        let mut owed = self.owed.take().unwrap_or_else(|| all.collect());
+        owed.retain(|number| {
+            let element = self.elements.get_mut(*number as usize);
+            let is_owed =
+                |it: &&mut Timeline| it.acknowledged.is_some_and(|at| at < read.call.position);
+            element.filter(is_owed).is_some_and(|element| {
+                element.missed_finally = (element.read != self.reads_count).then_some(read.id);
+                element.missed_finally.is_none()
+            })
+        });
+        self.owed = Some(owed);
+    }
+
+    fn finish(self) -> impl Iterator<Item = Element> {
+        let numbers = self.numbers;
+        let elements = self.elements.into_iter().zip(0..);
+        elements.map(move |(element, number)| Element {
+            value: numbers.get(number).map_or(Value::Nil, |it| (*it).clone()),
+            add: element.add,
+            fate: element.fate(),
+        })
+    }
+}
+
+impl Timeline {
+    fn is_known(&mut self, at: Moment) {
+        if self.known.is_none_or(|known| at.position < known.position) {
+            self.known = Some(at);
+        }
+    }
+
+    fn fate(&self) -> ElementFate {
+        if let Some(missed_by) = self.missed_finally {
+            return ElementFate::Lost { missed_by };
+        }
+        let Some(known) = self.known else {
+            return ElementFate::Unread;
+        };
+        let missed = self.missed.filter(|(_, at)| at.position > known.position);
+        match (self.seen, missed) {
+            (Some(seen), Some((_, missed))) if seen > missed.position => {
+                let delay = |from, until: u64| until.saturating_add(1).saturating_sub(from);
+                let delay_ns = known.time_ns.zip(missed.time_ns);
+                let delay_ns = delay_ns.map(|(from, until)| delay(from, until));
+                ElementFate::Visible { delay_ns }
+            }
+            (Some(_), None) => ElementFate::Visible { delay_ns: known.time_ns.map(|_| 0) },
+            (_, Some((missed_by, _))) => ElementFate::Lost { missed_by },
+            (None, None) => ElementFate::Unread,
+        }
+    }
+}

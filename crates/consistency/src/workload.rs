@@ -1,0 +1,138 @@
+//! Workloads of Maelstrom and Jepsen whose rules are not those of an object with a consistency model.
+//!
+//! Each rule is that of the tool's own checker, named in its file. Only operations with an answer are judged.
+
+mod causal_reverse;
+mod counter;
+mod echo;
+mod kafka;
+mod plain;
+
+use alloc::{collections::BTreeMap, string::String, vec::Vec};
+
+pub(crate) use plain::Plain;
+use plain::PlainOperation;
+
+use crate::{Error, History, OperationId};
+
+/// A workload with rules of its own.
+///
+/// ```
+/// use consistency::{Format, Workload, parse};
+///
+/// let text = br#"
+/// {"process":0,"type":"invoke","f":"add","value":3}
+/// {"process":0,"type":"info","f":"add","value":3}
+/// {"process":1,"type":"invoke","f":"read","value":null}
+/// {"process":1,"type":"ok","f":"read","value":2}
+/// "#;
+/// let found = Workload::PnCounter.check(&parse(text, Format::JsonLines)?)?;
+/// assert_eq!(found.holds(), Some(false));
+/// assert_eq!(found.faults[0].about, "the last read of process 1 answered 2, and the adds allow 0, 3");
+/// # Ok::<(), consistency::Error>(())
+/// ```
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Workload {
+    /// Each message is answered with itself (Maelstrom's `echo`).
+    Echo,
+    /// The last read of each process has the sum of all adds (Maelstrom's `g-counter` and `pn-counter`). Earlier reads may
+    /// be late.
+    PnCounter,
+    /// Each read has at least the adds that had returned, and at most those that were called (Jepsen's `counter`).
+    CounterBounds,
+    /// A read of all values that has a write has also each write that had returned before that one was called (Jepsen's
+    /// `causal-reverse`).
+    CausalReverse,
+    /// Logs of messages with offsets: nothing lost, reordered or skipped (Jepsen's and Maelstrom's `kafka`).
+    Kafka,
+}
+
+/// The faults in the history of a [`Workload`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[non_exhaustive]
+pub struct Faults {
+    /// The number of answers that the rules could judge.
+    pub judged: usize,
+    /// The number of possible faults that an operation without a recorded result may explain.
+    pub undecided: usize,
+    /// The number of faults by name, as the tool calls them.
+    pub counts: BTreeMap<&'static str, usize>,
+    /// The first faults of each name.
+    pub faults: Vec<Fault>,
+}
+
+/// One fault of a [`Workload`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[non_exhaustive]
+pub struct Fault {
+    /// Its name, such as `lost-write`.
+    pub name: &'static str,
+    /// The operations that show it.
+    pub operations: Vec<OperationId>,
+    /// The fault in a sentence, without its full stop.
+    pub about: String,
+}
+
+/// The most faults of one name that are described. All are counted.
+const DESCRIBED_MAX: usize = 8;
+
+impl Workload {
+    /// The name on a command line and in errors.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Echo => "echo",
+            Self::PnCounter => "pn-counter",
+            Self::CounterBounds => "counter-bounds",
+            Self::CausalReverse => "causal-reverse",
+            Self::Kafka => "kafka",
+        }
+    }
+
+    /// Finds the faults of this history. O(n log n).
+    ///
+    /// # Errors
+    /// [`Error::Notation`] for an event that the workload does not write.
+    pub fn check(self, history: &History) -> Result<Faults, Error> {
+        let operations = history.operations(&Plain(self))?;
+        let mut found = Faults::default();
+        match self {
+            Self::Echo => echo::check(&operations, &mut found),
+            Self::PnCounter => {
+                counter::last_reads(&operations, &history.final_operations(), &mut found)
+            }
+            Self::CounterBounds => counter::bounds(&operations, &mut found),
+            Self::CausalReverse => causal_reverse::check(&operations, &mut found),
+            Self::Kafka => kafka::check(&operations, &history.unrecorded_operations(), &mut found),
+        }
+        Ok(found)
+    }
+}
+
+impl Faults {
+    /// Whether there is no fault; `None` if no answer could be judged, or a possible fault is undecided.
+    #[must_use]
+    pub fn holds(&self) -> Option<bool> {
+        match (self.counts.is_empty(), self.judged) {
+            (false, _) => Some(false),
+            (true, 0) => None,
+            (true, _) => (self.undecided == 0).then_some(true),
+        }
+    }
+
+    fn add(
+        &mut self,
+        name: &'static str,
+        operations: &[OperationId],
+        about: impl FnOnce() -> String,
+    ) {
+        let count = self.counts.entry(name).or_default();
+        *count = count.saturating_add(1);
+        if *count <= DESCRIBED_MAX {
+            self.faults.push(Fault { name, operations: operations.to_vec(), about: about() });
+        }
+    }
+}

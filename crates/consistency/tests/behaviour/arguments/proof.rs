@@ -1,0 +1,535 @@
+//! The separate checker of arguments. It reads the printed steps and the history, and shares no code with the checkers.
+//!
+//! Each transaction has a snapshot and a commit. A step is a link between two of these: *so*, *rt* and *wr* lead from a
+//! commit to a snapshot, *ww* from a commit to a commit (from snapshot isolation on, to a snapshot), *rw* from a snapshot
+//! to a commit. A snapshot is followed by its own commit. For serializability both are one. An argument is complete when
+//! its links lead back to where they began. Below prefix consistency, a cycle has one *rw* at most, and the rest of it is
+//! what the reader had to see.
+
+use std::collections::BTreeSet;
+
+use consistency::{
+    Anomaly, Consistency, Edge, OperationId, Reason, Value,
+    transactions::{Ending, MicroOperation, Transaction, Transactions},
+};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Point {
+    Snapshot,
+    Commit,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Link {
+    /// Session order, real time, reads-from.
+    Before,
+    /// The order of versions.
+    Versions,
+    /// A missed write, and whether the reader writes the key itself.
+    Missed { and_writes: bool },
+}
+
+/// A read from others: its step, its key, and the value, or the list without the reader's own end.
+struct Seen {
+    step: usize,
+    key: Value,
+    values: Vec<Value>,
+}
+
+pub(crate) struct Proof {
+    all: Vec<Transaction>,
+    level: Consistency,
+    keeps_sessions: bool,
+    keeps_time: bool,
+    /// The links of the steps before the cycle.
+    lemmas: BTreeSet<(usize, usize, Link)>,
+}
+
+type Checked<T> = Result<T, String>;
+
+fn ensure(is_true: bool, why: &str) -> Checked<()> {
+    if is_true { Ok(()) } else { Err(why.to_owned()) }
+}
+
+/// Whether every step is true in the history and of a kind that the level keeps, and the last leads back to the first.
+pub(crate) fn check(history: &Transactions, level: Consistency, anomaly: &Anomaly) -> Checked<()> {
+    let get = |number| history.get(OperationId(number)).expect("a transaction");
+    let of_sessions = level.with_sessions();
+    let mut proof = Proof {
+        all: (0..history.len()).map(get).collect(),
+        level: match of_sessions {
+            Consistency::StrongSnapshotIsolation => Consistency::StrongSessionSnapshotIsolation,
+            Consistency::StrongReadCommitted => Consistency::StrongSessionReadCommitted,
+            level => level,
+        },
+        keeps_time: level.keeps_real_time(),
+        keeps_sessions: of_sessions == level && level != Consistency::ReadUncommitted,
+        lemmas: BTreeSet::new(),
+    };
+    let is_named = |name: &str| name.ends_with("-process") || name == "stale-session-read";
+    ensure(proof.keeps_sessions || !is_named(anomaly.rule.name), "a name that speaks of sessions")?;
+    let is_skew = anomaly.rule.name.starts_with("G2") || anomaly.rule.name == "write-skew";
+    ensure(!is_skew || level.implies(Consistency::RepeatableRead), "a name that the level allows")?;
+    let cycle = anomaly.cycle();
+    let before = anomaly.edges.len() - cycle.len();
+    if cycle.is_empty() {
+        return proof.fault(anomaly);
+    }
+    for edge in &anomaly.edges[..before] {
+        let link = proof.link(edge).map_err(|why| format!("{edge:?}: {why}"))?;
+        proof.lemmas.insert((edge.source.0, edge.target.0, link));
+    }
+    let mut links = Vec::new();
+    for edge in cycle {
+        links.push((edge, proof.link(edge).map_err(|why| format!("{edge:?}: {why}"))?));
+    }
+    // In a cycle with one missed write, the other steps show what its reader had to see.
+    let others = links.iter().filter(|(_, link)| *link != Link::Missed { and_writes: false });
+    let others = others.map(|(edge, link)| (edge.source.0, edge.target.0, *link));
+    proof.lemmas.extend(others.collect::<Vec<_>>());
+    proof.closes(&links)
+}
+
+impl Proof {
+    fn is(&self, levels: &[Consistency]) -> bool {
+        levels.contains(&self.level)
+    }
+
+    /// Below prefix consistency.
+    fn is_weak(&self) -> bool {
+        !self.is(&[
+            Consistency::StrongSessionPrefix,
+            Consistency::StrongSessionSnapshotIsolation,
+            Consistency::StrongSessionSerializable,
+            Consistency::StrictSerializable,
+        ])
+    }
+
+    fn ends(&self, link: Link) -> (Point, Point) {
+        let is_snapshot_isolation = self.level == Consistency::StrongSessionSnapshotIsolation;
+        match link {
+            Link::Before => (Point::Commit, Point::Snapshot),
+            Link::Versions if is_snapshot_isolation => (Point::Commit, Point::Snapshot),
+            Link::Versions => (Point::Commit, Point::Commit),
+            // Two writers of one key do not overlap.
+            Link::Missed { and_writes: true } if is_snapshot_isolation => {
+                (Point::Commit, Point::Snapshot)
+            }
+            Link::Missed { .. } => (Point::Snapshot, Point::Commit),
+        }
+    }
+
+    fn may_follow(&self, here: Point, next: Point) -> bool {
+        let is_one = self.is_weak()
+            || self.is(&[Consistency::StrongSessionSerializable, Consistency::StrictSerializable]);
+        is_one || here <= next
+    }
+
+    fn closes(&self, links: &[(&Edge, Link)]) -> Checked<()> {
+        for ((edge, link), (next_edge, next)) in links.iter().zip(links.iter().cycle().skip(1)) {
+            ensure(edge.target == next_edge.source, "the steps are no cycle")?;
+            let (here, there) = (self.ends(*link).1, self.ends(*next).0);
+            ensure(self.may_follow(here, there), "the level allows this cycle")?;
+        }
+        if !self.is_weak() {
+            return Ok(());
+        }
+        let is_plain = |link: &Link| matches!(link, Link::Missed { and_writes: false });
+        let is_parallel = self.level == Consistency::StrongSessionParallelSnapshotIsolation;
+        let is_missed = |link: &Link| match link {
+            Link::Missed { .. } if !is_parallel => true,
+            link => is_plain(link),
+        };
+        let missed = links.iter().filter(|(_, link)| is_missed(link)).count();
+        ensure(missed <= 1, "the level allows several missed writes")?;
+        let Some(place) = links.iter().position(|(_, link)| is_missed(link)) else {
+            return Ok(());
+        };
+        let (last, _) = links[place];
+        let through = links.iter().cycle().skip(place + 2).take(links.len() - 2);
+        let through: Vec<usize> = through.map(|(edge, _)| edge.source.0).collect();
+        let key = match &last.reason {
+            Reason::Misses { key, .. }
+            | Reason::MissesAppend { key, .. }
+            | Reason::Replaces { key, .. }
+            | Reason::MissesLater { key, .. } => key,
+            other => return Err(format!("{other:?} is no missed write")),
+        };
+        let steps = self.seen(last.source.0).into_iter();
+        let steps = steps.filter(|seen| seen.key == *key).map(|seen| seen.step);
+        let step = steps.max().unwrap_or(0);
+        self.had_to_see(last.target.0, last.source.0, &through, step)
+    }
+
+    /// Whether the reader had to see the writer by this path, at this step.
+    fn had_to_see(&self, from: usize, to: usize, through: &[usize], step: usize) -> Checked<()> {
+        let reads_directly = |until: usize| {
+            let seen = self.seen(to).into_iter().filter(|seen| seen.step < until);
+            { seen }.any(|seen| self.writer(&seen) == Some(from))
+        };
+        match self.level {
+            Consistency::ReadUncommitted | Consistency::StrongSessionReadCommitted => {
+                Err("the level lets a transaction miss what it saw".into())
+            }
+            Consistency::StrongSessionMonotonicAtomicView => {
+                ensure(through.is_empty() && reads_directly(step), "not read before")
+            }
+            Consistency::StrongSessionReadAtomic => {
+                let is_seen = reads_directly(usize::MAX) || self.is_session(from, to);
+                ensure(through.is_empty() && is_seen, "neither read from nor of its session")
+            }
+            _ => self.path((from, Point::Commit), (to, Point::Snapshot), through),
+        }
+    }
+
+    /// Whether links lead from one point to the other by way of these transactions.
+    fn path(&self, from: (usize, Point), to: (usize, Point), through: &[usize]) -> Checked<()> {
+        let mut here = vec![from.1];
+        let mut source = from.0;
+        for target in through.iter().copied().chain([to.0]) {
+            let links = self.links(source, target);
+            let next = links.iter().map(|link| self.ends(*link));
+            let next = next.filter(|(at, _)| here.iter().any(|it| self.may_follow(*it, *at)));
+            here = next.map(|(_, at)| at).collect();
+            ensure(!here.is_empty(), &format!("T{source} is not before T{target}"))?;
+            source = target;
+        }
+        ensure(here.iter().any(|it| self.may_follow(*it, to.1)), "the path ends too late")
+    }
+
+    /// Everything that puts one transaction before the other by itself, or by an earlier step.
+    fn links(&self, one: usize, other: usize) -> Vec<Link> {
+        let mut links = Vec::new();
+        if self.is_session(one, other) || self.is_earlier(one, other) {
+            links.push(Link::Before);
+        }
+        let is_causal = self.level == Consistency::StrongSessionCausalTransactions;
+        for seen in self.seen(other) {
+            if self.writer(&seen) == Some(one) {
+                links.push(Link::Before);
+            }
+        }
+        if is_causal {
+            return links;
+        }
+        for (place, _) in self.all.iter().enumerate() {
+            for seen in self.seen(place) {
+                let of = |number: usize| {
+                    let mut written = self.written(number, &seen.key).into_iter();
+                    written.find_map(|value| seen.values.iter().position(|it| *it == value))
+                };
+                let is_list = self.is_list(&seen.key);
+                let writes_both = !self.written(other, &seen.key).is_empty();
+                let is_behind = match (of(one), of(other)) {
+                    (Some(one), Some(other)) => one < other,
+                    (Some(_), None) => writes_both && self.takes_part(other),
+                    _ => false,
+                };
+                if one != other && is_list && is_behind {
+                    links.push(Link::Versions);
+                }
+            }
+        }
+        if !self.is_weak() || self.level == Consistency::StrongSessionParallelSnapshotIsolation {
+            for seen in self.seen(one) {
+                let written = self.written(other, &seen.key);
+                let is_later =
+                    written.last().is_some_and(|newer| self.is_later(&seen, other, newer));
+                let and_writes = !self.written(one, &seen.key).is_empty();
+                if one != other && is_later && (and_writes || !self.is_weak()) {
+                    links.push(Link::Missed { and_writes });
+                }
+            }
+        }
+        let lemmas = self.lemmas.iter().filter(|lemma| (lemma.0, lemma.1) == (one, other));
+        links.extend(lemmas.map(|lemma| lemma.2));
+        links
+    }
+
+    /// Whether this write surely follows the version that the read saw.
+    fn is_later(&self, seen: &Seen, writer: usize, newer: &Value) -> bool {
+        if !self.takes_part(writer) || seen.values.contains(newer) {
+            return false;
+        }
+        let replaces = |it: &Seen| it.key == seen.key && it.values == seen.values;
+        self.is_list(&seen.key)
+            || seen.values == [Value::Nil]
+            || self.seen(writer).iter().any(replaces)
+    }
+
+    /// The step as a link, if it is true.
+    fn link(&self, edge: &Edge) -> Checked<Link> {
+        let (source, target) = (edge.source.0, edge.target.0);
+        ensure(source != target, "a step from a transaction to itself")?;
+        ensure(self.takes_part(source) && self.takes_part(target), "one of them never happened")?;
+        let wrote = |number: usize, key: &Value, value: &Value| {
+            ensure(self.written(number, key).contains(value), "not its write")
+        };
+        let last = |number: usize, key: &Value, value: &Value| {
+            ensure(self.written(number, key).last() == Some(value), "not its last write")
+        };
+        let saw = |number: usize, key: &Value, is_it: &dyn Fn(&Seen) -> bool| {
+            let all = self.seen(number);
+            ensure(all.iter().any(|seen| seen.key == *key && is_it(seen)), "no such read")
+        };
+        let ids = |path: &[OperationId]| path.iter().map(|id| id.0).collect::<Vec<usize>>();
+        let missed =
+            |key: &Value| Link::Missed { and_writes: !self.written(source, key).is_empty() };
+        Ok(match &edge.reason {
+            Reason::Session => {
+                ensure(self.is_session(source, target), "the level keeps no such session")?;
+                Link::Before
+            }
+            Reason::RealTime => {
+                ensure(self.is_earlier(source, target), "the level keeps no such time")?;
+                Link::Before
+            }
+            Reason::ReadsFrom { key, value } => {
+                last(source, key, value)?;
+                saw(target, key, &|seen| seen.values == [value.clone()])?;
+                Link::Before
+            }
+            Reason::ReadsAppend { key, value } => {
+                wrote(source, key, value)?;
+                saw(target, key, &|seen| seen.values.contains(value))?;
+                Link::Before
+            }
+            Reason::AppendsBehind { key, older, newer, reader } => {
+                wrote(source, key, older)?;
+                wrote(target, key, newer)?;
+                let place = |seen: &Seen, value| seen.values.iter().position(|it| it == value);
+                self.showed(reader.0, key, &|seen| {
+                    place(seen, older).is_some() && place(seen, older) < place(seen, newer)
+                })?;
+                Link::Versions
+            }
+            Reason::AppendsBeyond { key, older, newer, reader } => {
+                wrote(source, key, older)?;
+                wrote(target, key, newer)?;
+                self.showed(reader.0, key, &|seen| {
+                    seen.values.contains(older) && !seen.values.contains(newer)
+                })?;
+                Link::Versions
+            }
+            Reason::Misses { key, read, newer } => {
+                last(target, key, newer)?;
+                saw(source, key, &|seen| {
+                    seen.values == [read.clone()] && self.is_later(seen, target, newer)
+                })?;
+                missed(key)
+            }
+            Reason::Replaces { key, newer } => {
+                wrote(target, key, newer)?;
+                ensure(!self.written(source, key).is_empty(), "it does not write there")?;
+                saw(source, key, &|seen| self.is_later(seen, target, newer))?;
+                missed(key)
+            }
+            Reason::MissesAppend { key, newer } => {
+                wrote(target, key, newer)?;
+                saw(source, key, &|seen| !seen.values.contains(newer))?;
+                missed(key)
+            }
+            Reason::MissesLater { key, read, newer, writer, through } => {
+                last(writer.0, key, read)?;
+                last(target, key, newer)?;
+                saw(source, key, &|seen| seen.values == [read.clone()])?;
+                let (from, to) = ((writer.0, Point::Commit), (target, Point::Commit));
+                self.path(from, to, &ids(through))?;
+                missed(key)
+            }
+            Reason::Outdated { reader, through, key, older, read } => {
+                wrote(source, key, older)?;
+                last(target, key, read)?;
+                let reads = self.seen(reader.0).into_iter();
+                let mut reads =
+                    reads.filter(|seen| seen.key == *key && seen.values.last() == Some(read));
+                let step = reads.next_back().ok_or("no such read")?.step;
+                self.had_to_see(source, reader.0, &ids(through), step)?;
+                Link::Versions
+            }
+            Reason::NoOverlap { key, through } => {
+                let weakest = Consistency::StrongSessionSnapshotIsolation;
+                ensure(self.level.implies(weakest), "such writers may overlap")?;
+                let both = [source, target].map(|number| self.written(number, key).is_empty());
+                ensure(both == [false; 2], "they do not both write it")?;
+                self.path((source, Point::Snapshot), (target, Point::Commit), &ids(through))?;
+                Link::Versions
+            }
+            other => return Err(format!("{other:?} orders nothing")),
+        })
+    }
+
+    /// A read shows the order of a list with the reader's own appends.
+    fn showed(&self, reader: usize, key: &Value, is_it: &dyn Fn(&Seen) -> bool) -> Checked<()> {
+        let steps = self.all[reader].steps.iter();
+        let lists = steps.filter_map(|step| match step {
+            MicroOperation::ReadList { key: of, values: Some(values) } if of == key => {
+                Some(Seen { step: 0, key: of.clone(), values: values.clone() })
+            }
+            _ => None,
+        });
+        ensure({ lists }.any(|seen| is_it(&seen)), "no such list was read")
+    }
+
+    /// A violation without a cycle.
+    fn fault(&self, anomaly: &Anomaly) -> Checked<()> {
+        if anomaly.rule.name == "no-commit-order" {
+            return ensure(anomaly.edges.is_empty(), "steps without a conclusion");
+        }
+        let [edge] = anomaly.edges.as_slice() else {
+            return Err("neither a cycle nor one fact".into());
+        };
+        let (one, other) = (edge.source.0, edge.target.0);
+        let reads = self.all[one].steps.iter().enumerate().filter_map(|(place, step)| {
+            let values = match step {
+                MicroOperation::ReadList { values: Some(values), .. } => values.clone(),
+                MicroOperation::Read { value: Some(value), .. } => vec![value.clone()],
+                _ => return None,
+            };
+            Some((place, step.key().clone(), values))
+        });
+        let reads: Vec<(usize, Value, Vec<Value>)> = reads.collect();
+        let any = |is_it: &dyn Fn(usize, &Value, &[Value]) -> bool| {
+            ensure({ reads.iter() }.any(|(place, key, values)| is_it(*place, key, values)), "false")
+        };
+        let everybody = 0..self.all.len();
+        match (&edge.reason, anomaly.rule.name) {
+            (Reason::ReadsAborted { key, value }, "G1a") => {
+                ensure(self.all[one].ending == Ending::Aborted, "it did not abort")?;
+                ensure(self.written(one, key).contains(value), "not its write")?;
+                let saw = |seen: &Seen| seen.key == *key && seen.values.contains(value);
+                ensure(self.seen(other).iter().any(saw), "no such read")
+            }
+            (Reason::ReadsIntermediate { key, value, newer }, "G1b") => {
+                let written = self.written(one, key);
+                ensure(written.last() == Some(newer) && value != newer, "it is its last write")?;
+                ensure(written.contains(value), "not its write")?;
+                let saw = |seen: &Seen| seen.key == *key && seen.values.last() == Some(value);
+                ensure(self.seen(other).iter().any(saw), "no such read")
+            }
+            (Reason::Because(_), "thin-air-read") => any(&|_, key, values| {
+                let is_written = |value: &Value| {
+                    *value == Value::Nil
+                        || everybody.clone().any(|it| self.written(it, key).contains(value))
+                };
+                !values.iter().all(is_written)
+            }),
+            (Reason::Because(_), "future-read") => any(&|place, key, values| {
+                let later = self.all[one].steps[place..].iter();
+                let mut later = later.filter_map(|step| write(step).filter(|it| it.0 == key));
+                later.any(|(_, value)| values.contains(value))
+            }),
+            (Reason::Because(_), "internal") => any(&|place, key, values| {
+                let before = self.all[one].steps[..place].iter();
+                let own = before.filter_map(|step| write(step).filter(|it| it.0 == key));
+                let own: Vec<Value> = own.map(|(_, value)| value.clone()).collect();
+                let is_list = self.is_list(key);
+                let own = if is_list { &own[..] } else { &own[own.len().saturating_sub(1)..] };
+                !values.ends_with(own)
+            }),
+            (Reason::Because(_), "duplicate-elements") => any(&|_, _, values| {
+                let unique: BTreeSet<&Value> = values.iter().collect();
+                unique.len() < values.len()
+            }),
+            (Reason::Because(_), "incompatible-order") => {
+                let differ = |one: &[Value], other: &[Value]| {
+                    one.iter().zip(other).any(|(one, other)| one != other)
+                };
+                any(&|_, key, values| {
+                    let others = self.seen(other);
+                    let mut others = others.iter().filter(|seen| seen.key == *key);
+                    let own = self.written(other, key);
+                    let shown: Vec<&Value> =
+                        values.iter().filter(|value| own.contains(value)).collect();
+                    others.any(|seen| differ(values, &seen.values))
+                        || !own.iter().zip(shown).all(|(one, other)| one == other)
+                })
+            }
+            (reason, name) => Err(format!("{reason:?} is no reason for {name}")),
+        }
+    }
+
+    fn is_session(&self, one: usize, other: usize) -> bool {
+        self.keeps_sessions
+            && one < other
+            && self.all[one].process == self.all[other].process
+            && self.all[one].ending == Ending::Committed
+    }
+
+    fn is_earlier(&self, one: usize, other: usize) -> bool {
+        let end = self.all[one].end.filter(|_| self.all[one].ending == Ending::Committed);
+        self.keeps_time && end.is_some_and(|end| end.position < self.all[other].call.position)
+    }
+
+    fn takes_part(&self, number: usize) -> bool {
+        match self.all[number].ending {
+            Ending::Committed => true,
+            Ending::Aborted => false,
+            Ending::Indeterminate => (0..self.all.len()).any(|reader| {
+                let seen = self.seen(reader);
+                seen.iter().any(|seen| {
+                    let written = self.written(number, &seen.key);
+                    written.iter().any(|value| seen.values.contains(value))
+                })
+            }),
+        }
+    }
+
+    fn written(&self, number: usize, key: &Value) -> Vec<Value> {
+        let writes = self.all[number].steps.iter().filter_map(write);
+        writes.filter(|(of, _)| *of == key).map(|(_, value)| value.clone()).collect()
+    }
+
+    fn is_list(&self, key: &Value) -> bool {
+        let mut steps = self.all.iter().flat_map(|transaction| &transaction.steps);
+        steps.any(|step| {
+            step.key() == key
+                && matches!(step, MicroOperation::Append { .. } | MicroOperation::ReadList { .. })
+        })
+    }
+
+    /// The reads of a committed transaction from others.
+    fn seen(&self, number: usize) -> Vec<Seen> {
+        let transaction = &self.all[number];
+        let mut seen = Vec::new();
+        if transaction.ending != Ending::Committed {
+            return seen;
+        }
+        for (step, operation) in transaction.steps.iter().enumerate() {
+            let before = transaction.steps[..step].iter().filter_map(write);
+            let own = before.filter(|(key, _)| *key == operation.key());
+            let own: Vec<Value> = own.map(|(_, value)| value.clone()).collect();
+            let key = operation.key().clone();
+            match operation {
+                MicroOperation::ReadList { values: Some(values), .. } => {
+                    let values = values.strip_suffix(&own[..]).unwrap_or(values).to_vec();
+                    seen.push(Seen { step, key, values });
+                }
+                MicroOperation::Read { value: Some(value), .. } if !own.contains(value) => {
+                    seen.push(Seen { step, key, values: vec![value.clone()] });
+                }
+                _ => {}
+            }
+        }
+        seen
+    }
+
+    /// The transaction whose version a read saw.
+    fn writer(&self, seen: &Seen) -> Option<usize> {
+        let value = seen.values.last()?;
+        let wrote = |number: &usize| {
+            self.all[*number].ending != Ending::Aborted
+                && self.written(*number, &seen.key).last() == Some(value)
+        };
+        (0..self.all.len()).find(wrote)
+    }
+}
+
+fn write(step: &MicroOperation) -> Option<(&Value, &Value)> {
+    match step {
+        MicroOperation::Append { key, value } | MicroOperation::Write { key, value } => {
+            Some((key, value))
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,128 @@
+//! However a file is cut, it reads the same.
+
+use consistency::{
+    CasRegister, Error, Event, Format, KeyValue, Notation, Operations, OperationsBuilder, Reader,
+    Recorded, Value, parse, parse_recorded, write_transactions,
+};
+
+use super::pieces::{FIXTURES, OPERATIONS_COUNT, in_pieces, shown};
+
+#[test]
+fn events_come_as_soon_as_they_are_complete() {
+    let mut reader = Reader::new(Format::JepsenEdn);
+    let mut count = 0;
+    let text = "[{:process 0 :type :invoke :f :read}\n {:process 0 :type :ok :f :read :value 3}";
+    for (place, byte) in text.bytes().enumerate() {
+        let fed = reader.feed(&[byte], &mut |_, _| {
+            count += 1;
+            Ok(())
+        });
+        assert_eq!(fed, Ok(()));
+        let closed = text[..=place].matches('}').count();
+        assert_eq!(count, closed, "after {place} bytes");
+    }
+    let unclosed = reader.finish(&mut |_, _| Ok(()));
+    assert!(matches!(unclosed, Err(Error::Parse { line: 2, column: 42, .. })), "{unclosed:?}");
+}
+
+#[test]
+fn an_error_of_the_taker_ends_the_reading() {
+    let mut reader = Reader::new(Format::JsonLines);
+    let stop = Error::NotTransaction { line: 7 };
+    let line = b"{\"process\":0,\"type\":\"invoke\",\"f\":\"read\"}\n";
+    let fed = reader.feed(line, &mut |_, _| Err(stop.clone()));
+    assert_eq!(fed.as_ref(), Err(&stop));
+    assert_eq!(reader.finish(&mut |_, _| panic!("over")), Err(stop));
+}
+
+#[test]
+fn a_reader_of_operations_refuses_transactions() {
+    for (bytes, format) in &FIXTURES[OPERATIONS_COUNT..] {
+        let line = if *format == Format::DbcopJson { 6 } else { 1 };
+        let refused = Err(Error::Transaction { line });
+        assert_eq!(parse(bytes, *format).map(drop), refused);
+        let fed = Reader::new(*format).feed(bytes, &mut |_, _| Ok(()));
+        assert_eq!(fed, refused);
+    }
+}
+
+fn operations_of<M: Notation>(
+    model: &M,
+    bytes: &[u8],
+    format: Format,
+) -> Result<(Operations<M>, Vec<Option<u64>>), Error> {
+    let mut builder = OperationsBuilder::new(model);
+    let mut reader = Reader::new(format);
+    let mut count = 0;
+    let mut take = |line, event: Event| {
+        count += 1;
+        builder.push(line, event)
+    };
+    for piece in bytes.chunks(100) {
+        reader.feed(piece, &mut take)?;
+    }
+    reader.finish(&mut take)?;
+    let (operations, lines) = builder.finish();
+    Ok((operations, (0..count).map(|place| lines.get(place)).collect()))
+}
+
+#[test]
+fn operations_built_while_reading_are_those_of_the_history() {
+    fn agree<M: Notation>(model: &M, bytes: &[u8], format: Format)
+    where
+        M::Output: PartialEq,
+    {
+        let history = parse(bytes, format).expect("well formed");
+        let (operations, lines) = operations_of(model, bytes, format).expect("well formed");
+        assert_eq!(Ok(operations), history.operations(model));
+        let count = history.events().len() as u64;
+        let expected: Vec<_> = (0..count).map(|at| history.line(at)).collect();
+        assert_eq!(lines, expected);
+    }
+    for (place, (bytes, format)) in FIXTURES[..OPERATIONS_COUNT].iter().enumerate() {
+        if [0, 1, 4].contains(&place) {
+            agree(&KeyValue::new(Value::Nil), bytes, *format);
+        } else {
+            agree(&CasRegister::new(Value::Nil), bytes, *format);
+        }
+    }
+}
+
+#[test]
+fn operations_built_while_reading_keep_the_rules_of_pairing() {
+    let model = KeyValue::new(Value::Nil);
+    let event = |kind: &str, rest: &str| format!("{{\"process\":4,\"type\":\"{kind}\",{rest}}}\n");
+    let (get, put) = ("\"f\":\"get\",\"key\":1", "\"f\":\"get\",\"key\":2");
+    let bad = [
+        event("invoke", get) + &event("invoke", get),
+        event("invoke", get) + &event("ok", get) + &event("ok", get),
+        event("invoke", get) + &event("ok", put),
+        event("invoke", get) + &event("ok", "\"f\":\"put\""),
+        event("invoke", "\"f\":\"enqueue\""),
+    ];
+    for text in bad {
+        let history = parse(text.as_bytes(), Format::JsonLines);
+        let expected = history.and_then(|history| history.operations(&model).map(drop));
+        let got = operations_of(&model, text.as_bytes(), Format::JsonLines).map(drop);
+        assert!(got.is_err());
+        assert_eq!(got, expected, "{text}");
+    }
+    let reused =
+        event("invoke", get) + &event("info", get) + &event("invoke", "\"f\":\"get\",\"key\":2");
+    let (operations, _) =
+        operations_of(&model, reused.as_bytes(), Format::JsonLines).expect("good");
+    assert_eq!(operations.len(), 2);
+}
+
+#[test]
+fn transactions_in_pieces_are_written_the_same() {
+    for (bytes, format) in &FIXTURES[OPERATIONS_COUNT..] {
+        let Ok(Recorded::Transactions(history)) = parse_recorded(bytes, *format) else {
+            panic!("transactions");
+        };
+        if let Ok(text) = write_transactions(&history) {
+            let again = in_pieces(text.as_bytes(), Format::JsonLines, &[3, 50]);
+            assert_eq!(again, shown(parse_recorded(text.as_bytes(), Format::JsonLines)));
+        }
+    }
+}

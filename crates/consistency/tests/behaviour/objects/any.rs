@@ -1,0 +1,196 @@
+//! Every model behind one type: the verdicts are those of the models themselves.
+
+use consistency::causal::ReadWrite;
+use consistency::{
+    CasRegister, Error, Format, History, Judgement, KeyValue, KvInput, KvOutput, Limits, Model,
+    Notation, Object, ObjectInput, ObjectOutput, OperationId, RegisterInput, Value, Verdict,
+    check_all, check_linearizable, check_sequential, parse, replay,
+};
+use quickcheck::Gen;
+
+use crate::common::{Toy, random_history};
+
+/// Process, function, argument and answer, one operation after the other.
+type Step = (u64, &'static str, &'static str, &'static str);
+
+/// Steps that go well, and a last one that does not. A key stands as `key=` before the function.
+const CASES: [(&str, &[Step], Step); 15] = [
+    ("register", &[(0, "write", "1", "1")], (1, "read", "null", "2")),
+    (
+        "cas-register",
+        &[(0, "write", "1", "1"), (1, "cas", "[1,2]", "[1,2]")],
+        (0, "read", "null", "1"),
+    ),
+    ("kv", &[(0, "x=put", "1", "1"), (1, "y=put", "2", "2")], (0, "x=get", "null", "2")),
+    ("multi-register", &[(0, "x=write", "1", "1")], (1, "x=read", "null", "2")),
+    ("set", &[(0, "add", "1", "1")], (1, "read", "null", "[2]")),
+    ("queue", &[(0, "enqueue", "1", "1"), (0, "enqueue", "2", "2")], (1, "dequeue", "null", "2")),
+    ("stack", &[(0, "push", "1", "1"), (0, "push", "2", "2")], (1, "pop", "null", "1")),
+    (
+        "priority-queue",
+        &[(0, "insert", "2", "2"), (0, "insert", "1", "1")],
+        (1, "take-max", "null", "1"),
+    ),
+    ("counter", &[(0, "add", "3", "3")], (1, "read", "null", "4")),
+    (
+        "mutex",
+        &[
+            (0, "acquire", "null", "null"),
+            (1, "release", "null", "null"),
+            (1, "acquire", "null", "null"),
+        ],
+        (0, "acquire", "null", "null"),
+    ),
+    ("owned-mutex", &[(0, "acquire", "null", "null")], (1, "release", "null", "null")),
+    (
+        "bank",
+        &[(0, "transfer", r#"{"from":"a","to":"b","amount":5}"#, "null")],
+        (1, "read", "null", r#"{"a":10,"b":0}"#),
+    ),
+    (
+        "unordered-queue",
+        &[(0, "enqueue", "1", "1"), (0, "enqueue", "2", "2"), (1, "dequeue", "null", "2")],
+        (1, "dequeue", "null", "2"),
+    ),
+    (
+        "unique-ids",
+        &[(0, "generate", "null", "1"), (1, "generate", "null", "2")],
+        (0, "generate", "null", "1"),
+    ),
+    (
+        "map",
+        &[(0, "x=put", "1", "null"), (1, "x=put", "2", "1"), (0, "x=remove", "null", "2")],
+        (1, "x=put", "3", "2"),
+    ),
+];
+
+fn object(name: &str) -> Object {
+    let initial = match name {
+        "bank" => Value::map([("a".into(), 10.into()), ("b".into(), 0.into())]),
+        _ => Value::Nil,
+    };
+    Object::named(name, initial).expect("a model")
+}
+
+fn history<'a>(steps: impl IntoIterator<Item = &'a Step>) -> History {
+    let mut text = String::new();
+    for (process, function, argument, answer) in steps {
+        let (key, function) = function.split_once('=').unwrap_or(("", function));
+        let key = if key.is_empty() { String::new() } else { format!(r#""key":"{key}","#) };
+        for (kind, value) in [("invoke", argument), ("ok", answer)] {
+            text += &format!(
+                r#"{{"process":{process},"type":"{kind}","f":"{function}",{key}"value":{value}}}"#
+            );
+            text += "\n";
+        }
+    }
+    parse(text.as_bytes(), Format::JsonLines).expect("a history")
+}
+
+fn judge(object: &Object, history: &History) -> Verdict<Option<Value>> {
+    let operations = history.operations(object).expect("its operations");
+    let verdict = object.check_linearizable(&operations, &Limits::default(), &mut || true);
+    if let Verdict::Holds(order) = &verdict {
+        assert_eq!(replay(object, &operations, order), Ok(()));
+    }
+    verdict
+}
+
+#[test]
+fn every_model_is_found_by_its_name_and_judges_as_itself() {
+    assert_eq!(CASES.map(|(name, ..)| name), *Object::NAMES);
+    for (name, steps, wrong) in CASES {
+        let object = object(name);
+        assert_eq!(object.name(), name);
+        assert!(judge(&object, &history(steps)).holds(), "{name}");
+        let verdict = judge(&object, &history(steps.iter().chain([&wrong])));
+        let Verdict::Violated(violation) = verdict else {
+            panic!("{name}: {verdict:?}");
+        };
+        let last = OperationId(steps.len());
+        assert!(violation.operations.contains(&last), "{name}: {violation:?}");
+    }
+}
+
+fn core<K>(verdict: &Verdict<K>) -> Option<&[OperationId]> {
+    match verdict {
+        Verdict::Violated(violation) => Some(&violation.operations),
+        _ => None,
+    }
+}
+
+/// Verdicts, evidence and notation on random histories, right and wrong ones.
+fn compare<M: ReadWrite + Notation + Toy>(model: &M, object: &Object) {
+    let (mut g, limits) = (Gen::new(10), Limits::default());
+    let mut violated = 0;
+    for round in 0..400 {
+        let operations = random_history(model, &mut g, 6, 8, round % 2);
+        let history = History::from_operations(model, &operations).expect("a process each");
+        let (own, any) = (
+            history.operations(model).expect("its own"),
+            history.operations(object).expect("the same"),
+        );
+        assert_eq!(format!("{own:?}"), format!("{any:?}"));
+        assert_eq!(History::from_operations(object, &any), History::from_operations(model, &own));
+        let own_verdict = check_linearizable(model, &own, &limits, &mut || true);
+        let any_verdict = object.check_linearizable(&any, &limits, &mut || true);
+        assert_eq!(own_verdict.holds(), any_verdict.holds());
+        assert_eq!(core(&own_verdict), core(&any_verdict));
+        violated += usize::from(!own_verdict.holds());
+        assert_eq!(
+            check_sequential(model, &own, &limits, &mut || true),
+            object.check_sequential(&any, &limits, &mut || true)
+        );
+        assert_eq!(
+            check_all(model, &own, &limits, &mut || true),
+            object.check_all(&any, &limits, &mut || true)
+        );
+    }
+    assert!((20..380).contains(&violated), "{violated}");
+}
+
+#[test]
+fn verdicts_and_evidence_are_those_of_the_model() {
+    compare(&KeyValue::new(Value::Nil), &object("kv"));
+    compare(&CasRegister::new(Value::Nil), &object("cas-register"));
+}
+
+#[test]
+fn only_objects_of_reads_and_writes_are_held_to_the_causal_models() {
+    for name in Object::NAMES {
+        let object = object(name);
+        let map = object.check_all(&[], &Limits::default(), &mut || true);
+        let is_open = matches!(map.staleness, Some(Judgement::NotCheckable(_)));
+        assert_eq!(is_open, !object.has_reads_and_writes(), "{name}");
+        assert_eq!(
+            object.has_reads_and_writes(),
+            ["register", "cas-register", "kv", "map"].contains(name)
+        );
+    }
+}
+
+#[test]
+fn no_state_allows_an_operation_of_another_model() {
+    let kv = object("kv");
+    let get = ObjectInput::Kv(KvInput::get("x"));
+    let state = kv.initial(&Some("x".into()));
+    let nil = ObjectOutput::Kv(KvOutput::Value(Value::Nil));
+    assert_eq!(kv.step(&state, &get, Some(&nil)), Some(state.clone()));
+    let read = ObjectInput::Register(RegisterInput::read());
+    assert_eq!(kv.step(&state, &read, None), None);
+    assert_eq!(kv.step(&state, &get, Some(&ObjectOutput::Mutex(()))), None);
+    assert_eq!(object("register").step(&state, &read, None), None);
+}
+
+#[test]
+fn a_name_or_an_initial_value_that_does_not_fit_is_refused() {
+    let refused = |name, initial| Object::named(name, initial).expect_err("refused");
+    let name = "list".into();
+    assert_eq!(refused("list", Value::Nil), Error::UnknownModel { name });
+    let error = refused("counter", "many".into()).to_string();
+    assert_eq!(error, r#"a counter begins with a whole number, not with "many""#);
+    for initial in [Value::Nil, Value::map([("a".into(), "much".into())])] {
+        let error = refused("bank", initial);
+        assert!(matches!(error, Error::InitialValue { model: "bank", .. }));
+    }
+}

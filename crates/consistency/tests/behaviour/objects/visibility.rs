@@ -1,0 +1,160 @@
+//! Sets that may be late: the fates of elements one by one, and all of them against a plain reading of the definition.
+
+use consistency::{
+    ElementFate, OperationId, Operations, ProcessId, Recorder, Set, SetInput, SetOutput, Value,
+    Visibility, visibility,
+};
+use quickcheck::Gen;
+
+use crate::common::below;
+
+/// Adds and reads one after the other, an event a nanosecond.
+fn in_turn(steps: &[Result<i64, &[i64]>]) -> Operations<Set> {
+    let mut recorder = Recorder::new();
+    for (step, time) in steps.iter().zip((0..).step_by(2)) {
+        let (input, output) = match step {
+            Ok(value) => (SetInput::add(*value), SetOutput::Done),
+            Err(seen) => (SetInput::read(), answer(seen)),
+        };
+        let call = recorder.invoke(ProcessId(0), input, time).expect("idle");
+        recorder.ok(call, output, time + 1).expect("open");
+    }
+    recorder.finish()
+}
+
+fn answer(seen: &[i64]) -> SetOutput {
+    SetOutput::Values(seen.iter().map(|value| Value::from(*value)).collect())
+}
+
+fn found(history: &Operations<Set>) -> Visibility {
+    visibility(history).expect("adds and reads")
+}
+
+#[test]
+fn a_late_element_is_visible_and_its_delay_is_told() {
+    let found = found(&in_turn(&[Ok(7), Err(&[]), Err(&[7]), Err(&[7])]));
+    assert_eq!(found.holds(), Some(true));
+    // Known at 1, missed by the read called at 2.
+    let delay_ns = Some(2);
+    assert_eq!(found.elements[0].fate, ElementFate::Visible { delay_ns });
+}
+
+#[test]
+fn an_element_that_the_last_reads_miss_is_lost() {
+    let found = found(&in_turn(&[Ok(7), Ok(8), Err(&[7, 8]), Err(&[8])]));
+    assert_eq!(found.holds(), Some(false));
+    let lost: Vec<_> = found.lost().map(|(lost, read)| (&lost.value, read)).collect();
+    assert_eq!(lost, [(&Value::from(7), OperationId(3))]);
+}
+
+#[test]
+fn an_element_that_nobody_added_convicts() {
+    let found = found(&in_turn(&[Ok(7), Err(&[7, 9])]));
+    assert_eq!(found.unexpected, [(OperationId(1), Value::from(9))]);
+    assert_eq!(found.holds(), Some(false));
+}
+
+#[test]
+fn without_a_read_nothing_is_shown() {
+    assert_eq!(found(&in_turn(&[Ok(7)])).holds(), None);
+    assert_eq!(found(&in_turn(&[Err(&[]), Ok(7)])).holds(), None);
+}
+
+#[test]
+fn an_add_without_an_answer_may_be_missing_until_a_read_shows_it() {
+    let history = |reads: [&[i64]; 2]| {
+        let mut recorder = Recorder::new();
+        let add = recorder.invoke(ProcessId(1), SetInput::add(7), 0);
+        recorder.info(add.expect("idle"), 1).expect("open");
+        for seen in reads {
+            let read = recorder.invoke(ProcessId(0), SetInput::read(), 2);
+            let read = read.expect("idle");
+            recorder.ok(read, answer(seen), 3).expect("open");
+        }
+        found(&recorder.finish()).elements[0].fate
+    };
+    assert_eq!(history([&[], &[]]), ElementFate::Unread);
+    let missed_by = OperationId(2);
+    assert_eq!(history([&[7], &[]]), ElementFate::Lost { missed_by });
+}
+
+/// The fate of an element by the definition: all reads are asked for each one.
+fn by_definition(history: &Operations<Set>, add: usize, element: &Value) -> ElementFate {
+    let end = |place: usize| match &history[place].completion {
+        consistency::Completion::Ok { at, .. } => Some(*at),
+        _ => None,
+    };
+    let reads = (0..history.len()).filter_map(|place| match history[place].completion.output() {
+        Some(SetOutput::Values(seen)) => Some((place, seen.contains(element))),
+        _ => None,
+    });
+    let reads: Vec<(usize, bool)> = reads.collect();
+    let showing = reads.iter().filter(|(_, has)| *has).map(|(place, _)| *place);
+    let known = showing.clone().chain([add]).filter_map(end);
+    let Some(known) = known.min_by_key(|at| at.position) else {
+        return ElementFate::Unread;
+    };
+    let call = |place: &usize| history[*place].call;
+    let seen = showing.max_by_key(|place| call(place).position);
+    let later = |place: &usize| call(place).position > known.position;
+    let missing = reads.iter().filter(|(_, has)| !has).map(|(place, _)| *place);
+    let missed = missing.filter(later).max_by_key(|place| call(place).position);
+    match (seen, missed) {
+        (None, None) => ElementFate::Unread,
+        (Some(_), None) => ElementFate::Visible { delay_ns: Some(0) },
+        (Some(seen), Some(missed)) if call(&seen).position > call(&missed).position => {
+            let delay_ns = call(&missed).time_ns.zip(known.time_ns);
+            let delay_ns = delay_ns.map(|(missed, known)| missed + 1 - known);
+            ElementFate::Visible { delay_ns }
+        }
+        (_, Some(missed)) => ElementFate::Lost { missed_by: OperationId(missed) },
+    }
+}
+
+/// Up to twelve events of three processes that add five elements and read any of them.
+fn random(random: &mut Gen) -> Operations<Set> {
+    let mut recorder = Recorder::new();
+    let mut open = [None; 3];
+    for time in 0..below(random, 24) {
+        let process = below(random, 3) as usize;
+        let Some((call, is_add)) = open[process].take() else {
+            let is_add = below(random, 2) == 0;
+            let input = match is_add {
+                true => SetInput::add(below(random, 5) as i64),
+                false => SetInput::read(),
+            };
+            let call = recorder.invoke(ProcessId(process as u64), input, time);
+            open[process] = Some((call.expect("idle"), is_add));
+            continue;
+        };
+        let seen: Vec<i64> = (0..5).filter(|_| below(random, 2) == 0).collect();
+        let output = if is_add { SetOutput::Done } else { answer(&seen) };
+        match below(random, 8) {
+            0 => recorder.info(call, time).expect("open"),
+            1 => recorder.fail(call, time).expect("open"),
+            _ => recorder.ok(call, output, time).expect("open"),
+        }
+    }
+    recorder.finish()
+}
+
+#[test]
+fn each_fate_is_that_of_the_definition() {
+    let mut seed = Gen::from_size_and_seed(100, 14);
+    let mut lost = 0;
+    for round in 0..20_000 {
+        let history = random(&mut seed);
+        let found = found(&history);
+        for element in &found.elements {
+            // A repeated add says the same again, so the first that returned counts.
+            let adds = (0..history.len())
+                .filter(|place| history[*place].input == SetInput::add(element.value.clone()));
+            let returned = adds.min_by_key(|place| history[*place].return_position());
+            let add = returned.unwrap_or(element.add.0);
+            let expected = by_definition(&history, add, &element.value);
+            assert_eq!(element.fate, expected, "round {round}: {element:?} of {history:#?}");
+        }
+        lost += found.lost().count();
+    }
+    assert!(lost > 1_000, "{lost}");
+}

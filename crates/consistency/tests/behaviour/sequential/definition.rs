@@ -1,0 +1,96 @@
+//! The definition of sequential consistency, tried out literally.
+
+use std::collections::BTreeMap;
+
+use consistency::{
+    Completion, Judgement, Limits, Model, Operation, OperationId, check_sequential,
+    replay_sequential,
+};
+
+use crate::common::keep_only;
+
+/// Every order of every choice of operations is tried, on one copy of all objects.
+pub(crate) fn is_sequential<M: Model>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+) -> bool {
+    extends(model, history, &mut Vec::new(), &BTreeMap::new())
+}
+
+fn extends<M: Model>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    order: &mut Vec<usize>,
+    states: &BTreeMap<M::Key, M::State>,
+) -> bool {
+    let is_ok = |place: usize| matches!(history[place].completion, Completion::Ok { .. });
+    if (0..history.len()).all(|place| !is_ok(place) || order.contains(&place)) {
+        return true;
+    }
+    let call = |place: usize| (history[place].call.position, place);
+    for place in 0..history.len() {
+        let operation = &history[place];
+        let waits = |other: usize| {
+            is_ok(other)
+                && history[other].process == operation.process
+                && call(other) < call(place)
+                && !order.contains(&other)
+        };
+        if order.contains(&place)
+            || matches!(operation.completion, Completion::Fail { .. })
+            || (0..history.len()).any(waits)
+        {
+            continue;
+        }
+        let key = model.key(&operation.input);
+        let state = match states.get(&key) {
+            Some(state) => state.clone(),
+            None => model.initial(&key),
+        };
+        let output = operation.completion.output();
+        let Some(next) = model.step(&state, &operation.input, output) else {
+            continue;
+        };
+        let mut states = states.clone();
+        states.insert(key, next);
+        order.push(place);
+        if extends(model, history, order, &states) {
+            return true;
+        }
+        order.pop();
+    }
+    false
+}
+
+pub(crate) fn check<M: Model>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+) -> Judgement<Vec<OperationId>> {
+    check_sequential(model, history, &Limits::default(), &mut || true)
+}
+
+/// Compares the judgement with the definition, and checks its certificate.
+pub(crate) fn judge<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> bool {
+    let expected = is_sequential(model, history);
+    match check(model, history) {
+        Judgement::Holds(order) => {
+            assert!(expected, "should be violated: {history:#?}");
+            let replayed = replay_sequential(model, history, &order);
+            assert_eq!(replayed, Ok(()), "{order:?} {history:#?}");
+        }
+        Judgement::Violated(anomaly) => {
+            assert!(!expected, "should hold: {history:#?}");
+            assert!(anomaly.is_minimal && anomaly.rule.name == "sequential");
+            let core = &anomaly.operations;
+            let rest = keep_only(model, history, core);
+            assert!(!is_sequential(model, &rest), "{core:?} of {history:#?}");
+            for id in core {
+                let others: Vec<_> = core.iter().copied().filter(|other| other != id).collect();
+                let rest = keep_only(model, history, &others);
+                assert!(is_sequential(model, &rest), "{id} of {core:?}: {history:#?}");
+            }
+        }
+        other => panic!("{other:?}: {history:#?}"),
+    }
+    expected
+}

@@ -1,0 +1,161 @@
+//! The keys of a history of events give the verdicts of its typed operations.
+
+use consistency::generate::{self, Settings};
+use consistency::{
+    Checked, Error, Event, EventKind, Format, Function, History, KeyValue, KvInput, KvOutput,
+    Limits, Method, Notation, Object, Operation, OperationId, ProcessId, Recorder, Shape, Value,
+    Verdict, check_linearizable_in_full, parse, replay,
+};
+
+/// Checks both ways, and returns the verdict.
+fn both(object: &Object, history: &History) -> Checked<Option<Value>> {
+    let operations = history.operations(object).expect("the notation of the object");
+    let expected =
+        check_linearizable_in_full(object, &operations, &Limits::default(), &mut || true);
+    let keys = object.split(history).expect("the same notation");
+    let check = |index| keys.check(index, &Limits::default(), &mut || true);
+    let checked = Checked::combine((0..keys.len()).map(check));
+    assert_eq!(checked, expected);
+    let lines = |position| history.line(position);
+    let report = consistency::report::Report::linearizable(
+        "",
+        object,
+        &operations,
+        &expected.verdict,
+        &lines,
+    );
+    let ours = keys.report("", &checked.verdict);
+    assert_eq!((ours.explain(), ours.html()), (report.explain(), report.html()));
+    if let Verdict::Holds(order) = &checked.verdict {
+        assert_eq!(keys.replay(order), Ok(()));
+        assert_eq!(replay(object, &operations, order), Ok(()));
+        let mut fewer = order.clone();
+        let missing = fewer.orders[0].1.pop();
+        if let Some(operation) = missing {
+            let refused = keys.replay(&fewer);
+            assert!(
+                matches!(refused, Err(Error::WitnessMisses { .. })),
+                "{operation}: {refused:?}"
+            );
+        }
+    }
+    checked
+}
+
+/// A store of three keys; one read in some hundred is stale.
+fn random_store(seed: u64) -> History {
+    let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
+    let mut below = |limit: u64| {
+        state ^= state << 13;
+        state ^= state >> 7;
+        state ^= state << 17;
+        (state >> 11) % limit
+    };
+    let mut recorder: Recorder<KvInput, KvOutput> = Recorder::new();
+    let mut values = [const { Vec::new() }; 3];
+    for time in 0..40 {
+        let key = below(3) as usize;
+        let name = ["x", "y", "z"][key];
+        let process = ProcessId(below(4));
+        let value = time as i64;
+        if below(2) == 0 {
+            let put = recorder.invoke(process, KvInput::put(name, value), time);
+            let Ok(put) = put else { continue };
+            values[key].push(value);
+            if below(10) > 0 {
+                recorder.ok(put, KvOutput::Done, time).expect("it is open");
+            }
+        } else if let Ok(get) = recorder.invoke(process, KvInput::get(name), time) {
+            let back = usize::from(below(40) == 0);
+            let seen = values[key].iter().rev().nth(back).copied();
+            let seen = KvOutput::Value(seen.map_or(Value::Nil, Value::from));
+            recorder.ok(get, seen, time).expect("it is open");
+        }
+    }
+    let model = KeyValue::new(Value::Nil);
+    History::from_operations(&model, &recorder.finish()).expect("each process has one open call")
+}
+
+#[test]
+fn the_keys_of_a_history_have_the_verdicts_and_reports_of_its_operations() {
+    let object = Object::named("kv", Value::Nil).expect("a model");
+    let verdicts = (0..300).map(|seed| both(&object, &random_store(seed)).verdict);
+    let holding = verdicts.filter(Verdict::holds).count();
+    assert!((50..250).contains(&holding), "{holding} of 300 hold");
+}
+
+#[test]
+fn a_large_object_is_checked_without_a_list_of_its_operations() {
+    fn history_of<M: Notation>(
+        model: &M,
+        operations: &[Operation<M::Input, M::Output>],
+    ) -> History {
+        History::from_operations(model, operations).expect("a history")
+    }
+    let settings = Settings { operations: 140_000, ..Settings::default() };
+    let nil = || Value::Nil;
+    let (register, queue) = (consistency::Register::new(nil()), consistency::FifoQueue);
+    for (faults, holds) in [(0, true), (20, false)] {
+        let settings = Settings { faults, ..settings };
+        let histories = [
+            ("register", Shape::Register, history_of(&register, &generate::register(&settings))),
+            ("queue", Shape::Queue, history_of(&queue, &generate::queue(&settings))),
+        ];
+        for (name, shape, history) in histories {
+            let object = Object::named(name, Value::Nil).expect("a model");
+            let checked = both(&object, &history);
+            assert_eq!(checked.verdict.holds(), holds, "{name}");
+            assert_eq!(checked.methods, [(None, Method::Fast(shape))]);
+        }
+    }
+}
+
+#[test]
+fn a_history_that_the_object_cannot_read_is_refused_at_the_same_event() {
+    let text =
+        b"{:process 0, :type :invoke, :f :write, :value 1}\n{:process 1, :type :invoke, :f :pop}";
+    let history = parse(text, Format::JepsenEdn).expect("a history");
+    let object = Object::named("register", Value::Nil).expect("a model");
+    let refused = object.split(&history).map(|keys| keys.len());
+    assert_eq!(refused, history.operations(&object).map(|all| all.len()));
+    assert!(matches!(refused, Err(Error::Notation { line: 2, .. })), "{refused:?}");
+}
+
+/// Every field at its bounds, beside events that lack it.
+#[test]
+fn a_history_gives_back_the_events_that_it_was_made_of() {
+    let wide = u64::from(u32::MAX);
+    let processes = [0, 1, (1 << 16) - 1, 1 << 16, wide - 1, wide, wide + 1, u64::MAX];
+    let functions = ["read", "drain", "a-long-name-of-a-function", "a-long-name-of-b-function"];
+    let mut events = Vec::new();
+    for (number, process) in processes.into_iter().enumerate() {
+        let call = Event {
+            process: ProcessId(process),
+            kind: EventKind::Invoke,
+            function: Function::from_name(functions[number % 4]),
+            key: (number % 2 == 1).then(|| Value::list(["k".into(), (number as i64).into()])),
+            value: Value::Nil,
+            error: None,
+            time_ns: [None, Some(0), Some(u64::MAX)][number % 3],
+        };
+        events.push(call.clone());
+        let kind = [EventKind::Ok, EventKind::Fail, EventKind::Info][number % 3];
+        events.push(Event {
+            kind,
+            value: Value::Int(i64::MAX - number as i64),
+            error: (number % 4 == 2).then(|| "why".into()),
+            ..call
+        });
+    }
+    let history = History::from_events(events.clone()).expect("each call ends");
+    assert_eq!(history.events(), events);
+    assert_eq!(history.iter().collect::<Vec<_>>(), events);
+    for number in 0..processes.len() {
+        let [call, end] = [&events[2 * number], &events[2 * number + 1]];
+        let id = OperationId(number);
+        assert_eq!(history.events_of(id), Some((call, Some(end))));
+        assert_eq!(history.call_and_end(id), Some((call.clone(), Some(end.clone()))));
+    }
+    fn is_shared<T: Send + Sync>(_: &T) {}
+    is_shared(&history);
+}

@@ -1,0 +1,39 @@
+//! Counters and banks against the general search, and with many clients.
+
+#[path = "../behaviour/tallies/campaign.rs"]
+mod campaign;
+
+use consistency::generate::{self, Settings};
+use consistency::{Counter, Limits, Model, Operation, Verdict, check_linearizable, replay};
+
+use transport::testing::times;
+
+#[test]
+fn random_counters_and_banks_agree_with_the_general_search() {
+    campaign::counters_agree(times(30_000));
+    campaign::banks_agree(times(30_000));
+}
+
+fn assert_holds<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) {
+    let limits = Limits { entries_max: 2_000_000, ..Limits::default() };
+    match check_linearizable(model, history, &limits, &mut || true) {
+        Verdict::Holds(order) => assert_eq!(replay(model, history, &order), Ok(())),
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn two_thousand_operations_of_many_clients_with_timeouts_hold() {
+    for (seed, clients) in (0..).zip([20, 25, 30]) {
+        let settings = Settings {
+            seed,
+            operations: 2_000,
+            clients,
+            unknown_per_mille: 20,
+            ..Settings::default()
+        };
+        assert_holds(&Counter::new(0), &generate::counter(&settings));
+        let (bank, history) = generate::bank(&settings, 8);
+        assert_holds(&bank, &history);
+    }
+}

@@ -1,0 +1,528 @@
+//! Space-time diagrams: a run of a cluster as lanes and arrows, and as lines of text.
+//!
+//! The diagram of Lamport 1978: a lane for each node, time to the right, a message as an arrow between two lanes. An
+//! environment tells a [`SpaceTime`] each moment as it happens. [`SpaceTime::html`] draws them on a page, on which a reader
+//! steps from moment to moment, and [`SpaceTime::text`] prints them.
+//!
+//! A long run keeps a window of its moments: the first ones, or the last ones if the run violates a rule. The rest is
+//! counted, and [`SpaceTime::from_ns`] moves the window.
+
+mod data;
+mod html;
+mod text;
+
+use alloc::{collections::VecDeque, string::String, vec::Vec};
+use core::mem;
+
+use crate::Finding;
+
+/// The moments that are kept unless the program says otherwise.
+const MOMENTS_MAX: usize = 20_000;
+
+/// A run of a cluster as a diagram. Nodes are named by their places, from 0.
+///
+/// ```
+/// # mod consistency { pub use diagram::{self as report, *}; }
+/// use consistency::report::Finding;
+/// use consistency::space_time::{Condition, NodeState, SpaceTime};
+///
+/// let mut run = SpaceTime::new("a ping", ["alice", "bob"]);
+/// run.asked(0, 0, "ping bob");
+/// let sent = run.point(5_000);
+/// run.received(2_000_000, (0, 1), sent, "ping");
+/// run.state(2_000_000, 1, NodeState { role: "awake".into(), ..NodeState::default() });
+/// run.condition(3_000_000, 1, Condition::Down, "bob crashes");
+/// run.end(Finding::Holds, "nothing was promised");
+/// assert!(run.text().contains("2.000 ms  alice -> bob     ping\n"));
+/// assert!(run.text().contains("2.000 ms  bob              is awake\n"));
+/// assert!(run.html().starts_with("<!doctype html>"));
+/// ```
+#[derive(Clone, Debug)]
+pub struct SpaceTime {
+    title: String,
+    about: Vec<String>,
+    nodes: Vec<Node>,
+    /// The nodes at the first moment of the window.
+    start: Vec<Node>,
+    first: Vec<Moment>,
+    /// The nodes at the first of the last moments, once a moment between them and the first ones was left out.
+    start_of_last: Option<Vec<Node>>,
+    last: VecDeque<Moment>,
+    moments_max: usize,
+    from_ns: u64,
+    /// All moments so far.
+    count: u64,
+    omitted_before: u64,
+    omitted_after: u64,
+    is_timed: bool,
+    finding: Finding,
+    headline: String,
+}
+
+/// A node as the reader sees it at some moment.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+struct Node {
+    name: String,
+    state: NodeState,
+    condition: Condition,
+    /// The nodes that it does not reach.
+    cut_from: Vec<usize>,
+}
+
+/// The state of a node in words, as `transport::Summary` has them. Every part may be empty.
+///
+/// ```
+/// # use diagram as consistency;
+/// use consistency::space_time::NodeState;
+/// let state = NodeState { role: "the leader".into(), rank: 3, round: "term 4".into(), ..NodeState::default() };
+/// assert!(state.rest.is_empty());
+/// ```
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct NodeState {
+    /// The present role of the node. Each role has a height in the diagram.
+    pub role: String,
+    /// That height, from 0 to 3.
+    pub rank: u8,
+    /// The round in which it has this role. Each round has a colour.
+    pub round: String,
+    /// Something else that the text tells whenever it changes.
+    pub news: String,
+    /// Everything else, on one short line.
+    pub rest: String,
+}
+
+/// Whether a node works.
+///
+/// ```
+/// # use diagram as consistency;
+/// assert_eq!(consistency::space_time::Condition::default(), consistency::space_time::Condition::Up);
+/// ```
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+pub enum Condition {
+    /// It takes part.
+    #[default]
+    Up,
+    /// It takes no input for now.
+    Paused,
+    /// It has crashed.
+    Down,
+}
+
+/// A point of the diagram, from [`SpaceTime::point`]: the start of an arrow.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct Point {
+    at_ns: u64,
+    /// The moments before it.
+    place: u64,
+}
+
+#[derive(Clone, Debug)]
+struct Moment {
+    at_ns: u64,
+    what: What,
+    text: String,
+    /// The state of the node after the moment, if it is another one.
+    state: Option<NodeState>,
+    /// The other moments that were possible.
+    others: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum What {
+    Received {
+        link: (usize, usize),
+        sent: Point,
+    },
+    Lost {
+        link: (usize, usize),
+        sent: Point,
+        why: String,
+    },
+    UnderWay {
+        link: (usize, usize),
+        sent: Point,
+    },
+    Asked {
+        node: usize,
+    },
+    Told {
+        node: usize,
+    },
+    /// A step for a reason of the node itself.
+    Acts {
+        node: usize,
+    },
+    News {
+        node: usize,
+    },
+    /// A step that changes only the state.
+    Step {
+        node: usize,
+    },
+    Condition {
+        node: usize,
+        condition: Condition,
+    },
+    Links {
+        cut: Vec<(usize, usize)>,
+    },
+    Note,
+}
+
+impl What {
+    /// The node in whose lane the moment is.
+    const fn node(&self) -> Option<usize> {
+        match self {
+            Self::Received { link, .. } | Self::Lost { link, .. } | Self::UnderWay { link, .. } => {
+                Some(link.1)
+            }
+            Self::Asked { node }
+            | Self::Told { node }
+            | Self::Acts { node }
+            | Self::News { node }
+            | Self::Step { node }
+            | Self::Condition { node, .. } => Some(*node),
+            Self::Links { .. } | Self::Note => None,
+        }
+    }
+}
+
+/// The moments that are shown.
+struct Window<'a> {
+    /// The nodes before the first of them.
+    start: Vec<Node>,
+    moments: Vec<&'a Moment>,
+    /// The number of moments before them, and after them.
+    before: u64,
+    after: u64,
+}
+
+impl SpaceTime {
+    /// A diagram of these nodes, without a moment.
+    #[must_use]
+    pub fn new<N: Into<String>>(
+        title: impl Into<String>,
+        nodes: impl IntoIterator<Item = N>,
+    ) -> Self {
+        let named = |name: N| Node { name: name.into(), ..Node::default() };
+        let nodes: Vec<Node> = nodes.into_iter().map(named).collect();
+        Self {
+            title: title.into(),
+            about: Vec::new(),
+            start: nodes.clone(),
+            start_of_last: None,
+            nodes,
+            first: Vec::new(),
+            last: VecDeque::new(),
+            moments_max: MOMENTS_MAX,
+            from_ns: 0,
+            count: 0,
+            omitted_before: 0,
+            omitted_after: 0,
+            is_timed: true,
+            finding: Finding::Unknown,
+            headline: String::new(),
+        }
+    }
+
+    /// Keeps so many moments, at least one. Default: 20,000.
+    #[must_use]
+    pub fn moments_max(mut self, moments_max: usize) -> Self {
+        self.moments_max = moments_max.max(1);
+        self
+    }
+
+    /// The window begins at this time. What happens earlier is only counted.
+    #[must_use]
+    pub const fn from_ns(mut self, from_ns: u64) -> Self {
+        self.from_ns = from_ns;
+        self
+    }
+
+    /// The moments have an order, and no times. In place of a time, each one has the number of its step, from 1; with 0 it is a
+    /// step of its own.
+    #[must_use]
+    pub const fn untimed(mut self) -> Self {
+        self.is_timed = false;
+        self
+    }
+
+    /// Gives the diagram another title.
+    pub fn call(&mut self, title: impl Into<String>) {
+        self.title = title.into();
+    }
+
+    /// The title.
+    #[must_use]
+    pub fn title(&self) -> &str {
+        &self.title
+    }
+
+    /// The sentences about the run.
+    #[must_use]
+    pub fn sentences(&self) -> &[String] {
+        &self.about
+    }
+
+    /// Adds a sentence about the run, which stands above the diagram.
+    pub fn about(&mut self, sentence: impl Into<String>) {
+        self.about.push(sentence.into());
+    }
+
+    /// The state of a node before the first moment.
+    ///
+    /// ```
+    /// # use diagram as consistency;
+    /// use consistency::space_time::{NodeState, SpaceTime};
+    /// let mut run = SpaceTime::new("a start", ["n0"]);
+    /// run.begin(0, NodeState { role: "a follower".into(), ..NodeState::default() });
+    /// assert_eq!(run.last_states().collect::<Vec<_>>(), ["n0 a follower"]);
+    /// assert_eq!(run.text(), "");
+    /// ```
+    pub fn begin(&mut self, node: usize, state: NodeState) {
+        let nodes = [self.nodes.get_mut(node), self.start.get_mut(node)];
+        nodes.into_iter().flatten().for_each(|it| it.state = state.clone());
+    }
+
+    /// The present point, from which a message leaves its sender.
+    #[must_use]
+    pub const fn point(&self, at_ns: u64) -> Point {
+        Point { at_ns, place: self.count }
+    }
+
+    /// A message arrives. `link` is its sender and its receiver.
+    pub fn received(
+        &mut self,
+        at_ns: u64,
+        link: (usize, usize),
+        sent: Point,
+        text: impl Into<String>,
+    ) {
+        self.push(at_ns, What::Received { link, sent }, text.into());
+    }
+
+    /// A message is lost, and why.
+    pub fn lost(
+        &mut self,
+        at_ns: u64,
+        link: (usize, usize),
+        sent: Point,
+        text: impl Into<String>,
+        why: impl Into<String>,
+    ) {
+        let why = why.into();
+        self.push(at_ns, What::Lost { link, sent, why }, text.into());
+    }
+
+    /// A message that is under way when the run ends.
+    pub fn under_way(
+        &mut self,
+        at_ns: u64,
+        link: (usize, usize),
+        sent: Point,
+        text: impl Into<String>,
+    ) {
+        self.push(at_ns, What::UnderWay { link, sent }, text.into());
+    }
+
+    /// The client of a node asks something.
+    pub fn asked(&mut self, at_ns: u64, node: usize, text: impl Into<String>) {
+        self.push(at_ns, What::Asked { node }, text.into());
+    }
+
+    /// A node tells its client something.
+    pub fn told(&mut self, at_ns: u64, node: usize, text: impl Into<String>) {
+        self.push(at_ns, What::Told { node }, text.into());
+    }
+
+    /// A node takes a step that no message and no client asked for, as when its timer runs out. The text is a predicate.
+    ///
+    /// ```
+    /// # use diagram as consistency;
+    /// let mut run = consistency::space_time::SpaceTime::new("a timeout", ["n0"]).untimed();
+    /// run.acts(1, 0, "wakes");
+    /// assert_eq!(run.text(), "  1.  n0         wakes\n");
+    /// ```
+    pub fn acts(&mut self, at_ns: u64, node: usize, text: impl Into<String>) {
+        self.push(at_ns, What::Acts { node }, text.into());
+    }
+
+    /// The state of a node after its step. A new role, a new round and other news become moments of their own.
+    pub fn state(&mut self, at_ns: u64, node: usize, state: NodeState) {
+        let Some(known) = self.nodes.get_mut(node).filter(|known| known.state != state) else {
+            return;
+        };
+        let before = mem::replace(&mut known.state, state.clone());
+        let headline = match (state.role.as_str(), state.round.as_str()) {
+            ("", _) => String::new(),
+            (role, "") => alloc::format!("is {role}"),
+            (role, round) => alloc::format!("is {role} in {round}"),
+        };
+        let is_new = (&before.role, &before.round) != (&state.role, &state.round);
+        let has_news = before.news != state.news && !state.news.is_empty();
+        let news = state.news.clone();
+        match self.cause(at_ns, node) {
+            Some(cause) => cause.state = Some(state),
+            None => {
+                let (what, text) = match is_new && !headline.is_empty() {
+                    true => (What::News { node }, headline.clone()),
+                    false => (What::Step { node }, String::new()),
+                };
+                let is_told = what != What::Step { node };
+                self.push_with(at_ns, what, text, Some(state));
+                if is_told {
+                    return self.tell(at_ns, node, has_news, news);
+                }
+            }
+        }
+        self.tell(at_ns, node, is_new && !headline.is_empty(), headline);
+        self.tell(at_ns, node, has_news, news);
+    }
+
+    /// A node crashes, pauses, or works again.
+    pub fn condition(
+        &mut self,
+        at_ns: u64,
+        node: usize,
+        condition: Condition,
+        text: impl Into<String>,
+    ) {
+        if let Some(known) = self.nodes.get_mut(node) {
+            known.condition = condition;
+        }
+        self.push(at_ns, What::Condition { node, condition }, text.into());
+    }
+
+    /// From now on exactly these links lose every message, each from its sender to its receiver.
+    pub fn links(&mut self, at_ns: u64, cut: Vec<(usize, usize)>, text: impl Into<String>) {
+        self.push(at_ns, What::Links { cut }, text.into());
+    }
+
+    /// Anything else that is worth a line.
+    pub fn note(&mut self, at_ns: u64, text: impl Into<String>) {
+        self.push(at_ns, What::Note, text.into());
+    }
+
+    /// Changes the texts of what clients ask and hear, for example to give requests shorter names.
+    pub fn reword(&mut self, reword: impl Fn(&str) -> String) {
+        for moment in self.first.iter_mut().chain(&mut self.last) {
+            if matches!(moment.what, What::Asked { .. } | What::Told { .. }) {
+                moment.text = reword(&moment.text);
+            }
+        }
+    }
+
+    /// The other moments that were possible in place of the last one.
+    pub fn others(&mut self, others: Vec<String>) {
+        if let Some(last) = self.newest() {
+            last.others = others;
+        }
+    }
+
+    /// The verdict on the run, which stands above the diagram. A run that violates a rule shows its last moments.
+    pub fn end(&mut self, finding: Finding, headline: impl Into<String>) {
+        (self.finding, self.headline) = (finding, headline.into());
+    }
+
+    /// How many moments are left out before and after those that are shown.
+    #[must_use]
+    pub fn omitted(&self) -> (u64, u64) {
+        let window = self.window();
+        (window.before, window.after)
+    }
+
+    fn window(&self) -> Window<'_> {
+        let (before, after) = (self.omitted_before, self.omitted_after);
+        let (first, last) = (self.first.len() as u64, self.last.len() as u64);
+        if self.finding != Finding::Violated || self.from_ns > 0 {
+            let (start, after) = (self.start.clone(), after.saturating_add(last));
+            return Window { start, moments: self.first.iter().collect(), before, after };
+        }
+        if let Some(start) = &self.start_of_last {
+            let before = before.saturating_add(after).saturating_add(first);
+            let moments = self.last.iter().collect();
+            return Window { start: start.clone(), moments, before, after: 0 };
+        }
+        let mut start = self.start.clone();
+        let mut moments: Vec<&Moment> = self.first.iter().chain(&self.last).collect();
+        let surplus = moments.len().saturating_sub(self.moments_max);
+        moments.drain(..surplus).for_each(|moment| fold(&mut start, moment));
+        Window { start, moments, before: before.saturating_add(surplus as u64), after }
+    }
+
+    fn tell(&mut self, at_ns: u64, node: usize, is_new: bool, text: String) {
+        if is_new {
+            self.push(at_ns, What::News { node }, text);
+        }
+    }
+
+    /// The last moment, if it is the input with which the node has just taken a step.
+    fn cause(&mut self, at_ns: u64, node: usize) -> Option<&mut Moment> {
+        self.newest().filter(|last| {
+            let is_input =
+                matches!(last.what, What::Received { .. } | What::Asked { .. } | What::Acts { .. });
+            is_input && last.at_ns == at_ns && last.what.node() == Some(node)
+        })
+    }
+
+    fn newest(&mut self) -> Option<&mut Moment> {
+        match self.last.is_empty() {
+            true => self.first.last_mut(),
+            false => self.last.back_mut(),
+        }
+    }
+
+    fn push(&mut self, at_ns: u64, what: What, text: String) {
+        self.push_with(at_ns, what, text, None);
+    }
+
+    fn push_with(&mut self, at_ns: u64, what: What, text: String, state: Option<NodeState>) {
+        self.count = self.count.saturating_add(1);
+        let moment = Moment { at_ns, what, text, state, others: Vec::new() };
+        if at_ns < self.from_ns {
+            self.omitted_before = self.omitted_before.saturating_add(1);
+            fold(&mut self.start, &moment);
+        } else if self.first.len() < self.moments_max {
+            self.first.push(moment);
+        } else {
+            self.last.push_back(moment);
+            if self.last.len() > self.moments_max {
+                self.leave_out();
+            }
+        }
+    }
+
+    /// Leaves the first of the last moments out.
+    fn leave_out(&mut self) {
+        let Some(moment) = self.last.pop_front() else {
+            return;
+        };
+        let start = self.start_of_last.get_or_insert_with(|| {
+            let mut nodes = self.start.clone();
+            self.first.iter().for_each(|moment| fold(&mut nodes, moment));
+            nodes
+        });
+        fold(start, &moment);
+        self.omitted_after = self.omitted_after.saturating_add(1);
+    }
+}
+
+/// The nodes after this moment.
+fn fold(nodes: &mut [Node], moment: &Moment) {
+    if let What::Links { cut } = &moment.what {
+        for (place, node) in nodes.iter_mut().enumerate() {
+            let others = cut.iter().filter(|link| link.0 == place);
+            node.cut_from = others.map(|link| link.1).collect();
+        }
+    }
+    let place = moment.what.node();
+    let Some(node) = place.and_then(|place| nodes.get_mut(place)) else {
+        return;
+    };
+    if let What::Condition { condition, .. } = moment.what {
+        node.condition = condition;
+    }
+    if let Some(state) = &moment.state {
+        node.state = state.clone();
+    }
+}
