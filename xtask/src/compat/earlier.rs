@@ -144,9 +144,13 @@ impl Member {
         };
         let wanted = self.dependencies.iter().filter(|dependency| {
             let kind_allows = dependency.kind.as_deref() != Some("build");
-            kind_allows && !dependency.optional && !has(dependency)
+            // Tests ran with all features, so they could import the optional members too.
+            let was_visible = !dependency.optional || dependency.path.is_some();
+            kind_allows && was_visible && !has(dependency)
         });
-        wanted.map(|dependency| dependency.table(root)).collect()
+        // One table for each name: that of the dev-dependency, which cargo lists last.
+        let named = wanted.map(|it| (it.rename.as_ref().unwrap_or(&it.name), it.table(root)));
+        named.collect::<BTreeMap<_, _>>().into_values().collect()
     }
 }
 
