@@ -1,10 +1,10 @@
-//! The one error type of the crate: the refused input, its place, and the expected one.
+//! The error type for parsing, recording and witness verification.
 
 use alloc::string::String;
 
 use crate::{Consistency, OperationId, ProcessId};
 
-/// The reason why an input, a recording or a witness was refused.
+/// The reason why an input, a recorded event or a witness was rejected.
 ///
 /// Lines and columns count from 1. A column counts characters. In a history that was not read from a file, an event's
 /// number serves as its line.
@@ -22,11 +22,11 @@ pub enum Error {
     /// The text does not match the format.
     #[error("line {line}, column {column}: expected {expected}, found {found}")]
     Parse {
-        /// Line of the first character that does not fit.
+        /// Line of the first unexpected character.
         line: u64,
         /// Column of that character.
         column: u64,
-        /// The accepted input.
+        /// A description of the expected input.
         expected: &'static str,
         /// The text found there, shortened.
         found: String,
@@ -72,7 +72,7 @@ pub enum Error {
     /// A history beyond the limits of this crate: 4 billion events, or a billion distinct values.
     #[error("line {line}: more events or values than a history can have")]
     TooManyEvents {
-        /// Line of the first event that has no place.
+        /// Line of the first event beyond the limit.
         line: u64,
     },
     /// A process invoked an operation while an earlier one of it was open.
@@ -95,7 +95,7 @@ pub enum Error {
         /// The process.
         process: ProcessId,
     },
-    /// An invocation in a file whose first operation had none.
+    /// An invocation in a file that began with completions only.
     #[error(
         "line {line}: process {process} invokes an operation, but the completions before it have no invocations"
     )]
@@ -115,8 +115,9 @@ pub enum Error {
         /// Line of the invocation.
         opened_line: u64,
     },
-    /// The answer of a transaction has more or fewer steps than its call. It is a [`Error::PairDiffers`] unless the reader is
-    /// [`counting_steps`](crate::RecordedReader::counting_steps).
+    /// A completion of a transaction has a different number of steps than its invocation. This is
+    /// reported as [`Error::PairDiffers`] unless
+    /// [`counting_steps`](crate::RecordedReader::counting_steps) is enabled.
     #[error(
         "line {line}: the call in line {opened_line} has {called} step{}, and this answer has {answered}",
         if *called == 1 { "" } else { "s" }
@@ -131,16 +132,17 @@ pub enum Error {
         /// The number of steps of the completion.
         answered: usize,
     },
-    /// The times of the events fall, so the file was put together from several logs, and an event without a time has no
-    /// place among the others.
+    /// Timestamps decrease, so the file is a concatenation of several logs, but some event has no
+    /// timestamp by which to sort it.
     #[error(
         "line {line}: the time falls here, and not every event has one, so the order of the events is unknown"
     )]
     TimeFalls {
-        /// Line of the first event whose time is below an earlier one.
+        /// Line of the first event whose timestamp is less than an earlier one.
         line: u64,
     },
-    /// [`History::with_keys_from_values`](crate::History::with_keys_from_values): the value of an event is no pair.
+    /// [`History::with_keys_from_values`](crate::History::with_keys_from_values): the value of an
+    /// event is not a pair.
     #[error("line {line}: expected a pair [key value], found {found}")]
     NotKeyed {
         /// Line of the event.
@@ -162,13 +164,13 @@ pub enum Error {
         /// The event's value.
         found: String,
     },
-    /// `Object::named`: the name of no model.
+    /// `Object::named`: no model has this name.
     #[error("no model is called {name}")]
     UnknownModel {
         /// The name.
         name: String,
     },
-    /// `Object::named`: the model cannot begin with this value.
+    /// `Object::named`: the value is not a valid initial state of the model.
     #[error("a {model} begins with {expected}, not with {found}")]
     InitialValue {
         /// Name of the model.
@@ -178,7 +180,7 @@ pub enum Error {
         /// The value, as JSON.
         found: String,
     },
-    /// [`Recorder`](crate::Recorder): the operation is already complete, or was never handed out.
+    /// [`Recorder`](crate::Recorder): the operation is already complete, or was never invoked.
     #[error("operation {operation} is not open")]
     NotOpen {
         /// The operation.
@@ -228,7 +230,7 @@ pub enum Error {
         /// The model to verify.
         level: Consistency,
     },
-    /// `causal::verify`: the value that this operation read was not written before its place.
+    /// `causal::verify`: the witness orders a read before the write that it read from.
     #[error("the witness places operation {operation} before the write that it read")]
     WitnessBeforeSource {
         /// The read.
@@ -246,7 +248,7 @@ pub enum Error {
         /// The transaction placed too early.
         operation: OperationId,
     },
-    /// `transactions::verify`: the model is one of single operations.
+    /// `transactions::verify`: the consistency model is not transactional.
     #[error("{level} is a model of single operations, not of transactions")]
     NotTransactional {
         /// The model.

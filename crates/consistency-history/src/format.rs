@@ -1,4 +1,4 @@
-//! Histories as text: seven formats for reading, one for writing.
+//! History file formats: parsers for seven formats, and a writer for JSON Lines.
 
 mod cursor;
 mod dbcop;
@@ -46,39 +46,49 @@ use crate::Value;
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Format {
-    /// This crate's own format: one JSON object per line, with the fields `process type f key value error time index`,
-    /// and no others. `process` is a whole number from 0, `type` one of `invoke ok fail info`, `f` a name; `key`,
-    /// `value` and `error` are any values, `time` is nanoseconds, `index` rises. Bytes are `{"bytes":"<hex>"}`. A
-    /// transaction has the `f` `txn` (or none) and a list of steps as its value: `["append",key,element]`,
-    /// `["r",key,value]`, `["w",key,value]`. An `ok` without a `value`, and a step `["r",key]`, have no recorded result.
-    /// A `time` may be text, an integer may end in `.0`, and `final?` marks a read after the recovery from all faults.
+    /// The native format: one JSON object per line, with the fields `process type f key value error
+    /// time index`. Other fields are ignored.
+    ///
+    /// `process` is a non-negative integer, `type` is one of `invoke ok fail info`, and `f` is the
+    /// name of the function. `key`, `value` and `error` are any values, `time` is in nanoseconds,
+    /// and `index` must increase. Bytes are `{"bytes":"<hex>"}`. A transaction has the `f` `txn`
+    /// (or none) and a list of steps as its value: `["append",key,element]`, `["r",key,value]`,
+    /// `["w",key,value]`. An `ok` without a `value`, and a step `["r",key]`, have no recorded
+    /// result. A `time` may be a string, an integer may end in `.0`, and `final?` marks a read
+    /// after the recovery from all faults.
     JsonLines,
-    /// One vector of maps, or maps one after another: `:process :type :f :value`, optional `:key :error :time :index`;
-    /// other fields are ignored. Events of processes that are not numbers (a nemesis) are skipped. A transaction has
-    /// the `:f` `:txn` (or none) and steps `[:append k v]`, `[:r k v]`, `[:w k v]`, whose reads are `nil` until the
-    /// `:ok`. Without a `:process`, an event ends the operation that the previous one began.
+    /// Jepsen's EDN: one vector of maps, or a sequence of maps, with `:process :type :f :value` and
+    /// optionally `:key :error :time :index`. Other fields are ignored. Events of non-numeric
+    /// processes (the nemesis) are skipped. A transaction has the `:f` `:txn` (or none) and steps
+    /// `[:append k v]`, `[:r k v]`, `[:w k v]`, whose reads are `nil` until the `:ok`. An event
+    /// without a `:process` completes the operation that the previous such event invoked.
     JepsenEdn,
-    /// `INFO jepsen.util - 0<tab>:invoke<tab>:cas<tab>[2 4]`, with an optional fifth field for the error. Lines without
-    /// a tab belong to other loggers and are skipped.
+    /// Jepsen's log: `INFO jepsen.util - 0<tab>:invoke<tab>:cas<tab>[2 4]`, with an optional fifth
+    /// field for the error. Lines of other loggers are skipped.
     JepsenLog,
-    /// Maps with `:key` and text values; `:get :put :append`; strings start empty.
+    /// EDN maps with a `:key`, string values, and the functions `:get :put :append`. Keys initially
+    /// hold the empty string.
     KeyValueLog,
-    /// The text of Plume, PolySI and IsoVista: a step a line, `r(key,value,session,transaction)` or `w(…)`, four whole
-    /// numbers without spaces. Transactions are numbered across all sessions. The steps of one transaction are in their
-    /// order, not necessarily adjacent. The transaction -1 stands for any aborted one: each such write is a transaction
-    /// of its own, and each such read is ignored. A read of 0 from a key to which no transaction writes 0 means "never
-    /// written".
+    /// The text format of Plume, PolySI and IsoVista: one step per line,
+    /// `r(key,value,session,transaction)` or `w(…)`, with four integers and no spaces. Transactions
+    /// are numbered across all sessions. The steps of a transaction are in order, but need not be
+    /// adjacent. Transaction -1 stands for any aborted transaction: each such write is a separate
+    /// transaction, and each such read is ignored. A read of 0 from a key to which no transaction
+    /// writes 0 means "never written".
     Plume,
-    /// DBCop's JSON: a list of sessions, or an object that holds it as `data` (fields such as `params`, `info`, `start`
-    /// and `end` are ignored). A session is a list of transactions, a transaction `{"events":[…],"committed":true}`
-    /// (`success` in older files), an event `{"Write":{"variable":0,"version":1}}` or `{"Read":…}`, or `["w",0,1]` or
-    /// `["r",0,1]`, or, in older files, `{"write":true,"variable":0,"value":1, "success":true}`. Numbers are whole and
-    /// from 0. A read version of `null` or 0 means "never written" (0 only if no transaction writes 0 to that
-    /// variable). A transaction that is not committed counts as aborted. An event without success is ignored.
+    /// DBCop's JSON: a list of sessions, or an object that holds it as `data` (fields such as
+    /// `params`, `info`, `start` and `end` are ignored). A session is a list of transactions. A
+    /// transaction is `{"events":[…],"committed":true}` (`success` in older files). An event is
+    /// `{"Write":{"variable":0,"version":1}}`, `{"Read":…}`, `["w",0,1]`, `["r",0,1]` or, in older
+    /// files, `{"write":true,"variable":0,"value":1,"success":true}`. Numbers are non-negative
+    /// integers. A read version of `null` or 0 means "never written" (0 only if no transaction
+    /// writes 0 to that variable). A transaction that is not committed counts as aborted. An
+    /// unsuccessful event is ignored.
     DbcopJson,
-    /// A step a line, `r key value` or `w key value`; a line of `-` ends a transaction, a line of `=` a session (and
-    /// its transaction). Keys and values are whole numbers or words. All transactions are committed. There is no
-    /// notation for "never written": a session of its own writes the initial values.
+    /// One step per line, `r key value` or `w key value`. A line of `-` ends a transaction, and a
+    /// line of `=` ends a session and its transaction. Keys and values are integers or words. All
+    /// transactions are committed. There is no notation for "never written": a separate session
+    /// writes the initial values.
     Sessions,
 }
 
@@ -94,7 +104,7 @@ impl Format {
         Self::Sessions,
     ];
 
-    /// The format's name on a command line.
+    /// The name of the format on the command line.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -108,14 +118,14 @@ impl Format {
         }
     }
 
-    /// The format of this name.
+    /// The format with this name.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|format| format.name() == name)
     }
 
-    /// The initial value that the format itself defines: the key-value log's strings start empty. For the other formats
-    /// the test that produced the history defines it.
+    /// The initial value that the format defines: the empty string for the key-value log. For the
+    /// other formats, it depends on the test that produced the history.
     ///
     /// ```
     /// # use consistency_history as consistency;
@@ -136,8 +146,9 @@ impl Format {
         }
     }
 
-    /// Whether the format records an order in time. The formats of weak-isolation tools record only sessions. Their
-    /// transactions all have position 0, so they are concurrent, and only the order of their sessions counts.
+    /// Whether the format records real-time order. The formats of weak-isolation tools record only
+    /// sessions: all their transactions have position 0 and are concurrent, so only session order
+    /// applies.
     ///
     /// ```
     /// # use consistency_history as consistency;

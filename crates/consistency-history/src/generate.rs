@@ -1,9 +1,9 @@
-//! Generates histories for testing checkers, correct or with planted faults. Equal settings give equal histories on
-//! every platform.
+//! History generators for testing checkers, with optional wrong outputs. Equal settings give equal
+//! histories on every platform.
 //!
-//! Clients take turns in random order. A client calls an operation. Later the operation takes effect at a correct
-//! object, in one step, and later it returns. So a history without faults is linearizable by construction, except
-//! for the stale reads of [`stale_store`].
+//! Clients are scheduled at random. An operation is invoked, later takes effect atomically on a
+//! correct object, and later returns. So a history without wrong outputs is linearizable by
+//! construction, except for the stale reads of [`stale_store`].
 //!
 //! ```
 //! # use consistency_history as consistency;
@@ -108,8 +108,9 @@ pub fn counter(settings: &Settings) -> Operations<Counter> {
     generate(CounterObject::default(), settings)
 }
 
-/// A bank with the accounts 0, 1, 2 … (at least two) of 10 each, and a history of it: half transfers of 1 to 5, which it
-/// may refuse, half reads. A wrong read has a wrong total. O(operations × accounts).
+/// A bank with the accounts 0, 1, 2 … (at least two), each with a balance of 10, and a history of
+/// it: half transfers of 1 to 5, which it may reject, half reads. A wrong read has a wrong total.
+/// O(operations × accounts).
 ///
 /// ```
 /// # use consistency_history as consistency;

@@ -1,4 +1,4 @@
-//! Histories: events as they are written, and operations as checkers read them.
+//! Histories: recorded events, and their conversion to the operations that checkers read.
 
 mod builder;
 mod calls;

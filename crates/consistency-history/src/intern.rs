@@ -1,5 +1,5 @@
-//! Maps equal values to equal small numbers. It is deterministic: the hash has no seed, and numbers follow the order of
-//! first occurrence.
+//! Interning: maps equal values to equal small integers. It is deterministic: the hash has no seed,
+//! and numbers follow the order of first occurrence.
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 use core::hash::{Hash, Hasher};
@@ -258,7 +258,8 @@ impl<T: Eq + Hash> Interner<T> {
         number
     }
 
-    /// As [`Interner::intern`]. A value that is new has this much memory behind it.
+    /// As [`Interner::intern`]. `size` returns the heap memory of the value, and is called if it is
+    /// new.
     pub fn intern_sized(&mut self, value: T, size: impl FnOnce(&T) -> usize) -> u32 {
         let known = self.values.len();
         let number = self.intern(value);

@@ -1,7 +1,7 @@
-//! The results of the checkers for the weaker models, and the argument behind a violation, with one sentence for each
-//! edge.
+//! Results of the checkers for all models other than linearizability, and the dependency edges that
+//! explain a violation.
 //!
-//! (Linearizability has its own result, [`Verdict`](crate::Verdict), which covers the objects one by one.)
+//! Linearizability has its own result type, [`Verdict`](crate::Verdict), which is per object.
 
 use alloc::{boxed::Box, format, string::String, vec::Vec};
 
@@ -20,18 +20,18 @@ use crate::{Consistency, OperationId, ProcessId, UnknownReason, Value};
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[must_use]
 pub enum Judgement<W> {
-    /// It holds. Separate code can verify this witness.
+    /// The history satisfies the model. Separate code can verify this witness.
     Holds(W),
-    /// It does not hold, with the evidence.
+    /// The history violates the model, as this anomaly shows.
     Violated(Box<Anomaly>),
     /// Not decided within the budget.
     Unknown(UnknownReason),
-    /// The question has no answer for such a history, or none that this checker can find.
+    /// The checker cannot decide the model for this kind of history.
     NotCheckable(NotCheckable),
 }
 
 impl<W> Judgement<W> {
-    /// Whether the history was shown to keep the model.
+    /// Whether the history was shown to satisfy the model.
     #[must_use]
     pub const fn holds(&self) -> bool {
         matches!(self, Self::Holds(_))
@@ -46,7 +46,7 @@ impl<W> Judgement<W> {
         }
     }
 
-    /// The same judgement with another witness.
+    /// Converts the witness.
     pub fn map<V>(self, witness: impl FnOnce(W) -> V) -> Judgement<V> {
         match self {
             Self::Holds(held) => Judgement::Holds(witness(held)),
@@ -73,7 +73,7 @@ pub enum NotCheckable {
         /// The value.
         value: Value,
     },
-    /// A process called an operation while an earlier one of it was open, so it has no order of its own.
+    /// A process has two operations open at once, so it has no program order.
     #[error(
         "process {process} calls operation {operation} while an earlier one of it is open, so it has no order of its own"
     )]
@@ -83,10 +83,10 @@ pub enum NotCheckable {
         /// The later operation.
         operation: OperationId,
     },
-    /// The operations are not in the order of their calls, so that order is not the processes' own.
+    /// The operations are not sorted by invocation, so their order is not program order.
     #[error("operation {operation} was called before an earlier one of its process")]
     OutOfOrder {
-        /// The operation that is too late.
+        /// The operation that is out of order.
         operation: OperationId,
     },
     /// One key is a list in some transactions and a register in others.
@@ -95,13 +95,13 @@ pub enum NotCheckable {
         /// The key.
         key: Value,
     },
-    /// The model is one of single operations, and the history is of transactions.
+    /// The model applies to single operations, but the history consists of transactions.
     #[error("{level} is a model of single operations, not of transactions")]
     NotTransactional {
         /// The model.
         level: Consistency,
     },
-    /// Convergence concerns reads that were called after all writes had ended, and there are none.
+    /// No read was invoked after all writes had completed, so convergence cannot be checked.
     #[error(
         "no read was called after the writes had ended, so nothing shows whether the replicas agree"
     )]
@@ -121,7 +121,7 @@ pub enum NotCheckable {
         /// The operation.
         operation: OperationId,
     },
-    /// This check decides other models.
+    /// This function does not check the requested model.
     #[error("this check does not decide {level}")]
     OtherModel {
         /// The model.
@@ -143,11 +143,12 @@ pub enum NotCheckable {
 pub struct Rule {
     /// The name: `G-single`, `write-co-read`.
     pub name: &'static str,
-    /// The behaviour that it forbids, in a sentence without an end mark.
+    /// The behaviour that the rule forbids, as a sentence without a final period.
     pub about: &'static str,
 }
 
-/// The evidence against a history: the rule, the operations and the argument.
+/// The evidence of a violation: the rule, the operations involved, and the dependencies between
+/// them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Anomaly {
@@ -155,16 +156,16 @@ pub struct Anomaly {
     pub rule: Rule,
     /// The operations of the evidence, ascending. (In a history of transactions, an operation is a transaction.)
     pub operations: Vec<OperationId>,
-    /// The argument. Each step of a [cycle](Self::cycle) begins at the end of the previous one, and the last ends where the
-    /// first begins. Steps before the cycle are those on which it rests. Without a cycle, these are facts that contradict
-    /// each other or the model.
+    /// The dependency edges. The final ones may form a [cycle](Self::cycle); earlier ones are then
+    /// its premises. Without a cycle, the edges are facts that contradict each other or the model.
     pub edges: Vec<Edge>,
     /// Whether removing any one of the operations leaves a history that holds.
     pub is_minimal: bool,
 }
 
 impl Anomaly {
-    /// The evidence of these steps, with all operations that they name. It may not be minimal.
+    /// Creates an anomaly from these edges and all operations that they name. It may not be
+    /// minimal.
     #[doc(hidden)]
     pub fn of(rule: Rule, edges: Vec<Edge>) -> Self {
         let mut operations = Vec::new();
@@ -176,7 +177,7 @@ impl Anomaly {
         Self { rule, operations, edges, is_minimal: false }
     }
 
-    /// The last steps of the argument, if they put an operation before itself. Empty otherwise.
+    /// The final edges, if they form a cycle. Empty otherwise.
     ///
     /// ```
     /// # use consistency_history as consistency;
@@ -211,7 +212,7 @@ impl Anomaly {
         &[]
     }
 
-    /// Gives every operation another number, in the evidence of a part of a history.
+    /// Renumbers the operations, to map evidence from a sub-history to the whole history.
     #[doc(hidden)]
     pub fn rename(&mut self, real: &dyn Fn(OperationId) -> OperationId) {
         for operation in &mut self.operations {
@@ -223,7 +224,7 @@ impl Anomaly {
     }
 }
 
-/// One step of an argument: `source` must precede `target`, with the reason.
+/// A dependency edge: `source` must precede `target`, for the given reason.
 ///
 /// ```
 /// # use consistency_history as consistency;
@@ -321,9 +322,9 @@ pub enum Reason {
         /// The first element that it did not see.
         newer: Value,
     },
-    /// In every order that the model allows, the earlier one's write precedes a read that saw the later one's, so it
-    /// had been overwritten by then. (The argument may be of any kind. [`Self::Outdated`] also gives the path by which
-    /// it was seen.)
+    /// In every order that the model allows, the earlier one's write precedes a read of the later
+    /// one's write, so it had been overwritten by then. Unlike [`Self::Outdated`], this gives no
+    /// path from the earlier one to the reader.
     Hidden {
         /// The key.
         key: Value,
@@ -347,19 +348,19 @@ pub enum Reason {
         /// The path from `writer` to the later one, in this order.
         through: Vec<OperationId>,
     },
-    /// The earlier one read a version without the later one's write, and replaced it. The model lets no write come between
-    /// the two (*ww*).
+    /// The earlier one read a version without the later one's write, and replaced that version. The
+    /// model allows no write between the two (*ww*).
     Replaces {
         /// The key.
         key: Value,
         /// The write that the earlier one did not see.
         newer: Value,
     },
-    /// Both write one key, and the model lets no two such transactions overlap (*ww*).
+    /// Both write the same key, and the model forbids such transactions to overlap (*ww*).
     NoOverlap {
         /// The key.
         key: Value,
-        /// The path from the begin of the earlier one to the commit of the later one, in this order.
+        /// The path from the start of the earlier one to the commit of the later one, in order.
         through: Vec<OperationId>,
     },
     /// A transaction that had seen the earlier one read the later one's write. So the earlier one's write had already
@@ -376,14 +377,14 @@ pub enum Reason {
         /// The value read there, which the later one wrote.
         read: Value,
     },
-    /// The second one read what the first wrote, and the first aborted. This orders nothing.
+    /// The target read a write of the source, which aborted (G1a). This imposes no order.
     ReadsAborted {
         /// The key.
         key: Value,
         /// The value written and read.
         value: Value,
     },
-    /// The second one read what the first wrote over, or appended to, before it committed. This orders nothing.
+    /// The target read an intermediate write of the source (G1b). This imposes no order.
     ReadsIntermediate {
         /// The key.
         key: Value,
@@ -397,12 +398,12 @@ pub enum Reason {
         /// The value.
         value: Value,
     },
-    /// A violation in any order, as a clause of its own.
+    /// A violation that is independent of order, described by this clause.
     Because(String),
 }
 
 impl Reason {
-    /// The kind of an edge in one or two words.
+    /// A short label for the edge in a diagram.
     #[doc(hidden)]
     #[must_use]
     pub const fn kind(&self) -> &'static str {
@@ -425,7 +426,7 @@ impl Reason {
         }
     }
 
-    /// Whether it puts one operation before the other. The other reasons are violations in any order.
+    /// Whether the reason orders the two operations. The other reasons are violations in any order.
     #[must_use]
     pub const fn is_order(&self) -> bool {
         !matches!(
@@ -434,7 +435,7 @@ impl Reason {
         )
     }
 
-    /// The key that it is about.
+    /// The key that the reason refers to.
     #[doc(hidden)]
     pub const fn key(&self) -> Option<&Value> {
         match self {
@@ -456,7 +457,7 @@ impl Reason {
         }
     }
 
-    /// The operation that shows it, beside the two of its edge.
+    /// The third operation, if any, whose read establishes the edge.
     #[doc(hidden)]
     pub const fn reader(&self) -> Option<OperationId> {
         match self {
@@ -489,7 +490,8 @@ impl Edge {
         }
     }
 
-    /// The step as a sentence, without an end mark. `name` gives the name of an operation, such as `T3`.
+    /// The edge as a sentence without a final period. `name` returns the name of an operation, such
+    /// as `T3`.
     #[must_use]
     pub fn in_words(&self, name: &dyn Fn(OperationId) -> String) -> String {
         let (source, target) = (name(self.source), name(self.target));

@@ -1,4 +1,5 @@
-//! Models of correct objects, and their written form. The trait and the registers are in the crate `objects`.
+//! Sequential specifications of the built-in objects, and their notation in history files. The
+//! `Model` trait and the registers are in the crate `objects`.
 
 mod bank;
 mod contents;
@@ -37,9 +38,10 @@ pub use whole::{Whole, WholeState};
 
 use crate::{Event, EventKind, Function, Model, Value};
 
-/// A model with a written form: it defines the notation of its inputs and outputs in a history's events.
+/// A model whose inputs and outputs can be converted to and from the events of a history.
 ///
-/// The readers return the accepted notation as their error. [`History`](crate::History) adds line and value.
+/// The `read_` methods return a description of the expected notation as their error.
+/// [`History`](crate::History) adds the line and the value.
 ///
 /// ```
 /// # use consistency_history as consistency;
@@ -68,15 +70,16 @@ pub trait Notation: Model {
     /// The notation that the model expects.
     fn read_ok(&self, input: &Self::Input, ok: &Event) -> Result<Self::Output, &'static str>;
 
-    /// Whether an `ok` with the value `false` says that this operation had no effect: a compare-and-set that did not match, a
-    /// lock that was taken, a full queue. Default: no, and [`Notation::read_ok`] reads the value.
+    /// Whether an `ok` with the value `false` means that this operation had no effect: a
+    /// compare-and-set that did not match, a lock that was held, a full queue. Default: `false`, so
+    /// that [`Notation::read_ok`] parses the value.
     fn can_refuse(&self, input: &Self::Input) -> bool {
         let _ = input;
         false
     }
 
-    /// The observation that a `fail` states, although the operation did not happen; `None` when it states nothing. That
-    /// an operation failed is no observation, since it may have failed for any reason.
+    /// The observation that the error of a `fail` reports, if any. A failure alone is not an
+    /// observation, because it may have any cause.
     fn read_fail(&self, input: &Self::Input, fail: &Event) -> Option<Self::Output>;
 
     /// Function, key and argument of this input.
@@ -91,7 +94,7 @@ pub trait Notation: Model {
         None
     }
 
-    /// A state in words, for explanations. Default: its debug form.
+    /// Formats a state for explanations. Default: its debug form.
     fn write_state(&self, state: &Self::State) -> String {
         format!("{state:?}")
     }

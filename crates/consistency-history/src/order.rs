@@ -1,9 +1,9 @@
-//! Sorting with little machine code.
+//! Sorting with a small code size.
 //!
-//! The standard library compiles a sort of its own, some 9 KiB, for each type of item and each closure, and
-//! one more for each iterator that is collected into a `BTreeMap`. Such sorts would be over a quarter of this
-//! crate's machine code. Here one sort of numbers serves every type. It costs a call for each comparison, so
-//! lists of plain numbers use the standard library directly.
+//! The standard library instantiates a sort of about 9 KiB for each item type and closure, and
+//! another for each iterator that is collected into a `BTreeMap`. These would be over a quarter of
+//! the machine code of the checkers. Here, one sort of indices serves every type. It costs an
+//! indirect call for each comparison, so lists of plain numbers use the standard library directly.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -54,7 +54,7 @@ fn sort(places: &mut [usize], compare: &mut dyn FnMut(usize, usize) -> Ordering)
     places.sort_by(|one, other| compare(*one, *other));
 }
 
-/// The map of these entries; the last of equal keys counts, as with `collect`.
+/// The map of these entries. For a duplicate key the last entry wins, as with `collect`.
 pub fn map_of<K: Ord, V>(entries: impl IntoIterator<Item = (K, V)>) -> BTreeMap<K, V> {
     let mut map = BTreeMap::new();
     map.extend(entries);

@@ -1,10 +1,11 @@
-//! Values in reports, and texts that were appended to.
+//! Helpers for values: formatting for reports, and suffix removal.
 
 use alloc::{string::String, vec::Vec};
 
 use crate::Value;
 
-/// A value for people: its display form, but a map is written `{0: 10, 1: null}`, whatever its keys.
+/// Formats a value for a report: its display form, except that every map is written as `{0: 10, 1:
+/// null}`.
 pub fn in_words(value: &Value) -> String {
     let separated = |parts: Vec<String>, comma: &str| parts.join(comma);
     match value {
@@ -23,7 +24,7 @@ pub fn in_words(value: &Value) -> String {
     }
 }
 
-/// The text to which `tail` was appended. `None` if this is no text that ends so.
+/// The string without the suffix `tail`. `None` if it is not a string with that suffix.
 pub fn without_end(text: &Value, tail: &Value) -> Option<Value> {
     match (text, tail) {
         (Value::Text(whole), Value::Text(tail)) if !tail.is_empty() => {

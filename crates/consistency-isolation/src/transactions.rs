@@ -1,4 +1,4 @@
-//! Histories of transactions, and the isolation levels that they keep.
+//! Checkers for transaction isolation levels.
 
 mod anomalies;
 mod budget;

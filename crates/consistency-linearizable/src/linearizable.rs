@@ -1,4 +1,5 @@
-//! Linearizability: whether one order of all operations, within real time, is allowed by the object.
+//! Linearizability checker: looks for a total order of the operations that respects real-time order
+//! and the sequential specification.
 
 mod ahead;
 mod attempt;
@@ -26,12 +27,12 @@ use crate::{Limits, Linearization, Model, Operation, UnknownReason, Verdict, Vio
 
 /// Decides whether `history` is linearizable (Herlihy and Wing 1990), object by object.
 ///
-/// The function calls `keep_going` before any work and then every [`Limits::steps_per_question`] steps. The check ends
-/// when it returns `false`. This crate has no clock: the caller's closure is the deadline.
+/// The function calls `keep_going` before any work and then every [`Limits::steps_per_question`]
+/// steps, and stops when it returns `false`. Implement a deadline in that closure.
 ///
-/// Time is exponential in the number of concurrently open operations in the worst case. Memory is O(open operations)
-/// for each configuration visited. For a counter or a bank ([`Model::tally`]) a beam search comes first, which finds an
-/// order of most valid histories in linear time.
+/// In the worst case, time is exponential in the number of concurrent operations. Memory is O(open
+/// operations) for each configuration visited. For a counter or a bank ([`Model::tally`]), a beam
+/// search runs first, and linearizes most valid histories in linear time.
 ///
 /// ```
 /// # use consistency_linearizable as consistency;
@@ -60,7 +61,7 @@ pub fn check_linearizable<M: Model>(
     check_linearizable_in_full(model, history, limits, keep_going).verdict
 }
 
-/// [`check_linearizable`], with the method that decided each key.
+/// As [`check_linearizable`], and also returns the algorithm that decided each key.
 ///
 /// ```
 /// # use consistency_linearizable as consistency;
@@ -79,8 +80,8 @@ pub fn check_linearizable_in_full<M: Model>(
     split_by_key(model, history).check_all(limits, keep_going)
 }
 
-/// [`check_linearizable_in_full`] by the general search alone, without the checks for objects of a known shape. It
-/// serves as an oracle for those checks, and for measuring the search.
+/// As [`check_linearizable_in_full`], but with the general search only. It is a test oracle for the
+/// log-linear checkers, and serves to benchmark the search.
 ///
 /// ```
 /// # use consistency_linearizable as consistency;

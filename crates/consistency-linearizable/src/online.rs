@@ -1,7 +1,7 @@
-//! Linearizability while the system runs: the caller passes events, and each returns the verdict so far.
+//! Online linearizability checker: processes events as they occur, and returns the verdict so far.
 //!
-//! Each object is checked on its own ([`object`]). The checker keeps the possible effects of operations that are open
-//! or indeterminate. It keeps nothing of an operation once every configuration agrees on it.
+//! Each object is checked separately ([`object`]). The checker tracks the possible effects of open
+//! and indeterminate operations, and discards an operation once all configurations agree on it.
 
 mod configuration;
 mod object;
@@ -14,8 +14,8 @@ use crate::{
 };
 use object::Object;
 
-/// The verdict on the events so far. Neither `Violated` nor `Unknown` is ever withdrawn, but a violation of one object
-/// replaces the `Unknown` of another.
+/// The verdict of [`Online`] on the events so far. Neither `Violated` nor `Unknown` is ever
+/// withdrawn, but a violation of one object replaces the `Unknown` of another.
 ///
 /// ```
 /// # use consistency_linearizable as consistency;
@@ -56,7 +56,7 @@ impl<K> Standing<K> {
     }
 }
 
-/// A checker of linearizability that processes one event at a time.
+/// An online linearizability checker, which processes one event at a time.
 ///
 /// A violation is reported at the first event with which the history so far, with its open operations indeterminate, is
 /// not linearizable. [`check_linearizable`](crate::check_linearizable) gives the same verdict for that prefix.
@@ -135,8 +135,8 @@ impl<M: Model> Online<M> {
         }
     }
 
-    /// Sets another bound on the configurations that one event may visit on its object. It also bounds the time for an
-    /// event.
+    /// Sets the maximum number of configurations that one event may visit on its object. This also
+    /// bounds the time per event.
     #[must_use]
     pub fn with_configurations_max(mut self, configurations_max: usize) -> Self {
         self.configurations_max = configurations_max;

@@ -1,4 +1,5 @@
-//! Sequential consistency: whether there is one order of all operations that respects each process's own order.
+//! Sequential consistency checker: looks for a total order of all operations that respects program
+//! order.
 //!
 //! Lamport 1979: "the result of any execution is the same as if the operations of all the processors were executed in
 //! some sequential order, and the operations of each individual processor appear in this sequence in the order
@@ -38,21 +39,23 @@ const STEPS_MIN: u64 = 20_000;
 
 /// Decides whether `history` is sequentially consistent (Lamport 1979) on all its objects together.
 ///
-/// The own order of a process is the order of its calls. A failed operation did not happen. An indeterminate one may
-/// take effect anywhere after the operations that its process had finished before, or never. A witness is one order of
-/// all operations, which [`replay_sequential`] checks independently. A violation names a 1-minimal core, in which to
-/// *forget* means the same as in [`Violation`](crate::Violation).
+/// The program order of a process is the order of its calls. A failed operation did not happen. An
+/// indeterminate one may take effect anywhere after the operations that its process had completed
+/// before, or never. A witness is a total order of all operations, which [`replay_sequential`]
+/// verifies independently. A violation names a 1-minimal core, in the sense of
+/// [`Violation`](crate::Violation).
 ///
 /// NP-complete (Gibbons and Korach 1997): O(n^processes) configurations in the worst case, each O(log(keys ×
 /// processes)) bytes. Two cases are decided key by key, without that search: a linearizable history, and one with an
 /// object that is not sequentially consistent alone.
 ///
-/// Registers and stores in which no value that was read is written twice have a search of their own. It derives the order
-/// of writes that the reads force, tries the real-time order of the writes first, and learns from its dead ends. It takes
-/// O(n log n) time as a rule and about 1 KiB for each operation, and stays exponential in the worst case.
+/// Registers and stores in which no value that was read is written twice use a specialized search.
+/// It derives the write order that the reads force, tries the real-time order of the writes first,
+/// and learns from conflicts. It typically takes O(n log n) time and about 1 KiB per operation, and
+/// is exponential in the worst case.
 ///
-/// The result is [`Judgement::NotCheckable`] if a process has two operations open at once, because it then has no order
-/// of its own.
+/// The result is [`Judgement::NotCheckable`] if a process has two operations open at once, because
+/// it then has no program order.
 ///
 /// ```
 /// # use consistency_linearizable as consistency;

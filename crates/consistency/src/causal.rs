@@ -1,22 +1,22 @@
-//! Causal consistency in its three meanings, PRAM, and the session guarantees. They apply to single operations on many
-//! keys, where a read's value identifies the write it saw.
+//! Checkers for three variants of causal consistency, PRAM, and the session guarantees. They apply
+//! to single operations on many keys, where the value of a read identifies its write.
 //!
-//! All of these models use *sessions* (a process's operations in the order of their calls) and *reads-from*, never
-//! time. So every write whose value is read must write a value that no other write of its key wrote. With repeated
-//! values the question is NP-complete (Bouajjani, Enea, Guerraoui, Hamza: *On verifying causal consistency*, POPL
-//! 2017), and the answer is [`NotCheckable`]. The models relate operations of different keys, so the check does not
-//! split a history by key.
+//! All these models use *session order* (the operations of a process in the order of their calls)
+//! and *reads-from*, never real time. So a value that is read must have been written to its key
+//! only once. With repeated values the problem is NP-complete (Bouajjani, Enea, Guerraoui, Hamza:
+//! *On verifying causal consistency*, POPL 2017), and the result is [`NotCheckable`]. The models
+//! relate operations on different keys, so a history is not partitioned by key.
 //!
 //! # The models
 //! *Causality* (CO) is the transitive closure of the sessions' orders and reads-from. It must have no cycle. A *version*
 //! of a key is a write of it, or "never written".
 //!
-//! | model | holds when | decided by |
+//! | model | holds when | algorithm |
 //! |---|---|---|
-//! | causal, CC | each read has an order of its causal past in which it sees the last write of its key | four patterns of the paper, one walk |
-//! | causal convergence, CCv | the same with one order of all writes for all reads | a fifth pattern, one more walk |
-//! | causal memory, CM | each process has one order of all writes within causality that explains all its reads | two more patterns, per process |
-//! | PRAM | each process has one order of all writes within every process's own order that explains all its reads | the same per process, without others' reads |
+//! | causal, CC | each read has an order of its causal past in which it sees the last write of its key | four bad patterns of the paper, in one traversal |
+//! | causal convergence, CCv | the same with one order of all writes for all reads | a fifth pattern, in a second traversal |
+//! | causal memory, CM | each process has one order of all writes that respects causality and explains all its reads | two more patterns, per process |
+//! | PRAM | each process has one order of all writes that respects program order and explains all its reads | the same per process, without the reads of other processes |
 //!
 //! # The session guarantees
 //! Terry and others 1994 define the guarantees by versions and by which version is newer. A history shows that order
@@ -32,10 +32,10 @@
 //! | monotonic writes | for each write that s has read, of any key, up to this read: the versions of x that its session wrote before it |
 //! | writes follow reads | for each write that s has read, of any key, up to this read: the versions of x that its session had read before it, or in the same operation |
 //!
-//! A read violates the guarantee when it returns a version that is certainly older than a required one. Every other
-//! violation is invisible from outside.
+//! A read violates the guarantee if it returns a version that is certainly older than a required
+//! one. No other violation is observable in a history.
 //!
-//! # Why these form a lattice
+//! # Implications between the models
 //! - CM and CCv imply CC: an order of all writes that explains several reads explains each. CM implies PRAM: causality
 //!   contains the orders of the processes.
 //! - CC implies all four guarantees. A required version is causally before the read (a session's order, or reads-from and
@@ -80,13 +80,15 @@ use crate::{
 use graph::Graph;
 use model::Model;
 
-/// Decides one of the models of this module for a history of single operations ([`of_operations`] makes one).
+/// Decides whether a history of single operations satisfies one of the models of this module.
+/// [`of_operations`] builds such a history.
 ///
-/// A violation's operations are 1-minimal: without any one of them the rest holds. Removing a write also removes the
-/// reads-from edges of its value. Otherwise each read of it would become the next violation.
+/// The operations of a violation are 1-minimal: without any one of them, the rest satisfies the
+/// model. Removing a write also removes its reads-from edges; otherwise each read of its value
+/// would become a new violation.
 ///
-/// CC, CCv: O(n · k) for n operations and k sessions. CM, PRAM: O(n · p) for p processes as a rule, polynomial at
-/// worst. Session guarantees: O(n log n), writes follow reads O(n · k).
+/// CC, CCv: O(n · k) for n operations and k sessions. CM, PRAM: typically O(n · p) for p processes,
+/// polynomial in the worst case. Session guarantees: O(n log n); writes follow reads: O(n · k).
 ///
 /// The function calls `keep_going` before any work and then every few thousand cheap steps. [`Limits::bytes_max`]
 /// bounds the memory. Its default is enough for a million operations of 1,000 sessions. With 20,000 sessions and 100,000 keys

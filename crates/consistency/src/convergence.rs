@@ -1,7 +1,8 @@
-//! Convergence: whether all replicas give the same answers once writes have ended.
+//! Convergence checker for eventual consistency: all replicas must return the same values after the
+//! last write.
 //!
-//! A history is *quiet* from a position on when every write has returned before it. The check concerns reads called
-//! from there on. For each key
+//! A history is *quiet* (quiescent) from a position on if every write returned before it. The check
+//! considers the reads called from that position on. For each key
 //!
 //! - they must all return one value (eventual consistency: Terry and others 1995; Vogels 2009);
 //! - an operation must have written that value, or it must be the initial one. A list whose elements were all written
@@ -10,12 +11,14 @@
 //!   a later write of a session that had read it. Any write overwrites the initial value. (This rule does not apply to
 //!   siblings: a put that does not name the versions it has seen leaves them in place.)
 //!
-//! Time alone overwrites nothing, because stores that are not linearizable may order writes differently. A history does
-//! not show how long replicas need to exchange their writes. So without a position the check requires immediate
-//! convergence. To allow for the exchange, pass the position from which the network had been whole long enough.
+//! Real-time order alone does not imply overwriting, because stores that are not linearizable may
+//! order writes differently. A history does not show how long replicas need to exchange their
+//! writes, so by default the check requires immediate convergence. To allow for replication delay,
+//! pass the position at which the network had been healed for long enough.
 //!
-//! A key with an indeterminate write is never quiet by itself, because the write may take effect at any later time.
-//! Such keys are checked only when a position is given, which then states that it did not.
+//! A key with an indeterminate write never becomes quiet, because the write may take effect at any
+//! later time. Such keys are checked only if the caller passes a position, and thereby asserts that
+//! no write takes effect after it.
 
 use alloc::{boxed::Box, collections::BTreeSet, vec::Vec};
 
@@ -61,9 +64,9 @@ pub struct ConvergedKey {
     pub reads: Vec<OperationId>,
 }
 
-/// Decides whether the reads of a quiet history agree. With `quiet_from` it checks reads called at that position or
-/// later, and ignores keys that are still written. Without it, it checks reads called after every write of the history
-/// had returned.
+/// Decides whether the reads after the last write agree. With `quiet_from`, it checks the reads
+/// called at that position or later, and ignores keys that are still being written. Without it, it
+/// checks the reads called after every write had returned.
 ///
 /// *Not checkable* ([`NotCheckable::NeverQuiet`]): there are no such reads. Only registers are supported: an append or
 /// a read of a list is not checkable either. O(n log n).
@@ -136,23 +139,25 @@ pub fn convergence(
     Judgement::Holds(Converged { quiet_from, keys })
 }
 
-/// The last answer that a process got for a key, once the writes had ended. See [`final_answers`].
+/// The last value that a process read from a key after all writes had completed. See
+/// [`final_answers`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
 pub struct FinalAnswer {
     /// The key.
     pub key: Value,
-    /// The process, which stands for the replica that it asks.
+    /// The process, which represents the replica that it queries.
     pub process: ProcessId,
     /// The value.
     pub value: Value,
-    /// The first read since which the process got no other value.
+    /// The first of the process's final run of reads that returned this value.
     pub since: OperationId,
 }
 
-/// The last answers of all processes, by key and process. Only reads count that were called after every write had returned.
-/// Replicas agree in the end if the last answers for each key are equal, even where earlier ones differ. O(n log n).
+/// The last read result of each process for each key, sorted by key and process. Only reads called
+/// after every write had returned are considered. The replicas converged if these results are equal
+/// for each key, even if earlier ones differ. O(n log n).
 ///
 /// ```
 /// use consistency::{Moment, ProcessId, final_answers};

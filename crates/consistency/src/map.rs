@@ -1,4 +1,5 @@
-//! The map of all models: the strongest guarantees that a history keeps.
+//! Classification of a history: checks all consistency models, and finds the strongest that it
+//! satisfies.
 //!
 //! # Algorithm
 //! The models imply one another ([`Consistency::weaker`]). So a model that holds settles all weaker ones, and a
@@ -6,14 +7,15 @@
 //! remaining models are checked in an order that places expensive searches after the polynomial checks that could
 //! refute them. Staleness and convergence, which are cheap, precede them all.
 //!
-//! The checks run in rounds. In the first, each gets [`PROBE_QUESTIONS`] calls of `keep_going` and a small share of the time,
-//! so the cheap questions are answered first. In the second, the undecided ones share the remaining time equally. In the
-//! third, they share what the others did not use.
+//! The checks run in rounds. In the first, each gets [`PROBE_QUESTIONS`] calls of `keep_going` and
+//! a small share of the time, so cheap checks finish first. In the second, the undecided ones share
+//! the remaining time equally. In the third, they share the time that the others did not use.
 //!
 //! # Exceptions to the implications
-//! Linearizability and strict serializability depend on time, the other models on the order of each session. If a
-//! session has operations that overlap (or touch in one position, which counts as overlapping), time does not contain
-//! the order of their calls. Then these two imply nothing, and each model is checked by itself.
+//! Linearizability and strict serializability depend on real-time order, and the other models on
+//! session order. If a session has overlapping operations (sharing a position counts as
+//! overlapping), real-time order does not contain session order. Then these two imply nothing, and
+//! each model is checked separately.
 
 mod show;
 mod timeout;
@@ -32,50 +34,53 @@ use crate::{
     transactions::{self, Ending, Found, Transactions},
 };
 
-/// The calls of `keep_going` that each check may make at first; see [`check_all`].
+/// The number of calls of `keep_going` that each check may make in the first round of
+/// [`check_all`].
 pub const PROBE_QUESTIONS: u64 = 20_000;
 
 /// A share of the first round is this much smaller than an equal share.
 const PROBE_DIVISOR: usize = 8;
 
-/// Every model that applies to a history, with its result. Its display form is a table.
+/// The result of every consistency model that applies to a history. Its display form is a table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct ModelMap {
-    /// A row for each model, in the order of [`Consistency::ALL`]. A real-time form precedes the form with sessions.
+    /// A row for each model, in the order of [`Consistency::ALL`]. A real-time variant precedes the
+    /// strong session variant.
     pub rows: Vec<MapRow>,
     /// The staleness of the reads of each key; `None` for transactions.
     pub staleness: Option<Judgement<Vec<Staleness>>>,
     /// Whether the reads after the last write agree; `None` for transactions.
     pub convergence: Option<Judgement<Converged>>,
-    /// The anomalies of transactions by name, with the level that each excludes; `None` for single operations, and when
-    /// the strongest level holds.
+    /// The named anomalies of transactions, each with the weakest level that it violates; `None`
+    /// for single operations, and if the strongest level holds.
     pub named: Option<Found>,
 }
 
-/// One model of a [`ModelMap`].
+/// The result of one model in a [`ModelMap`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct MapRow {
     /// The model.
     pub level: Consistency,
-    /// Whether the history keeps it.
+    /// Whether the history satisfies the model.
     pub judgement: Judgement<Proof>,
-    /// The source of the result.
+    /// How the result was obtained.
     pub source: Source,
 }
 
-/// The source of a row of a [`ModelMap`].
+/// How the result of a [`MapRow`] was obtained.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Source {
-    /// The check of this model.
+    /// The model was checked directly.
     Check,
-    /// This other model: a stronger one that holds, or a weaker one that is violated.
+    /// The result follows from this model: a stronger one that holds, or a weaker one that is
+    /// violated.
     FollowsFrom(Consistency),
 }
 
-/// The proof that a model holds.
+/// The witness that a model holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub enum Proof {
@@ -85,7 +90,7 @@ pub enum Proof {
     Order(Vec<OperationId>),
     /// A certificate for [`causal::verify`].
     Causal(Certificate),
-    /// A stronger model holds. Its row has the proof.
+    /// A stronger model holds. Its row has the witness.
     Stronger,
 }
 
@@ -96,9 +101,9 @@ impl ModelMap {
         self.rows.iter().find(|row| row.level == level)
     }
 
-    /// The strongest models that the history was shown to keep: those that hold and that no other holding model
-    /// implies. There are several if they do not imply each other, and none when no model holds. The
-    /// [`Consistency::REAL_TIME_FORMS`] do not take part.
+    /// The strongest models that the history was shown to satisfy: those that hold and that no
+    /// other such model implies. There are several if they are incomparable, and none if no model
+    /// holds. The [`Consistency::REAL_TIME_FORMS`] are not considered.
     #[must_use]
     pub fn strongest(&self) -> Vec<Consistency> {
         let holding = || {
@@ -122,7 +127,7 @@ impl ModelMap {
     }
 }
 
-/// The strongest model that a history of single operations on registers keeps, with the results for all other models.
+/// Checks a history of reads and writes against all non-transactional models.
 ///
 /// The cost is that of the necessary checks: one when the history is linearizable. Staleness and convergence at the end
 /// of the history are always checked.
@@ -151,8 +156,8 @@ pub fn check_all<M: ReadWrite>(
     check_all_beside(model, history, flat, limits, keep_going)
 }
 
-/// [`check_all`] for any object: linearizability and sequential consistency. The other models cover only reads and
-/// writes, and are not checkable.
+/// As [`check_all`], for any object. It decides linearizability and sequential consistency; the
+/// other models apply only to reads and writes, and are reported as not checkable.
 ///
 /// ```
 /// use consistency::{Consistency, Limits, Mutex, MutexInput, ProcessId, Recorder, check_all_of_object};
@@ -175,7 +180,7 @@ pub fn check_all_of_object<M: Model>(
     check_all_beside(model, history, flat, limits, keep_going)
 }
 
-/// The strongest level of isolation that a history of transactions keeps, with the results for all other levels.
+/// Checks a history of transactions against all isolation levels.
 ///
 /// ```
 /// use consistency::{Consistency, Limits, check_all_transactions, transactions::Builder};
@@ -240,8 +245,7 @@ const ASKED: [Consistency; 10] = [
     Consistency::WritesFollowReads,
 ];
 
-/// [`check_all`] with a flat history from the caller, made with [`causal::of_operations`], or with the reason why there
-/// is none.
+/// As [`check_all`], with the result of [`causal::of_operations`] supplied by the caller.
 pub fn check_all_beside<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],

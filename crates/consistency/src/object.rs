@@ -1,4 +1,4 @@
-//! The models of this crate as one type, [`Object`], and the checkers compiled for it.
+//! [`Object`]: an enum of all built-in models, with precompiled checkers.
 
 mod any;
 mod before;
@@ -26,7 +26,8 @@ impl Object {
     /// bank's balances. The other models begin empty and ignore it.
     ///
     /// # Errors
-    /// [`Error::UnknownModel`]; [`Error::InitialValue`] for a counter or a bank that cannot begin so.
+    /// [`Error::UnknownModel`], or [`Error::InitialValue`] for an invalid initial value of a
+    /// counter or a bank.
     ///
     /// ```
     /// use consistency::{Object, Value};
@@ -112,9 +113,8 @@ impl Object {
         check_sequential(self, history, limits, keep_going)
     }
 
-    /// The strongest model that the history keeps, with every other model's answer: as
-    /// [`check_all`](crate::check_all) for an object of reads and writes, as
-    /// [`check_all_of_object`](crate::check_all_of_object) for any other.
+    /// Checks the history against all models: as [`check_all`](crate::check_all) for an object with
+    /// reads and writes, and as [`check_all_of_object`](crate::check_all_of_object) for any other.
     pub fn check_all(
         &self,
         history: &[Operation<ObjectInput, ObjectOutput>],

@@ -1,4 +1,5 @@
-//! The staleness of reads, in versions: the smallest k for which a history is k-atomic.
+//! k-atomicity checker: measures the staleness of reads in versions, as the smallest k for which a
+//! history is k-atomic.
 //!
 //! *k-atomic* (Aiyer, Alvisi, Bazzi 2005): there is one order of the operations of a key, within real time, in which
 //! each read returns one of the k latest writes before it. 1-atomic is linearizable. The initial value counts as a
@@ -36,16 +37,16 @@ use crate::{Judgement, Limits, OperationId, UnknownReason, Value, transactions::
 use clusters::{Cluster, Clusters};
 use zones::Piece;
 
-/// The staleness of the reads of one key. The history of this key is `upper`-atomic, as `order` shows, and not (`lower` -
-/// 1)-atomic, as `evidence` shows.
+/// Bounds on the staleness of one key. Its history is `upper`-atomic, as `order` shows, and is not
+/// k-atomic for any k below `lower`, as `evidence` shows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Staleness {
     /// The key.
     pub key: Value,
-    /// It is k-atomic for no smaller k.
+    /// A lower bound on k.
     pub lower: usize,
-    /// It is k-atomic for this k.
+    /// An upper bound on k.
     pub upper: usize,
     /// An order in which each read returns one of the `upper` latest writes; [`verify_staleness`] checks it.
     pub order: Vec<OperationId>,
@@ -122,7 +123,7 @@ pub fn staleness(
     Judgement::Holds(found)
 }
 
-/// The bound on the search for k >= 3 in one history. A step takes a few instructions.
+/// The step limit of the search for k >= 3 in one history. A step takes a few instructions.
 pub const STALENESS_STEPS_MAX: usize = 10_000_000;
 
 /// An upper bound on the size of the tables for each operation: rows, clusters, ranks and orders.

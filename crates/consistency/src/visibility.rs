@@ -1,22 +1,25 @@
-//! Sets that may be late: each element must become visible to all and stay so.
+//! Checker for eventually consistent sets (Jepsen's `set-full`): each element must become visible
+//! to all readers and remain visible.
 //!
-//! A broadcast, a set that replicas exchange in the background, or a search index is not linearizable, and is still
-//! wrong if it loses an element. The rules are those of the checker `set-full` of Jepsen, which Maelstrom uses for its
-//! broadcast. An element is *known* from the moment at which its add or the first read that contains it returns. The
-//! last read that was called with it and the last one called without it decide:
+//! A broadcast, an asynchronously replicated set or a search index is not linearizable, but must
+//! not lose elements. Maelstrom uses the same rules for its broadcast workload. An element is
+//! *known* once its add, or the first read that contains it, has returned. The last read called
+//! that contains it and the last that lacks it determine its status:
 //!
 //! - it is **visible** if the last read without it was called before the last one with it;
 //! - it is **lost** if a read without it was called after it was known, and none with it later;
-//! - otherwise no read tells, and it is **unread**.
+//! - otherwise no read determines its status, and it is **unread**.
 //!
 //! A *final* read is taken after the replicas had time to converge. An element is also lost if a final read lacks it although
 //! its add had returned before that read was called, whatever later reads of other replicas contain.
 //!
-//! A read of an element that no operation tried to add convicts too, and so does a read that has an element twice.
+//! A read is also a violation if it contains an element that no operation tried to add, or contains
+//! an element twice.
 //!
-//! Method. The reads are visited from the last call to the first. The first visit with an element gives the last read
-//! that contains it. The elements that every read so far contained form a list. Each read shortens it by the elements
-//! that it misses, so it costs no more than its own length and what it takes from the list.
+//! Algorithm. The reads are visited in reverse order of their calls, so the first visit of an
+//! element is the last read that contains it. A list holds the elements that all reads so far
+//! contained. Each read removes the elements that it lacks, so its cost is its own length plus the
+//! number of elements removed.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
@@ -26,7 +29,7 @@ use crate::{
     intern::Interner,
 };
 
-/// The elements of a set, and whether each one lasts. See [`visibility`].
+/// The status of each element of an eventually consistent set. See [`visibility`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
@@ -39,7 +42,7 @@ pub struct Visibility {
     pub repeated: Vec<(OperationId, Value)>,
 }
 
-/// An element of a set.
+/// An element of a set, with its status.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
@@ -48,11 +51,11 @@ pub struct Element {
     pub value: Value,
     /// Its first add.
     pub add: OperationId,
-    /// Its fate.
+    /// Its status.
     pub fate: ElementFate,
 }
 
-/// The fate of an element.
+/// Whether an element became visible, was lost, or was never read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
@@ -72,8 +75,8 @@ pub enum ElementFate {
 }
 
 impl Visibility {
-    /// Whether nothing was lost and nothing unexpected was read; `None` if no element was ever visible, so that nothing
-    /// was shown.
+    /// Whether no element was lost, unexpected or duplicated; `None` if the history is inconclusive
+    /// because no element ever became visible.
     #[must_use]
     pub fn holds(&self) -> Option<bool> {
         if self.lost().next().is_some() || !self.unexpected.is_empty() || !self.repeated.is_empty()
@@ -92,8 +95,8 @@ impl Visibility {
         })
     }
 
-    /// The time until an element was in every read, in nanoseconds: for each of these percentages the smallest delay that
-    /// so many of the visible elements do not exceed. `None` if the history tells no times. O(n log n).
+    /// Percentiles of the delay until an element was visible in every read, in nanoseconds. `None`
+    /// if the history has no timestamps. O(n log n).
     #[must_use]
     pub fn delays_ns<const N: usize>(&self, percents: [usize; N]) -> Option<[u64; N]> {
         let delays = self.elements.iter().filter_map(|element| match element.fate {
@@ -111,11 +114,11 @@ impl Visibility {
     }
 }
 
-/// Finds out which elements of a set became visible to all, and which were lost. The set need not be linearizable: an
-/// element may be late. O(n log n) for n elements in all reads together.
+/// Determines which elements of an eventually consistent set became visible to all readers, and
+/// which were lost. O(n log n) for n elements in all reads together.
 ///
 /// # Errors
-/// [`NotCheckable::NotReadOrWrite`] for a remove, after which an element may be gone.
+/// [`NotCheckable::NotReadOrWrite`] if the history has a remove.
 ///
 /// ```
 /// use consistency::{ElementFate, ProcessId, Recorder, SetInput, SetOutput, visibility};

@@ -1,6 +1,8 @@
-//! Workloads of Maelstrom and Jepsen whose rules are not those of an object with a consistency model.
+//! Checkers for Maelstrom and Jepsen workloads that have their own invariants instead of a
+//! consistency model.
 //!
-//! Each rule is that of the tool's own checker, named in its file. Only operations with an answer are judged.
+//! Each follows the original checker, which its submodule names. Only operations with a response
+//! are checked.
 
 mod causal_reverse;
 mod counter;
@@ -15,7 +17,7 @@ use plain::PlainOperation;
 
 use crate::{Error, History, OperationId};
 
-/// A workload with rules of its own.
+/// A Maelstrom or Jepsen workload with its own invariants.
 ///
 /// ```
 /// use consistency::{Format, Workload, parse};
@@ -34,36 +36,37 @@ use crate::{Error, History, OperationId};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Workload {
-    /// Each message is answered with itself (Maelstrom's `echo`).
+    /// Each response repeats its request (Maelstrom's `echo`).
     Echo,
-    /// The last read of each process has the sum of all adds (Maelstrom's `g-counter` and `pn-counter`). Earlier reads may
-    /// be late.
+    /// The last read of each process returns the sum of all adds (Maelstrom's `g-counter` and
+    /// `pn-counter`). Earlier reads may be stale.
     PnCounter,
-    /// Each read has at least the adds that had returned, and at most those that were called (Jepsen's `counter`).
+    /// Each read includes at least the adds that had returned, and at most those that were called
+    /// (Jepsen's `counter`).
     CounterBounds,
-    /// A read of all values that has a write has also each write that had returned before that one was called (Jepsen's
-    /// `causal-reverse`).
+    /// A read that contains a write also contains every write that returned before that one was
+    /// called (Jepsen's `causal-reverse`).
     CausalReverse,
     /// Logs of messages with offsets: nothing lost, reordered or skipped (Jepsen's and Maelstrom's `kafka`).
     Kafka,
 }
 
-/// The faults in the history of a [`Workload`].
+/// The violations in the history of a [`Workload`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
 pub struct Faults {
-    /// The number of answers that the rules could judge.
+    /// The number of responses that were checked.
     pub judged: usize,
-    /// The number of possible faults that an operation without a recorded result may explain.
+    /// The number of possible violations that an operation without a recorded result may explain.
     pub undecided: usize,
-    /// The number of faults by name, as the tool calls them.
+    /// The number of violations, by their names in the original checker.
     pub counts: BTreeMap<&'static str, usize>,
-    /// The first faults of each name.
+    /// The first violations of each name.
     pub faults: Vec<Fault>,
 }
 
-/// One fault of a [`Workload`].
+/// One violation in the history of a [`Workload`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
@@ -72,7 +75,7 @@ pub struct Fault {
     pub name: &'static str,
     /// The operations that show it.
     pub operations: Vec<OperationId>,
-    /// The fault in a sentence, without its full stop.
+    /// A description, as a sentence without a final period.
     pub about: String,
 }
 
@@ -80,7 +83,7 @@ pub struct Fault {
 const DESCRIBED_MAX: usize = 8;
 
 impl Workload {
-    /// The name on a command line and in errors.
+    /// The name of the workload on the command line and in errors.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -92,10 +95,10 @@ impl Workload {
         }
     }
 
-    /// Finds the faults of this history. O(n log n).
+    /// Checks a history against the invariants of the workload. O(n log n).
     ///
     /// # Errors
-    /// [`Error::Notation`] for an event that the workload does not write.
+    /// [`Error::Notation`] for an event that does not belong to the workload.
     pub fn check(self, history: &History) -> Result<Faults, Error> {
         let operations = history.operations(&Plain(self))?;
         let mut found = Faults::default();
@@ -113,7 +116,8 @@ impl Workload {
 }
 
 impl Faults {
-    /// Whether there is no fault; `None` if no answer could be judged, or a possible fault is undecided.
+    /// Whether there is no violation; `None` if no response could be checked, or a possible
+    /// violation is undecided.
     #[must_use]
     pub fn holds(&self) -> Option<bool> {
         match (self.counts.is_empty(), self.judged) {

@@ -1,4 +1,4 @@
-//! The consistency models by name, and the implications between them.
+//! Consistency models and isolation levels, and the implications between them.
 //!
 //! Single objects, strongest first (an arrow reads *implies*):
 //!
@@ -18,11 +18,13 @@
 //!                                                   ↘ consistent view → read committed      read uncommitted
 //! ```
 //!
-//! Each level below strict serializable has a *strong session* form, which also keeps the order of the transactions of
-//! each session. It implies the plain form, and the strong session forms imply one another as the plain ones do.
+//! Each level below strict serializable has a *strong session* variant, which also preserves the
+//! order of the transactions within each session. It implies the plain variant, and the strong
+//! session variants imply one another as the plain ones do.
 //!
-//! Snapshot isolation and read committed also have a *strong* form, which keeps real time besides. Strict serializable
-//! implies strong snapshot isolation, which implies strong read committed. Each implies its strong session form.
+//! Snapshot isolation and read committed also have a *strong* variant, which additionally preserves
+//! real-time order. Strict serializable implies strong snapshot isolation, which implies strong
+//! read committed. Each implies its strong session variant.
 
 use core::fmt;
 
@@ -42,18 +44,20 @@ use core::fmt;
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Consistency {
-    /// One order of all operations, within real time (Herlihy and Wing 1990).
+    /// A total order of all operations that respects real-time order (Herlihy and Wing 1990).
     Linearizable,
-    /// One order of all operations that keeps each process's own order (Lamport 1979).
+    /// A total order of all operations that respects program order (Lamport 1979).
     Sequential,
-    /// Each process explains all its reads by one order that keeps causality (Ahamad and others 1995): CM.
+    /// For each process, one order that respects causality explains all its reads (Ahamad and
+    /// others 1995): CM.
     CausalMemory,
-    /// Causality, and one common order that decides between concurrent writes (Bouajjani and others 2017): CCv.
+    /// Causal consistency with one common order of concurrent writes (Bouajjani and others 2017):
+    /// CCv.
     CausalConvergence,
     /// Each read is explained by its causal past (Bouajjani and others 2017): CC.
     Causal,
-    /// Each process explains all its reads by one order that keeps every process's own order (Lipton and Sandberg
-    /// 1988).
+    /// For each process, one order that respects the program order of every process explains all
+    /// its reads (Lipton and Sandberg 1988).
     Pram,
     /// A process sees its own writes (Terry and others 1994).
     ReadYourWrites,
@@ -63,64 +67,71 @@ pub enum Consistency {
     MonotonicWrites,
     /// A process that sees a write also sees the versions that the writer's process had read before.
     WritesFollowReads,
-    /// Serializable within real time (Papadimitriou 1979; Herlihy and Wing 1990).
+    /// Serializable in an order that respects real-time order (Papadimitriou 1979; Herlihy and Wing
+    /// 1990).
     StrictSerializable,
-    /// Serializable, and the order keeps each session's own order (Daudjee and Salem 2004).
+    /// Serializable in an order that respects session order (Daudjee and Salem 2004).
     StrongSessionSerializable,
-    /// One order of all transactions explains every answer (Papadimitriou 1979; Adya 1999: PL-3).
+    /// A total order of all transactions explains every result (Papadimitriou 1979; Adya 1999:
+    /// PL-3).
     Serializable,
-    /// No cycle with a missed write (Adya 1999: PL-2.99). Only predicates tell it apart from serializable, and no
-    /// history here has them, so both are decided alike.
+    /// No cycle with an item anti-dependency (Adya 1999: PL-2.99). It differs from serializable
+    /// only in predicate reads. No supported history has them, so the two always get the same
+    /// verdict.
     RepeatableRead,
     /// Snapshot isolation, and a snapshot contains the earlier transactions of its session (Daudjee and Salem 2006).
     StrongSessionSnapshotIsolation,
     /// Each transaction reads a snapshot, and no two concurrent ones write the same key (Berenson and others 1995;
     /// Cerone and Gotsman 2018).
     SnapshotIsolation,
-    /// Prefix consistency that keeps the order of each session.
+    /// Prefix consistency that respects session order.
     StrongSessionPrefix,
     /// Each transaction reads a prefix of one commit order (Cerone, Bernardi and Gotsman 2015).
     Prefix,
-    /// Parallel snapshot isolation that keeps the order of each session.
+    /// Parallel snapshot isolation that respects session order.
     StrongSessionParallelSnapshotIsolation,
     /// Snapshot isolation whose snapshots may order independent transactions differently: it allows long forks (Sovran
     /// and others 2011; Cerone and Gotsman 2018).
     ParallelSnapshotIsolation,
-    /// No transaction misses a write that it depends on (Adya 1999: PL-2+). Reads and writes of keys cannot tell it apart
-    /// from parallel snapshot isolation.
+    /// No transaction misses a write that it depends on (Adya 1999: PL-2+). Without predicate reads
+    /// it is equivalent to parallel snapshot isolation.
     ConsistentView,
-    /// Causal transactions that keep the order of each session (Lloyd and others 2011; Biswas and Enea 2019).
+    /// Causal transactions that respect session order (Lloyd and others 2011; Biswas and Enea
+    /// 2019).
     StrongSessionCausalTransactions,
     /// A transaction that sees another also sees what that one had seen (Cerone, Bernardi and Gotsman 2015).
     CausalTransactions,
-    /// Read atomic that keeps the order of each session (Biswas and Enea 2019).
+    /// Read atomic that respects session order (Biswas and Enea 2019).
     StrongSessionReadAtomic,
     /// A transaction's writes become visible together (Bailis and others 2014).
     ReadAtomic,
-    /// Monotonic atomic view that keeps the order of each session. Biswas and Enea (2019), DBCop and AWDIT call it read
-    /// committed.
+    /// Monotonic atomic view that respects session order. Biswas and Enea (2019), DBCop and AWDIT
+    /// call it read committed.
     StrongSessionMonotonicAtomicView,
     /// A transaction that has seen one write of another never misses a write of it later (Bailis and others 2013).
     MonotonicAtomicView,
-    /// Read committed that keeps the order of each session.
+    /// Read committed that respects session order.
     StrongSessionReadCommitted,
-    /// Nothing aborted or half done is read, and no transactions read from or overwrite one another in a circle (Adya
-    /// 1999: PL-2, without G1).
+    /// No aborted read, no intermediate read, and no cycle of write-write and write-read
+    /// dependencies (Adya 1999: PL-2, which forbids G1).
     ReadCommitted,
-    /// No transactions overwrite one another in a circle (Adya 1999: PL-1, without G0).
+    /// No cycle of write-write dependencies (Adya 1999: PL-1, which forbids G0).
     ReadUncommitted,
     /// Snapshot isolation, and a snapshot contains every transaction that had returned before (Daudjee and Salem 2006).
     StrongSnapshotIsolation,
-    /// Read committed whose order of reads and writes keeps real time (Elle: no G1c-realtime). Reads may be stale.
+    /// Read committed whose dependencies respect real-time order (Elle: no G1c-realtime). Reads may
+    /// be stale.
     StrongReadCommitted,
 }
 
 impl Consistency {
-    /// The forms of snapshot isolation and read committed that keep real time. They supplement [`Self::ALL`].
+    /// The variants of snapshot isolation and read committed that respect real-time order. They are
+    /// not in [`Self::ALL`].
     pub const REAL_TIME_FORMS: [Self; 2] =
         [Self::StrongSnapshotIsolation, Self::StrongReadCommitted];
 
-    /// Every model except the [`Self::REAL_TIME_FORMS`]: single objects before transactions, each before those it implies.
+    /// Every model except the [`Self::REAL_TIME_FORMS`]. Single-object models precede transactional
+    /// ones, and each model precedes those that it implies.
     pub const ALL: [Self; 30] = [
         Self::Linearizable,
         Self::Sequential,
@@ -154,7 +165,7 @@ impl Consistency {
         Self::ReadUncommitted,
     ];
 
-    /// The model's name on a command line.
+    /// The name of the model on the command line.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -200,7 +211,8 @@ impl Consistency {
         Self::ALL.into_iter().chain(Self::REAL_TIME_FORMS)
     }
 
-    /// Whether an operation must follow those that had returned before it was called.
+    /// Whether the model requires real-time order: an operation follows those that returned before
+    /// it was called.
     #[must_use]
     pub const fn keeps_real_time(self) -> bool {
         matches!(
@@ -212,7 +224,7 @@ impl Consistency {
         )
     }
 
-    /// The model of this name.
+    /// The model with this name.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         Self::every().find(|level| level.name() == name)
@@ -236,8 +248,7 @@ impl Consistency {
         )
     }
 
-    /// The form of this level that also keeps the order of each session; the level itself, if it has no such form or is
-    /// it.
+    /// The strong session variant of this level, or the level itself if it has no separate one.
     #[must_use]
     pub const fn with_sessions(self) -> Self {
         match self {
@@ -316,7 +327,8 @@ impl Consistency {
         }
     }
 
-    /// Whether every history that keeps this model keeps `other`. Every model implies itself.
+    /// Whether every history that satisfies this model satisfies `other`. Every model implies
+    /// itself.
     #[must_use]
     pub fn implies(self, other: Self) -> bool {
         // A bit for each model, in the order of their declaration. Each one is visited once, though many paths lead to it.

@@ -1,12 +1,13 @@
-//! Linearizability as it is defined: every order of a short history is tried.
+//! Brute-force linearizability checker: enumerates every order of a short history.
 //!
 //! An order explains a history if
 //! 1. it has every operation that returned ok, no failed one, and any of the indeterminate ones;
 //! 2. an operation that had returned before another was called precedes it;
 //! 3. each object, started in its initial state, allows the outputs in that order.
 //!
-//! The check looks at all objects at once, remembers no state and knows no shortcut, so that its code can be compared
-//! with these three lines. The faster searches of the crate `checker` are tested against it.
+//! The check considers all objects at once and uses neither memoization nor pruning, so that its
+//! code can be compared with this definition. It is the test oracle for the faster searches of the
+//! crate `consistency`.
 
 use alloc::{boxed::Box, collections::BTreeMap, vec::Vec};
 
@@ -14,15 +15,15 @@ use crate::{
     Completion, Linearization, Model, Operation, OperationId, UnknownReason, Verdict, Violation,
 };
 
-/// The most operations of a history that [`check_every_order`] takes.
+/// The maximum number of operations that [`check_every_order`] decides.
 pub const OPERATIONS_MAX: usize = 8;
 
-/// Decides whether a history of at most [`OPERATIONS_MAX`] operations is linearizable (Herlihy and Wing 1990). A longer one
-/// is left undecided, with [`UnknownReason::TooManyOperations`]: `check_linearizable` of the crate `checker` has no such
-/// limit.
+/// Decides whether a history of at most [`OPERATIONS_MAX`] operations is linearizable (Herlihy and
+/// Wing 1990). A longer history gives [`UnknownReason::TooManyOperations`];
+/// `consistency::check_linearizable` has no such limit.
 ///
-/// Eight operations at once have 109,601 orders, counting those of some of them. A violation is shrunk with at most two
-/// more checks for each operation.
+/// Eight concurrent operations have 109,601 orders, including those of their subsets. Shrinking a
+/// violation takes at most two more checks for each operation.
 ///
 /// ```
 /// use objects::{Completion, Moment, Operation, ProcessId, Register, RegisterInput, RegisterOutput};

@@ -1,6 +1,6 @@
-//! Bounds on a check.
+//! Resource limits of a check.
 
-/// Bounds on the memory and effort of a check.
+/// Limits on the memory and the work of a check.
 ///
 /// ```
 /// use objects::Limits;
@@ -11,16 +11,17 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Limits {
-    /// Configurations remembered for one partition. Default: 20 million.
+    /// The maximum number of memoized configurations for one partition. Default: 20 million.
     pub entries_max: usize,
-    /// Bytes for the search of one partition: remembered configurations, states with their heap memory
-    /// ([`Model::state_bytes`](crate::Model::state_bytes)), and the order with its open choices. The operations themselves
-    /// are not counted. Default: 1 GiB.
+    /// The maximum memory for the search of one partition, in bytes: memoized configurations,
+    /// states with their heap memory ([`Model::state_bytes`](crate::Model::state_bytes)), and the
+    /// search stack. The operations themselves are not counted. Default: 1 GiB.
     pub bytes_max: usize,
     /// Steps of the model between two calls of `keep_going`; the first call precedes the first step. Default: 64. Lower
     /// it for a model with a slow step.
     pub steps_per_question: u32,
-    /// Steps for shrinking a violation; 0 leaves it as found. Default: 2 million.
+    /// The maximum number of steps for shrinking a violation; 0 disables shrinking. Default: 2
+    /// million.
     pub shrink_steps_max: u64,
 }
 

@@ -1,14 +1,16 @@
-//! The trait of correct objects.
+//! The [`Model`] trait: the sequential specification of an object.
 
 use core::{fmt::Debug, hash::Hash};
 
 use crate::{Tally, Value};
 
-/// A sequential object. It defines the outputs that each state and input allow, and the next state.
+/// The sequential specification of an object: the outputs that each state and input allow, and the
+/// next state.
 ///
-/// The state is that of one partition. All operations with equal [`Model::key`] share one object, and objects of
-/// different keys are independent. Linearizability may be checked key by key (Herlihy and Wing 1990, locality). No
-/// other consistency model here may. An object that cannot be split has `Key = ()`.
+/// The state is that of one partition. All operations with equal [`Model::key`] share one object,
+/// and objects with different keys are independent. Linearizability can be checked key by key
+/// (Herlihy and Wing 1990, locality); the other consistency models cannot. An object that cannot be
+/// partitioned has `Key = ()`.
 ///
 /// ```
 /// use objects::Model;
@@ -36,7 +38,7 @@ use crate::{Tally, Value};
 /// assert_eq!(Counter.step(&1, &(), Some(&1)), None);
 /// ```
 pub trait Model {
-    /// The object's state. Equal states must be interchangeable for ever.
+    /// The state of the object. Equal states must allow the same future operations.
     type State: Clone + Eq + Hash + Debug;
     /// The input of an operation. Equal inputs must be interchangeable.
     type Input: Clone + Eq + Hash + Debug;
@@ -74,7 +76,8 @@ pub trait Model {
         false
     }
 
-    /// The state, if this output shows it whole: that of a read. Only for models with inputs that extend the state.
+    /// The state, if this output reveals all of it, as that of a read does. Only needed for models
+    /// with inputs that extend the state.
     fn shown(&self, input: &Self::Input, output: &Self::Output) -> Option<Self::State> {
         let _ = (input, output);
         None
@@ -86,24 +89,26 @@ pub trait Model {
         true
     }
 
-    /// A number for the part of the state that this input affects, if the state consists of several independent
-    /// objects, as in `Whole` of the crate `checker`. It helps to shrink a violation. The same number for all inputs is
-    /// always safe.
+    /// Identifies the part of the state that this input affects, if the state consists of
+    /// independent objects, as in `consistency::Whole`. It helps to shrink a violation. Returning
+    /// the same number for all inputs is always safe.
     fn part(&self, input: &Self::Input) -> u64 {
         let _ = input;
         0
     }
 
-    /// The heap memory of a new state, in bytes: what its neighbours do not share with it, rounded up. A search keeps every
-    /// state that it reaches, and counts this against [`Limits::bytes_max`](crate::Limits::bytes_max). The default is for
-    /// states without heap memory. For a state that is a [`Value`], it is [`Value::heap_bytes`].
+    /// The heap memory in bytes that a new state does not share with its predecessor, rounded up. A
+    /// search stores every state that it reaches, and counts this against
+    /// [`Limits::bytes_max`](crate::Limits::bytes_max). The default suits states without heap
+    /// memory. For a state that is a [`Value`], return [`Value::heap_bytes`].
     fn state_bytes(&self, state: &Self::State) -> usize {
         let _ = state;
         0
     }
 
-    /// The shape of the object, if there is a faster check than the search for it. With a shape, [`Model::role`] must
-    /// give the role of every operation, and every object except a register must start empty.
+    /// The abstract data type of the object, if a log-linear checker exists for it. If this is
+    /// `Some`, [`Model::role`] must classify every operation, and every object except a register
+    /// must start empty.
     fn shape(&self) -> Option<Shape> {
         None
     }
@@ -142,7 +147,8 @@ pub trait Model {
     }
 }
 
-/// An object for which a history of distinct values can be checked in log-linear time, without a search.
+/// An abstract data type whose histories can be checked in log-linear time, without a search, if
+/// their values are distinct.
 ///
 /// ```
 /// use objects::{CasRegister, Model, Shape, Value};
@@ -163,7 +169,8 @@ pub enum Shape {
     Stack,
     /// Returns the greatest value first.
     PriorityQueue,
-    /// Gives each value at most once: `UniqueIds` of the crate `checker`. Its operations insert the values that they give.
+    /// Returns each value at most once, as `consistency::UniqueIds` does. Each operation inserts
+    /// the value that it returns.
     Distinct,
 }
 
@@ -171,20 +178,20 @@ pub enum Shape {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Role<'a> {
-    /// Puts the value in: a write, an add, an enqueue, a push.
+    /// Inserts the value: a write, an add, an enqueue, a push.
     Insert(&'a Value),
-    /// Finds the value and takes it out: a remove that reports this, a dequeue, a pop.
+    /// Removes a value that is present: a remove that reports success, a dequeue, a pop.
     Remove(&'a Value),
-    /// Takes the value out of a set if it is there, and does not report whether it was.
+    /// Removes the value from a set if it is present, without reporting whether it was.
     Discard(&'a Value),
-    /// Sees the value and leaves it: a read, a `contains` that returns true, a peek.
+    /// Observes the value without removing it: a read, a `contains` that returns true, a peek.
     Observe(&'a Value),
-    /// Sees that the value is absent: a `contains` that returns false.
+    /// Observes that the value is absent: a `contains` that returns false.
     ObserveAbsent(&'a Value),
-    /// Sees all values of a set, each once.
+    /// Observes all values of a set, each once.
     ObserveAll(&'a [Value]),
-    /// Sees that the object is empty: a dequeue of an empty queue.
+    /// Observes that the object is empty: a dequeue from an empty queue.
     ObserveEmpty,
-    /// Observes and changes nothing: a read with an unknown result.
+    /// Neither observes nor changes anything: a read with an unknown result.
     Nothing,
 }

@@ -1,4 +1,5 @@
-//! Turns nondeterministic objects into [`Model`]s by following all their possible states at once.
+//! Nondeterministic specifications, converted to a [`Model`] by tracking the set of possible
+//! states.
 //!
 //! Proof. An order of the operations is allowed when some sequence of choices leads through it. That is the case
 //! exactly when the set of reachable states is never empty (the power set construction, Rabin and Scott 1959). Reads
@@ -60,7 +61,7 @@ use crate::Model;
 /// assert!(!holds(&[write(0, 1), write(1, 2), read(2, 1), read(3, 2)])); // and stays lost
 /// ```
 pub trait NondeterministicModel {
-    /// The object's state. Equal states must be interchangeable for ever.
+    /// The state of the object. Equal states must allow the same future operations.
     type State: Clone + Ord + Hash + Debug;
     /// The input of an operation. Equal inputs must be interchangeable.
     type Input: Clone + Eq + Hash + Debug;

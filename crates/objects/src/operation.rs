@@ -1,14 +1,14 @@
-//! An operation as checkers read it: a call and a completion.
+//! Operations: an invocation paired with its completion.
 //!
-//! Order. Every event has a position, counted from the first event. **The order of events is the order of time**, so
-//! the positions order two events with equal times. Operation `a` precedes `b` exactly when the return of `a` has a
-//! smaller position than the call of `b`. Operations built by hand may give two events one position, which makes them
-//! concurrent.
+//! Every event has a position, its index in the history. **Positions, not timestamps, define
+//! real-time order.** Operation `a` precedes `b` exactly when the return of `a` has a smaller
+//! position than the call of `b`. Operations built by hand may give two events the same position,
+//! which makes them concurrent.
 
 use core::fmt;
 
-/// A client. Every format of the crate `checker` counts processes from zero. Its readers skip nemesis and other named
-/// processes.
+/// The ID of a client process. The history formats number processes from zero, and their parsers
+/// skip the nemesis and other named processes.
 ///
 /// ```
 /// assert_eq!(objects::ProcessId(3).to_string(), "3");
@@ -41,7 +41,7 @@ impl fmt::Display for OperationId {
     }
 }
 
-/// The moment of an event.
+/// The position and the timestamp of an event.
 ///
 /// ```
 /// let moment = objects::Moment { position: 4, time_ns: Some(1_000) };
@@ -57,7 +57,7 @@ pub struct Moment {
 }
 
 impl Moment {
-    /// A moment without a time.
+    /// A moment without a timestamp.
     ///
     /// ```
     /// assert_eq!(objects::Moment::at(4).time_ns, None);
@@ -94,7 +94,8 @@ pub enum Completion<O> {
     },
     /// It may take effect at any time after its call, or never.
     Info {
-        /// The moment at which the client gave up; `None` when the history ended first. It orders nothing.
+        /// The moment at which the client gave up; `None` if the history ended first. It imposes no
+        /// order.
         at: Option<Moment>,
     },
 }
@@ -124,7 +125,7 @@ impl<O> Completion<O> {
 /// assert_eq!(write.return_position(), 5);
 /// ```
 ///
-/// `Recorder` of the crate `checker` makes them while clients run.
+/// `consistency::Recorder` collects operations while clients run.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Operation<I, O> {

@@ -1,4 +1,5 @@
-//! A register, and a register with compare-and-set. A history with keys has one for each key.
+//! Models of a read/write register and of a compare-and-set register. A history with keys has one
+//! register for each key.
 
 use alloc::collections::BTreeMap;
 
@@ -78,14 +79,14 @@ impl RegisterInput {
         Self { key: None, call: RegisterCall::Cas { expected: expected.into(), new: new.into() } }
     }
 
-    /// The same on the register `key`.
+    /// The same operation on the register `key`.
     #[must_use]
     pub fn at(self, key: impl Into<Value>) -> Self {
         Self { key: Some(key.into()), ..self }
     }
 }
 
-/// A register: read and write. A compare-and-set is refused when read from a file, and illegal in every state.
+/// A read/write register. A compare-and-set is rejected when parsed, and is illegal in every state.
 ///
 /// ```
 /// use objects::{Model, Register, RegisterInput, RegisterOutput, Value};
@@ -97,7 +98,7 @@ impl RegisterInput {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Register {
     initial: Value,
-    /// The registers that began with another value, by key.
+    /// Initial values that differ from the default, by key.
     others: BTreeMap<Option<Value>, Value>,
 }
 
@@ -108,7 +109,7 @@ impl Register {
         Self { initial, others: BTreeMap::new() }
     }
 
-    /// The same registers, of which those with these keys held other values before the first write.
+    /// Overrides the initial values of the registers with these keys.
     #[must_use]
     pub fn with_initials(
         mut self,
@@ -121,8 +122,9 @@ impl Register {
 
 /// A register with read, write and compare-and-set.
 ///
-/// In a history a `fail` of a compare-and-set says that it had no effect, and not why. The error `{"mismatch":true}`
-/// states that it met another value than the expected one, and `{"found":value}` states which.
+/// In a history, a `fail` of a compare-and-set means only that it had no effect. The error
+/// `{"mismatch":true}` also states that the register held a value other than the expected one, and
+/// `{"found":value}` states which.
 ///
 /// ```
 /// use objects::{CasRegister, Model, RegisterInput, RegisterOutput, Value};
@@ -135,7 +137,7 @@ impl Register {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CasRegister {
     initial: Value,
-    /// The registers that began with another value, by key.
+    /// Initial values that differ from the default, by key.
     others: BTreeMap<Option<Value>, Value>,
 }
 
@@ -146,7 +148,7 @@ impl CasRegister {
         Self { initial, others: BTreeMap::new() }
     }
 
-    /// The same registers, of which those with these keys held other values before the first write.
+    /// Overrides the initial values of the registers with these keys.
     #[must_use]
     pub fn with_initials(
         mut self,

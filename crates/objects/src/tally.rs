@@ -1,8 +1,9 @@
-//! Operations on objects that consist of integers to which updates add.
+//! Operations on counter-like objects, as preconditions and increments of a vector of integers.
 
 use alloc::vec::Vec;
 
-/// What one operation requires of a vector of integers, and what it adds to it: see [`Model::tally`](crate::Model::tally).
+/// The preconditions and increments of one operation on a vector of integers. See
+/// [`Model::tally`](crate::Model::tally).
 ///
 /// An entry is the sum of all changes so far, so every entry is 0 before the first operation. Entries are numbered from 0,
 /// without large gaps.
@@ -27,14 +28,14 @@ impl Tally {
         Self::default().requiring(0, 1, 0)
     }
 
-    /// The same operation, allowed only if this entry lies in `low..=high` before it.
+    /// Adds the precondition that this entry lies in `low..=high`.
     #[must_use]
     pub fn requiring(mut self, entry: usize, low: i128, high: i128) -> Self {
         self.bounds.push((entry, low, high));
         self
     }
 
-    /// The same operation, which also adds `amount` to this entry.
+    /// Adds an increment of this entry by `amount`.
     #[must_use]
     pub fn adding(mut self, entry: usize, amount: i128) -> Self {
         match self.changes.iter_mut().find(|(other, _)| *other == entry) {
@@ -45,13 +46,13 @@ impl Tally {
         self
     }
 
-    /// Each required entry, with its least and its greatest value.
+    /// The preconditions: an entry with its minimum and its maximum.
     #[must_use]
     pub fn bounds(&self) -> &[(usize, i128, i128)] {
         &self.bounds
     }
 
-    /// Each changed entry, once, with the amount added.
+    /// The increments: each changed entry, once, with the amount added.
     #[must_use]
     pub fn changes(&self) -> &[(usize, i128)] {
         &self.changes

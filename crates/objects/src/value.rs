@@ -1,15 +1,17 @@
-//! The values that clients write and read.
+//! Dynamically typed values that clients write and read.
 
 use alloc::{collections::BTreeMap, string::String, sync::Arc, vec::Vec};
 use core::fmt;
 
 /// A value that a client wrote or read. Clones share their data.
 ///
-/// `Nil` is "no value": an absent key, a register never written. It differs from the empty text.
+/// `Nil` represents an absent key or a register that was never written. It differs from the empty
+/// string.
 ///
-/// The display form is JSON, and the reader of JSON lines in the crate `checker` turns it back into the same value.
-/// Bytes that are not UTF-8 are written `{"bytes":"<hex>"}`. A map is written as an object where that is exact: every
-/// key is text, there are at most 64, and the only key is neither `bytes` nor `map`. Any other map is written
+/// The display form is JSON, which the JSON Lines parser of the crate `consistency` converts back
+/// to the same value. Bytes that are not UTF-8 are written as `{"bytes":"<hex>"}`. A map is written
+/// as a JSON object if that is unambiguous: all keys are strings, there are at most 64, and it does
+/// not consist of the single key `bytes` or `map`. Any other map is written as
 /// `{"map":[[key,value],…]}`.
 ///
 /// ```
@@ -25,11 +27,11 @@ pub enum Value {
     /// No value.
     #[default]
     Nil,
-    /// A truth value.
+    /// A boolean.
     Bool(bool),
-    /// A whole number.
+    /// An integer.
     Int(i64),
-    /// Text.
+    /// A string.
     Text(Arc<str>),
     /// Bytes that are not UTF-8. Create them with [`Value::from_bytes`], so that equal bytes are equal values.
     Bytes(Arc<[u8]>),
@@ -70,7 +72,7 @@ impl Value {
         Self::List(values.into_iter().collect())
     }
 
-    /// A map of these entries. Of several entries with one key the last one counts. O(n log n).
+    /// A map of these entries. For a duplicate key, the last entry wins. O(n log n).
     ///
     /// ```
     /// # use objects::Value;
@@ -99,8 +101,8 @@ impl Value {
         entries.get(place).map(|(_, value)| value)
     }
 
-    /// The value that looks the same in another type: a client library may answer the text of a number, or the number in a
-    /// text.
+    /// The equivalent value of another type, such as `"1"` for `1`, and the reverse. Client
+    /// libraries often return numbers as strings.
     ///
     /// ```
     /// # use objects::Value;

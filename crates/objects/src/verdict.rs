@@ -1,4 +1,4 @@
-//! The result of a check, with its evidence.
+//! Verdicts of linearizability checks, with their evidence.
 
 use alloc::{boxed::Box, vec::Vec};
 
@@ -15,7 +15,7 @@ use crate::OperationId;
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[must_use]
 pub enum Verdict<K> {
-    /// Linearizable, with the order as evidence. `replay` of the crate `checker` checks it
+    /// Linearizable, with a linearization as the witness. `consistency::replay` verifies it
     /// independently.
     Holds(Linearization<K>),
     /// Not linearizable, with the evidence.
@@ -61,7 +61,7 @@ pub struct Linearization<K> {
     pub orders: Vec<(K, Vec<OperationId>)>,
 }
 
-/// The evidence against a history.
+/// The evidence that a history is not linearizable.
 ///
 /// `operations` is a small core. To *forget* an operation is to discard its result. A pure operation (a read, a
 /// compare-and-set that found a different value) is dropped. An update becomes indeterminate: it may have happened at
@@ -69,9 +69,10 @@ pub struct Linearization<K> {
 /// the core forgotten, the whole history is violated. (Deleting a write instead would make a correct read of its value
 /// look wrong.)
 ///
-/// A fast check of the crate `checker` (`Method::Fast`) goes further. It leaves out all operations on values that neither
-/// `operations` nor `forgotten` touch. A legal order of a set, a queue, a stack or a priority queue stays legal without
-/// all operations on any one value. So a violation in the rest is a violation of the whole history.
+/// The log-linear checkers (`consistency::Method::Fast`) also omit all operations on values that
+/// neither `operations` nor `forgotten` touch. A legal order of a set, a queue, a stack or a
+/// priority queue stays legal without all operations on any one value. So a violation in the
+/// remainder is a violation of the whole history.
 ///
 /// ```
 /// use objects::{Completion, Moment, Operation, OperationId, ProcessId, Register, RegisterInput};
@@ -97,7 +98,7 @@ pub struct Linearization<K> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Violation<K> {
-    /// The object that is violated.
+    /// The key of the object whose history is not linearizable.
     pub key: K,
     /// The core, in the order of calls. The history is still violated when the results of all other operations are
     /// forgotten.
@@ -107,8 +108,8 @@ pub struct Violation<K> {
     /// Whether the core is 1-minimal: forgetting any one of its operations makes the history hold. `false` when the
     /// steps for shrinking ran out.
     pub is_minimal: bool,
-    /// The longest legal order found in the whole history of this object; empty, with `blocked`, if none was looked for: a
-    /// fast check does not for an object of more than 100,000 operations.
+    /// The longest legal order found in the whole history of this object. This and `blocked` are
+    /// empty if a log-linear checker decided an object with more than 100,000 operations.
     pub longest: Vec<OperationId>,
     /// The operations of which one had to be next after `longest`. The model allowed none of them.
     pub blocked: Vec<OperationId>,
@@ -130,14 +131,15 @@ pub enum UnknownReason {
     MemoryBound,
     /// The steps allowed for one attempt at shrinking were spent. This is never the reason of a whole check.
     StepBound,
-    /// `Online` of the crate `checker` only: the model lets an output decide the next state, and the output arrived after
-    /// others had acted on the operation.
+    /// `consistency::Online` only: the next state of the model depends on an output that arrived
+    /// after other operations had observed the effect.
     OutputDecides,
-    /// Parallel snapshot isolation only: the orders of versions that were tried do not explain every answer, and others
-    /// may.
+    /// Parallel snapshot isolation only: none of the version orders that were tried explains all
+    /// reads, but another may.
     NoOrderFound,
-    /// Objects with an unknown beginning (`consistency::transactions::Transactions::with_initial_unknown`) only: the
-    /// evidence found is no violation if its objects began otherwise.
+    /// Unknown initial state only
+    /// (`consistency::transactions::Transactions::with_initial_unknown`): another initial state
+    /// would explain the evidence that was found.
     BeginningOpen,
     /// [`check_every_order`](crate::check_every_order) only: the history has more than
     /// [`OPERATIONS_MAX`](crate::OPERATIONS_MAX) operations.

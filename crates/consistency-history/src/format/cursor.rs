@@ -1,8 +1,8 @@
-//! A position in a text, with the data for error messages. It records whether a reader has looked past the end of the
-//! text.
+//! The parser cursor: a position in the input, with the line and column for error messages.
 //!
-//! The text may be a piece of a longer one. After reading, the caller checks [`Cursor::has_met_end`]. The result (or
-//! the error) is independent of the following text only if no reader looked past the end.
+//! The input may be one chunk of a stream. The cursor records whether a parser looked past its end
+//! ([`Cursor::has_met_end`]). If none did, the result or the error is independent of the following
+//! chunks.
 
 use alloc::{string::String, string::ToString};
 use core::cell::Cell;

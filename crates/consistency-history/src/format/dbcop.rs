@@ -1,4 +1,4 @@
-//! DBCop's JSON: sessions of transactions of reads and writes.
+//! Parser for DBCop's JSON format: sessions of read/write transactions.
 
 use alloc::vec::Vec;
 

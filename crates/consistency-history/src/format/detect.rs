@@ -1,4 +1,4 @@
-//! Detects the format of a file from its beginning.
+//! Format detection from the first bytes of a file.
 
 use super::{Format, jepsen_log};
 

@@ -1,7 +1,7 @@
-//! Decimal digits, eight at a time.
+//! Decimal integer parsing, eight digits at a time (SWAR).
 //!
-//! Eight bytes are one number of 64 bits. After an exclusive or with the byte `0`, each digit is its own value. Then
-//! neighbours are joined: digits to pairs, pairs to fours, fours to eights, with one multiplication each.
+//! Eight bytes are loaded as one 64-bit word. An XOR with the byte `0` turns each digit into its
+//! value. Three multiplications then combine adjacent digits into groups of two, four and eight.
 
 const ZEROS: u64 = u64::from_ne_bytes([b'0'; 8]);
 /// Added to a byte above 9 it sets the highest bit.

@@ -1,5 +1,6 @@
-//! The part of EDN that histories use: maps, vectors, lists, sets, strings, numbers, keywords, tags (ignored), comments
-//! and discards, metadata (ignored); at most 64 levels. White space is that of ASCII, and commas.
+//! Parser for the subset of EDN that histories use: maps, vectors, lists, sets, strings, numbers,
+//! keywords, comments and discards. Tags and metadata are ignored. Values nest at most 64 deep.
+//! Whitespace is ASCII whitespace and commas.
 
 use alloc::vec::Vec;
 

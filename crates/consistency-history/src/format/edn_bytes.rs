@@ -1,4 +1,4 @@
-//! The bytes of EDN: white space, and those of which words are made.
+//! EDN character classes: whitespace and symbol characters.
 
 const SPACE: u8 = 1;
 const WORD: u8 = 2;

@@ -1,4 +1,4 @@
-//! Converts the fields of a map to an event.
+//! Conversion of the fields of a parsed map to an event.
 
 use alloc::{format, vec::Vec};
 

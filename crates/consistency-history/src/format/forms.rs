@@ -1,11 +1,12 @@
-//! Reads events by the form of earlier ones.
+//! Parser fast path: matches events against templates learned from earlier events.
 //!
-//! A recorder writes the same fields in the same order again and again. So the text between the values of an event is
-//! remembered, and an event with the same text and simple values is read at a glance. Any other event is left to the
-//! reader of its format, so the result is always that of this reader.
+//! A recorder writes the same fields in the same order for most events. The text between the values
+//! of an event is therefore stored as a template (a *form*), and an event with the same text and
+//! simple values is matched directly. Any other event falls back to the general parser of its
+//! format, so the result is always the same.
 //!
-//! Invariant: an event is read here only if its closing brace and the separator behind it are in the text. So nothing
-//! depends on text that is still to come.
+//! Invariant: the fast path accepts an event only if its closing brace and the following separator
+//! are in the buffer. So the result never depends on later input.
 
 use alloc::{string::String, vec::Vec};
 

@@ -1,4 +1,4 @@
-//! An event of simple values, before it takes memory of its own.
+//! An event of simple values that borrows from the input, before any allocation.
 
 use super::{
     memory::Memory,

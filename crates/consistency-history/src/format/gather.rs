@@ -1,14 +1,14 @@
-//! Transactions whose begin and end are separate events.
+//! Pairing of invocations and completions of transactions.
 //!
-//! Rules. For each process, `invoke` opens a transaction and `ok`, `fail` or `info` ends it. `ok` repeats the steps
-//! with the results of the reads. `fail` means aborted. `info` means indeterminate, and so does a transaction that is
-//! open at the end. After an `info` the process may begin another transaction under its number. An event without a
-//! process ends the transaction that the last event without a process began. Its client is unknown, so the transaction
-//! forms a session of its own. The kind of a key (list or register) follows from its appends, its writes and the
-//! results of its reads.
+//! For each process, `invoke` opens a transaction and `ok`, `fail` or `info` ends it. `ok` repeats
+//! the steps with the results of the reads. `fail` means aborted. `info` means indeterminate, as is
+//! a transaction that is still open at the end. After an `info`, the same process number may begin
+//! another transaction. An event without a process completes the transaction that the last such
+//! event began. Its client is unknown, so the transaction forms a separate session. Whether a key
+//! is a list or a register is inferred from its appends, writes and reads.
 //!
-//! A file may hold completions only. A transaction may then have begun at any time after the one that its process
-//! completed before. A `fail` without a call is left out of any file.
+//! A file may contain only completions. A transaction may then have begun at any time after the
+//! previous completion of its process. A `fail` without an invocation is skipped in any file.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 

@@ -1,8 +1,10 @@
-//! The log of Jepsen: `INFO jepsen.util - 0<tab>:invoke<tab>:cas<tab>[2 4]`, with an optional last column for the error.
+//! Parser for Jepsen's log: `INFO jepsen.util - 0<tab>:invoke<tab>:cas<tab>[2 4]`, with an optional
+//! last column for the error.
 //!
-//! Every generation of Jepsen begins a line in another way, and copies have spaces for tabs. So an event is recognized by
-//! its middle: a process, a type and a function, set apart by white space. Lines without it belong to other loggers. The
-//! last column is a value or words such as `indeterminate: Read timed out`.
+//! The line prefix differs between versions of Jepsen, and copied logs have spaces for tabs. So an
+//! event is recognized by a process, a type and a function, separated by whitespace. Other lines
+//! belong to other loggers. The last column is a value or free text such as `indeterminate: Read
+//! timed out`.
 
 use alloc::string::String;
 

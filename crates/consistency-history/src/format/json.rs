@@ -1,6 +1,6 @@
-//! JSON, by RFC 8259 with two restrictions: numbers that are used must be whole numbers of 64 bits, and there are at
-//! most 64 levels. In JSON lines an object is on one line, unless the first one is not. An event has each of its eight
-//! fields at most once.
+//! JSON parser (RFC 8259), with two restrictions: numbers that are used must be 64-bit integers,
+//! and values nest at most 64 deep. In JSON Lines each object is on one line, unless the first one
+//! is not. An event has each of its fields at most once.
 
 use alloc::{borrow::Cow, vec::Vec};
 
@@ -226,7 +226,7 @@ fn array<'a, const ON_LINE: bool>(
     }
 }
 
-/// A number. Whole ones of up to 18 digits, which are nearly all, are converted while they are read.
+/// A number. Integers of up to 18 digits, the common case, are converted while they are scanned.
 fn digits(cursor: &mut Cursor<'_>) -> Result<Tree<'static>, Error> {
     let start = cursor.offset();
     let is_digit = |byte: u8| byte.is_ascii_digit();

@@ -1,4 +1,4 @@
-//! The state that a reader keeps between events.
+//! Parser state that persists between events.
 
 use alloc::{collections::BTreeMap, string::String, vec::Vec};
 

@@ -1,4 +1,5 @@
-//! The common result of the JSON and EDN readers: a value tree of bounded depth, with places for error messages.
+//! The syntax tree that the JSON and EDN parsers share, with bounded depth and offsets for error
+//! messages.
 
 use alloc::{
     borrow::Cow,
@@ -25,10 +26,11 @@ pub(super) enum Tree<'a> {
     Nil,
     Bool(bool),
     Int(i64),
-    /// A whole number that needs 64 bits without a sign. It is valid for a process or a time.
+    /// An integer that fits only in an unsigned 64-bit type. It is valid as a process or a
+    /// timestamp.
     Natural(u64),
-    /// A number that is not a whole number of 64 bits, a character or a bare symbol. Only skipped fields may contain
-    /// it.
+    /// A number that is not a 64-bit integer, a character, or a bare symbol. Only skipped fields
+    /// may contain it.
     Opaque,
     Text(Cow<'a, str>),
     /// Without its colon. Inside a value it is equivalent to text.

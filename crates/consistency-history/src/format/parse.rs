@@ -1,4 +1,4 @@
-//! Reads a whole text at once.
+//! Parsing of a history that is entirely in memory.
 
 use super::{
     Format, Recorded, reader,
@@ -6,16 +6,18 @@ use super::{
 };
 use crate::{Error, History};
 
-/// Reads a history. Its length is unlimited, but an event or a line has at most 64 MiB, and values nest at most 64
-/// deep. O(length), apart from pairing (O(n log processes)).
+/// Parses a history of single operations. Its length is unlimited, but an event or a line has at
+/// most 64 MiB, and values nest at most 64 deep. O(length), apart from pairing (O(n log
+/// processes)).
 ///
-/// Events are in the order in which they happened. An `index`, if present, must rise. Without one, times that fall show
-/// that the file was put together from several logs, and the events are sorted by their times
-/// ([`History::is_sorted_by_time`]). Operations that touch within one tick are then concurrent.
+/// Events must be in the order in which they happened. An `index`, if present, must increase.
+/// Without one, decreasing timestamps indicate a concatenation of several logs, and the events are
+/// sorted by timestamp ([`History::is_sorted_by_time`]). Operations whose endpoints have equal
+/// timestamps are then concurrent.
 ///
 /// # Errors
-/// [`Error::Parse`] or [`Error::Transaction`] with the place, [`Error::TimeFalls`], or a pairing error as
-/// [`History::from_events`].
+/// [`Error::Parse`] or [`Error::Transaction`] with the location, [`Error::TimeFalls`], or a pairing
+/// error as in [`History::from_events`].
 ///
 /// ```
 /// # use consistency_history as consistency;
@@ -32,8 +34,9 @@ pub fn parse(bytes: &[u8], format: Format) -> Result<History, Error> {
     events.finish(read)
 }
 
-/// Reads a history of single operations or of transactions. The first event decides which. Limits and cost are those of
-/// [`parse`]. [`RecordedReader`](crate::RecordedReader) gives the same result from a file in pieces.
+/// Parses a history of single operations or of transactions; the first event determines which.
+/// Limits and cost are those of [`parse`]. [`RecordedReader`](crate::RecordedReader) is the
+/// streaming equivalent.
 ///
 /// # Errors
 /// As [`parse`]. Also [`Error::Transaction`] or [`Error::NotTransaction`] when the two are mixed,

@@ -1,4 +1,4 @@
-//! The text of Plume, one step a line: `w(key,value,session,transaction)`.
+//! Parser for Plume's text format, one step per line: `w(key,value,session,transaction)`.
 
 use super::{
     cursor::Cursor,

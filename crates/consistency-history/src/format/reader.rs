@@ -1,9 +1,9 @@
-//! Reads a file of any length in pieces. Memory holds one unfinished element.
+//! Streaming parsers: they read a file of any length in chunks, and buffer one incomplete element.
 //!
-//! Invariant: events and errors do not depend on the boundaries of the pieces. An element is accepted only when its
-//! reader did not look past the end of the available text ([`Cursor::has_met_end`]). Otherwise the attempt is discarded
-//! and repeated with more text. The number of attempts is limited by the bytes fed, so a long element in small pieces
-//! takes linear time.
+//! Invariant: events and errors do not depend on chunk boundaries. An element is accepted only if
+//! its parser did not look past the end of the buffer ([`Cursor::has_met_end`]). Otherwise the
+//! attempt is discarded and repeated with more input. The number of attempts is limited by the
+//! bytes fed, so a long element in small chunks takes linear time.
 
 use alloc::{format, string::String, vec::Vec};
 
@@ -32,9 +32,10 @@ const ATTEMPTS: usize = 8;
 /// as possible.
 const PROMPT_BYTES: usize = 4096;
 
-/// Reads the bytes of a file in pieces and delivers its events of single operations.
+/// A streaming parser that passes each event of a history of single operations to a callback.
 ///
-/// It holds at most one unfinished element, of at most 64 MiB. Every byte costs O(1), for any division into pieces.
+/// It buffers at most one incomplete element, of at most 64 MiB. Every byte costs O(1), for any
+/// chunk size.
 ///
 /// ```
 /// # use consistency_history as consistency;
@@ -64,8 +65,8 @@ impl Reader {
         Self { pieces: Pieces::new(format) }
     }
 
-    /// Takes the next bytes, and passes the line and the event of each complete operation to `take`. An error of `take`
-    /// ends the reading and is returned.
+    /// Parses the next chunk, and passes each complete event with its line to `take`. An error of
+    /// `take` stops the parser and is returned.
     ///
     /// # Errors
     /// [`Error::Parse`], [`Error::ElementTooLong`], or [`Error::Transaction`] for a file of transactions, which
@@ -96,8 +97,9 @@ impl Reader {
     }
 }
 
-/// Reads the bytes of a file in pieces and collects its history. The result is that of
-/// [`parse_recorded`](crate::parse_recorded). Besides the result, it needs the memory of a [`Reader`].
+/// A streaming parser that builds a whole history, with the same result as
+/// [`parse_recorded`](crate::parse_recorded). Besides the result, it needs the memory of a
+/// [`Reader`].
 ///
 /// ```
 /// # use consistency_history as consistency;
@@ -123,7 +125,7 @@ impl RecordedReader {
         Self { pieces: Pieces::new(format), gathering: Gathering::new(format) }
     }
 
-    /// Takes the next bytes.
+    /// Parses the next chunk.
     ///
     /// # Errors
     /// As [`parse_recorded`](crate::parse_recorded), and [`Error::ElementTooLong`]. After an error every call returns
@@ -132,10 +134,11 @@ impl RecordedReader {
         self.pieces.feed(bytes, &mut self.gathering)
     }
 
-    /// Takes the next bytes of a file of single operations, and keeps only the operations whose call `is_wanted`, at their
-    /// own lines. So a history can be read whose parts fit in memory and whose whole does not. It is for every call of a
-    /// file, in place of [`RecordedReader::feed`], and [`RecordedReader::finish_selected`] ends the input. O(kept
-    /// operations + processes) memory.
+    /// Parses the next chunk of a file of single operations, and keeps only the operations whose
+    /// invocation `is_wanted`, with their original lines. This allows a history that does not fit
+    /// in memory to be read in several passes. Use it instead of [`RecordedReader::feed`] for all
+    /// chunks of a file, and end with [`RecordedReader::finish_selected`]. O(kept operations +
+    /// processes) memory.
     ///
     /// ```
     /// # use consistency_history as consistency;
@@ -154,8 +157,9 @@ impl RecordedReader {
     /// ```
     ///
     /// # Errors
-    /// As [`Reader::feed`], and [`Error::ProcessBusy`] or [`Error::NeverInvoked`] for any operation, kept or not. A file of
-    /// completions without calls is refused so, because the moments of its calls depend on all operations.
+    /// As [`Reader::feed`], and [`Error::ProcessBusy`] or [`Error::NeverInvoked`] for any
+    /// operation, kept or not. A file with only completions is therefore rejected: its inferred
+    /// invocations would depend on all operations.
     pub fn feed_selected(
         &mut self,
         bytes: &[u8],
@@ -192,7 +196,8 @@ impl RecordedReader {
         &self.pieces.state.memory.other_fields
     }
 
-    /// The names of the clients, if they have names in place of numbers. The place of a name is the number of its process.
+    /// The names of the clients, if the file uses names instead of numbers. The index of a name is
+    /// its process ID.
     #[must_use]
     pub fn clients(&self) -> &[String] {
         &self.pieces.state.memory.clients
@@ -204,7 +209,8 @@ impl RecordedReader {
         self.pieces.state.memory.are_whole == Some(true)
     }
 
-    /// Lets the order of the lines count, and not that of the times. It is for clients whose clocks differ.
+    /// Orders events by line and ignores their timestamps. Use it if the clocks of the clients are
+    /// skewed.
     ///
     /// ```
     /// # use consistency_history as consistency;
@@ -223,8 +229,8 @@ impl RecordedReader {
         self
     }
 
-    /// Reports an answer with more or fewer steps than its call as [`Error::StepsDiffer`], with both numbers. Call it before
-    /// the first bytes.
+    /// Reports a completion with a different number of steps than its invocation as
+    /// [`Error::StepsDiffer`], with both numbers. Call it before the first chunk.
     ///
     /// ```
     /// # use consistency_history as consistency;
@@ -424,7 +430,7 @@ impl State {
         Ok(used.saturating_add(text_start))
     }
 
-    /// Refuses an element from `start` to here, or to `end`.
+    /// Rejects an oversized element that extends from `start` to the cursor, or to `end`.
     fn check_length(&self, cursor: &mut Cursor<'_>, start: usize, end: usize) -> Result<(), Error> {
         let end = end.max(cursor.offset());
         if end.saturating_sub(start) <= ELEMENT_BYTES_MAX {

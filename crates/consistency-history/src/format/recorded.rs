@@ -1,4 +1,4 @@
-//! The content of a file: single operations or transactions. The first event decides which.
+//! The parsed content of a file: single operations or transactions, as the first event determines.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 

@@ -1,6 +1,8 @@
-//! Reads values without a tree: nil, truth values, whole numbers, plain texts, keywords, and lists of two of them.
+//! Scanner for the fast path: parses nil, booleans, integers, strings without escapes, keywords,
+//! and pairs of these, without a syntax tree.
 //!
-//! `None` stands for anything else, which is left to the reader of the format. So nothing here makes an error.
+//! It returns `None` for anything else, which the general parser then handles. So it reports no
+//! errors.
 
 use super::{digits, edn_bytes, memory::Memory};
 use crate::{

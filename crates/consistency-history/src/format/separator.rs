@@ -1,4 +1,4 @@
-//! The text between two events.
+//! The separator between two events, for the fast path of the parser.
 
 /// The text that has to stand between two events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

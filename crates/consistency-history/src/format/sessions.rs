@@ -1,4 +1,5 @@
-//! The text format of sessions: a step a line, `-----` between transactions, `=====` between sessions.
+//! Parser for the `sessions` format: one step per line, `-----` between transactions, `=====`
+//! between sessions.
 
 use super::{cursor::Cursor, node::Texts, taken::Taken};
 use crate::{Error, Value, transactions::MicroOperation};
@@ -43,7 +44,7 @@ pub(super) fn line(cursor: &mut Cursor<'_>, texts: &mut Texts) -> Result<Taken, 
     Ok(taken)
 }
 
-/// A whole number of 64 bits, or else text.
+/// A 64-bit integer, or else a string.
 fn word(
     cursor: &mut Cursor<'_>,
     texts: &mut Texts,

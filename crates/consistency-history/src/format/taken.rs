@@ -1,4 +1,4 @@
-//! The pieces that the format readers produce.
+//! The items that the format parsers emit, and the sink that receives them.
 
 use alloc::{boxed::Box, vec::Vec};
 

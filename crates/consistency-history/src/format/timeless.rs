@@ -1,9 +1,9 @@
-//! Transactions of formats that record sessions and no times.
+//! Assembly of transactions from formats that record sessions but no real-time order.
 //!
-//! Rules. Every transaction has position 0, so all are concurrent and only the sessions order them. Sessions become
-//! processes, numbered from zero in the order of the file or by the file itself. A transaction without steps is
-//! dropped. In the formats with the initial value zero, a read of zero from a key to which no transaction writes zero
-//! means "never written".
+//! Every transaction has position 0, so all are concurrent and only sessions order them. Sessions
+//! become processes, with the numbers that the file gives them, or else numbered from zero in file
+//! order. A transaction without steps is dropped. In formats whose initial value is zero, a read of
+//! zero from a key to which no transaction writes zero means "never written".
 
 use alloc::{collections::BTreeMap, vec::Vec};
 

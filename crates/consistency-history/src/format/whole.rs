@@ -1,10 +1,11 @@
-//! JSON lines that hold a whole operation each, with its start and its end, as people write them first:
+//! JSON Lines with one complete operation per line, including its start and end times:
 //!
 //! `{"process":0,"f":"get","key":"x","value":3,"start":17,"end":29}`
 //!
-//! The first event decides whether a file is of this kind. A line becomes a call at `start` and a completion at `end`. The
-//! `value` is the argument of a function that has one, and else the answer; `result` is always the answer. Without a `type`
-//! the operation is `ok`, and `info` if it has no end or an error.
+//! The first event determines whether a file is of this kind. A line becomes an invocation at
+//! `start` and a completion at `end`. `value` is the argument if the function has one, and
+//! otherwise the result; `result` is always the result. Without a `type`, the operation is `ok`, or
+//! `info` if it has an error or no end.
 
 use alloc::boxed::Box;
 

@@ -1,4 +1,4 @@
-//! Writes this crate's own format. Reading the text gives the same history.
+//! Writer for the JSON Lines format. Parsing its output gives the same history.
 
 use alloc::{collections::BTreeMap, string::String, vec::Vec};
 use core::fmt::{self, Write};
@@ -67,8 +67,9 @@ fn write_event(out: &mut String, event: &Event, index: Option<usize>) -> fmt::Re
 /// `info`, so it is written directly before the next call of its process. O(n log n).
 ///
 /// # Errors
-/// [`Error::ProcessBusy`], with the transactions' numbers from 1 as lines, when two transactions of one process overlap
-/// in time. Those of formats without times do, and this format cannot express it.
+/// [`Error::ProcessBusy`] if two transactions of one process overlap in time, which this format
+/// cannot express. Transactions from formats without real-time order do overlap. The lines in the
+/// error are transaction numbers, from 1.
 ///
 /// ```
 /// # use consistency_history as consistency;

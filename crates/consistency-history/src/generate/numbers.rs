@@ -1,4 +1,4 @@
-//! A counter and a bank behind generated histories.
+//! Reference implementations of a counter and a bank for the history generators.
 
 use alloc::vec::Vec;
 

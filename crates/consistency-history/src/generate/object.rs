@@ -1,4 +1,5 @@
-//! The objects behind generated histories. They are correct and execute one operation at a time.
+//! Reference implementations of objects for the history generators. They execute one operation at a
+//! time.
 
 use alloc::{
     collections::{BTreeSet, VecDeque},

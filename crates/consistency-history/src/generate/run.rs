@@ -1,4 +1,4 @@
-//! Runs the clients of one object, and distorts outputs.
+//! The generator loop: schedules the clients of one object, then corrupts outputs.
 
 use alloc::vec::Vec;
 

@@ -1,4 +1,4 @@
-//! Converts events to typed operations without keeping the events.
+//! Streaming conversion of events to typed operations, without storing the events.
 //!
 //! The rules of pairing are those of [`History`](crate::History). For each process the builder keeps the function and
 //! the key of its last call. For each event it keeps the line, in about one byte.
@@ -77,7 +77,7 @@ impl<'m, M: Notation> OperationsBuilder<'m, M> {
         }
     }
 
-    /// Takes the next event and its line.
+    /// Adds the next event, with its line.
     ///
     /// # Errors
     /// [`Error::ProcessBusy`], [`Error::NeverInvoked`], [`Error::PairDiffers`] or [`Error::Notation`]. The builder is

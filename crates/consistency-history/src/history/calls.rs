@@ -1,4 +1,4 @@
-//! The calls of a file that has completions only.
+//! Inferred invocations for a file that records only completions.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 

@@ -1,4 +1,4 @@
-//! Drains of a queue, as single operations.
+//! Expansion of queue drains into single dequeues.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
@@ -10,18 +10,19 @@ use super::{
 use crate::{Error, ProcessId, Value};
 
 impl History {
-    /// Whether it has a function `drain`, which takes everything that is left in a queue.
+    /// Whether the history has the function `drain`, which removes all remaining values of a queue.
     #[must_use]
     pub fn has_drains(&self) -> bool {
         (0..self.table.len()).any(|place| self.table.function_of(place).is_some_and(is_drain))
     }
 
-    /// The same history with each drain as one `take` for each value that it took, such as
-    /// [`Function::Dequeue`]. O(n log n).
+    /// Replaces each drain by one `take` operation, such as [`Function::Dequeue`], for each value
+    /// that it returned. O(n log n).
     ///
-    /// A last `take` finds nothing. They follow one another if no other event happened during the drain. Otherwise the
-    /// moments between them are unknown, so they are concurrent, and each has a process of its own. A drain with an unknown
-    /// end may have taken any values that no other operation took.
+    /// A final `take` finds the queue empty. The operations are sequential if no other event
+    /// happened during the drain. Otherwise their timing is unknown, so they are concurrent, each
+    /// on a separate process. An indeterminate drain may have removed any values that no other
+    /// operation removed.
     ///
     /// # Errors
     /// [`Error::Notation`] for a drain that returned no list.

@@ -1,14 +1,16 @@
-//! Sets, queues and stacks that held values before their history.
+//! Removal of pre-existing values from histories of sets, queues and stacks that were not initially
+//! empty.
 //!
-//! A value that was there before is left out of the history: an object that allows the operations on all values also allows
-//! those on the others. So leaving out too much never convicts a correct object.
+//! An object that allows the operations on all values also allows those on a subset of the values.
+//! So removing too much never causes a false violation.
 //!
-//! **Queues and stacks.** A value that was taken before any put of it was called was there before. A value that was taken
-//! later is taken for the one that was put in, or every order of takes would be explained.
+//! **Queues and stacks.** A value is pre-existing if it was removed before any insertion of it was
+//! invoked. A value that was removed later is assumed to be the inserted one; otherwise every order
+//! of removals would be legal.
 //!
-//! **Sets.** An element may have been there before if an operation saw it that was called before every change of it had
-//! returned. If nothing ever removes the element, it was then there all the time: either every answer shows it, or it was not
-//! there before.
+//! **Sets.** An element may be pre-existing if it was observed by an operation that was invoked
+//! before any change of it had returned. If no operation removes it, a pre-existing element is
+//! always present: unless every read shows it, it is not pre-existing.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -50,7 +52,8 @@ impl Element {
 }
 
 impl History {
-    /// The same history without the values that were in a set, a queue or a stack before it. O(n log n).
+    /// Removes the values that were in a set, a queue or a stack before the history began. O(n log
+    /// n).
     #[must_use]
     #[doc(hidden)]
     pub fn without_earlier_values(mut self) -> Self {

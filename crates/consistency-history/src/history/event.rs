@@ -1,4 +1,4 @@
-//! One event of a history: a call, or the end of an operation.
+//! Events of a history: invocations and completions.
 
 use alloc::sync::Arc;
 use core::fmt;
@@ -21,14 +21,14 @@ pub enum EventKind {
     Invoke,
     /// It happened, and the client received the result.
     Ok,
-    /// It had no effect. The event says no more, unless its error states an observation.
+    /// The operation had no effect. Only its error can report an observation.
     Fail,
     /// Its outcome is unknown: it may take effect at any later time, or never.
     Info,
 }
 
 impl EventKind {
-    /// The word used in every format.
+    /// The name that all formats use.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -39,7 +39,7 @@ impl EventKind {
         }
     }
 
-    /// The kind of this word.
+    /// The kind with this name.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         Some(match name {
@@ -82,34 +82,34 @@ pub enum Function {
     Add,
     /// Remove from a set.
     Remove,
-    /// Ask a set for a value.
+    /// Test whether a set contains a value.
     Contains,
-    /// Put at the end of a queue.
+    /// Append to a queue.
     Enqueue,
-    /// Take from the front of a queue.
+    /// Remove from the front of a queue.
     Dequeue,
-    /// Put on a stack.
+    /// Push onto a stack.
     Push,
-    /// Take from a stack.
+    /// Pop from a stack.
     Pop,
-    /// Put into a priority queue.
+    /// Insert into a priority queue.
     Insert,
-    /// Take the greatest of a priority queue.
+    /// Remove the maximum of a priority queue.
     TakeMax,
-    /// Take a lock.
+    /// Acquire a lock.
     Acquire,
-    /// Give a lock back.
+    /// Release a lock.
     Release,
     /// Move money between accounts.
     Transfer,
     /// Several reads and writes at once.
     Txn,
-    /// Any other name. It is kept, but the models of this crate refuse it.
+    /// Any other name. It is preserved, but the built-in models reject it.
     Other(Arc<str>),
 }
 
 impl Function {
-    /// The word used in every format.
+    /// The name that all formats use.
     #[must_use]
     pub fn name(&self) -> &str {
         match self {
@@ -137,7 +137,7 @@ impl Function {
         }
     }
 
-    /// The function of this word.
+    /// The function with this name.
     #[must_use]
     pub fn from_name(name: &str) -> Self {
         match name {

@@ -1,9 +1,9 @@
-//! The order of events that several recorders wrote to one file.
+//! Ordering by timestamp, for files that concatenate the logs of several recorders.
 //!
-//! Rules. An index, or times that never fall, show one recorder: the order of the file is the order of time. Where times
-//! fall, the file was put together from several logs. If every event has a time, the events are sorted by it. A clock
-//! does not tell apart what happened within one of its ticks, so operations that touch in one tick are concurrent: the
-//! calls of a tick precede its completions. If an event has no time, its place is unknown and the file is refused.
+//! If events have an index, or timestamps never decrease, file order is real-time order. Otherwise
+//! the file is a concatenation of logs, and the events are sorted by timestamp. At equal
+//! timestamps, invocations precede completions, so those operations are concurrent. If an event has
+//! no timestamp, the file is rejected.
 
 use alloc::vec::Vec;
 

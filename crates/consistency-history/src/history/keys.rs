@@ -1,8 +1,9 @@
-//! Histories whose values name the object: `[key value]`.
+//! Detection and extraction of keys from `[key value]` pairs, as in Jepsen's `independent`
+//! workloads.
 //!
-//! The `independent` workloads of Jepsen, and its own test of linearizable registers, write `[k v]` for a write, `[k
-//! nil]` for the call of a read, `[k v]` for its answer and `[k [old new]]` for a compare-and-set. A call that asks for
-//! a value has no argument, so `[k nil]` there shows this notation.
+//! These workloads record `[k v]` for a write, `[k nil]` for the invocation of a read, `[k v]` for
+//! its result, and `[k [old new]]` for a compare-and-set. A read has no argument, so `[k nil]` in
+//! its invocation identifies this notation.
 
 use alloc::{string::ToString, vec::Vec};
 
@@ -11,7 +12,7 @@ use once_cell::race::OnceBox;
 use super::{Event, EventKind, Function, History, values::Code};
 use crate::{Error, Value};
 
-/// The part of an event that names its object.
+/// Where the events of a history store their key.
 ///
 /// ```
 /// # use consistency_history as consistency;
@@ -27,16 +28,17 @@ use crate::{Error, Value};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum KeyPlace {
-    /// The field `key`, or none: there is one object.
+    /// In the field `key`. Without that field there is one object.
     Field,
-    /// The first half of each value.
+    /// In the first element of each value, which is a pair.
     Value,
-    /// Every call has a pair as its value, and none shows whether its first half is a key.
+    /// Every invocation has a pair as its value, but none shows whether the first element is a key.
     Unclear,
 }
 
 impl KeyPlace {
-    /// The place after one more call, for a history that is read call by call. It begins with [`KeyPlace::Unclear`].
+    /// Updates the detection with the next invocation, for streaming use. Start with
+    /// [`KeyPlace::Unclear`].
     ///
     /// ```
     /// # use consistency_history as consistency;
@@ -62,7 +64,7 @@ impl KeyPlace {
 }
 
 impl History {
-    /// Finds where the events name their object. O(n).
+    /// Detects where the events store their key. O(n).
     #[must_use]
     pub fn key_place(&self) -> KeyPlace {
         if self.pairs.is_empty() {
@@ -80,11 +82,11 @@ impl History {
         place
     }
 
-    /// The same history with the first half of each value as its key, and the second half as its value. O(n).
+    /// Splits the `[key value]` pair of each event into its key and its value. O(n).
     ///
     /// # Errors
-    /// [`Error::NotKeyed`] for a call or an answer that is no such pair, and [`Error::PairDiffers`] for an answer with
-    /// another key than its call.
+    /// [`Error::NotKeyed`] if a value is not a pair, and [`Error::PairDiffers`] if a completion has
+    /// a different key than its invocation.
     pub fn with_keys_from_values(mut self) -> Result<Self, Error> {
         for place in 0..self.table.len() {
             let Some([_, value]) = self.table.key_and_value(place) else {
@@ -117,7 +119,7 @@ impl History {
         Ok(self)
     }
 
-    /// The same history with every read that answered nil as one whose answer is unknown, as knossos reads it. O(n).
+    /// Treats every read that returned nil as having an unknown result, as Knossos does. O(n).
     ///
     /// ```
     /// # use consistency_history as consistency;
@@ -139,7 +141,7 @@ impl History {
         self
     }
 
-    /// Whether some read answered nil.
+    /// Whether any read returned nil.
     #[must_use]
     pub fn has_nil_reads(&self) -> bool {
         self.nil_reads().next().is_some()

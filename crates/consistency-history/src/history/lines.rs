@@ -1,8 +1,8 @@
-//! Line numbers in about one byte each.
+//! Compact storage of line numbers, about one byte each.
 //!
-//! Line numbers rise, so only the differences are stored: seven bits a byte, least significant first, with the eighth
-//! bit set if more follow. Every 64th entry has an anchor: its own line, and the offset of the next difference. Only
-//! events that were sorted by time have lines that fall, and these are stored whole.
+//! Line numbers increase, so their differences are stored as LEB128 varints. Every 64th entry has
+//! an anchor: its line, and the offset of the next difference. Only events that were sorted by
+//! timestamp have decreasing lines; these are stored uncompressed.
 
 use alloc::vec::Vec;
 

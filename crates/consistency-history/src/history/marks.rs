@@ -1,4 +1,4 @@
-//! Marks of events: facts of a file that an [`Event`] has no field for.
+//! Event flags: properties in a file for which [`Event`] has no field.
 //!
 //! | mark | in the file | effect |
 //! |---|---|---|
@@ -93,8 +93,9 @@ impl History {
         unrecorded.map(|(id, _)| OperationId(id)).collect()
     }
 
-    /// Makes the outcome of an update unknown if its `ok` has no value, although it should have one: `has_result` says so of
-    /// its function, or the function can be rejected and another call of it answered `true`. O(n).
+    /// Makes an update indeterminate if its `ok` lacks an expected value. A value is expected if
+    /// `has_result` is true for the function, or if the function can be rejected and another call
+    /// of it returned `true`. O(n).
     ///
     /// ```
     /// # use consistency_history as consistency;

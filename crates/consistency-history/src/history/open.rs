@@ -1,4 +1,4 @@
-//! The open call of each process.
+//! Table of the open operation of each process.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 

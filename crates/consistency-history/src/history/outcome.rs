@@ -1,4 +1,4 @@
-//! The evidence that the completions of a history can give at all.
+//! Queries and reinterpretations of the completions of a history.
 
 use alloc::vec::Vec;
 
@@ -8,8 +8,8 @@ use super::{EventKind, Function, History, calls::gathered, keys::asks, values::C
 use crate::Value;
 
 impl History {
-    /// Whether an operation with a function that `is_wanted` returned ok. An `ok` with `false` counts only for a function
-    /// that asks for a value. It stops at the first one.
+    /// Whether an operation whose function `is_wanted` returned ok. An `ok` with the value `false`
+    /// counts only for a function that returns a value. It stops at the first match.
     ///
     /// ```
     /// # use consistency_history as consistency;
@@ -44,9 +44,9 @@ impl History {
         errors.next()
     }
 
-    /// Takes each acquire of a lock that answered nil for one that had no effect, if others answered `true` or `OK`: some
-    /// client libraries answer a refusal so. Where all of them answer nil, each got its lock. Returns whether there were
-    /// such refusals. O(n).
+    /// Treats each lock acquisition that returned nil as unsuccessful, if others returned `true` or
+    /// `OK`: some client libraries report a held lock as nil. If all acquisitions returned nil, all
+    /// succeeded. Returns whether any was changed. O(n).
     ///
     /// ```
     /// # use consistency_history as consistency;
@@ -87,8 +87,9 @@ impl History {
         true
     }
 
-    /// The same events in the order of their lines, where they were sorted by time: clocks of clients may differ. `None` if the
-    /// lines are in no order, because an operation stands on one line or ends before its call.
+    /// Restores file order in a history that was sorted by timestamp, for clients with skewed
+    /// clocks. `None` if file order is invalid, because an operation occupies a single line or
+    /// completes before its invocation.
     #[must_use]
     pub fn in_order_of_lines(&self) -> Option<Self> {
         let line = |place: u32| self.lines.get(place as usize);

@@ -1,4 +1,4 @@
-//! The positions of events that were sorted by time.
+//! Mapping between events and their positions after sorting by timestamp.
 
 use alloc::{vec, vec::Vec};
 

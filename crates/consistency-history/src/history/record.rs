@@ -1,9 +1,10 @@
-//! A validated list of events, and its translation to and from typed operations.
+//! [`History`]: a validated list of events, and its conversion to and from typed operations.
 //!
-//! Pairing. A process has at most one open operation. `ok`, `fail` and `info` end it. They must repeat its function,
-//! and its key if they name one. After an `info` the same process number may invoke again (some logs renumber
-//! processes, some do not). The unknown operation stays open for ever in both cases. An operation that is open at the
-//! end is `info`. A `fail` without a call is passed over.
+//! Pairing: a process has at most one open operation, which `ok`, `fail` or `info` completes. The
+//! completion must repeat the function, and the key if it has one. After an `info`, the same
+//! process number may invoke again (some logs renumber processes, others do not); the indeterminate
+//! operation stays open forever in both cases. An operation that is open at the end is `info`. A
+//! `fail` without an invocation is skipped.
 
 use alloc::{
     boxed::Box,
@@ -37,9 +38,9 @@ pub type OperationOf<M> = Operation<<M as Model>::Input, <M as Model>::Output>;
 
 /// Events in the order in which they happened. Every completion is paired with its invocation.
 ///
-/// An operation takes some 60 bytes, and the memory of texts that do not repeat. [`History::events`] and
-/// [`History::events_of`] build a list of all events, which takes four times as much and stays; [`History::iter`] and
-/// [`History::call_and_end`] do not.
+/// An operation takes about 60 bytes, plus its distinct strings. [`History::events`] and
+/// [`History::events_of`] build and cache a list of all events, which takes four times as much;
+/// [`History::iter`] and [`History::call_and_end`] do not.
 ///
 /// ```
 /// # use consistency_history as consistency;
@@ -87,7 +88,7 @@ impl fmt::Debug for History {
 impl Eq for History {}
 
 impl History {
-    /// Checks the pairing of these events. O(n log processes).
+    /// Creates a history, and validates the pairing of its events. O(n log processes).
     ///
     /// # Errors
     /// [`Error::ProcessBusy`], [`Error::NeverInvoked`] or [`Error::PairDiffers`], with the event's number as its line.
@@ -177,7 +178,8 @@ impl History {
         Ok(operations)
     }
 
-    /// One of the [`operations`](History::operations). `None` for a number that no operation has.
+    /// The element of [`operations`](History::operations) with this index, or `None` if it is out
+    /// of range.
     #[doc(hidden)]
     pub fn operation<M: Notation>(
         &self,
@@ -214,7 +216,7 @@ impl History {
         self.listed.get_or_init(|| Box::new(self.table.iter().collect()))
     }
 
-    /// The events, in order, one after the other.
+    /// Iterates over the events, in order.
     ///
     /// ```
     /// # use consistency_history as consistency;
@@ -287,8 +289,8 @@ impl History {
         self.lines.get(sorted.map_or(Some(place), |sorted| sorted.event(position))?)
     }
 
-    /// Whether the events were sorted by their times, because these fell in the file: it was put together from the logs
-    /// of several clients.
+    /// Whether the events were sorted by timestamp, because the file is a concatenation of several
+    /// logs.
     #[must_use]
     pub const fn is_sorted_by_time(&self) -> bool {
         self.sorted.is_some()

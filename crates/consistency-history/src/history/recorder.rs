@@ -1,14 +1,15 @@
-//! The recorder for a test harness with running clients.
+//! [`Recorder`]: records a history while the clients of a test run.
 //!
-//! States of a process: idle → (invoke) → open → (ok, fail, info) → idle. An operation is completed once. After an
-//! `info` the process may continue under its old number. The unknown operation stays open for ever.
+//! States of a process: idle → (invoke) → open → (ok, fail, info) → idle. An operation completes
+//! once. After an `info`, the process may continue under the same number, and the indeterminate
+//! operation stays open forever.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 use core::fmt;
 
 use crate::{Completion, Error, Moment, Operation, OperationId, ProcessId};
 
-/// A refused call of the [`Recorder`]: the reason, and the refused value.
+/// A rejected call of the [`Recorder`]: the error, and the value that was passed in.
 ///
 /// ```
 /// # use consistency_history as consistency;

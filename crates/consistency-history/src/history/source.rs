@@ -1,4 +1,4 @@
-//! Operations by their numbers, for code that reads few of them, or one after the other.
+//! Random access to operations by index, with lazy conversion from events.
 
 use alloc::borrow::Cow;
 
@@ -23,8 +23,8 @@ impl<M: Model> Source<M> for &[OperationOf<M>] {
     }
 }
 
-/// A history whose events this model can read, as [`History::operations`] has shown. Each operation is made when it is
-/// asked for.
+/// A history that [`History::operations`] has validated for this model. Each operation is converted
+/// on demand.
 #[derive(Debug)]
 pub struct Typed<'a, M> {
     pub model: &'a M,

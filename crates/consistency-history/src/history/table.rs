@@ -1,8 +1,8 @@
-//! Events in 16 bytes each, and 8 more from the first event with a time on.
+//! Compact event table: 16 bytes per event, and 8 more if any event has a timestamp.
 //!
-//! Invariants. A row has the [`Code`] of its key and of its value, the number of its function, and its kind. Few events
-//! have an error or a process number beyond 32 bits. Both stand beside the rows, with the place of their event ascending.
-//! `times` is empty or has an entry for every row.
+//! A row has the [`Code`] of its key and of its value, the number of its function, and its kind.
+//! Errors and process numbers beyond 32 bits are rare, and are stored in side tables, sorted by
+//! event index. `times` is empty or has an entry for every row.
 
 use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 

@@ -1,4 +1,4 @@
-//! Counts of the outcomes of each function of a history.
+//! Statistics of a history: the outcomes of each function.
 
 use alloc::{collections::BTreeMap, string::String};
 
@@ -13,7 +13,7 @@ pub struct Outcomes {
     pub calls: u64,
     /// The calls that returned `ok`, and not as a rejected update.
     pub succeeded: u64,
-    /// The calls that certainly had no effect: a `fail`, or an update that answered `false`.
+    /// The calls that certainly had no effect: a `fail`, or an update that returned `false`.
     pub failed: u64,
     /// The successful calls whose result was not recorded.
     pub unrecorded: u64,

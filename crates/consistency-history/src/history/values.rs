@@ -1,17 +1,18 @@
-//! Values in four bytes each.
+//! Compact value encoding: four bytes per value.
 //!
-//! A [`Code`] holds nil, a truth value or a small number itself. It names a list of two, such as the `[expected new]` of a
-//! compare-and-set, by the place of the two codes, and any other value by its place in a table. The lowest bits tell
-//! these apart:
+//! A [`Code`] stores nil, a boolean or a small integer inline. A pair, such as the `[expected new]`
+//! of a compare-and-set, is the index of its two codes. Any other value is an index into a table.
+//! The lowest bits are the tag:
 //!
-//! | bits | meaning of the others |
+//! | tag | remaining bits |
 //! |---|---|
-//! | `1` | a number of 31 bits |
-//! | `10` | the place of a pair |
-//! | `00` | 0 nil, 1 false, 2 true, and from 3 on the place of a value |
+//! | `1` | a 31-bit integer |
+//! | `10` | the index of a pair |
+//! | `00` | 0 nil, 1 false, 2 true; from 3 on, the index of a value |
 //!
-//! Equal codes of one table are equal values. Equal values may have different codes: a text is found again only if its
-//! slot still holds it, so every text costs O(length), and no input is slow.
+//! Equal codes of one table are equal values, but equal values may have different codes: strings
+//! are deduplicated through a direct-mapped cache. So every string costs O(length), even for
+//! adversarial input.
 
 use alloc::{sync::Arc, vec::Vec};
 

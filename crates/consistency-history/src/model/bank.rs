@@ -1,5 +1,5 @@
-//! A bank: transfers between accounts, and reads of all balances. Transfers preserve the total, so every read of a
-//! correct bank adds up to the initial total.
+//! Bank model: transfers between accounts, and reads of all balances. Transfers preserve the total,
+//! so the balances in every correct read sum to the initial total.
 
 use alloc::{
     collections::BTreeMap,
@@ -85,7 +85,7 @@ impl Bank {
         Self { initial: map_of(balances.into_iter().map(wide)), is_overdraft_allowed: false }
     }
 
-    /// The same bank with overdrafts: accounts may fall below zero, and no transfer is refused.
+    /// Allows overdrafts: balances may be negative, and no transfer is rejected.
     #[must_use]
     pub fn with_overdrafts(self) -> Self {
         Self { is_overdraft_allowed: true, ..self }

@@ -1,12 +1,13 @@
-//! The contents of a set, a queue, a stack or a priority queue, for searches that keep thousands of states.
+//! Persistent collection for the state of a set, a queue, a stack or a priority queue. A search
+//! stores thousands of such states.
 //!
-//! The values are stored in shared pieces of at most [`PIECE_MAX`], and the pieces in shared groups of at most as many. A
-//! changed copy shares all but one piece and one group, so a state of n values costs O(n / 1,024) words more than its
-//! neighbour. The contents carry a digest, so that hashing is O(1) and unequal states are distinguished without comparing
-//! values.
+//! Values are stored in shared chunks of at most [`PIECE_MAX`], and chunks in shared groups of at
+//! most as many. A modified copy shares all but one chunk and one group, so a state of n values
+//! costs O(n / 1,024) additional words. An incremental digest makes hashing O(1), and distinguishes
+//! unequal states without comparing values.
 //!
-//! There are two disciplines, never mixed on one object: *sequence* (push at the back, pop at either end; the digest is
-//! a polynomial in the positions) and *sorted* (insert and remove by order; the digest is a sum).
+//! An object uses one of two modes: *sequence* (push at the back, pop at either end; the digest is
+//! a polynomial in the positions) or *sorted* (insert and remove by order; the digest is a sum).
 
 use alloc::{sync::Arc, vec::Vec};
 use core::{

@@ -1,4 +1,4 @@
-//! A counter with add and read. A history with keys has one for each key.
+//! Counter model, with add and read. A history with keys has one counter for each key.
 
 use crate::{Event, EventKind, Function, Model, Notation, Tally, Value};
 
@@ -52,14 +52,14 @@ impl CounterInput {
         Self { key: None, call: CounterCall::Add(number) }
     }
 
-    /// The same on the counter `key`.
+    /// The same operation on the counter `key`.
     #[must_use]
     pub fn at(self, key: impl Into<Value>) -> Self {
         Self { key: Some(key.into()), ..self }
     }
 }
 
-/// A counter. In a history: `add` with a whole number, and `read`.
+/// A counter. In a history: `add` with an integer, and `read`.
 ///
 /// ```
 /// # use consistency_history as consistency;

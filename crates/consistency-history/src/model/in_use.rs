@@ -1,4 +1,4 @@
-//! Queues and stacks with unknown contents before the history.
+//! Models of queues and stacks with unknown initial contents.
 
 use alloc::{
     format,
@@ -12,8 +12,8 @@ use crate::{
     PoolOutput, PriorityQueue, Stack, UnorderedQueue, Value,
 };
 
-/// A queue or a stack that may have held any values before its history. So it allows each history that some first contents
-/// explain: until a take finds it empty, every value may be one from before.
+/// A queue or a stack with unknown initial contents. It allows every history that some initial
+/// contents explain: until a take finds it empty, any value may be pre-existing.
 ///
 /// ```
 /// # use consistency_history as consistency;
@@ -48,7 +48,7 @@ enum Earlier {
     Left(Option<Value>),
 }
 
-/// One possible state of an object that was [in use](InUse).
+/// One possible state of an [`InUse`] object.
 ///
 /// ```
 /// # use consistency_history as consistency;

@@ -1,4 +1,4 @@
-//! A key-value store: get, put, append, compare-and-set, delete.
+//! Key-value store model: get, put, append, compare-and-set, delete.
 
 use alloc::{
     collections::BTreeMap,
@@ -115,13 +115,14 @@ impl KvInput {
 pub enum KvOutput {
     /// The value read; `Nil` for an absent key. Of a put or a delete: the value that it replaced.
     Value(Value),
-    /// Put, appended, swapped or deleted.
+    /// The put, append, compare-and-set or delete succeeded.
     Done,
     /// A compare-and-set found a different value, and changed nothing.
     Mismatch,
     /// A compare-and-set found this value, which is not the expected one, and changed nothing.
     Found(Value),
-    /// A delete, with whether the key was there. It is written to a file as a [`Done`](Self::Done).
+    /// The result of a delete: whether the key existed. It is written to a file as
+    /// [`Done`](Self::Done).
     Deleted(bool),
 }
 
@@ -154,7 +155,7 @@ impl KeyValue {
         Self { initial, others: BTreeMap::new(), is_map: false }
     }
 
-    /// The same store, in which these keys held other values before their first write.
+    /// Overrides the initial values of these keys.
     ///
     /// ```
     /// # use consistency_history as consistency;
@@ -169,8 +170,8 @@ impl KeyValue {
         self
     }
 
-    /// The same store, read as a map: the answer of a put and of a delete is the value that they replaced, as that of the maps
-    /// of many languages, of Redis' `SET … GET` and of etcd with `prev_kv`. Its name is `map`.
+    /// Makes put and delete return the previous value, as the maps of many languages, Redis' `SET …
+    /// GET` and etcd's `prev_kv` do. The name of this model is `map`.
     ///
     /// ```
     /// # use consistency_history as consistency;
@@ -186,7 +187,7 @@ impl KeyValue {
         Self { is_map: true, ..self }
     }
 
-    /// The name of a store that [answers with the values it replaced](Self::answering_replaced_values).
+    /// The name of a store that [returns previous values](Self::answering_replaced_values).
     #[doc(hidden)]
     pub const MAP: &'static str = "map";
 }

@@ -1,7 +1,8 @@
-//! Several registers in one object, which are read and written together.
+//! Multi-register model: several registers that are read and written atomically.
 //!
-//! Registers with keys are separate objects. These registers are linearized together: a read of `x` and `y` at once
-//! sees one moment. Within one operation the steps run in order, so a read sees the writes before it.
+//! Unlike registers with keys, which are separate objects, these are linearized together: a read of
+//! `x` and `y` sees one snapshot. The steps of an operation run in order, so a read sees the
+//! preceding writes.
 
 use alloc::{
     collections::BTreeMap,
@@ -27,7 +28,7 @@ use crate::{Event, EventKind, Function, Model, Notation, Value};
 pub enum MultiInput {
     /// Read the registers that the output will name.
     Read,
-    /// Run these steps in order, at one moment.
+    /// Run these steps in order, atomically.
     Steps(Vec<MultiStep>),
 }
 

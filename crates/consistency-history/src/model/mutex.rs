@@ -1,8 +1,8 @@
-//! A lock with acquire and release. A history with keys has one for each key.
+//! Lock models, with acquire and release. A history with keys has one lock for each key.
 //!
-//! There are two models. A [`Mutex`] may be released by any process: acquires and releases alternate. An [`OwnedMutex`]
-//! may be released only by the process that acquired it. A release of a free lock is illegal in both. A failed acquire
-//! (a busy lock) gives no information, and one that answers `false` neither.
+//! Any process may release a [`Mutex`]; acquires and releases must alternate. Only the holder may
+//! release an [`OwnedMutex`]. Releasing a free lock is illegal in both. An acquire that fails or
+//! returns `false` imposes no constraint.
 
 use alloc::{format, string::String};
 
@@ -51,7 +51,7 @@ impl MutexInput {
         Self { key: None, call: MutexCall::Release, process }
     }
 
-    /// The same on the lock `key`.
+    /// The same operation on the lock `key`.
     #[must_use]
     pub fn at(self, key: impl Into<Value>) -> Self {
         Self { key: Some(key.into()), ..self }

@@ -1,4 +1,5 @@
-//! The common part of queues, stacks and priority queues: an operation that inserts a value and one that takes a value.
+//! Inputs, outputs and model code shared by queues, stacks and priority queues. *Put* inserts a
+//! value, and *take* removes one.
 
 use alloc::string::{String, ToString};
 
@@ -26,7 +27,7 @@ pub struct PoolInput {
     pub call: PoolCall,
 }
 
-/// The operations of such an object. See [`PoolInput`].
+/// The operations of a queue, a stack or a priority queue. See [`PoolInput`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum PoolCall {
@@ -36,7 +37,7 @@ pub enum PoolCall {
     Take,
 }
 
-/// The output of such an object.
+/// The output of a queue, a stack or a priority queue.
 ///
 /// ```
 /// # use consistency_history as consistency;
@@ -71,7 +72,7 @@ impl PoolInput {
         Self { key: None, call: PoolCall::Take }
     }
 
-    /// The same on the object `key`.
+    /// The same operation on the object `key`.
     #[must_use]
     pub fn at(self, key: impl Into<Value>) -> Self {
         Self { key: Some(key.into()), ..self }
@@ -191,7 +192,8 @@ impl<P: Pool> Notation for P {
         })
     }
 
-    /// A full object refuses a value. A value may also be `false` itself, and the `ok` repeats it.
+    /// A full object rejects a value. The value may also be `false` itself, which the `ok` then
+    /// repeats.
     fn can_refuse(&self, input: &PoolInput) -> bool {
         matches!(&input.call, PoolCall::Put(value) if *value != Value::Bool(false))
     }

@@ -1,4 +1,4 @@
-//! A priority queue that returns the greatest value first. A history with keys has one for each key.
+//! Max-priority queue model. A history with keys has one queue for each key.
 
 use crate::{Contents, Function, Shape, Value, model::pool::Pool};
 

@@ -1,4 +1,4 @@
-//! A first-in, first-out queue. A history with keys has one for each key.
+//! FIFO queue model. A history with keys has one queue for each key.
 
 use crate::{Contents, Function, Shape, Value, model::pool::Pool};
 

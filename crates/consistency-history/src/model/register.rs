@@ -1,4 +1,4 @@
-//! The written form of registers.
+//! The notation of register operations in history files.
 
 use alloc::string::{String, ToString};
 

@@ -1,4 +1,5 @@
-//! A set with add, remove, contains, and a read of all values. A history with keys has one for each key.
+//! Set model: add, remove, contains, and a read of all values. A history with keys has one set for
+//! each key.
 
 use alloc::{
     string::{String, ToString},
@@ -33,7 +34,7 @@ pub enum SetCall {
     Add(Value),
     /// Remove the value.
     Remove(Value),
-    /// Ask whether the value is there.
+    /// Test whether the value is present.
     Contains(Value),
     /// Read all values.
     Read,
@@ -55,8 +56,8 @@ pub enum SetCall {
 pub enum SetOutput {
     /// The value was added or removed. The output does not report whether that changed the set.
     Done,
-    /// Whether an add or a remove changed the set, or whether the value was there. In files: an `ok` whose value is a
-    /// truth value. (So in a set of truth values, such a value is always read as this output.)
+    /// Whether an add or a remove changed the set, or whether the value was present. In files this
+    /// is an `ok` with a boolean value, even in a set of booleans.
     Truth(bool),
     /// All values, ascending and without duplicates. In files: a list in any order.
     Values(Vec<Value>),
@@ -75,7 +76,7 @@ impl SetInput {
         Self::of(SetCall::Remove(value.into()))
     }
 
-    /// Ask whether `value` is there.
+    /// Test whether `value` is present.
     #[must_use]
     pub fn contains(value: impl Into<Value>) -> Self {
         Self::of(SetCall::Contains(value.into()))
@@ -87,7 +88,7 @@ impl SetInput {
         Self::of(SetCall::Read)
     }
 
-    /// The same on the set `key`.
+    /// The same operation on the set `key`.
     #[must_use]
     pub fn at(self, key: impl Into<Value>) -> Self {
         Self { key: Some(key.into()), ..self }

@@ -1,4 +1,4 @@
-//! A last-in, first-out stack. A history with keys has one for each key.
+//! Stack model. A history with keys has one stack for each key.
 
 use crate::{Contents, Function, Shape, Value, model::pool::Pool};
 

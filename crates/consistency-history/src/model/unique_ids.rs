@@ -1,4 +1,4 @@
-//! A generator of identifiers, each of which is given once.
+//! Model of a unique ID generator.
 
 use alloc::string::{String, ToString};
 
@@ -7,8 +7,8 @@ use crate::{
     Shape, Value,
 };
 
-/// A generator of unique identifiers. Each [`PoolInput::take`] gives one, and none is given twice. In histories the
-/// function is `generate`, as in the workloads of Jepsen and Maelstrom.
+/// A generator of unique IDs. Each [`PoolInput::take`] returns one, and none is returned twice. In
+/// histories the function is `generate`, as in the workloads of Jepsen and Maelstrom.
 ///
 /// ```
 /// # use consistency_history as consistency;

@@ -1,5 +1,4 @@
-//! A queue without order, as message brokers offer it: nothing is lost, nothing comes twice, and nothing comes that was
-//! not put in.
+//! Unordered queue model, as in message brokers: no value is lost, duplicated or invented.
 
 use alloc::string::{String, ToString};
 
@@ -8,10 +7,11 @@ use crate::{
     PoolOutput, Role, Shape, Value,
 };
 
-/// A queue that gives its values in any order. Its functions are those of a [`FifoQueue`]. A lost value shows when the
-/// queue is found empty, or when it was drained ([`History::with_drains_as`](crate::History::with_drains_as)).
+/// A queue that returns its values in any order. Its functions are those of a [`FifoQueue`]. A lost
+/// value is detected when the queue is found empty or is drained
+/// ([`History::with_drains_as`](crate::History::with_drains_as)).
 ///
-/// The state also counts the takes with an unknown end: each may have taken one of the values.
+/// The state also counts indeterminate takes, each of which may have removed one value.
 ///
 /// ```
 /// # use consistency_history as consistency;

@@ -1,4 +1,4 @@
-//! Several objects as a single one that must not be split.
+//! Product model: all keys of a model as one unpartitioned object.
 
 use alloc::sync::Arc;
 use core::{
@@ -9,10 +9,12 @@ use core::{
 use super::ALLOCATION_BYTES;
 use crate::{Event, EventKind, Function, Model, Notation, Value, intern::Mixer};
 
-/// All the objects of a model as one object, whose state is that of all keys. Linearizability gives the same verdict on
-/// it as on the model split by key (Herlihy and Wing 1990, theorem 1), so it is an oracle for that split. It also
-/// serves to check custom operations that affect several keys. And it shows the benefit of splitting, because the
-/// configurations of all keys multiply. A step costs O(keys used so far).
+/// All objects of a model as one object, whose state includes all keys.
+///
+/// Linearizability gives the same verdict on it as on the model partitioned by key (Herlihy and
+/// Wing 1990, theorem 1), so it is a test oracle for partitioning. It also serves to check custom
+/// operations on several keys. The search is slower, because the configurations of all keys
+/// multiply. A step costs O(keys used so far).
 ///
 /// ```
 /// # use consistency_history as consistency;

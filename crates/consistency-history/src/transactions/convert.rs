@@ -1,5 +1,5 @@
-//! Other readings of a history of transactions: rows loaded before it, several recorders, transactions as operations of
-//! one object.
+//! Transformations of transaction histories: initial values, sorting by timestamp, and conversion
+//! to operations of one object.
 
 use alloc::{vec, vec::Vec};
 
@@ -15,12 +15,13 @@ use crate::{
 };
 
 impl Transactions {
-    /// The same history of keys that held `initial` before the first transaction. A read of it from a register is one of
-    /// "never written". A list began with the elements of `initial`, or with `initial` as its one element. O(its size).
+    /// Declares that every key held `initial` before the first transaction. A read of it from a
+    /// register counts as "never written". A list began with the elements of `initial`, or with
+    /// `initial` as its only element. O(size of the history).
     ///
     /// # Errors
-    /// [`NotCheckable::WrittenTwice`] if a transaction writes `initial` to a key from which it was read. Such a read has
-    /// no one writer.
+    /// [`NotCheckable::WrittenTwice`] if a transaction writes `initial` to a key from which it was
+    /// read, so that the read has no unique writer.
     ///
     /// ```
     /// # use consistency_history as consistency;
@@ -67,7 +68,7 @@ impl Transactions {
     /// [`MultiRegister`](crate::MultiRegister). O(its size).
     ///
     /// # Errors
-    /// As [`History::from_events`]. The model refuses lists.
+    /// As [`History::from_events`]. The model rejects lists.
     pub fn as_operations(&self) -> Result<History, Error> {
         let mut events: Vec<(u64, bool, u64, Event)> = Vec::new();
         for id in (0..self.len()).map(OperationId) {
@@ -106,7 +107,7 @@ impl Transactions {
         History::from_file(table, lines, 0, !self.is_sorted_by_time())
     }
 
-    /// The same history with a session of its own for each transaction. O(its size).
+    /// The same history with each transaction in a separate session. O(size of the history).
     #[doc(hidden)]
     pub fn without_sessions(&self) -> Self {
         let mut alone = self.clone();

@@ -1,8 +1,9 @@
-//! A history of transactions in flat tables: headers, micro-operations of twelve bytes, and interned keys and values.
+//! Compact storage of transaction histories: headers, 12-byte micro-operations, and interned keys
+//! and values.
 //!
-//! Lists that are read are long, and most are prefixes of one another. So each key has one *spine*, the longest list
-//! read so far that continued the previous spine. A read of a prefix of the spine is stored as its length. Any other
-//! read (an incompatible order) is stored whole.
+//! Most lists that are read are long, and are prefixes of one another. So each key has one *spine*:
+//! the longest list read so far that extends the previous spine. A read of a prefix of the spine is
+//! stored as its length. Any other read (an incompatible order) is stored in full.
 
 mod loaded;
 mod recorded;
@@ -12,7 +13,7 @@ use alloc::{collections::BTreeMap, string::ToString, vec::Vec};
 use crate::order::Arrange;
 use crate::{Error, Moment, OperationId, ProcessId, Value, history::Lines, intern::Interner};
 
-/// How a transaction ended.
+/// The outcome of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Ending {
@@ -20,7 +21,7 @@ pub enum Ending {
     Committed,
     /// It definitely did not happen. A read of its writes is an aborted read.
     Aborted,
-    /// Its end is unknown: its writes may have been read, and its own reads are unknown.
+    /// Its outcome is unknown: its writes may have been read, and its own reads are unknown.
     Indeterminate,
 }
 
@@ -193,7 +194,7 @@ pub struct Transactions {
 pub struct Transaction {
     /// The process that ran it.
     pub process: ProcessId,
-    /// The moment of its begin.
+    /// The moment of its invocation.
     pub call: Moment,
     /// The moment of its commit; `None` when it did not commit or its end is unknown.
     pub end: Option<Moment>,
@@ -252,8 +253,8 @@ impl Transactions {
         self.lines.get(id.0)
     }
 
-    /// Whether the transactions were sorted by their times, because these fell in the file: it was put together from the
-    /// logs of several clients.
+    /// Whether the transactions were sorted by timestamp, because the file is a concatenation of
+    /// several logs.
     #[must_use]
     pub const fn is_sorted_by_time(&self) -> bool {
         self.is_sorted_by_time
@@ -535,8 +536,8 @@ impl Builder {
         self.history.lines.push(line);
     }
 
-    /// Completes a transaction with its ending and its steps: the results of a committed one, the plan of any other.
-    /// O(its size).
+    /// Completes a transaction with its outcome and its steps: with results if it committed, as
+    /// invoked otherwise. O(its size).
     ///
     /// # Errors
     /// [`Error::NotOpen`] for a transaction that was never invoked or is already complete. The history is then

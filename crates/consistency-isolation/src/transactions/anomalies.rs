@@ -1,4 +1,5 @@
-//! Finds every anomaly that a history shows, and names it as the literature does.
+//! Anomaly detection: finds the anomalies of a history, and classifies them with the names of the
+//! literature.
 //!
 //! Anomalies of one transaction or one list: *internal*, *future-read*, *thin-air-read*, *G1a* (aborted read), *G1b*
 //! (intermediate read), *duplicate-elements*, *incompatible-order*. Cycles of dependencies (Adya 1999; Kingsbury and
@@ -51,7 +52,7 @@ const STEPS_MAX: u64 = 5_000_000;
 /// The most transactions in an anomaly that is tried level by level.
 const TRIED_MAX: usize = 2_000;
 
-/// An anomaly, and the level that it excludes.
+/// An anomaly, and the weakest isolation level that it violates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct FoundAnomaly {
@@ -74,10 +75,11 @@ pub struct Found {
     pub unknown: Option<UnknownReason>,
 }
 
-/// Looks for every anomaly with a name, and reports at most three of each.
+/// Searches for all named anomalies, and reports at most three of each.
 ///
-/// An empty result is no proof. [`check`] gives proofs. For registers, the cycles are those of the order that
-/// serializability would force. O(history) for each anomaly, and bounded effort for each form of cycle.
+/// An empty result does not prove that a level holds; use [`check`] for that. For registers, the
+/// cycles are those of the version order that serializability would force. O(history) for each
+/// anomaly, and bounded effort for each form of cycle.
 ///
 /// ```
 /// # use consistency_isolation as consistency;

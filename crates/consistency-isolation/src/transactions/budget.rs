@@ -1,5 +1,5 @@
-//! The reasons why a check of transactions ends early: a deadline, a memory bound, an anomaly, or a question that
-//! cannot be checked.
+//! Resource budget of an isolation check, and the reasons for an early exit: a deadline, a memory
+//! limit, an anomaly, or a history that cannot be checked.
 
 use alloc::boxed::Box;
 

@@ -1,4 +1,4 @@
-//! One function that checks every level of isolation.
+//! The entry point for checking any isolation level.
 
 use alloc::vec::Vec;
 
@@ -11,15 +11,15 @@ use super::{
 };
 use crate::{Anomaly, Consistency, Judgement, Limits, NotCheckable, OperationId, UnknownReason};
 
-/// Decides whether a history of transactions keeps `level`, which must be a level for transactions
+/// Decides whether a history of transactions satisfies the isolation level `level`
 /// ([`Consistency::is_transactional`]).
 ///
-/// *Holds* carries a commit order: the committed transactions, and those indeterminate ones whose writes were read.
-/// Each transaction's writes take effect at its place.
+/// The witness is a commit order of the committed transactions, and of the indeterminate ones whose
+/// writes were read.
 ///
-/// Values identify their writers: a value that was read must have been written to its key by one transaction only.
-/// Otherwise the question is not checkable. Every key is a list (appended to) or a register (written), initially empty
-/// or never written.
+/// A value that was read must have been written to its key by only one transaction. Otherwise the
+/// history is not checkable. Every key is a list (appended to) or a register (written), initially
+/// empty or never written.
 ///
 /// Lists take O(n log n) for n steps and elements read, with linear memory, because the reads show the order of the
 /// appends (Kingsbury and Alvaro 2020). Under snapshot isolation, however, appends without a reader are ordered as

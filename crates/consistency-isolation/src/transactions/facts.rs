@@ -1,16 +1,18 @@
-//! One reading of a history of transactions, for all levels: the writer of each value, the order of the versions as far
-//! as it is certain, the version that each read saw, and every violation that no order could explain.
+//! Preprocessing for all isolation levels: the writer of each value, the certain part of the
+//! version order, the reads-from relation, and the violations that are independent of the commit
+//! order.
 //!
-//! Lists. Every read from outside is a state of the list. So of two such reads one is a prefix of the other, and the
-//! longest gives the order of all elements ever read (Kingsbury and Alvaro 2020). The appends of a transaction take
-//! effect at once: they are adjacent in the list, and no read ends between them. Committed appends that are in no read
-//! follow all that were read, in an unknown order. Their writers are *loose*.
+//! Lists. Every external read returns a state of the list. So of two such reads one is a prefix of
+//! the other, and the longest gives the order of all elements ever read (Kingsbury and Alvaro
+//! 2020). The appends of a transaction are atomic: they are adjacent in the list, and no read ends
+//! between them. Committed appends that are in no read follow all that were read, in an unknown
+//! order. Their writers are called *loose*.
 //!
 //! Registers. Each value read has one writer. All writers of a key are loose, unless each of them read the version that
 //! it replaced (see `strong::chain`).
 //!
-//! An indeterminate transaction takes part exactly when a committed one read one of its writes. Leaving out an unread
-//! one never turns a legal order into an illegal one.
+//! An indeterminate transaction is included exactly when a committed one read one of its writes.
+//! Omitting an unread one never turns a legal order into an illegal one.
 
 mod fault;
 mod gather;

@@ -1,4 +1,5 @@
-//! Histories of transactions that keep a model by construction, for tests and measurements.
+//! Generator of transaction histories that satisfy an isolation level by construction, for tests
+//! and benchmarks.
 //!
 //! Transactions commit one after the other, and a key's versions record the moments of their commits. A transaction
 //! reads the state of some moment:
@@ -45,8 +46,8 @@ use crate::{Consistency, Moment, ProcessId, Value};
 pub struct Plan {
     /// The seed. Default: 1.
     pub seed: u64,
-    /// The model that the history keeps. A model of single operations stands for strict serializability, which is the
-    /// default.
+    /// The level that the history satisfies. Default: strict serializability, which is also used
+    /// for any non-transactional model.
     pub level: Consistency,
     /// Whether keys are lists that are appended to, instead of registers that are written. Default: registers.
     pub is_list: bool,
@@ -62,9 +63,10 @@ pub struct Plan {
     pub reads_percent: u8,
     /// The percentage of transactions that abort, and also the percentage that are indeterminate. Default: 0.
     pub faults_percent: u8,
-    /// The most transactions by which the state read may lag, for the models that allow it. Default: 20.
+    /// The maximum number of transactions by which a snapshot may lag, for the levels that allow
+    /// it. Default: 20.
     pub lag: usize,
-    /// An anomaly inserted into the history, on keys of its own. Default: none.
+    /// An anomaly to insert into the history, on separate keys. Default: none.
     pub planted: Option<Planted>,
 }
 
@@ -86,8 +88,8 @@ impl Default for Plan {
     }
 }
 
-/// Generates a history that keeps [`Plan::level`], except for the planted anomaly. O(steps · log(versions of a key) +
-/// elements read).
+/// Generates a history that satisfies [`Plan::level`], except for the planted anomaly. O(steps ·
+/// log(versions of a key) + elements read).
 #[must_use]
 pub fn generate(plan: &Plan) -> Transactions {
     let mut generator = Generator::new(plan);

@@ -1,4 +1,5 @@
-//! A directed graph in compressed sparse rows: topological order, strongly connected components, shortest cycles.
+//! Directed graph in compressed sparse row format: topological order, strongly connected
+//! components, shortest cycles.
 //!
 //! Every algorithm is iterative: a chain of a million nodes uses heap, not stack. The components are Tarjan's (1972),
 //! with an explicit stack instead of recursion. Cycles are found by breadth-first search inside one component.

@@ -1,6 +1,6 @@
-//! The names of violations, the same for every level.
+//! Names and descriptions of anomalies, shared by all isolation levels.
 //!
-//! The cycles of dependencies have the names of [`Phenomenon`].
+//! [`Phenomenon`] has the names of dependency cycles.
 
 use super::strong::{name::Phenomenon, step::Besides};
 use crate::Rule;

@@ -1,11 +1,12 @@
-//! Shrinks a violation by forgetting transactions as long as the rest is still violated, and names it.
+//! Shrinking and classification of an isolation violation.
 //!
-//! Forgetting a transaction also removes its writes from the reads that saw them, and only allows more ([`keep_only`]).
-//! So a violation in the rest is a violation of the whole history, and after one pass over the transactions every
-//! remaining one is needed.
+//! Transactions are removed one at a time while the remainder still violates the level. Removal
+//! only removes constraints ([`keep_only`]). So a violation in the remainder is a violation of the
+//! whole history, and after one pass every remaining transaction is needed.
 //!
-//! The remaining transactions often violate a weaker level too. The weakest one gives the name and the argument, because
-//! its steps are valid for every stronger level. So a fault has one name, whatever the level that was asked for.
+//! The remaining transactions often violate a weaker level too. The weakest one provides the name
+//! and the explanation, because its edges are valid for every stronger level. So an anomaly has the
+//! same name whichever level was requested.
 
 use alloc::{boxed::Box, collections::BTreeSet, vec::Vec};
 

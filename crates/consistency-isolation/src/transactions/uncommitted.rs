@@ -1,8 +1,9 @@
-//! Read uncommitted: no transactions overwrite one another in a circle (Adya 1999: PL-1, which excludes G0).
+//! Checker for read uncommitted: no cycle of write-write dependencies (Adya 1999: PL-1, which
+//! forbids G0).
 //!
-//! Only a list shows in which order it was written: the longest one that was read of each key. Adya's versions are those
-//! of committed transactions, so elements of aborted ones are passed over. An order for the versions of registers always
-//! exists. Reads may see anything.
+//! Only lists reveal their version order, through the longest read of each key. Adya's versions are
+//! those of committed transactions, so elements of aborted ones are skipped. For registers an
+//! acyclic version order always exists. Reads are unconstrained.
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 

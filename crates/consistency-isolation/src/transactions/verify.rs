@@ -1,4 +1,4 @@
-//! The separate verifier of commit orders, for every level. It shares no code with the checkers.
+//! Verifier for commit orders at every isolation level. It shares no code with the checkers.
 //!
 //! A *place* is a position in the order, counted from one. Place 0 is the initial state. Let `t3` read x from `t1`.
 //! Then no `t2` that wrote x and that `t3` had to see may be after `t1` (Biswas and Enea 2019, section 2.3). `t3` had
@@ -11,8 +11,8 @@
 //!   its session and those it reads from. Snapshot isolation: also the places of earlier writers of a key that it
 //!   writes. Serializable: the place before its own.
 //!
-//! The levels that keep real time also require that no transaction precedes one that had returned before it was called. Under
-//! strong snapshot isolation these are within the horizon.
+//! The real-time levels also require that no transaction precedes one that had returned before it
+//! was called. Under strong snapshot isolation those are within the horizon.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -24,9 +24,10 @@ use super::{Ending, Header, Micro, MicroKind, Transactions};
 use crate::order::map_of;
 use crate::{Consistency, Error, OperationId};
 
-/// Checks that `order` is a commit order that explains the history at `level`. It must hold every committed
-/// transaction, some indeterminate ones and no aborted one, and keep the order of each session. Every read must see the
-/// versions that the level requires.
+/// Verifies that `order` is a commit order that explains the history at `level`. It must contain
+/// every committed transaction, may contain indeterminate ones, must contain no aborted one, and
+/// must respect session order if the level requires it. Every read must see the versions that the
+/// level requires.
 ///
 /// O(n log n) for n steps and elements of lists read. O(n^1.5 log n) for monotonic atomic view and read atomic, which is O(n
 /// log n) for small transactions. Causal also takes (transactions + reads) × (sessions + indeterminate transactions in

@@ -1,5 +1,5 @@
-//! Read committed, monotonic atomic view, read atomic, causal transactions and parallel snapshot isolation, each with the
-//! order of sessions.
+//! Checkers for the weak isolation levels: read committed, monotonic atomic view, read atomic,
+//! causal transactions and parallel snapshot isolation, each with session order.
 //!
 //! Definition (Biswas and Enea, *On the complexity of checking transactional consistency*, OOPSLA 2019, section 2.3).
 //! The history is consistent when its transactions have a *commit order*. This is a total order that contains session
@@ -10,8 +10,8 @@
 //! - read atomic: `t3` reads from `t2`, or `t2` is an earlier transaction of the same session;
 //! - causal: `t2` is in the causal past of `t3`, the transitive closure of session order and reads-from.
 //!
-//! Read committed (Adya 1999: PL-2) has no axiom: it needs only the commit order. Parallel snapshot isolation has a file of
-//! its own.
+//! Read committed (Adya 1999: PL-2) has no axiom: it needs only the commit order. Parallel snapshot
+//! isolation is in [`parallel`].
 //!
 //! The edges of the graph are session order, reads-from, the order of versions that lists show, and the edges that the
 //! axiom forces. The commit order exists exactly when this graph has no cycle. No premise of the axiom mentions the

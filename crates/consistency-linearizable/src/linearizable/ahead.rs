@@ -1,8 +1,8 @@
-//! The reads ahead of the search, for objects that some updates only extend, such as a text with appends.
+//! Lookahead pruning for objects with append-only updates, such as strings.
 //!
-//! As long as nothing replaces the state, it must be a beginning of what every later read saw. So a text that was read
-//! gives the order of its appends, and of the reads ahead only the *tightest* matters: the one that saw the shortest
-//! beginning of what the others saw.
+//! Until an update replaces the state, it must be a prefix of the result of every later read. So a
+//! read determines the order of the appends, and only the *tightest* of the later reads matters:
+//! the one whose result is the shortest prefix of the others.
 
 use alloc::vec::Vec;
 

@@ -1,4 +1,4 @@
-//! One attempt at shrinking: a search of the history in which only the results of a few operations are known.
+//! One shrinking attempt: a search in which only the results of a few operations are known.
 
 use alloc::vec::Vec;
 

@@ -1,19 +1,21 @@
-//! Checks without a search, for objects of a known shape whose inserted values are all distinct: O(n log n) steps and
-//! O(n) memory. The register's is from Gibbons and Korach 1997. The idea to settle one value after the other is from
-//! Lee and Mathur 2025, "Efficient decrease-and-conquer linearizability monitoring". The header of each file proves its
-//! check.
+//! Log-linear checkers (*fast checks*) for objects of a known shape whose inserted values are
+//! distinct: O(n log n) time, O(n) memory, no search. The register algorithm is from Gibbons and
+//! Korach 1997. Deciding one value after another is from Lee and Mathur 2025, "Efficient
+//! decrease-and-conquer linearizability monitoring". The header of each submodule proves its
+//! algorithm.
 //!
-//! All of them reason with *points*. A history is linearizable exactly when every operation can get a point between its
-//! call and its return, and operations of equal points an order, so that the object allows the outputs. Points are
-//! ranks of events. Each check shows that ranks suffice.
+//! All of them reason about linearization *points*. A history is linearizable exactly when every
+//! operation can be given a point between its call and its return, with an order among equal
+//! points, such that the object allows the outputs. Points are ranks of events; each proof shows
+//! that ranks suffice.
 //!
-//! All checks treat unusual endings alike. A failed operation is left out. An indeterminate insert counts, without a
-//! return, when another operation observed its value. Otherwise it is left out, which never hurts, because no operation
-//! needs the value. An indeterminate take is left to the search.
+//! A failed operation is omitted. An indeterminate insert is included, without a return, if another
+//! operation observed its value. Otherwise it is omitted, which is safe because no operation needs
+//! the value. An indeterminate take falls back to the general search.
 //!
-//! A violation is found as a few operations. The search then checks these alone. If it does not agree, it decides the
-//! whole history itself. So two independent arguments support each violation. A history that holds has an order that
-//! `replay` can check.
+//! A violation is found as a small set of operations, which the general search then confirms. If
+//! the search disagrees, it decides the whole history itself. So two independent algorithms support
+//! each violation. A linearizable history yields an order that `replay` can verify.
 
 mod columns;
 mod distinct;
@@ -172,8 +174,9 @@ fn check(
     }
 }
 
-/// An order of these operations of one object, if a fast check finds one. Each operation is made from its events when its
-/// row is. `None` decides nothing and leaves the object to [`decide`].
+/// A linearization of these operations of one object, if a log-linear checker finds one. Operations
+/// are converted from events one at a time. `None` is not a verdict: the caller must run the full
+/// check.
 #[doc(hidden)]
 pub fn order_of_events<M: Notation>(
     typed: &Typed<'_, M>,

@@ -1,4 +1,4 @@
-//! Finds a small violated core from the inside, counterexample by counterexample.
+//! Counterexample-guided construction of a small non-linearizable core.
 //!
 //! The core starts almost empty. The results of all other operations are forgotten. As long as the core allows an
 //! order, that order contradicts a forgotten operation, because the whole history allows no order. That operation joins

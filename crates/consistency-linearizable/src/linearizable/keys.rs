@@ -1,4 +1,4 @@
-//! A history split by key, so that keys can be checked one by one or in parallel.
+//! Partitioning of a history by key, so that keys can be checked sequentially or in parallel.
 
 use alloc::{boxed::Box, collections::BTreeMap, vec::Vec};
 use core::fmt;
@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{Model, Operation, OperationId, Shape};
 
-/// The method that decided a key.
+/// The algorithm that decided a key.
 ///
 /// ```
 /// # use consistency_linearizable as consistency;
@@ -25,9 +25,9 @@ use crate::{Model, Operation, OperationId, Shape};
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Method {
-    /// The search, which knows the object only through its model.
+    /// The general search, which uses only the model's `step` function and hints.
     Search,
-    /// A check for objects of this shape, for histories whose values are distinct.
+    /// The log-linear checker for this shape, which requires distinct values.
     Fast(Shape),
 }
 
@@ -46,7 +46,7 @@ impl fmt::Display for Method {
     }
 }
 
-/// A verdict, with the method that decided each key.
+/// A verdict, with the algorithm that decided each key.
 ///
 /// ```
 /// # use consistency_linearizable as consistency;
@@ -105,9 +105,10 @@ impl<K> Checked<K> {
 
 /// The keys of a history, each with its operations, as [`split_by_key`] returns them.
 ///
-/// Checking does not modify this value. So threads may share it (it is `Sync` when the model, its keys, inputs and
-/// outputs are) and check different keys at the same time. [`Checked::combine`] makes one verdict of the results. It
-/// does not depend on the assignment of keys to threads.
+/// Checking does not modify this value, so threads may share it and check different keys
+/// concurrently. It is `Sync` if the model and its keys, inputs and outputs are.
+/// [`Checked::combine`] merges the results into one verdict, which does not depend on the
+/// assignment of keys to threads.
 ///
 /// ```
 /// # use consistency_linearizable as consistency;
@@ -170,7 +171,7 @@ pub fn split_by_key<'a, M: Model>(
 }
 
 impl<M: Model> Keys<'_, M> {
-    /// The same keys, all decided by the general search, even where a faster check applies.
+    /// Uses the general search for all keys, even where a log-linear checker applies.
     #[must_use]
     pub fn by_search(mut self) -> Self {
         self.is_by_search = true;

@@ -1,4 +1,4 @@
-//! The configurations already visited.
+//! Memoization of visited search configurations.
 //!
 //! A configuration is the set of placed required operations, the number of placed optional ones in each class, and the
 //! state. The placed required ones are stored as `next` (the first index from which none is placed) and the `missing`

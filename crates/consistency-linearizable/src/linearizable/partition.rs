@@ -1,4 +1,4 @@
-//! The operations of one object, sorted for the search.
+//! The operations of one object, classified and sorted for the search.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 

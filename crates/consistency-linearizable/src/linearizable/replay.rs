@@ -1,13 +1,13 @@
-//! The separate verifier of witnesses. It shares no code with the search.
+//! Verifier for linearizations. It shares no code with the search.
 
 use alloc::collections::BTreeSet;
 
 use super::Linearization;
 use crate::{Completion, Error, Model, Operation, OperationId, source::Source};
 
-/// Checks a witness against a history from first principles: no operation appears twice, no failed one appears, every
-/// one that returned ok appears, real time is respected, and the model gives every output. O(n log n) and one model
-/// step per operation.
+/// Verifies a linearization against the definition: no operation appears twice, no failed one
+/// appears, every one that returned ok appears, real-time order is respected, and the model allows
+/// every output. O(n log n) and one model step per operation.
 ///
 /// # Errors
 /// The first `Witness..` error of [`Error`] that applies.
@@ -37,7 +37,7 @@ pub fn replay<M: Model>(
     replay_source(model, &history, witness)
 }
 
-/// [`replay`] for operations that are read one by one.
+/// As [`replay`], for operations that are converted on demand.
 #[doc(hidden)]
 pub fn replay_source<M: Model>(
     model: &M,

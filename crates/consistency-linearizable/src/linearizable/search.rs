@@ -1,9 +1,10 @@
-//! The search for a linearization: Wing and Gong 1993, with Lowe's memory of visited configurations (2017).
+//! Backtracking search for a linearization: Wing and Gong 1993, with Lowe's memoization (2017).
 //!
-//! An operation may be next when no unplaced required operation had returned before its call. The search places one
-//! such operation after another, depth first, on its own stack. It takes the shortcuts below. Each replaces a
-//! configuration from which a linearization exists by another such configuration that is tried and has no more
-//! operations left to place.
+//! *Required* operations returned ok; *optional* ones are indeterminate. An operation may be next
+//! if no unplaced required operation returned before its call. The search places such operations
+//! depth first, on an explicit stack. Each pruning rule below preserves completeness: if a
+//! linearization exists from a pruned configuration, one also exists from a configuration that is
+//! explored and has no more operations left to place.
 //!
 //! 1. *Pure first*: a pure required operation that may be next and fits the state is placed at once. Any linearization
 //!    that places it later can place it here, because it changes nothing.
@@ -11,9 +12,9 @@
 //! 3. *No effect*: an optional operation that does not change the state is left out.
 //! 4. *No unused update*: when an operation leads to the same state with and without the optional one just before it,
 //!    the optional one is left out.
-//! 5. *Memory*: a configuration that a visited one covers is abandoned ([`super::memo`]).
-//! 6. *Beyond*: if every update that can come before a read only extends the state, and the state is no beginning of what
-//!    that read saw, the configuration is abandoned ([`super::ahead`]).
+//! 5. *Memoization*: a configuration that a visited one covers is pruned ([`super::memo`]).
+//! 6. *Lookahead*: if every update that can precede a read only extends the state, and the state is
+//!    not a prefix of the result of that read, the configuration is pruned ([`super::ahead`]).
 //!
 //! The search succeeds when all required operations are placed. Optional ones never have to be.
 

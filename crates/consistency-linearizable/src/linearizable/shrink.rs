@@ -1,6 +1,7 @@
-//! Shrinks a violation.
+//! Shrinking of a linearizability violation to a 1-minimal core.
 //!
-//! Each of these steps only allows more, so a violation in the rest is a violation of the whole history:
+//! Each step only removes constraints, so a violation in the remainder is a violation of the whole
+//! history:
 //! 1. *Cut*: the search never tried operations called after its horizon ([`Stuck`]), so they are left out at no cost.
 //! 2. *One part*: if a state consists of several objects ([`Model::part`]), one that is violated alone is enough
 //!    (Herlihy and Wing 1990, theorem 1). Updates of the other objects do not matter to it.

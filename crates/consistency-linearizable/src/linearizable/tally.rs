@@ -1,8 +1,8 @@
-//! Objects whose updates add to integers ([`Model::tally`]): counters and banks.
+//! Heuristic checkers for counters and banks, whose updates add to integers ([`Model::tally`]).
 //!
-//! Their updates commute, so the general search meets every subset of the open ones. Two incomplete checks come first:
-//! [`beam`] looks for an order, and [`bounds`] for a read that no subset of the updates explains. What neither decides is left
-//! to the general search.
+//! Their updates commute, so the general search would visit every subset of the open ones. Two
+//! incomplete checks run first: [`beam`] looks for a linearization, and [`bounds`] for a read that
+//! no subset of the updates explains. If neither decides, the general search runs.
 
 mod beam;
 mod bounds;

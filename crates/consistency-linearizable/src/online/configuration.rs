@@ -1,4 +1,4 @@
-//! The possible configurations of one object, in sets without redundant members.
+//! Configurations of one object in the online checker, stored in sets without subsumed members.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 

@@ -1,4 +1,4 @@
-//! Checks one object event by event: just-in-time linearization (Lowe 2017, section 5).
+//! Online check of one object: just-in-time linearization (Lowe 2017, section 5).
 //!
 //! The checker keeps a set of configurations ([`Configuration`]) that covers every possible effect of the operations so
 //! far. The object changes its state only when necessary: at the return of an operation, each configuration is extended

@@ -1,4 +1,4 @@
-//! The steps and the memory of one check of registers.
+//! Step and memory budget of the register search.
 
 use crate::{Limits, UnknownReason};
 

@@ -1,4 +1,4 @@
-//! The order of writes that the reads force, derived before any search.
+//! Preprocessing: derives the write order that the reads force, before any search.
 //!
 //! Beside the nodes of the graph, each version has a vertex for its *end*, which follows the write and its readers. One rule
 //! derives edges: if a write precedes the end of another version of its key, it is the older one, so its own end precedes that

@@ -1,4 +1,4 @@
-//! The reads and writes of registers as numbers, each read with the one write that it can have seen.
+//! The reads-from graph of registers: each read with its unique write.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},

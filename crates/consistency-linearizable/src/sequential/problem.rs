@@ -1,4 +1,4 @@
-//! A history sorted by process, for the search.
+//! The input of the general search: the operations of a history, grouped by process.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 

@@ -1,4 +1,4 @@
-//! Registers whose values are distinct, so that each read names the write that it saw.
+//! Sequential consistency of registers with distinct values, where each read identifies its write.
 //!
 //! It applies if every operation is a read, a write, or a compare-and-set that succeeded or is indeterminate, and no value
 //! that was read has two possible writes. The initial value counts as a write.

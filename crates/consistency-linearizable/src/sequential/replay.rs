@@ -1,13 +1,14 @@
-//! The separate verifier of witnesses of sequential consistency. It shares no code with the search.
+//! Verifier for witnesses of sequential consistency. It shares no code with the search.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
 use crate::order::Arrange;
 use crate::{Completion, Error, Model, Operation, OperationId, ProcessId};
 
-/// Checks a witness of [`check_sequential`](crate::check_sequential) from first principles: no operation appears twice,
-/// no failed one appears, every one that returned ok appears, each process is in the order of its calls, and the model
-/// gives every output on one copy of all objects. O(n log n) and one model step per operation.
+/// Verifies a witness of [`check_sequential`](crate::check_sequential) against the definition: no
+/// operation appears twice, no failed one appears, every one that returned ok appears, program
+/// order is respected, and the model allows every output. O(n log n) and one model step per
+/// operation.
 ///
 /// # Errors
 /// The first `Witness..` error of [`Error`] that applies.

@@ -1,4 +1,5 @@
-//! The search for one order of reads and writes in which each read names its write: conflict-driven, as in a SAT solver.
+//! Conflict-driven search, as in a SAT solver, for a total order of reads and writes with a known
+//! reads-from relation.
 //!
 //! The state is a prefix of the order. A node that is not placed may *wait*:
 //!

@@ -1,9 +1,11 @@
-//! The search for one order of all operations: depth first over the frontiers of the processes.
+//! General search for a sequentially consistent order: depth first over the frontiers of the
+//! processes.
 //!
-//! A configuration is the number of required operations that each process has placed (the frontier), the state of every
-//! object, and the number of indeterminate updates taken in each class. The shortcuts below each replace a
-//! configuration from which a witness exists by another such configuration that is tried and has no more operations
-//! left to place:
+//! A configuration is the number of required operations that each process has placed (the
+//! frontier), the state of every object, and the number of indeterminate updates taken in each
+//! class. Each pruning rule below preserves completeness: if a witness exists from a pruned
+//! configuration, one also exists from a configuration that is explored and has no more operations
+//! left to place.
 //!
 //! 1. *Pure first*: the next operation of a process that is pure and fits the state is placed at once.
 //! 2. *Alone*: when one process has all remaining operations on an object, and no indeterminate update may touch it,
@@ -14,7 +16,8 @@
 //! 5. *No unused update*: an indeterminate update is directly followed by an operation on the same object that leads to
 //!    another state than without the update. (In any witness, each such update can move to just before the next
 //!    operation on its object, or be dropped: it is possible later too, and no operation in between reads the object.)
-//! 6. *Memory*: a configuration visited before, or covered by one that took fewer indeterminate updates, is abandoned.
+//! 6. *Memoization*: a configuration that was visited before, or is covered by one that took fewer
+//!    indeterminate updates, is pruned.
 //!
 //! The processes are tried in the order of the calls of their next operations, so a linearizable history leads to a
 //! witness with little backtracking.

@@ -1,4 +1,4 @@
-//! Shrinks a violation of sequential consistency, and names the facts in it that contradict each other.
+//! Shrinking and explanation of a violation of sequential consistency.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},

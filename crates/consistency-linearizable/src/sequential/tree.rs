@@ -1,8 +1,8 @@
-//! Vectors of numbers that share their common parts.
+//! Hash-consed persistent vectors of integers.
 //!
-//! A vector is a binary tree. Every node is an interned pair of children, so equal trees are stored once. The root's
-//! number therefore represents the whole vector, and two vectors are equal exactly when their roots are. A vector that
-//! differs from a known one in one place costs O(log n).
+//! A vector is a binary tree. Every node is an interned pair of children, so equal subtrees are
+//! stored once. The number of the root therefore identifies the vector: two vectors are equal
+//! exactly when their roots are. Updating one element costs O(log n).
 
 use alloc::vec::Vec;
 

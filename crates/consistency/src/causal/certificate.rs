@@ -1,11 +1,12 @@
-//! The evidence that a history keeps a causal model.
+//! Certificates for the causal models.
 
 use alloc::vec::Vec;
 
 use super::graph::Graph;
 use crate::{OperationId, ProcessId};
 
-/// Evidence that a history keeps a model. [`verify`](crate::causal::verify) checks it independently.
+/// A certificate that a history satisfies a causal model. [`verify`](crate::causal::verify) checks
+/// it independently.
 ///
 /// ```
 /// use consistency::causal::{Certificate, check, verify};
@@ -19,14 +20,14 @@ use crate::{OperationId, ProcessId};
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Certificate {
-    /// CC, CCv: an order of the operations that keeps causality. For CCv, each read sees the last write of its key in
-    /// this order among the writes that are causally before it.
+    /// CC, CCv: an order of the operations that respects causality. For CCv, each read sees the
+    /// last write of its key in this order among the writes in its causal past.
     Order(Vec<OperationId>),
-    /// CM, PRAM: for each process with a read, an order in which each of its reads sees the last write of its key. For
-    /// CM the order holds all operations and keeps causality. For PRAM it holds the writes and the process's own
-    /// operations, and keeps the order of each process.
+    /// CM, PRAM: for each process with a read, an order in which each of its reads sees the last
+    /// write of its key. For CM the order contains all operations and respects causality. For PRAM
+    /// it contains the writes and the process's own operations, and respects program order.
     Views(Vec<(ProcessId, Vec<OperationId>)>),
-    /// The session guarantees. They are rules about single reads and need no order as evidence.
+    /// The session guarantees, which constrain single reads and need no order as a certificate.
     ReadByRead,
 }
 

@@ -1,4 +1,4 @@
-//! Violations in terms of graph nodes, and shortest paths through the order.
+//! Violations in terms of graph nodes, and the shortest paths that explain them.
 
 use alloc::{vec, vec::Vec};
 

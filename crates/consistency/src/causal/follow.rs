@@ -1,4 +1,4 @@
-//! Writes follow reads, key by key.
+//! Checker for the session guarantee *writes follow reads*, key by key.
 //!
 //! For one key, the relation "certainly newer" is causality *within the operations on that key*: the earlier writes and
 //! reads of a session are older than its later writes. So each key is walked on its own. The walk yields

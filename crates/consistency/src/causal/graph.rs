@@ -1,5 +1,5 @@
-//! The graph on which the checks run. Its nodes read a key, write a key, or do both. They form chains, and each read
-//! refers to its write.
+//! The operation graph of the causal checkers. Each node reads a key, writes a key, or does both.
+//! Nodes form chains in session order, and each read refers to its write.
 //!
 //! Nodes: every committed operation with a known read or a write, and every indeterminate write whose value was read.
 //! Failed operations are left out. Indeterminate writes without a reader are left out too, because they constrain

@@ -1,4 +1,4 @@
-//! A total order of all nodes that keeps causality and further edges.
+//! Topological sort of the operation graph, with additional edges.
 
 use alloc::{collections::BinaryHeap, vec, vec::Vec};
 use core::cmp::Reverse;

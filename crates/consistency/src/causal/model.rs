@@ -1,4 +1,4 @@
-//! The models of this module, and the examination that decides each.
+//! Dispatch from a causal model to its checker.
 
 use super::{
     Certificate,

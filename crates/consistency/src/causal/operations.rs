@@ -1,5 +1,5 @@
-//! Converts single operations to the flat history that these checks read: one transaction for each operation, with the
-//! same [`OperationId`](crate::OperationId).
+//! Conversion of single operations to a *flat history*, the input of these checkers: one
+//! transaction for each operation, with the same [`OperationId`](crate::OperationId).
 
 use alloc::collections::BTreeMap;
 
@@ -9,7 +9,8 @@ use crate::{
     transactions::{Builder, Ending, MicroOperation, Transactions},
 };
 
-/// The values that one operation read and wrote. A compare-and-set that swapped has both, in that order.
+/// The values that one operation read and wrote. A successful compare-and-set has both, in that
+/// order.
 ///
 /// ```
 /// use consistency::causal::Access;
@@ -42,8 +43,8 @@ pub trait ReadWrite: Model<State = Value> {
     /// The key of this input among the keys of a history.
     fn key_of(&self, input: &Self::Input) -> Value;
 
-    /// The values that this operation read and wrote. `output` is `None` for an operation without a known end. The
-    /// result is `None` when the operation is neither a read nor a write.
+    /// The values that this operation read and wrote. `output` is `None` for an indeterminate
+    /// operation. The result is `None` if the operation is neither a read nor a write.
     fn access(&self, input: &Self::Input, output: Option<&Self::Output>) -> Option<Access>;
 }
 
@@ -139,12 +140,13 @@ impl ReadWrite for KeyValue {
     }
 }
 
-/// The flat history of these operations, for [`check`](super::check) and for the checks of transactions: operation *i*
-/// becomes transaction *i*. O(size of the history).
+/// Converts operations to the input of [`check`](super::check) and of the isolation checkers, a
+/// *flat history*: operation *i* becomes transaction *i*. O(size of the history).
 ///
-/// - A compare-and-set that swapped reads the expected value and writes the new one at one moment. One that did not
-///   swap shows only which value the key did *not* hold. These models cannot use that, so it is left out. (One that
-///   answers with the value it found, [`KvOutput::Found`], is a read of that value.)
+/// - A successful compare-and-set atomically reads the expected value and writes the new one. An
+///   unsuccessful one shows only which value the key did *not* hold. These models cannot use that,
+///   so it is omitted. (One that returns the value it found, [`KvOutput::Found`], is a read of that
+///   value.)
 /// - A failed operation wrote nothing, and a read of its value is a read out of thin air. An indeterminate operation
 ///   may have written, and read nothing.
 /// - The flat history represents "never written" by [`Value::Nil`]. Where the model gives a key another initial value,

@@ -1,8 +1,9 @@
-//! Walks a partial order of chains and edges between them. At each node it knows all nodes before it.
+//! Traversal of a partial order with vector clocks. The order consists of chains and of edges
+//! between them.
 //!
-//! The order is causality: a chain is a session, and an edge leads from a write to each of its readers. The *clock* of
-//! a node gives for each chain the number of its nodes that precede the node. A number is enough: chains are part of
-//! the order, so those nodes are a prefix of the chain.
+//! The order is causality: a chain is a session, and an edge leads from a write to each of its
+//! readers. The vector *clock* of a node gives, for each chain, the number of its nodes that
+//! precede the node. These nodes are always a prefix of the chain.
 //!
 //! A clock for each node would take nodes times chains (gigabytes for a million operations of a thousand sessions). So:
 //! - the walk keeps only the present clock of each chain, and a *snapshot* of it with each node that another chain has

@@ -1,4 +1,5 @@
-//! The rules by name: the patterns of Bouajjani and others 2017, two more for PRAM, and the session guarantees.
+//! Names and descriptions of violations: the bad patterns of Bouajjani and others 2017, two more
+//! for PRAM, and the session guarantees.
 
 use crate::Rule;
 

@@ -1,4 +1,5 @@
-//! The session guarantees, read by read. [The module](super) defines the required versions and "certainly newer".
+//! Checkers for read your writes, monotonic reads and monotonic writes. The [parent module](super)
+//! defines the required versions and "certainly newer".
 //!
 //! The writes of one session are ordered by "certainly newer". So for read your writes, monotonic reads and monotonic
 //! writes, a read of session t's write w is wrong exactly when a later write of t to the same key is required. The

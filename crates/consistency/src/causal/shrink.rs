@@ -1,8 +1,9 @@
-//! Shrinks a violation and describes it in words.
+//! Shrinking and explanation of a causal violation.
 //!
-//! Removing operations only allows more: causality, happened-before and the required versions of the rest are contained
-//! in those of the whole. So a violation in a part is a violation of the whole history, and an operation that was
-//! needed once stays needed. One pass over the support of the flaw therefore gives a 1-minimal core.
+//! Removing operations only removes constraints: causality, happened-before and the required
+//! versions of a sub-history are contained in those of the whole. So a violation in a sub-history
+//! is a violation of the whole history, and an operation that was needed once stays needed. One
+//! pass over the operations of the violation therefore gives a 1-minimal core.
 
 use alloc::{format, string::String, vec::Vec};
 

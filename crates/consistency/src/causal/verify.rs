@@ -1,4 +1,5 @@
-//! Checks certificates. It shares no code with the checks: it reads the history anew, by values, and replays it.
+//! Verifier for causal certificates. It shares no code with the checkers: it indexes the history
+//! independently, by value, and replays it.
 
 mod guarantees;
 mod lines;
@@ -9,16 +10,17 @@ use super::Certificate;
 use crate::{Consistency, Error, transactions::Transactions};
 use lines::Lines;
 
-/// Checks that this certificate shows that the history keeps this model.
+/// Verifies a certificate that the history satisfies this model.
 ///
 /// An order is replayed with a clock for each session, in O(n · k) for k sessions. Memory holds as many clocks as there
 /// are writes with a later read. Views take O(n) each. The session guarantees have no certificate: the definition is
 /// applied read by read, in O(n²) and more, for histories of some thousand operations.
 ///
 /// # Errors
-/// [`Error::WitnessKind`] for a certificate of another model. Otherwise the first operation that does not fit: an
-/// unknown one, one that is placed twice, left out, before an earlier one of its session or before the write it read,
-/// or a read of the wrong version ([`Error::WitnessIllegal`]).
+/// [`Error::WitnessKind`] for a certificate of another model. Otherwise the error names the first
+/// invalid operation: one that is unknown, repeated, omitted, ordered before an earlier one of its
+/// session or before the write that it read, or a read of the wrong version
+/// ([`Error::WitnessIllegal`]).
 ///
 /// ```
 /// use consistency::causal::{Certificate, check, of_operations, verify};

@@ -1,4 +1,5 @@
-//! Causal memory (CM) and PRAM: for each process one legal order of the writes and of its own reads.
+//! Checkers for causal memory (CM) and PRAM: each process needs a legal order (a *view*) of all
+//! writes and its own reads.
 //!
 //! For a process p, *happened-before* HB is the smallest transitive relation that contains
 //! - for CM: causality; for PRAM: the order of each process, and reads-from into p's own reads;

@@ -1,4 +1,4 @@
-//! Causal consistency (CC) and causal convergence (CCv).
+//! Checkers for causal consistency (CC) and causal convergence (CCv).
 //!
 //! *Causality* is the transitive closure of the order of each session and of reads-from. A history of distinct writes
 //! is CC exactly when it shows none of these (Bouajjani and others 2017, section 5):

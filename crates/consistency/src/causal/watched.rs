@@ -1,7 +1,9 @@
-//! The versions whose covers may still be asked for during a walk.
+//! Memory bound for the CC and CCv checkers: tracks the versions whose covering writes may still be
+//! queried.
 //!
-//! With many sessions and few keys, a write covers hundreds of concurrent versions, and hardly any of them is read again. A
-//! version is *watched* from its write until its last reader is walked and `margin` more writes of its key are.
+//! With many sessions and few keys, a write covers hundreds of concurrent versions, and few of them
+//! are read again. A version is *watched* from its write until its last reader and `margin` further
+//! writes of its key have been visited.
 
 use alloc::{vec, vec::Vec};
 

@@ -1,4 +1,4 @@
-//! A map as a table for the terminal, in plain ASCII.
+//! Formatting of a `ModelMap` as an ASCII table.
 
 use alloc::{
     format,

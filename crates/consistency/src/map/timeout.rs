@@ -1,6 +1,8 @@
-//! A timeout that the checks of a map share, so that one expensive search cannot starve the others.
+//! A timeout that the checks of all models share, so that one expensive search cannot starve the
+//! others.
 
-/// A timeout that can be divided. The crate has no clock, so the caller measures the time.
+/// A timeout that can be divided among checks. The crate is sans-IO, so the caller measures the
+/// time.
 ///
 /// ```
 /// use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! The enums behind [`Object`], and its two traits: each call goes to the model inside.
+//! The enums of [`Object`], and trait implementations that dispatch to the inner model.
 
 use alloc::string::String;
 use core::fmt;
@@ -45,7 +45,7 @@ impl KeyForm for () {
 
 macro_rules! objects {
     ($($name:ident($model:ty)),* $(,)?) => {
-        /// Any model of this crate, chosen while the program runs.
+        /// Any built-in model, selected at run time.
         ///
         /// ```
         /// use consistency::{Format, Limits, Object, Value, parse};

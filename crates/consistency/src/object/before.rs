@@ -1,4 +1,5 @@
-//! Objects that were in use before their history began, as a server is at the second run of a test.
+//! Inference of the initial state of an object that was used before its history began, such as a
+//! server in the second run of a test.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -44,12 +45,13 @@ impl Beginning {
 }
 
 impl Object {
-    /// This object and its history, if it was in use before: each register or key began with what its first reads show, and a
-    /// set, a queue or a stack with the values that were read or taken before an operation put them in. `None` for an object
-    /// whose first state its reads do not show.
+    /// Infers the initial state from the history, and returns the adjusted object and history. Each
+    /// register or key begins with the value of its first reads. A set, a queue or a stack begins
+    /// with the values that were read or removed before any operation inserted them. `None` for an
+    /// object whose initial state cannot be inferred.
     ///
-    /// A violation by a register or a store counts only if it could not have
-    /// [begun otherwise](Self::begun_otherwise).
+    /// A violation by a register or a store is conclusive only if no [alternative initial
+    /// state](Self::begun_otherwise) explains it.
     ///
     /// # Errors
     /// As [`History::operations`].
@@ -81,10 +83,12 @@ impl Object {
         })
     }
 
-    /// The same object with other values before the history, for each choice of them with which this evidence is no violation of
-    /// `level`, whatever became of the other operations. With `in_use_before`, reads may leave open what was there first: a value that was read while it
-    /// was written may have been there before too. So a violation by such an object counts only if this list is empty, or if
-    /// the whole history violates `level` with each of these objects too.
+    /// The objects with alternative initial values under which this evidence does not violate
+    /// `level`, regardless of the other operations.
+    ///
+    /// The values that `in_use_before` infers can be ambiguous: a value that was read concurrently
+    /// with its write may also be pre-existing. So a violation is conclusive only if this list is
+    /// empty, or if the whole history also violates `level` with each of these objects.
     ///
     /// Empty for an object other than registers and stores. `None` where the evidence has too many keys to try all choices.
     ///
@@ -158,10 +162,11 @@ impl Object {
         Ok(Some(others.collect()))
     }
 
-    /// This queue or stack with unknown contents before the history; `None` for another object.
+    /// The model of this queue or stack with unknown initial contents; `None` for other objects.
     ///
-    /// [`Object::in_use_before`] takes a value that was taken after a put of it had begun for the one that was put in. Each
-    /// violation by the object returned here needs no such assumption.
+    /// [`Object::in_use_before`] assumes that a value that was removed after its insertion had
+    /// begun is the inserted one. A violation of the model returned here does not depend on that
+    /// assumption.
     ///
     /// ```
     /// use consistency::{Format, Limits, Object, Value, parse};

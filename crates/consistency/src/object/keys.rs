@@ -1,8 +1,9 @@
-//! The keys of a history of events. The typed operations of a key exist while it is checked.
+//! Partitioning of a [`History`] by key, with lazy conversion to typed operations.
 //!
-//! A typed operation takes three times the memory of its events. So the operations of one key are made when it is
-//! checked, and given back after it. A key with very many operations is first tried without a list of them: the fast
-//! checks need only a row of small numbers for each ([`order_of_events`]).
+//! A typed operation takes three times the memory of its events. So the operations of a key are
+//! converted when it is checked, and freed afterwards. A key with very many operations is first
+//! tried without conversion: the log-linear checkers need only a compact row for each
+//! ([`order_of_events`]).
 
 use alloc::{boxed::Box, vec::Vec};
 
@@ -17,8 +18,8 @@ use crate::{
 /// Keys with more operations than this are first tried without a list of them.
 const LISTED_MAX: usize = 1 << 17;
 
-/// The keys of a history, as [`Object::split`] returns them. It is [`Keys`](crate::Keys) for a [`History`], and takes four
-/// bytes for an operation.
+/// The keys of a [`History`], as [`Object::split`] returns them. It is the counterpart of
+/// [`Keys`](crate::Keys) for untyped events, and takes four bytes per operation.
 ///
 /// Threads may share it and check different keys at the same time.
 ///

@@ -1,4 +1,5 @@
-//! An [`Object`] whose operations read and write, as the causal models want it.
+//! Conversion of the operations of an [`Object`] to the reads and writes that the causal checkers
+//! need.
 
 use crate::{
     Model, NotCheckable, Object, ObjectInput, ObjectOutput, ObjectState, Operation, OperationId,
@@ -8,7 +9,8 @@ use crate::{
 };
 
 impl Object {
-    /// Whether it is a model of reads and writes: the causal models are defined for these alone.
+    /// Whether the operations are reads and writes. The causal models are defined only for such
+    /// objects.
     #[must_use]
     pub const fn has_reads_and_writes(&self) -> bool {
         matches!(self, Self::Register(_) | Self::CasRegister(_) | Self::Kv(_))

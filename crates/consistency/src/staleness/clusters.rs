@@ -1,5 +1,5 @@
-//! Converts a flat history to the clusters of each key: a write and the reads of its value, with their first and last
-//! events.
+//! Construction of the clusters of each key: a write and the reads of its value, with their first
+//! and last events.
 //!
 //! Positions become ranks of 32 bits, from 1. The write of the initial value ends at rank 0, before every event.
 //! `NEVER` is the end of an operation without a return. An indeterminate write without a reader is left out, because an

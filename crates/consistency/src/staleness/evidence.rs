@@ -1,4 +1,4 @@
-//! The evidence against a bound on staleness.
+//! Evidence for a lower bound on staleness.
 
 use alloc::vec::Vec;
 

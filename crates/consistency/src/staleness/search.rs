@@ -1,4 +1,4 @@
-//! Tries the orders of one piece for a given k.
+//! Backtracking search for a k-atomic order of one piece (see [`super::zones`]).
 //!
 //! Members are numbered in the order of their first ends, so a member with an urgent condition is always among the
 //! first unplaced ones. A placed member with `within` = p requires the first p members to be placed within the next d

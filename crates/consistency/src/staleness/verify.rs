@@ -1,4 +1,4 @@
-//! The separate verifier of orders. It does not use clusters.
+//! Verifier for k-atomic orders. It does not use clusters.
 
 use alloc::vec;
 
@@ -7,9 +7,10 @@ use crate::{
     transactions::{Ending, MicroOperation, Transactions},
 };
 
-/// Checks from first principles that an order of the operations of `key` is k-atomic. No operation may appear twice,
-/// and none that failed or has another key. Every committed read and write must appear, and the order must respect real
-/// time. Each read must return one of the k latest writes before it, of which the initial value is the first. O(k n).
+/// Verifies against the definition that an order of the operations of `key` is k-atomic. No
+/// operation may appear twice, and none that failed or has another key. Every committed read and
+/// write must appear, and the order must respect real time. Each read must return one of the k
+/// latest writes before it; the initial value is the first write. O(k n).
 ///
 /// # Errors
 /// The first `Witness..` error of [`Error`] that applies; [`Error::WitnessIllegal`] for a read of an older version.

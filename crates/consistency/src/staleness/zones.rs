@@ -1,4 +1,5 @@
-//! Zones: they cut the history of a key into pieces, and determine the possible orders of a piece for k = 1 and k = 2.
+//! Zones: they divide the history of a key into independent pieces, and decide each piece for k = 1
+//! and k = 2.
 //!
 //! The zone of a cluster lies between `first_end` and `last_call`. It is *forward* when `first_end` is the smaller one,
 //! else *backward*. Two clusters *conflict* when each has an operation that returned before the last one of the other

@@ -1,8 +1,9 @@
-//! Writes that are seen without those before them.
+//! Checker for Jepsen's `causal-reverse` workload (`tests/causal_reverse.clj`).
 //!
-//! The rule of Jepsen's `causal-reverse` (`tests/causal_reverse.clj`): a write had returned before another was called, and a
-//! read shows the second without the first. Strict serializability excludes that. Each value is written once; a history with
-//! keys has a set of values for each. A write that failed or timed out is expected by no read.
+//! A violation is a read that contains a write, but lacks another write that returned before the
+//! first was called. Strict serializability forbids this. Each value is written once; a history
+//! with keys has a set of values for each key. No read has to contain a write that failed or timed
+//! out.
 
 use alloc::{collections::BTreeMap, format, vec::Vec};
 

@@ -1,7 +1,7 @@
-//! Counters that need not be linearizable.
+//! Checkers for counters that need not be linearizable: `pn-counter` and Jepsen's `counter`.
 //!
-//! A history with keys has a counter for each. An add that failed does not count, and one with an unknown end may count or
-//! not.
+//! A history with keys has one counter for each key. A failed add does not count, and an
+//! indeterminate one may or may not.
 
 use alloc::{
     collections::BTreeMap,

@@ -1,7 +1,7 @@
-//! Each message is answered with itself.
+//! Checker for Maelstrom's `echo` workload (`workload/echo.clj`).
 //!
-//! The rule of Maelstrom's `echo` (`workload/echo.clj`), except that a call without an answer is no fault. The answer is the
-//! body of the message, in which the field `echo` repeats the call.
+//! The field `echo` of each response must repeat the request. Unlike in Maelstrom, a request
+//! without a response is not a violation.
 
 use alloc::format;
 

@@ -1,20 +1,20 @@
-//! Logs of messages: each key has a log, and each message of it an offset.
+//! Checker for the `kafka` workload: each key is a log, and each message has an offset in it.
 //!
-//! The rules and names of `jepsen.tests.kafka`, which Maelstrom's `kafka` uses too. An event has one step, or several of both
-//! kinds as `txn`; the order between transactions is not judged:
+//! The rules and names are those of `jepsen.tests.kafka`, which Maelstrom also uses. An event has
+//! one step, or several sends and polls as a `txn`. The order between transactions is not checked.
 //!
-//! | fault | rule |
+//! | violation | rule |
 //! |---|---|
 //! | `inconsistent-offsets` | an offset has one message |
 //! | `duplicate` | a message has one offset |
-//! | `lost-write` | an acknowledged message is polled by somebody, if one with a higher offset is |
+//! | `lost-write` | an acknowledged message is polled if one with a higher offset is |
 //! | `unseen` | every acknowledged message is polled by the end |
-//! | `G1a` | no poll answers a message whose send failed |
+//! | `G1a` | no poll returns a message whose send failed |
 //! | `G1c-realtime` | no poll returns before the send of its message is called |
-//! | `unexpected` | no poll answers a message without a send |
-//! | `poll-skip`, `int-poll-skip` | a consumer passes over no message, between polls or within one |
-//! | `nonmonotonic-poll`, `int-nonmonotonic-poll` | a consumer never goes back |
-//! | `nonmonotonic-send` | the offsets of a producer rise |
+//! | `unexpected` | no poll returns a message that was not sent |
+//! | `poll-skip`, `int-poll-skip` | a consumer skips no message, between polls or within one |
+//! | `nonmonotonic-poll`, `int-nonmonotonic-poll` | the offsets of a consumer increase |
+//! | `nonmonotonic-send` | the offsets of a producer increase |
 //!
 //! An `assign` lets a consumer begin anywhere in the keys that it had not been assigned before. A `subscribe` lets the
 //! brokers move a consumer at any time, so such a history has no rules on the order of polls. Offsets may have gaps.

@@ -1,4 +1,4 @@
-//! The operations of a workload as their events have them.
+//! Untyped operations of a workload, with the values of their events.
 
 use super::{Workload, kafka};
 use crate::{Event, EventKind, Function, Model, Notation, Operation, Value};

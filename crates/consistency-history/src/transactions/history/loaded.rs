@@ -1,4 +1,5 @@
-//! Rows and lists that had values before the first transaction.
+//! Inference of initial values, for registers and lists that were populated before the first
+//! transaction.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -75,13 +76,15 @@ impl Transactions {
         self.take_heads(&heads.collect::<Vec<_>>());
     }
 
-    /// The same history of keys that held something unknown before the first transaction. A value was there before if it was
-    /// read from a key to which no transaction had begun to write it. A register held the first such value, unless a read found
-    /// nothing. A list began with the elements that no transaction appended, and with all that were read before the first
-    /// append. O(n log n).
+    /// Declares that the initial values of the keys are unknown, and infers them. O(n log n).
     ///
-    /// The reads may leave open how a key began. Evidence that another beginning would explain is then
-    /// [no violation](crate::UnknownReason::BeginningOpen).
+    /// A value is pre-existing if it was read before any transaction had begun to write it to that
+    /// key. A register held the first such value, unless a read found it absent. A list began with
+    /// the elements that no transaction appended, and with all that were read before the first
+    /// append.
+    ///
+    /// The reads may not determine an initial value. If another initial value would explain the
+    /// evidence of a violation, the verdict is [unknown](crate::UnknownReason::BeginningOpen).
     ///
     /// ```
     /// # use consistency_history as consistency;
@@ -188,8 +191,8 @@ impl Transactions {
         })
     }
 
-    /// Whether this violation of `level` may vanish if the rows and lists began otherwise: a value that was read while it was
-    /// written may have been there before too. O(evidence · log(evidence)).
+    /// Whether other initial values might explain this violation of `level`: a value that was read
+    /// concurrently with its write may also be pre-existing. O(evidence · log(evidence)).
     #[doc(hidden)]
     pub fn rests_on_beginning(&self, violation: &Anomaly, level: Consistency) -> bool {
         let is_open = |micro: &&Micro| self.open_beginnings.get(micro.key as usize) == Some(&true);
@@ -210,7 +213,8 @@ impl Transactions {
         evidence().any(|(header, read)| self.may_be_older(read, header, level, &returned))
     }
 
-    /// The same history without the answers of the reads that another beginning may explain. Forgetting them only allows more.
+    /// The same history without the results of the reads that other initial values may explain.
+    /// This only removes constraints.
     #[doc(hidden)]
     pub fn without_open_reads(&self, level: Consistency) -> Self {
         let steps = || {

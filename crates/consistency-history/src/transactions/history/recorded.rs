@@ -1,5 +1,5 @@
-//! Transactions as their file has them. The checkers see a read of an initial value as a read of "never written", and a list
-//! without its initial elements. Reports show the recorded values.
+//! The original results of reads, for reports. The checkers see a read of an initial value as
+//! "never written", and a list without its initial elements.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 

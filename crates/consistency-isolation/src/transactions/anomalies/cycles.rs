@@ -1,4 +1,5 @@
-//! Finds cycles of a given form by breadth-first search over pairs of a node and a state.
+//! Search for dependency cycles of a given form: breadth first over pairs of a node and an
+//! automaton state.
 //!
 //! The search starts from each arc that a cycle of the form must contain: a *wr* for G1c, an *rw* for G-single and the
 //! remaining forms. It looks for the shortest path from the arc's target back to its source that the form allows. A

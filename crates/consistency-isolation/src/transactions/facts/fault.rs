@@ -1,4 +1,4 @@
-//! Violations that a single transaction or a single list shows, without any cycle.
+//! Non-cycle anomalies, which a single transaction or a single list shows.
 
 use alloc::{format, string::String, vec, vec::Vec};
 

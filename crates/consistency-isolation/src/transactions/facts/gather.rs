@@ -1,4 +1,4 @@
-//! Gathers the [`Facts`] of a history, first transaction by transaction, then key by key.
+//! Construction of the [`Facts`] of a history, first per transaction, then per key.
 
 use alloc::{vec, vec::Vec};
 

@@ -1,4 +1,5 @@
-//! The work on one key: the writer of each value, the order of a list, and the version that each read saw.
+//! Per-key analysis: the writer of each value, the order of a list, and the version that each read
+//! saw.
 
 use alloc::{vec, vec::Vec};
 

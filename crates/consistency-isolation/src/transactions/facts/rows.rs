@@ -1,4 +1,4 @@
-//! Items grouped by a number, in one vector.
+//! A jagged array: items grouped by row number in one vector.
 
 use alloc::{vec, vec::Vec};
 

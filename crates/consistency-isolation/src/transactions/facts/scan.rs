@@ -1,10 +1,11 @@
-//! Visits one transaction at a time: its reads from other transactions, and its consistency with itself.
+//! Per-transaction analysis: external reads and internal consistency.
 //!
-//! From monotonic atomic view on, a transaction sees its own writes. From prefix consistency on, it also sees one
-//! unchanging state of all others (internal consistency: Cerone, Bernardi and Gotsman 2015). Then only its first read of
-//! a key gives information about others, and every later one must repeat that state plus its own writes since. Below, every
-//! read of a key does. For a list that is the part before its own appends; for a register it is the value read before it
-//! wrote.
+//! At monotonic atomic view and above, a transaction sees its own writes. At prefix consistency and
+//! above, it also sees one fixed snapshot of all others (internal consistency: Cerone, Bernardi and
+//! Gotsman 2015). Then only its first read of a key is external, and every later one must return
+//! that state plus its own writes since. At weaker levels every read of a key is external. For a
+//! list, the external part is that before its own appends; for a register it is the value read
+//! before its own write.
 
 use alloc::{vec, vec::Vec};
 

@@ -1,11 +1,11 @@
-//! Anomalies to insert into a correct history, each the smallest of its kind.
+//! Minimal instances of each anomaly, for insertion into a generated history.
 
 use alloc::{format, vec::Vec};
 
 use crate::transactions::{Builder, Ending, MicroOperation};
 use crate::{Consistency, Moment, ProcessId, Value};
 
-/// An anomaly by name. It uses keys and sessions of its own.
+/// An anomaly to insert into a generated history. It uses separate keys and sessions.
 ///
 /// ```
 /// # use consistency_isolation as consistency;
@@ -75,8 +75,9 @@ impl Planted {
         Self::StaleRead,
     ];
 
-    /// The weakest level from [`Consistency::StrongSessionMonotonicAtomicView`] on that forbids it, among those that keep
-    /// the order of sessions. All stronger ones forbid it too, and no weaker one of them does.
+    /// The weakest level that forbids the anomaly, among the levels with session order from
+    /// [`Consistency::StrongSessionMonotonicAtomicView`] upwards. All stronger levels forbid it
+    /// too.
     #[must_use]
     pub const fn violates(self) -> Consistency {
         match self {

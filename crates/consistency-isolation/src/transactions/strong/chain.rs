@@ -1,9 +1,10 @@
-//! The order of a register's writers, if each of them read the version that it replaced.
+//! Version order of a register whose writers are all read-modify-write transactions.
 //!
-//! Under snapshot isolation and above, a writer that read version v of its key is the next version after v: any writer
-//! in between would have to be in its snapshot. When this links all writers of a key from the initial version on, the
-//! key is as good as a list (the "mini-transactions" of Huang and others 2025 are all of this kind). A single writer is
-//! in order at any level.
+//! Under snapshot isolation and above, a writer that read version v of its key installs the next
+//! version after v: any writer in between would have to be in its snapshot. If this links all
+//! writers of a key, starting from the initial version, the version order is known, as for a list
+//! (the "mini-transactions" of Huang and others 2025 are all of this kind). A single writer is
+//! ordered at any level.
 
 use alloc::{vec, vec::Vec};
 

@@ -1,4 +1,4 @@
-//! The certain order of transactions, as one graph for each level.
+//! The dependency graph of an isolation level: all ordering constraints that are certain.
 //!
 //! Adya's (1999) dependencies: *wr* (the target read what the source wrote), *ww* (the target's version follows the
 //! source's), *rw* (the source read the version before the target's), *so* (session), *rt* (real time). With the order

@@ -1,4 +1,5 @@
-//! Decides a history once: by its faults, by the certain order alone, or by a search.
+//! The decision procedure, without shrinking: non-cycle anomalies first, then the dependency graph,
+//! then a search.
 
 use alloc::vec::Vec;
 

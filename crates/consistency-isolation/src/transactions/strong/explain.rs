@@ -1,4 +1,4 @@
-//! Turns a cycle into an anomaly with a name, and a reason for each edge.
+//! Explanation of a dependency cycle: a named anomaly with a reason for each edge.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 

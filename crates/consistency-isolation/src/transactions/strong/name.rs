@@ -1,4 +1,5 @@
-//! The names of cycles (Adya 1999; Kingsbury and Alvaro 2020), and the levels each excludes.
+//! Classification of dependency cycles (Adya 1999; Kingsbury and Alvaro 2020), and the levels that
+//! forbid each class.
 
 use super::step::{Besides, Kind, Step};
 use crate::{Rule, transactions::facts::NONE};

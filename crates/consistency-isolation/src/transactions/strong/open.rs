@@ -1,4 +1,5 @@
-//! The keys whose writers have no certain order, and chains of transactions that have one.
+//! *Open* keys, whose version order is not determined, and the decomposition of transactions into
+//! ordered chains.
 
 use alloc::{vec, vec::Vec};
 

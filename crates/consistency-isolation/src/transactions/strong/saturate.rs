@@ -1,5 +1,5 @@
-//! Derives forced order between the writers of open keys, until no more follows (the saturation of Biswas and Enea
-//! 2019).
+//! Saturation (Biswas and Enea 2019): derives forced orders between the writers of open keys, up to
+//! a fixed point.
 //!
 //! For a read of x from w1 and another writer w2 of x:
 //! 1. when w2 is in the reader's snapshot, w2's version is older than w1's;
@@ -8,9 +8,10 @@
 //! Versions of x follow the order of commits, so w2's is known to be newer when w1's commit is before w2's. Under snapshot
 //! isolation two writers of a key do not overlap: if w1 starts before w2 commits, then w1 commits before w2 starts.
 //!
-//! For each node the known order is one number a chain: the length of the chain whose commits precede the node (and the
-//! index from which commits follow it). Of each chain only the last earlier writer and the first later one matter.
-//! O(nodes x chains) memory, and as much time for each round.
+//! For each node, the known order is one number per chain: the length of the chain prefix whose
+//! commits precede the node (and the index from which commits follow it). In each chain only the
+//! last earlier writer and the first later one matter. O(nodes x chains) memory, and as much time
+//! per round.
 
 use alloc::{vec, vec::Vec};
 

@@ -1,4 +1,5 @@
-//! A search for the order of the writers of open keys (Biswas and Enea 2019, section 4, with starts and commits).
+//! Backtracking search for the version order of open keys (Biswas and Enea 2019, section 4, with
+//! starts and commits).
 //!
 //! Nodes are placed one by one, each after all its predecessors in the constraints. Two more rules apply:
 //! 1. a register's version is replaced only when all its readers have started;

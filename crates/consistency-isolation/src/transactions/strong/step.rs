@@ -1,4 +1,4 @@
-//! The steps of a cycle, and their reasons.
+//! The edges of a dependency cycle, and their reasons.
 
 /// One step of a cycle between transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

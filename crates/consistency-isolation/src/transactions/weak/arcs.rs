@@ -1,4 +1,4 @@
-//! The edges of the graph, and the meaning of their labels.
+//! The edges of the commit-order graph, and the encoding of their labels.
 
 use alloc::{vec, vec::Vec};
 

@@ -1,4 +1,4 @@
-//! The edges that causality forces, with memory linear in the history.
+//! Derivation of the edges that the causal axiom forces, in memory linear in the history.
 //!
 //! Let a reader of x from `t1` have `t2` in its causal past (session order and reads-from, transitively), where `t2`
 //! wrote x too. Then `t2` precedes `t1` (Biswas and Enea 2019, axiom *causal*). The idea for O(n·k) is from AWDIT, PLDI

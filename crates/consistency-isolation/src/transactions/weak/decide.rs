@@ -1,4 +1,5 @@
-//! Decides a history once: a topological order of the graph, or the anomaly that excludes one.
+//! The decision procedure, without shrinking: a topological order of the graph, or the anomaly that
+//! prevents one.
 
 use alloc::vec::Vec;
 

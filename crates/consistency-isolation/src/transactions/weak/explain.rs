@@ -1,4 +1,4 @@
-//! Explains why there is no commit order: a shortest cycle, with one sentence for each edge.
+//! Explanation of a violation of a weak level: a shortest cycle, with one sentence for each edge.
 
 use alloc::{collections::BTreeSet, vec, vec::Vec};
 

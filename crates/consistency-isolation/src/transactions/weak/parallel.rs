@@ -1,15 +1,16 @@
-//! Parallel snapshot isolation: no transaction misses a write that it depends on.
+//! Checker for parallel snapshot isolation: no transaction misses a write that it depends on.
 //!
 //! Definition (Cerone and Gotsman 2018, theorem on GraphPSI). There are orders of the versions of each key such that no
 //! path of *wr*, *ww* and session order leads from a transaction to itself, or from one to a reader that missed it. So
 //! two transactions that replace one version miss each other (lost update), and two readers may disagree on the order of
 //! independent writes (long fork).
 //!
-//! Algorithm. The orders of lists are known. For registers, a commit order gives orders of versions, which are tried.
-//! Where a reader of x from `t1` depends on `t2`, which wrote x after `t1`, the two change places: `t2` precedes `t1`.
-//! This is certain if the path from `t2` to the reader has only certain steps, and otherwise an attempt. A reader that
-//! replaced the version it read precedes all later writers, because it must not miss them. Without attempts a cycle
-//! refutes the level. With them the question stays open.
+//! Algorithm. The version orders of lists are known. For registers, the version orders of a
+//! candidate commit order are tried. If a reader of x from `t1` depends on `t2`, which wrote x
+//! after `t1`, the two are swapped: `t2` precedes `t1`. This edge is certain if the path from `t2`
+//! to the reader has only certain edges, and is otherwise a guess. A reader that replaced the
+//! version it read precedes all later writers, because it must not miss them. A cycle without
+//! guesses refutes the level. A cycle with guesses leaves it undecided.
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 

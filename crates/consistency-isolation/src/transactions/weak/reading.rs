@@ -1,4 +1,4 @@
-//! The reads and writes of each transaction, as the axioms need them.
+//! Read sets and write sets of the transactions, in the form that the axioms need.
 
 use alloc::{vec, vec::Vec};
 

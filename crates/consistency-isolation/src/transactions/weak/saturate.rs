@@ -1,13 +1,15 @@
-//! The edges that read committed and read atomic force, without most of those that follow from the others.
+//! Derivation of the edges that monotonic atomic view and read atomic force, omitting most
+//! transitive ones.
 //!
 //! Both levels look at a reader, at a transaction `seen` that it had seen, and at a key that `seen` wrote and the
 //! reader read from another writer. Then `seen` precedes that writer. The keys are found in the smaller of two sets
 //! (the writes of `seen`, the reads of the reader), which bounds the work by O(n^1.5) for n operations (AWDIT: Møldrup
 //! and Pavlogiannis, PLDI 2025, section 3).
 //!
-//! - Read committed: the transactions seen are those read from before, in program order. It suffices to take the
-//!   earliest later read of a key, and for two successive reads of one key to place the first writer before the second.
-//!   The other edges follow.
+//! - Monotonic atomic view (*read committed* in AWDIT): the transactions seen are those read from
+//!   before, in program order. It suffices to take the earliest later read of a key, and for two
+//!   successive reads of one key to place the first writer before the second. The other edges
+//!   follow.
 //! - Read atomic: the transactions seen are all those read from, and the earlier ones of the session. Of the session,
 //!   the last writer of a key suffices.
 

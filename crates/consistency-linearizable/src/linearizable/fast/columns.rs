@@ -1,4 +1,5 @@
-//! The operations of one object as rows of small numbers, and the preflight that decides whether a fast check applies.
+//! Compact table of the operations of one object, and the test whether a log-linear checker
+//! applies.
 
 use alloc::vec::Vec;
 

@@ -1,5 +1,5 @@
-//! Objects that give each value at most once, in any order. Two operations that gave one value contradict each other,
-//! whatever else happened. Without such a pair every order holds, so that of the calls does. O(n log n).
+//! Log-linear checker for unique ID generators. Two operations that returned the same value are a
+//! violation. Without such a pair every order is legal, including the order of the calls.
 
 use alloc::{boxed::Box, vec, vec::Vec};
 

@@ -1,4 +1,4 @@
-//! The results of the fast checks.
+//! Result types of the log-linear checkers.
 
 use alloc::{boxed::Box, vec::Vec};
 

@@ -1,4 +1,4 @@
-//! The questions to the caller whether a fast check may go on.
+//! Cancellation of the log-linear checkers: periodic calls of `keep_going`.
 
 use crate::UnknownReason;
 

@@ -1,4 +1,4 @@
-//! Priority queues that return the greatest value first.
+//! Log-linear checker for max-priority queues. [`super::spans`] defines `a`, `b`, `c` and `d`.
 //!
 //! A smaller value never hinders a greater one, so values are settled in descending order. A value needs a removal
 //! point in `[c, d]` at which no greater value is inside. Smaller values need it to be inside as briefly as possible:

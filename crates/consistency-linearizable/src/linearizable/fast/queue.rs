@@ -1,5 +1,6 @@
-//! Queues. Henzinger, Sezgin and Vafeiadis 2013 prove that the conditions below suffice. The proof here is another one,
-//! which also gives the order.
+//! Log-linear checker for FIFO queues. Henzinger, Sezgin and Vafeiadis 2013 prove that the
+//! conditions below suffice; the proof here also constructs the order. [`super::spans`] defines
+//! `a`, `b`, `c` and `d`.
 //!
 //! Values pass through a queue in one order. It must respect `x <E y` (`b` of x before `a` of y) and `x <D y` (`d` of x
 //! before `c` of y). By the second relation a value that is never taken follows all that are. Any total order of the

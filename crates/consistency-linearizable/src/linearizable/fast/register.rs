@@ -1,8 +1,9 @@
-//! Registers (Gibbons and Korach 1997, section 4).
+//! Log-linear checker for registers (Gibbons and Korach 1997, section 4).
 //!
-//! A *cluster* is a write and the reads of its value. In every linearization it is one block that starts with the
-//! write: another write removes the value for ever. Let `f` be the first return and `s` the last call in the cluster. A
-//! read that returned before its write was called is a violation. Otherwise the block has these possible places:
+//! A *cluster* is a write and the reads of its value. In every linearization it is one block that
+//! starts with the write, because any other write replaces the value permanently. Let `f` be the
+//! first return and `s` the last call in the cluster. A read that returned before its write was
+//! called is a violation. Otherwise the block has these possible positions:
 //! - if `f < s`: it extends over `[f, s]`, and no shorter interval is possible (*forward zone*). The write is at `f`,
 //!   each read at its call or at `f`, whichever is later;
 //! - if `s <= f`: any single point of `[s, f]` (*backward zone*), because all its operations are open there.

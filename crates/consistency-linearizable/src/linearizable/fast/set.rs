@@ -1,5 +1,5 @@
-//! Sets, value by value. Operations on different values commute, so points found for each value alone are points of the
-//! set.
+//! Log-linear checker for sets. Operations on different values commute, so each value is linearized
+//! separately.
 //!
 //! A value is absent, then present from the point `a` of its one add to the point `r` of its removal (or for ever),
 //! then absent again. Some operations need the value to be present (*observations*): a `contains` that returns true,

@@ -1,5 +1,5 @@
-//! Shared by queues, stacks and priority queues: the intervals in which a value is inserted and removed, and the one in
-//! which it is surely inside.
+//! Value lifetimes, shared by the checkers for queues, stacks and priority queues: the intervals in
+//! which a value is inserted and removed, and the interval in which it is certainly present.
 //!
 //! A value is inserted at a point of `[a, b]` and removed at one of `[c, d]`. A value that is never taken has `c = d =`
 //! never. The insertion is first, so `b` may be lowered to `d` and `c` raised to `a` without losing a linearization (`d

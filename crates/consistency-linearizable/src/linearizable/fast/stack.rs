@@ -1,4 +1,5 @@
-//! Stacks, settled from the bottom up.
+//! Log-linear checker for stacks, which works from the bottom value up. [`super::spans`] defines
+//! `a`, `b`, `c` and `d`.
 //!
 //! *Passing values.* A value that need not be inside at any time (`c <= b`) is inserted and removed at one point, `c`,
 //! and affects no other operation. So only the values remain that are surely inside for some time.

@@ -1,5 +1,5 @@
-//! Two trees over consecutive places, stored in arrays: the number of covers of each place, and the greatest score in a
-//! range.
+//! Two array-based segment trees: one counts the intervals that cover each position, and one
+//! answers range-maximum queries.
 
 use alloc::{vec, vec::Vec};
 

@@ -1,9 +1,10 @@
-//! Sets that are read whole, and of which nothing is removed.
+//! Log-linear checker for grow-only sets whose reads return all elements.
 //!
-//! Such a set only grows. So of two reads one must contain the other, and the reads form a chain. A value is added after
-//! all reads that miss it and before all that contain it. These conditions only push points to the right: taking the
-//! adds and reads in the order of the chain, each gets the earliest point that its call and its predecessors allow. If
-//! that lies after its return, no other choice helps, and the operation whose call pushed it there contradicts it.
+//! Of any two reads, one must contain the other, so the reads form a chain. A value is added after
+//! all reads that miss it and before all that contain it. These conditions only give lower bounds
+//! on points: in the order of the chain, each add and read gets the earliest point that its call
+//! and its predecessors allow. If that is after its return, no other choice helps, and it conflicts
+//! with the operation whose call imposed the bound.
 //!
 //! O(n log n), and the sum of the lengths of the reads. A value that is added twice, a `contains` or a remove are left to
 //! the search.

@@ -1,4 +1,5 @@
-//! Beam search for a linearization of a [`Ledger`]. It finds an order or gives up; it never shows a violation.
+//! Beam search for a linearization of a [`Ledger`]. It finds an order or gives up; it never proves
+//! a violation.
 //!
 //! A depth-first search that takes one wrong update tries all subsets of the open updates before it returns to that choice.
 //! This search keeps the best few prefixes with the same number of updates, a *level*, and extends each by one update. A read

@@ -1,4 +1,5 @@
-//! Refutes an operation by the least and the greatest value that an entry can have before it.
+//! Interval check: refutes an operation by the minimum and the maximum that an entry can have
+//! before it.
 //!
 //! The argument starts at a *base*: the initial vector, or a read that had returned before the operation was called. An update
 //! lies between the two *never* (it returned before the base was called, or was called after the operation had returned),

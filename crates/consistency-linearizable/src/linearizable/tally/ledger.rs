@@ -1,4 +1,5 @@
-//! The operations of one object as bounds on, and changes of, a vector of integers.
+//! The operations of one counter-like object, as preconditions and increments of a vector of
+//! integers.
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 

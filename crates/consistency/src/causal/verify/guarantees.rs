@@ -1,4 +1,4 @@
-//! The session guarantees: the definition, read by read.
+//! Verifier for the session guarantees: applies the definition to each read.
 
 use alloc::{vec, vec::Vec};
 

@@ -1,4 +1,4 @@
-//! The history as the verifier reads it, and the operations that an order has placed.
+//! The verifier's index of the history, and its record of the operations replayed so far.
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 

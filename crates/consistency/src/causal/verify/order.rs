@@ -1,4 +1,4 @@
-//! CC and CCv: the order is replayed with a clock for each session.
+//! Verifier for CC and CCv: replays the order with a vector clock for each session.
 
 use alloc::{collections::BTreeMap, rc::Rc, vec, vec::Vec};
 

@@ -1,4 +1,4 @@
-//! CM and PRAM: each process's order is replayed like the operations of a store.
+//! Verifier for CM and PRAM: replays the view of each process against a key-value store.
 
 use alloc::{vec, vec::Vec};
 
