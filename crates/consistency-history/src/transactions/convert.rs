@@ -31,7 +31,7 @@ impl Transactions {
     /// let Recorded::Transactions(history) = parse_recorded(text, Format::JepsenEdn)? else { panic!() };
     /// // No transaction wrote 0: it is the initial value.
     /// let history = history.with_initial(0.into())?;
-    /// # Ok::<(), consistency::Error>(())
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     pub fn with_initial(mut self, initial: Value) -> Result<Self, NotCheckable> {
         match &initial {
