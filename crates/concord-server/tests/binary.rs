@@ -1,0 +1,63 @@
+//! The `concord-server` binary: it serves clients, administers a node, and has no other command.
+
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
+use std::process::{Child, Command, Output, Stdio};
+use std::time::{Duration, Instant};
+
+const SERVER: &str = env!("CARGO_BIN_EXE_concord-server");
+
+fn run(arguments: &[&str]) -> Output {
+    Command::new(SERVER).args(arguments).output().expect("the binary")
+}
+
+/// Kills the node when the test ends.
+struct Node(Child);
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+#[test]
+fn a_write_to_a_node_is_in_the_backup_of_its_data_directory() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = |name| directory.path().join(name).to_str().expect("UTF-8").to_owned();
+    let (data, backup) = (path("data"), path("backup.resp"));
+    let mut command = Command::new(SERVER);
+    command.args(["serve", "--port", "0", "--data", &data]).stdout(Stdio::piped());
+    let mut node = Node(command.spawn().expect("the binary"));
+    let output = BufReader::new(node.0.stdout.take().expect("a pipe"));
+    let address = output
+        .lines()
+        .map_while(Result::ok)
+        .find_map(|line| line.strip_prefix("node 1 serves clients at ").map(str::to_owned));
+
+    let mut client = BufReader::new(TcpStream::connect(address.expect("a node")).expect("a node"));
+    client.get_ref().set_read_timeout(Some(Duration::from_secs(60))).expect("a timeout");
+    // The node rejects writes until it has elected itself.
+    let start = Instant::now();
+    let mut reply = String::new();
+    while reply != "+OK\r\n" {
+        assert!(start.elapsed() < Duration::from_secs(60), "{reply}");
+        std::thread::sleep(Duration::from_millis(20));
+        reply.clear();
+        client.get_mut().write_all(b"SET greeting hello\r\n").expect("a request");
+        client.read_line(&mut reply).expect("a reply");
+    }
+    drop(node);
+
+    let output = run(&["ctl", "backup", &backup, "--folder", &data]);
+    assert!(output.status.success(), "{output:?}");
+    let bytes = std::fs::read(&backup).expect("a backup");
+    assert!(String::from_utf8_lossy(&bytes).contains("greeting"));
+}
+
+#[test]
+fn the_test_tools_are_not_included() {
+    for command in ["sim", "explore", "check"] {
+        assert_eq!(run(&[command, "--help"]).status.code(), Some(2), "{command}");
+    }
+}
