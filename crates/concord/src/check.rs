@@ -2,7 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `arguments` | the flags and the help text |
+//! | `arguments`, `options` | the flags and the help text; the plain options that they become |
 //! | `input`, `encoding` | files, folders and their formats; text that is not UTF-8 |
 //! | `models` | models by name, and a guess for a history without one |
 //! | `budget`, `memory` | time, memory and threads |
@@ -24,10 +24,12 @@ mod encoding;
 mod file;
 mod finding;
 mod input;
+mod job;
 mod map;
 mod memory;
 mod models;
 mod objects;
+mod options;
 mod page;
 mod part;
 mod reading;
@@ -36,6 +38,7 @@ mod set_full;
 mod shard;
 mod show;
 mod staleness;
+mod successes;
 mod workload;
 mod worth;
 
@@ -45,6 +48,7 @@ pub(crate) use self::arguments::{Check, positive_seconds};
 use self::finding::Finding;
 use self::input::Candidate;
 use self::memory::Memory;
+use self::options::Options;
 use self::page::Page;
 use self::part::Part;
 pub(crate) use self::shard::{Shard, Shards};
@@ -57,17 +61,18 @@ impl Check {
     /// Checks every file; the ending is the worst verdict. A file that cannot be used does not keep the others from
     /// being checked.
     pub(crate) fn run(&self) -> Result<Ending, BadInput> {
+        let options = &self.options();
         let candidates = input::candidates(&self.files)?;
-        let mut part = part::of(self, candidates.len())?;
+        let mut part = part::of(options, candidates.len())?;
         let page = self.report.as_deref();
         let page = page.map(|path| Page::prepare(path, &candidates));
         let mut page = page.transpose()?;
         let mut rows = Vec::new();
         for candidate in &candidates {
-            let row = self.decide(candidate, part.as_mut());
+            let row = decide(options, candidate, part.as_mut());
             match &row {
                 Ok(finding) => {
-                    show::finding(self, candidate, finding, part.as_ref());
+                    show::finding(options, candidate, finding, part.as_ref());
                     if let Some(page) = &mut page {
                         page.offer(finding);
                     }
@@ -77,7 +82,7 @@ impl Check {
             }
             rows.push(row.map(|finding| finding.summary()));
         }
-        if candidates.len() > 1 && !self.json {
+        if candidates.len() > 1 && !options.json {
             show::summary(&candidates, &rows);
         }
         page.map_or(Ok(()), Page::write)?;
@@ -90,31 +95,31 @@ impl Check {
         let verdicts = rows.iter().flatten().map(|summary| summary.verdict);
         Ok(verdicts.max().unwrap_or(Ending::Unknown))
     }
+}
 
-    fn decide(
-        &self,
-        candidate: &Candidate,
-        mut part: Option<&mut Part>,
-    ) -> Result<Finding, BadInput> {
-        let place = candidate.path.display();
-        let start = Instant::now();
-        let memory = Memory::of(self.memory);
-        let read = |part: Option<&mut Part>| {
-            input::read(&candidate.path, self.format, self.order, memory.bytes_max, part)
-        };
-        let mut input = read(part.as_deref_mut())?;
-        if let (Some(log), Some(first), None) = (&candidate.log, &mut input, &part) {
-            input::prefer_log(first, log, self.order, memory.bytes_max);
-        }
-        if let Some(part) = &mut part
-            && part.begin_again(&candidate.path)?
-        {
-            input = read(Some(part))?;
-        }
-        let reading = start.elapsed().as_secs_f64();
-        let mut finding = file::decide(self, &place.to_string(), input, memory, part.as_deref())
-            .map_err(|error| BadInput::at(place, error))?;
-        finding.seconds += reading;
-        Ok(finding)
+fn decide(
+    options: &Options,
+    candidate: &Candidate,
+    mut part: Option<&mut Part>,
+) -> Result<Finding, BadInput> {
+    let place = candidate.path.display();
+    let start = Instant::now();
+    let memory = Memory::of(options.memory);
+    let read = |part: Option<&mut Part>| {
+        input::read(&candidate.path, options.format, options.order, memory.bytes_max, part)
+    };
+    let mut input = read(part.as_deref_mut())?;
+    if let (Some(log), Some(first), None) = (&candidate.log, &mut input, &part) {
+        input::prefer_log(first, log, options.order, memory.bytes_max);
     }
+    if let Some(part) = &mut part
+        && part.begin_again(&candidate.path)?
+    {
+        input = read(Some(part))?;
+    }
+    let reading = start.elapsed().as_secs_f64();
+    let mut finding = file::decide(options, &place.to_string(), input, memory, part.as_deref())
+        .map_err(|error| BadInput::at(place, error))?;
+    finding.seconds += reading;
+    Ok(finding)
 }

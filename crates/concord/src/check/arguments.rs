@@ -6,7 +6,7 @@ use checker::{Consistency, Format};
 
 use super::choices::{Keys, NilReads, Order};
 use super::models::ModelName;
-use super::{convergence, staleness};
+use super::options::{Options, Promise};
 use crate::share::Share;
 
 /// Checks whether recorded histories keep a consistency model.
@@ -142,76 +142,75 @@ pub(crate) struct Check {
     pub(super) files: Vec<PathBuf>,
     /// The model of the object, for a history of single operations. Default: the one that fits its functions and values.
     #[arg(long, value_enum)]
-    pub(super) model: Option<ModelName>,
+    model: Option<ModelName>,
     /// The consistency model to check; `all` finds the strongest that holds. Default: the strongest.
     #[arg(long, value_name = "LEVEL", value_parser = promise_named)]
-    pub(super) consistency: Option<Promise>,
+    consistency: Option<Promise>,
     /// The format of the files. Default: detected from their content.
     #[arg(long, value_name = "FORMAT", value_parser = format_named)]
-    pub(super) format: Option<Format>,
+    format: Option<Format>,
     /// The value before the first write: nil, a number, or text; for a bank its balances, a=10,b=10. Default: nil; for a
     /// key-value log the empty text; for a counter 0. With unknown, each key began with a value that explains its reads, as at
     /// the second run on one server.
     #[arg(long, value_name = "VALUE", allow_negative_numbers = true)]
-    pub(super) initial: Option<String>,
+    initial: Option<String>,
     /// Accounts of a bank may fall below zero.
     #[arg(long)]
-    pub(super) overdraft: bool,
+    overdraft: bool,
     /// Where an event names its object: in the field `key`, or in its value, which is then [key value], as the independent
     /// workloads of Jepsen write it.
     #[arg(long, value_name = "PLACE", value_enum, default_value_t = Keys::Auto)]
-    pub(super) keys: Keys,
+    keys: Keys,
     /// Order events by their lines, and by their times where these fall (auto); or by the lines alone, for clients
     /// whose clocks differ.
     #[arg(long, value_name = "ORDER", value_enum, default_value_t = Order::Auto)]
-    pub(super) order: Order,
+    order: Order,
     /// A read that answered nil found nothing (value), or its answer is not known (unknown).
     #[arg(long, value_name = "MEANING", value_enum, default_value_t = NilReads::Value)]
-    pub(super) nil_reads: NilReads,
+    nil_reads: NilReads,
     /// Stop the check of a file after this many seconds; its verdict is then unknown.
     #[arg(long, value_name = "SECONDS", default_value_t = 300.0, value_parser = positive_seconds)]
-    pub(super) timeout: f64,
+    timeout: f64,
     /// Memory for the history and its check together; beyond it the verdict is unknown. Default: three quarters of the free
     /// memory, and at most 1024 for the check.
     #[arg(long, value_name = "MB", value_parser = clap::value_parser!(u32).range(1..))]
-    pub(super) memory: Option<u32>,
+    memory: Option<u32>,
     /// How many keys to check in parallel. Default: one for each core.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
-    pub(super) jobs: Option<u16>,
+    jobs: Option<u16>,
     /// Check one part of the keys, and leave the others to other machines: `concord merge` puts the results together. For
     /// one file of single operations, and for linearizable alone.
     #[arg(long, value_name = "I/N")]
-    pub(super) shard: Option<Share>,
+    shard: Option<Share>,
     /// Print the reason: the rule, the operations that break it and the longest valid order; or an order of all operations.
     #[arg(long)]
-    pub(super) explain: bool,
+    explain: bool,
     /// Write a page with a picture of the history. Of several files it shows the first violated one, else the first
     /// unknown one, else the first.
     #[arg(long, value_name = "FILE.html")]
     pub(super) report: Option<PathBuf>,
     /// Print one JSON object per file.
     #[arg(long)]
-    pub(super) json: bool,
+    json: bool,
 }
 
-/// The consistency models to check.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Promise {
-    One(Consistency),
-    /// Whether replicas agree in the end.
-    Convergence,
-    /// How many versions the reads are behind.
-    Staleness,
-    All,
-}
-
-impl Promise {
-    pub(super) const fn name(self) -> &'static str {
-        match self {
-            Self::One(level) => level.name(),
-            Self::Convergence => convergence::NAME,
-            Self::Staleness => staleness::NAME,
-            Self::All => "all",
+impl Check {
+    pub(super) fn options(&self) -> Options {
+        Options {
+            model: self.model,
+            consistency: self.consistency,
+            format: self.format,
+            initial: self.initial.clone(),
+            overdraft: self.overdraft,
+            keys: self.keys,
+            order: self.order,
+            nil_reads: self.nil_reads,
+            timeout: self.timeout,
+            memory: self.memory,
+            jobs: self.jobs,
+            shard: self.shard,
+            explain: self.explain,
+            json: self.json,
         }
     }
 }
@@ -225,7 +224,8 @@ fn promise_named(name: &str) -> Result<Promise, String> {
     let level = Consistency::from_name(name).map(Promise::One);
     level.ok_or_else(|| {
         let names = Consistency::every().map(Consistency::name);
-        let names: Vec<&str> = names.chain([convergence::NAME, staleness::NAME]).collect();
+        let names: Vec<&str> =
+            names.chain([Promise::Convergence, Promise::Staleness].map(Promise::name)).collect();
         format!("the consistency models are all, {}", names.join(", "))
     })
 }

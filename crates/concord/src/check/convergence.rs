@@ -15,10 +15,8 @@ use checker::{
 
 use super::budget::Budget;
 use super::finding::Finding;
+use super::options::Promise;
 use crate::exit::Ending;
-
-/// The name of this question in the place of a consistency model.
-pub(super) const NAME: &str = "convergence";
 
 /// Judges these operations, which `flat` has as reads and writes.
 pub(super) fn decide(
@@ -50,7 +48,7 @@ pub(super) fn decide(
         reason: budget.why_not(&judgement),
         ..Finding::new(
             Some(checker::Notation::name(model)),
-            NAME,
+            Promise::Convergence.name(),
             operations.len(),
             seconds,
             report,

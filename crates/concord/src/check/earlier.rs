@@ -5,12 +5,12 @@
 
 use checker::{Consistency, History, Object, Source};
 
-use super::arguments::Promise;
 use super::budget::Budget;
 use super::finding::Finding;
+use super::job::Job;
 use super::map;
 use super::models::ModelName;
-use super::objects::Job;
+use super::options::Promise;
 use super::reading::UNKNOWN;
 use crate::exit::{BadInput, Ending};
 

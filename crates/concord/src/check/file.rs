@@ -9,22 +9,32 @@ use checker::{
     ObjectOutput, Operation, Recorded, UnknownReason, check_all_transactions_within,
 };
 
-use super::arguments::{Check, Promise};
 use super::budget::Budget;
 use super::finding::{Finding, witness_fault};
 use super::input::Input;
+use super::job::Job;
 use super::map;
 use super::memory::Memory;
 use super::models::{self, ModelName};
-use super::objects::Job;
+use super::options::{Options, Promise};
 use super::part::Part;
-use super::worth::Functions;
+use super::successes::{Functions, Shown};
 use super::{earlier, reading, rows, set_full, workload, worth};
 use crate::exit::{BadInput, Ending};
 
+/// The file under check, with its options and limits.
+#[derive(Clone, Copy)]
+struct Context<'a> {
+    options: &'a Options,
+    title: &'a str,
+    format: Format,
+    budget: &'a Budget,
+    part: Option<&'a Part>,
+}
+
 /// Judges the content of a file; `None` took more than the memory. `title` names it to people.
 pub(super) fn decide(
-    check: &Check,
+    options: &Options,
     title: &str,
     input: Option<Input>,
     memory: Memory,
@@ -32,11 +42,11 @@ pub(super) fn decide(
 ) -> Result<Finding, BadInput> {
     let Some(input) = input else {
         let reason = format!("{} while the history was read", memory.reason());
-        return Ok(unchecked(check, title, &reason));
+        return Ok(unchecked(options, title, &reason));
     };
     let (other_fields, assumed) = (input.other_fields.join(", "), input.assumed.clone());
     let has_whole_operations = input.has_whole_operations;
-    let mut finding = decide_content(check, title, input, memory, part)?;
+    let mut finding = decide_content(options, title, input, memory, part)?;
     if has_whole_operations {
         finding.assumed.retain(|assumed| assumed != reading::SORTED);
     }
@@ -52,7 +62,7 @@ pub(super) fn decide(
 }
 
 fn decide_content(
-    check: &Check,
+    options: &Options,
     title: &str,
     input: Input,
     memory: Memory,
@@ -64,51 +74,49 @@ fn decide_content(
     };
     let typed = typed.saturating_mul(size_of::<Operation<ObjectInput, ObjectOutput>>());
     let bytes = input.bytes.saturating_add(typed);
-    let budget = Budget::new(check.timeout, memory, bytes, check.jobs)?;
+    let budget = Budget::new(options.timeout, memory, bytes, options.jobs)?;
+    let context = Context { options, title, format: input.format, budget: &budget, part };
     match input.recorded {
         Recorded::Operations(history) => {
             if part.map_or_else(|| history.operations_count(), Part::operations) == 0 {
                 let reason = "It contains no operation, so there is nothing to check.";
-                return Ok(unchecked(check, title, reason));
+                return Ok(unchecked(options, title, reason));
             }
             if bytes > memory.bytes_max {
-                let finding = unchecked(check, title, &memory.reason());
+                let finding = unchecked(options, title, &memory.reason());
                 return Ok(Finding { operations: history.operations_count(), ..finding });
             }
-            of_operations(check, title, history, input.format, &budget, part)
+            of_operations(context, history)
         }
         Recorded::Transactions(history) => {
-            if check.model == Some(ModelName::MultiRegister) && input.format.has_times() {
+            if options.model == Some(ModelName::MultiRegister) && input.format.has_times() {
                 let operations = history.as_operations().map_err(BadInput::new)?;
-                let mut finding =
-                    of_operations(check, title, operations, input.format, &budget, None)?;
+                let mut finding = of_operations(Context { part: None, ..context }, operations)?;
                 worth::of_steps(&mut finding, &history);
                 return Ok(finding);
             }
-            of_all_transactions(check, title, history, input.format, &budget)
+            of_all_transactions(context, history)
         }
         _ => Err(BadInput::new("a kind of history that is not checked here")),
     }
 }
 
 fn of_all_transactions(
-    check: &Check,
-    title: &str,
+    context: Context<'_>,
     mut history: Transactions,
-    format: Format,
-    budget: &Budget,
 ) -> Result<Finding, BadInput> {
+    let Context { options, title, format, budget, .. } = context;
     let mut assumed = Vec::new();
     if history.is_sorted_by_time() {
         assumed.push(reading::SORTED.to_owned());
     }
-    if let Some(model) = check.model {
+    if let Some(model) = options.model {
         let model = model.name();
         assumed.push(format!(
             "these are transactions, checked for their isolation and not as a {model}"
         ));
     }
-    match check.initial.as_deref() {
+    match options.initial.as_deref() {
         Some(reading::UNKNOWN) => history = history.with_initial_unknown(),
         Some(initial) => {
             let with_initial = history.with_initial(models::value_of(initial));
@@ -117,11 +125,11 @@ fn of_all_transactions(
         None => {}
     }
     let promise = Promise::One(strongest(format));
-    let mut finding = match check.consistency.unwrap_or(promise) {
+    let mut finding = match options.consistency.unwrap_or(promise) {
         Promise::All => all_of_transactions(title, &history, format, budget),
         Promise::One(level) if level.is_transactional() => {
             let mut finding = of_transactions(title, level, &history, budget);
-            if finding.verdict == Ending::Violated && check.initial.is_none() {
+            if finding.verdict == Ending::Violated && options.initial.is_none() {
                 finding.hint = rows::hint(&history, level, budget, &finding);
             }
             finding.notes.extend(rows::postgresql(&history, level, budget, &finding));
@@ -142,9 +150,9 @@ fn of_all_transactions(
 }
 
 /// The finding on a file that was not checked.
-fn unchecked(check: &Check, title: &str, reason: &str) -> Finding {
-    let consistency = check.consistency.map_or("linearizable", Promise::name);
-    let model = check.model.map(ModelName::name);
+fn unchecked(options: &Options, title: &str, reason: &str) -> Finding {
+    let consistency = options.consistency.map_or("linearizable", Promise::name);
+    let model = options.model.map(ModelName::name);
     let report = Report::unchecked(title, reason);
     Finding {
         reason: Some(reason.to_owned()),
@@ -152,22 +160,16 @@ fn unchecked(check: &Check, title: &str, reason: &str) -> Finding {
     }
 }
 
-fn of_operations(
-    check: &Check,
-    title: &str,
-    mut history: History,
-    format: Format,
-    budget: &Budget,
-    part: Option<&Part>,
-) -> Result<Finding, BadInput> {
+fn of_operations(context: Context<'_>, mut history: History) -> Result<Finding, BadInput> {
+    let Context { options, part, .. } = context;
     let promise = Promise::One(Consistency::Linearizable);
-    let promise = check.consistency.unwrap_or(promise);
+    let promise = options.consistency.unwrap_or(promise);
     let mut suggested = None;
     if matches!(promise, Promise::One(level) if level.is_transactional()) {
         let message = "is a promise of transactions, and these are single operations";
         return Err(BadInput::new(format!("{} {message}", promise.name())));
     }
-    let name = match check.model {
+    let name = match options.model {
         Some(name) => name,
         None => {
             let (name, sentence) = models::suggested(&history)?;
@@ -177,7 +179,7 @@ fn of_operations(
     };
     history.require_results(|function| name == ModelName::Map && *function != Function::Cas);
     let functions = Functions::of(&history);
-    let found = of_object(check, title, name, promise, history, format, budget, part);
+    let found = of_object(context, name, promise, history);
     let mut finding = found.map_err(|error| match &suggested {
         Some(suggested) => BadInput::new(format!("{error}; {suggested}")),
         None => error,
@@ -187,47 +189,44 @@ fn of_operations(
         // Other parts may have succeeded.
         finding.functions = Some(functions);
     } else {
-        functions.qualify(&mut finding);
+        worth::of_functions(&mut finding, &functions);
     }
     Ok(finding)
 }
 
-#[expect(clippy::too_many_arguments, reason = "the file, its options and its limits")]
 fn of_object(
-    check: &Check,
-    title: &str,
+    context: Context<'_>,
     name: ModelName,
     promise: Promise,
     history: History,
-    format: Format,
-    budget: &Budget,
-    part: Option<&Part>,
 ) -> Result<Finding, BadInput> {
+    let Context { options, title, format, budget, part } = context;
     if let Some(workload) = name.workload() {
-        return workload::of_operations(check, title, name, workload, history);
+        return workload::of_operations(options, title, name, workload, history);
     }
     if name == ModelName::SetFull {
-        if check.consistency.is_some() {
+        if options.consistency.is_some() {
             let message = "it may be late and must lose nothing, and has no other --consistency";
             return Err(BadInput::at("--model set-full", message));
         }
-        let (history, assumed) = reading::settle(check, name, history, None)?;
+        let (history, assumed) = reading::settle(options, name, history, None)?;
         let finding = set_full::decide(title, &history)?;
         return Ok(Finding { assumed, ..finding });
     }
-    let is_unknown = check.initial.as_deref() == Some(reading::UNKNOWN);
-    let initial = match &check.initial {
+    let is_unknown = options.initial.as_deref() == Some(reading::UNKNOWN);
+    let initial = match &options.initial {
         Some(text) if !is_unknown => Some(models::value_of(text)),
         _ => format.initial_value(),
     };
-    let mut model = name.beginning_with(initial, check.overdraft)?;
+    let mut model = name.beginning_with(initial, options.overdraft)?;
     let place = part.map(Part::key_place);
-    let (mut history, assumed) = reading::settle(check, name, history, place)?;
+    let (mut history, assumed) = reading::settle(options, name, history, place)?;
     let whole = (is_unknown && model.in_use().is_some()).then(|| history.clone());
     if is_unknown {
         (model, history) = earlier::begun(name, model, history)?;
     }
-    let job = Job { title, promise, history: &history, budget, is_order_wanted: check.json, part };
+    let job =
+        Job { title, promise, history: &history, budget, is_order_wanted: options.json, part };
     let mut finding = if is_unknown {
         let (begun, finding) = earlier::decide(job, model, whole.as_ref())?;
         model = begun;
@@ -237,29 +236,29 @@ fn of_object(
     };
     finding.assumed = assumed;
     if finding.verdict == Ending::Violated {
-        finding.hint = hint(check, name, &model, job, &finding);
+        finding.hint = hint(options, name, &model, job, &finding);
     }
     if part.is_some() {
         // Other parts may have succeeded.
-        finding.shown = worth::Shown::by(&history);
+        finding.shown = Shown::by(&history);
     } else {
-        worth::of_operations(&mut finding, &history, check.nil_reads);
+        worth::of_operations(&mut finding, &history, options.nil_reads);
     }
     Ok(finding)
 }
 
 /// The option with which a violated history holds, if there is one.
 fn hint(
-    check: &Check,
+    options: &Options,
     name: ModelName,
     model: &Object,
     job: Job<'_>,
     finding: &Finding,
 ) -> Option<String> {
     // The verdict does not wait for the hint.
-    let seconds = (2.0 * finding.seconds).clamp(0.5, 5.0).min(check.timeout);
+    let seconds = (2.0 * finding.seconds).clamp(0.5, 5.0).min(options.timeout);
     let budget = &job.budget.again(seconds);
-    for other in reading::others(check, name, job.history, &finding.core) {
+    for other in reading::others(options, name, job.history, &finding.core) {
         let Some((model, history)) = other.apply(name, model, job.history) else {
             continue;
         };
@@ -269,7 +268,7 @@ fn hint(
             return Some(format!("{}: it holds with {}", other.because, other.flag));
         }
     }
-    if name == ModelName::Counter && check.initial.is_none() {
+    if name == ModelName::Counter && options.initial.is_none() {
         return workload::hint_for_counter(job.history);
     }
     // An element whose add failed should not be there at all.

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use checker::OperationId;
 use checker::report::{Finding as Verdict, Report};
+use checker::{Method, OperationId, Value};
+use serde::{Deserialize, Serialize};
 
-use super::shard::KeyOutcome;
-use super::worth::{Functions, Shown};
+use super::successes::{Functions, Shown};
 use crate::exit::Ending;
 
 /// The verdict on one file, and what is printed of it.
@@ -53,6 +53,10 @@ pub(super) struct Finding {
     pub(super) faults: BTreeMap<&'static str, usize>,
     pub(super) report: Report,
 }
+
+/// A key, the turn of its last check, and the method that decided it, if one did.
+#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+pub(super) struct KeyOutcome(pub(super) Option<Value>, pub(super) u8, pub(super) Option<Method>);
 
 /// The part of a finding that the summary needs.
 pub(super) struct Summary {

@@ -7,29 +7,15 @@ use checker::causal::{self, Certificate};
 use checker::report::Report;
 use checker::transactions::Transactions;
 use checker::{
-    Checked, Consistency, History, HistoryKeys, Judgement, ModelMap, Notation as _, Object,
-    OperationId, Operations, UnknownReason, Verdict, replay_sequential,
+    Checked, Consistency, HistoryKeys, Judgement, ModelMap, Notation as _, Object, OperationId,
+    Operations, UnknownReason, Verdict, replay_sequential,
 };
 
-use super::arguments::Promise;
-use super::budget::Budget;
 use super::finding::{Finding, witness_fault};
-use super::part::Part;
+use super::job::Job;
+use super::options::Promise;
 use super::{convergence, map, shard, staleness};
 use crate::exit::BadInput;
-
-/// A history to be held to a promise.
-#[derive(Clone, Copy)]
-pub(super) struct Job<'a> {
-    pub(super) title: &'a str,
-    pub(super) promise: Promise,
-    pub(super) history: &'a History,
-    pub(super) budget: &'a Budget,
-    /// Whether the finding has the order of a history that holds.
-    pub(super) is_order_wanted: bool,
-    /// The part of a history that this is.
-    pub(super) part: Option<&'a Part>,
-}
 
 impl Job<'_> {
     /// As the history of this object.

@@ -11,9 +11,9 @@ use checker::{
 use clap::ValueEnum;
 use flate2::Crc;
 
-use super::arguments::{Check, Promise};
 use super::choices::Keys;
 use super::models::ModelName;
+use super::options::{Options, Promise};
 use crate::exit::BadInput;
 use crate::share::Share;
 
@@ -45,15 +45,15 @@ struct Seen {
 /// # Errors
 ///
 /// The keys cannot be checked one by one.
-pub(super) fn of(check: &Check, files: usize) -> Result<Option<Part>, BadInput> {
-    let Some(share) = check.shard else {
+pub(super) fn of(options: &Options, files: usize) -> Result<Option<Part>, BadInput> {
+    let Some(share) = options.shard else {
         return Ok(None);
     };
     let refuse = |why: &str| Err(BadInput::at("--shard", why));
     if files != 1 {
         return refuse("takes one file, since each has shards of its own");
     }
-    match check.consistency {
+    match options.consistency {
         None | Some(Promise::One(Consistency::Linearizable)) => {}
         Some(promise) => {
             let name = promise.name();
@@ -63,7 +63,7 @@ pub(super) fn of(check: &Check, files: usize) -> Result<Option<Part>, BadInput> 
             ));
         }
     }
-    let Some(model) = check.model else {
+    let Some(model) = options.model else {
         return refuse(&format!("needs --model, the object of each key; {TRANSACTIONS}"));
     };
     match model {
@@ -76,7 +76,7 @@ pub(super) fn of(check: &Check, files: usize) -> Result<Option<Part>, BadInput> 
         _ => Ok(Some(Part {
             share,
             model,
-            keys: check.keys,
+            keys: options.keys,
             is_keyed: None,
             place: KeyPlace::Unclear,
             seen: Seen::default(),
@@ -107,7 +107,7 @@ impl Part {
     }
 
     /// The options that decide a verdict, as on a command line. Time, memory and threads may differ between shards.
-    pub(super) fn options(&self, check: &Check) -> String {
+    pub(super) fn options(&self, options: &Options) -> String {
         let mut text = format!("--model {}", self.model.name());
         let name = |value: Option<clap::builder::PossibleValue>| {
             value.map_or_else(String::new, |value| value.get_name().to_owned())
@@ -115,11 +115,11 @@ impl Part {
         if let Some(format) = self.seen.format {
             let _ = write!(text, " --format {}", format.name());
         }
-        if let Some(initial) = &check.initial {
+        if let Some(initial) = &options.initial {
             let _ = write!(text, " --initial {initial:?}");
         }
-        let keys = name(check.keys.to_possible_value());
-        let nil_reads = name(check.nil_reads.to_possible_value());
+        let keys = name(options.keys.to_possible_value());
+        let nil_reads = name(options.nil_reads.to_possible_value());
         let _ = write!(text, " --keys {keys} --nil-reads {nil_reads}");
         text
     }

@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 
 use checker::{EventKind, Function, History, KeyPlace, Object, OperationId, Value};
 
-use super::arguments::Check;
 use super::choices::{Keys, NilReads};
 use super::models::ModelName;
+use super::options::Options;
 use crate::exit::BadInput;
 
 /// The history as its model will see it, and the assumptions behind that. Of a part of a history, `place` is that of the
 /// whole.
 pub(super) fn settle(
-    check: &Check,
+    options: &Options,
     model: ModelName,
     mut history: History,
     place: Option<KeyPlace>,
@@ -22,10 +22,10 @@ pub(super) fn settle(
         assumed.push(SORTED.to_owned());
     }
     let place = || place.unwrap_or_else(|| history.key_place());
-    let is_keyed = check.keys.are_in_values(model, place);
+    let is_keyed = options.keys.are_in_values(model, place);
     if is_keyed {
         history = history.with_keys_from_values().map_err(BadInput::new)?;
-        if check.keys == Keys::Auto {
+        if options.keys == Keys::Auto {
             assumed.push("values are pairs [key value] (--keys field: they are not)".to_owned());
         }
     }
@@ -39,7 +39,7 @@ pub(super) fn settle(
             "an acquire that answered null did not get the lock, since others answered true";
         assumed.push(refused.to_owned());
     }
-    if check.nil_reads == NilReads::Unknown {
+    if options.nil_reads == NilReads::Unknown {
         history = history.with_nil_reads_unknown();
     }
     Ok((history, assumed))
@@ -99,7 +99,7 @@ impl Other {
 /// The readings under which the evidence may vanish: clocks that differ, reads that answered nil, and values that nobody wrote,
 /// with which the object may have begun.
 pub(super) fn others(
-    check: &Check,
+    options: &Options,
     name: ModelName,
     history: &History,
     core: &[OperationId],
@@ -117,7 +117,7 @@ pub(super) fn others(
         let because = "a read of the evidence answered nil";
         others.push(Other::new("--nil-reads unknown", because, Reading::NilIsUnknown));
     }
-    let (None, Some(value)) = (&check.initial, foreign_value(history, answers)) else {
+    let (None, Some(value)) = (&options.initial, foreign_value(history, answers)) else {
         return others;
     };
     if let Some(text) = on_command_line(&value).filter(|_| name.is_of_reads_and_writes()) {

@@ -6,24 +6,21 @@
 
 use std::collections::BTreeMap;
 
-use checker::{Method, Value, Verdict};
+use checker::{Value, Verdict};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 
-use super::arguments::Check;
 use super::budget::{Tried, is_violated};
-use super::finding::Finding;
+use super::finding::{Finding, KeyOutcome};
+use super::options::Options;
 use super::part::Part;
-use super::worth::{self, Functions, Shown};
+use super::successes::{Functions, Shown};
+use super::worth;
 use crate::exit::{Ending, name_of};
 use crate::share::{self, Share};
 
 /// The format of the field `shard`, and the assignment of keys to shards.
 const VERSION: u32 = 1;
-
-/// A key, the turn of its last check, and the method that decided it, if one did.
-#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
-pub(super) struct KeyOutcome(Option<Value>, u8, Option<Method>);
 
 /// The outcomes of the keys, ascending. Behind a violated key they depend on the speed of the threads, and are left out:
 /// the violated key is the last one of the last turn.
@@ -61,14 +58,14 @@ pub(super) struct Field {
 }
 
 impl Field {
-    pub(super) fn new(check: &Check, part: &Part, finding: &Finding) -> Self {
+    pub(super) fn new(options: &Options, part: &Part, finding: &Finding) -> Self {
         let (bytes, crc32) = part.fingerprint();
         Self {
             version: VERSION,
             share: part.share,
             bytes,
             crc32,
-            options: part.options(check),
+            options: part.options(options),
             keys: finding.keys.clone(),
             shown: finding.shown,
             functions: finding.functions.clone(),

@@ -2,9 +2,9 @@
 
 use serde_json::json;
 
-use super::arguments::Check;
 use super::finding::{Finding, Summary};
 use super::input::Candidate;
+use super::options::Options;
 use super::part::Part;
 use super::shard::{Field, Whole};
 use crate::exit::{BadInput, Ending, name_of};
@@ -13,13 +13,13 @@ use crate::say::say;
 
 /// The verdict on one file.
 pub(super) fn finding(
-    check: &Check,
+    options: &Options,
     candidate: &Candidate,
     finding: &Finding,
     part: Option<&Part>,
 ) {
-    if check.json {
-        return as_json(check, candidate, finding, part);
+    if options.json {
+        return as_json(options, candidate, finding, part);
     }
     let word = finding.word.as_deref();
     let verdict = format!("{:<8}", word.unwrap_or(name_of(finding.verdict)));
@@ -52,13 +52,13 @@ pub(super) fn finding(
     for note in &finding.notes {
         say!("  {note}");
     }
-    if let Some(answers) = finding.answers.as_ref().filter(|_| !check.explain) {
+    if let Some(answers) = finding.answers.as_ref().filter(|_| !options.explain) {
         for line in &answers.table {
             say!("  {line}");
         }
         return;
     }
-    if check.explain {
+    if options.explain {
         for line in finding.report.explain().lines() {
             say!("  {line}");
         }
@@ -126,7 +126,7 @@ const fn tone(verdict: Ending) -> Tone {
     }
 }
 
-fn as_json(check: &Check, candidate: &Candidate, finding: &Finding, part: Option<&Part>) {
+fn as_json(options: &Options, candidate: &Candidate, finding: &Finding, part: Option<&Part>) {
     let mut object = json!({
         "file": candidate.path.display().to_string(),
         "model": finding.model,
@@ -169,11 +169,11 @@ fn as_json(check: &Check, candidate: &Candidate, finding: &Finding, part: Option
         object["models"] = json!(answers.models);
         object["strongest"] = json!(answers.strongest);
     }
-    if check.explain {
+    if options.explain {
         object["explanation"] = json!(finding.report.explain());
     }
     if let Some(part) = part {
-        object["shard"] = json!(Field::new(check, part, finding));
+        object["shard"] = json!(Field::new(options, part, finding));
     }
     say!("{object}");
 }

@@ -12,10 +12,8 @@ use checker::{
 };
 
 use super::finding::{Finding, witness_fault};
-use super::objects::Job;
-
-/// The name of this question in the place of a consistency model.
-pub(super) const NAME: &str = "staleness";
+use super::job::Job;
+use super::options::Promise;
 
 /// Checks these operations, which `flat` has as reads and writes.
 pub(super) fn decide(
@@ -51,7 +49,13 @@ pub(super) fn decide(
         is_minimal: judgement.anomaly().is_some_and(|anomaly| anomaly.is_minimal),
         core: judgement.anomaly().map_or_else(Vec::new, |anomaly| anomaly.operations.clone()),
         reason: fault.or_else(|| job.budget.why_not(&judgement)),
-        ..Finding::new(Some(model.name()), NAME, operations.len(), seconds, report)
+        ..Finding::new(
+            Some(model.name()),
+            Promise::Staleness.name(),
+            operations.len(),
+            seconds,
+            report,
+        )
     };
     if let Judgement::Holds(keys) = &judgement {
         let lower = keys.iter().map(|key| key.lower).max().unwrap_or(1);

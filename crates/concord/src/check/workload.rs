@@ -5,10 +5,10 @@ use std::time::Instant;
 use checker::report::Report;
 use checker::{History, Workload};
 
-use super::arguments::Check;
 use super::choices::Keys;
 use super::finding::Finding;
 use super::models::ModelName;
+use super::options::Options;
 use super::reading;
 use crate::exit::BadInput;
 
@@ -16,7 +16,7 @@ use crate::exit::BadInput;
 const PROMISE: &str = "no fault";
 
 pub(super) fn of_operations(
-    check: &Check,
+    options: &Options,
     title: &str,
     name: ModelName,
     workload: Workload,
@@ -26,17 +26,17 @@ pub(super) fn of_operations(
         let message = format!("--model {} has rules of its own and takes none", name.name());
         Err(BadInput::at(flag, message))
     };
-    if check.consistency.is_some() {
+    if options.consistency.is_some() {
         return refuse("--consistency");
     }
-    if check.initial.is_some() {
+    if options.initial.is_some() {
         return refuse("--initial");
     }
     let mut assumed = Vec::new();
     // The values of the other workloads are lists for another reason.
     let is_counter = matches!(workload, Workload::PnCounter | Workload::CounterBounds);
-    if is_counter || check.keys == Keys::Value {
-        (history, assumed) = reading::settle(check, name, history, None)?;
+    if is_counter || options.keys == Keys::Value {
+        (history, assumed) = reading::settle(options, name, history, None)?;
     } else if history.is_sorted_by_time() {
         assumed.push(reading::SORTED.to_owned());
     }

@@ -2,19 +2,13 @@
 //!
 //! A write that timed out has not failed: it may have taken effect.
 
-use std::collections::BTreeMap;
-
 use checker::transactions::{Ending as End, MicroOperation, Transaction, Transactions};
-use checker::{Function, History, OperationId, Outcomes};
-
-use serde::{Deserialize, Serialize};
+use checker::{History, OperationId};
 
 use super::choices::NilReads;
 use super::finding::Finding;
+use super::successes::{Functions, NO_READ, Shown, unrecorded};
 use crate::exit::Ending;
-
-/// Said of a history in which every answer is an acknowledgement.
-const NO_READ: &str = "no read succeeded, so this says little";
 
 /// The reason of an unknown verdict if every operation failed.
 pub(super) const NOTHING: &str = "No operation succeeded, so this run shows nothing.";
@@ -22,117 +16,12 @@ pub(super) const NOTHING: &str = "No operation succeeded, so this run shows noth
 /// The reason of an unknown verdict if every write failed.
 pub(super) const NO_WRITE: &str = "No write succeeded, so the reads show only the initial state.";
 
-/// The functions that change an object, or begin to.
-const WRITES: [&str; 15] = [
-    "write",
-    "put",
-    "append",
-    "cas",
-    "delete",
-    "add",
-    "remove",
-    "enqueue",
-    "push",
-    "insert",
-    "transfer",
-    "acquire",
-    "lock",
-    "broadcast",
-    "send",
-];
-
-/// The outcomes of the functions of a history, by name.
-#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
-pub(super) struct Functions(BTreeMap<String, Outcomes>);
-
-impl Functions {
-    pub(super) fn of(history: &History) -> Self {
-        Self(history.outcomes())
+/// Makes *holds* unknown if every write failed, and adds the notes.
+pub(super) fn of_functions(finding: &mut Finding, functions: &Functions) {
+    if finding.verdict == Ending::Holds && functions.have_all_writes_failed() {
+        finding.shows_nothing(NO_WRITE);
     }
-
-    /// Adds the outcomes of another shard.
-    pub(super) fn and(mut self, other: &Self) -> Self {
-        for (name, outcomes) in &other.0 {
-            self.0.entry(name.clone()).or_default().add(outcomes);
-        }
-        self
-    }
-
-    /// Makes *holds* unknown if every write failed, and adds the notes.
-    pub(super) fn qualify(&self, finding: &mut Finding) {
-        if finding.verdict == Ending::Holds && self.have_all_writes_failed() {
-            finding.shows_nothing(NO_WRITE);
-        }
-        finding.notes.extend(self.notes(finding.verdict));
-    }
-
-    /// Whether writes were attempted, and each of them failed. A `txn` that may have taken effect may have written.
-    pub(super) fn have_all_writes_failed(&self) -> bool {
-        let is_write = |name: &String| WRITES.contains(&name.as_str());
-        let mut writes = self.0.iter().filter(|(name, _)| is_write(name) || *name == "txn");
-        self.0.keys().any(is_write) && writes.all(|(_, all)| all.failed == all.calls)
-    }
-
-    /// The operations without a recorded result; unless the history is violated, also the functions that never succeeded.
-    pub(super) fn notes(&self, verdict: Ending) -> Vec<String> {
-        let mut notes = Vec::new();
-        for (name, all) in &self.0 {
-            notes.extend(unrecorded(name, all.unrecorded, all.first_unrecorded_line));
-            // Jepsen's `crash` of a Kafka client always ends in `info`.
-            if verdict != Ending::Violated && all.succeeded == 0 && name != "crash" {
-                let (failed, open) = (all.failed, all.calls.saturating_sub(all.failed));
-                let open =
-                    if open > 0 { format!(", {open} of unknown outcome") } else { String::new() };
-                notes.push(format!("no {name} succeeded: {failed} failed{open}"));
-            }
-        }
-        notes
-    }
-}
-
-/// The note on `count` operations without a recorded result, if there are any.
-fn unrecorded(name: &str, count: u64, first_line: Option<u64>) -> Option<String> {
-    let line = first_line.filter(|_| count > 0)?;
-    Some(match count - 1 {
-        0 => format!(
-            "the {name} in line {line} has no recorded answer, so its result constrains nothing"
-        ),
-        more => format!(
-            "the {name} in line {line} has no recorded answer, nor have {more} more, so their results constrain nothing"
-        ),
-    })
-}
-
-/// What the operations of a history can show.
-#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub(super) enum Shown {
-    /// None of them succeeded.
-    Nothing,
-    /// No read did.
-    Updates,
-    #[default]
-    Reads,
-}
-
-impl Shown {
-    pub(super) fn by(history: &History) -> Self {
-        if history.has_success(tells) {
-            Self::Reads
-        } else if history.has_success(|_| true) {
-            Self::Updates
-        } else {
-            Self::Nothing
-        }
-    }
-
-    /// The note beside a verdict that holds.
-    pub(super) const fn note(self) -> Option<&'static str> {
-        match self {
-            Self::Updates => Some(NO_READ),
-            Self::Nothing | Self::Reads => None,
-        }
-    }
+    finding.notes.extend(functions.notes(finding.verdict));
 }
 
 /// Makes the verdict unknown if no operation succeeded, and notes that no read did.
@@ -192,21 +81,4 @@ const fn has_read(step: &MicroOperation) -> bool {
         MicroOperation::Read { value: Some(_), .. }
             | MicroOperation::ReadList { values: Some(_), .. }
     )
-}
-
-/// Whether the `ok` of this function says more than that it was done.
-fn tells(function: &Function) -> bool {
-    !matches!(
-        function,
-        Function::Write
-            | Function::Put
-            | Function::Append
-            | Function::Add
-            | Function::Remove
-            | Function::Delete
-            | Function::Enqueue
-            | Function::Push
-            | Function::Insert
-            | Function::Transfer
-    ) && function.name() != "broadcast"
 }

@@ -1,0 +1,50 @@
+//! The options of a check, as plain data. `arguments` converts the command line into them.
+
+use checker::{Consistency, Format};
+
+use super::choices::{Keys, NilReads, Order};
+use super::models::ModelName;
+use crate::share::Share;
+
+/// How each file is read, checked and printed. The flag of the same name documents each field.
+#[derive(Debug)]
+pub(super) struct Options {
+    pub(super) model: Option<ModelName>,
+    pub(super) consistency: Option<Promise>,
+    pub(super) format: Option<Format>,
+    pub(super) initial: Option<String>,
+    pub(super) overdraft: bool,
+    pub(super) keys: Keys,
+    pub(super) order: Order,
+    pub(super) nil_reads: NilReads,
+    /// In seconds.
+    pub(super) timeout: f64,
+    /// In megabytes.
+    pub(super) memory: Option<u32>,
+    pub(super) jobs: Option<u16>,
+    pub(super) shard: Option<Share>,
+    pub(super) explain: bool,
+    pub(super) json: bool,
+}
+
+/// The consistency models to check.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Promise {
+    One(Consistency),
+    /// Whether replicas agree in the end.
+    Convergence,
+    /// How many versions the reads are behind.
+    Staleness,
+    All,
+}
+
+impl Promise {
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::One(level) => level.name(),
+            Self::Convergence => "convergence",
+            Self::Staleness => "staleness",
+            Self::All => "all",
+        }
+    }
+}
