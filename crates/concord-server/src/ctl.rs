@@ -5,22 +5,18 @@ pub(crate) mod client;
 pub(crate) mod members;
 mod rescue;
 mod restore;
+pub(crate) mod retry;
 mod status;
 mod stopped;
 
 use std::io;
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::path::PathBuf;
 
 use raft_core::Index;
 
 use crate::exit::{BadInput, Ending};
 use crate::say::say;
-use client::{Access, Client};
-
-/// How long a change of the members may take.
-const PATIENCE: Duration = Duration::from_secs(30);
-const PAUSE: Duration = Duration::from_millis(200);
+use client::Access;
 
 /// Shows and changes a cluster of `concord serve`.
 ///
@@ -144,7 +140,7 @@ impl Ctl {
                 say!("node {node} is no member any more, and ends if it runs: delete its data");
             }
             Work::Transfer { node } => {
-                let leader = transfer(&mut client, *node).map_err(here)?;
+                let leader = members::transfer(&mut client, *node).map_err(here)?;
                 say!("node {leader} leads");
             }
             Work::Backup { file, .. } => {
@@ -158,63 +154,4 @@ impl Ctl {
         }
         Ok(Ending::Holds)
     }
-}
-
-/// Gives an order, and again while it has to wait for an earlier one or its fate is open: orders can be repeated. An election
-/// is over before the second refusal that names members out of reach.
-pub(crate) fn order(client: &mut Client, words: &[&str]) -> io::Result<String> {
-    let begin = Instant::now();
-    let mut refusals = 0;
-    loop {
-        match client.ask_text(words) {
-            Err(error) if error.to_string().contains("Out of reach: ") && refusals == 1 => {
-                let hint = "If they are lost for good: concord ctl rescue";
-                return Err(io::Error::other(format!("{error}. {hint}")));
-            }
-            Err(error) if is_open(&error) && begin.elapsed() < PATIENCE => {
-                refusals += u32::from(error.to_string().contains("Out of reach: "));
-                std::thread::sleep(PAUSE);
-            }
-            outcome => return outcome,
-        }
-    }
-}
-
-/// Whether the order has to be given again.
-pub(crate) fn is_open(error: &io::Error) -> bool {
-    let text = error.to_string();
-    let codes = ["TRYAGAIN", "CLUSTERDOWN", "UNKNOWN"];
-    codes.iter().any(|code| text.starts_with(code))
-}
-
-/// Hands the leadership over, and returns the new leader once this server knows it.
-fn transfer(client: &mut Client, node: Option<u32>) -> io::Result<u32> {
-    let before = members::members(client)?[0].node;
-    let number = node.map(|node| node.to_string());
-    match &number {
-        Some(number) => order(client, &["FAILOVER", "TO", number])?,
-        None => order(client, &["FAILOVER"])?,
-    };
-    let begin = Instant::now();
-    loop {
-        let leader = members::members(client)?[0].node;
-        if node.map_or(leader != before, |node| leader == node) || begin.elapsed() > PATIENCE {
-            return Ok(leader);
-        }
-        std::thread::sleep(PAUSE);
-    }
-}
-
-/// The password in a file.
-pub(crate) fn password(file: Option<&Path>) -> Result<Option<String>, BadInput> {
-    let Some(file) = file else {
-        return Ok(None);
-    };
-    let text = std::fs::read_to_string(file);
-    let text = text.map_err(|error| BadInput::at(file.display(), error))?;
-    let password = text.trim_end_matches(['\r', '\n']);
-    if password.is_empty() {
-        return Err(BadInput::at(file.display(), "the password is empty"));
-    }
-    Ok(Some(password.to_owned()))
 }

@@ -22,7 +22,7 @@ use refusal::Contacts;
 use runtime::{Error, Notice, Tls};
 use transport::NodeId;
 
-use crate::ctl::client::{Access, Client};
+use crate::ctl::client::{Access, Client, read_password};
 use crate::exit::{BadInput, Ending};
 use crate::journal::{Journal, Level};
 use crate::say::{log, note};
@@ -332,7 +332,7 @@ impl Serve {
         tls: Option<Tls>,
         notify: mpsc::SyncSender<Notice>,
     ) -> Result<Server, BadInput> {
-        let password = crate::ctl::password(self.password_file.as_deref())?;
+        let password = read_password(self.password_file.as_deref())?;
         if !own.client_address.ip().is_loopback() && password.is_none() && !self.open {
             return Err(BadInput::at(
                 own.client_address,

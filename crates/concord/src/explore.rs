@@ -1,22 +1,23 @@
 //! `concord explore`: every interleaving of a small cluster.
 
+mod bounds;
 mod limits;
 mod page;
 mod report;
+mod search;
 mod weaken;
 
 use std::path::PathBuf;
-use std::time::Duration;
 
-use concord_testbed::explore::{Bounds, Found, Run, System};
-use explorer::{Counts, ExploreError};
-use indicatif::ProgressBar;
+use concord_testbed::explore::System;
 
 use crate::exit::{BadInput, Ending};
 use crate::say::log;
+use bounds::Asked;
 use limits::{Limits, Watch};
 use page::Page;
 use report::{Report, ending_of, print};
+use search::Search;
 
 /// Visits every state of small clusters, and prints the shortest run that violates an invariant.
 ///
@@ -74,103 +75,22 @@ fn named(name: &str) -> Result<Chosen, String> {
     })
 }
 
-#[derive(Clone, Copy, Debug, Eq, PartialEq, clap::ValueEnum)]
-enum Disks {
-    /// Records are durable at once.
-    Fast,
-    /// Records are durable at any later time, and a crash can lose them.
-    Slow,
-}
-
-/// The size of the cluster, and the faults on one way.
-#[derive(clap::Args, Clone, Copy, Debug)]
-struct Asked {
-    /// How many nodes the cluster has. Default: 3.
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=5))]
-    nodes: Option<u32>,
-    /// How many timers run out on a way. Default: 2 for raft, 0 for the others.
-    #[arg(long, value_name = "K")]
-    wakes: Option<u8>,
-    /// How often much time passes at a node before its next step. Default: 0.
-    #[arg(long, value_name = "K")]
-    pauses: Option<u8>,
-    /// How many messages are lost on a way. Default: 0.
-    #[arg(long, value_name = "K")]
-    losses: Option<u8>,
-    /// How many messages arrive twice. Default: 0.
-    #[arg(long, value_name = "K")]
-    repeats: Option<u8>,
-    /// How many nodes crash and recover on a way. Default: 0.
-    #[arg(long, value_name = "K")]
-    crashes: Option<u8>,
-    /// How soon records are durable. Default: slow if nodes crash.
-    #[arg(long, value_enum, value_name = "SPEED")]
-    disks: Option<Disks>,
-}
-
-impl Asked {
-    /// Whether any bound is given.
-    fn is_given(&self) -> bool {
-        let Self { nodes, wakes, pauses, losses, repeats, crashes, disks } = self;
-        let counts = [wakes, pauses, losses, repeats, crashes];
-        nodes.is_some() || disks.is_some() || counts.into_iter().any(Option::is_some)
-    }
-
-    /// The run with these bounds; `None` if none is given.
-    fn run(&self, system: System) -> Option<Run> {
-        if !self.is_given() {
-            return None;
-        }
-        let Self { nodes, wakes, pauses, losses, repeats, crashes, disks } = *self;
-        let usual = system.usual();
-        let crashes = crashes.unwrap_or_default();
-        let bounds = Bounds {
-            nodes: nodes.unwrap_or(usual.bounds.nodes),
-            wakes: wakes.unwrap_or(usual.bounds.wakes),
-            pauses: pauses.unwrap_or_default(),
-            losses: losses.unwrap_or_default(),
-            repeats: repeats.unwrap_or_default(),
-            crashes,
-            crashing: None,
-            has_slow_disks: disks.map_or(crashes > 0, |disks| disks == Disks::Slow),
-        };
-        let requests = if bounds.nodes == 1 { system.alone() } else { usual.requests };
-        Some(Run { requests, bounds, ..usual })
-    }
-
-    /// Why the protocol cannot be checked within these bounds.
-    fn rules_out(&self, system: System) -> Option<&'static str> {
-        let has = |count: Option<u8>| count.is_some_and(|count| count > 0);
-        (system == System::Snapshot && (has(self.losses) || has(self.crashes)))
-            .then_some("its banks keep no money in a crash, and its channels must not lose any")
-    }
-
-    /// The options that change nothing for this protocol.
-    fn idle(&self, system: System) -> Vec<&'static str> {
-        let has = |count: Option<u8>| count.is_some_and(|count| count > 0);
-        let is_ordered = matches!(system, System::Raft | System::Snapshot);
-        let idle = [
-            (is_ordered && has(self.repeats))
-                .then_some("--repeats changes nothing: its links repeat no message"),
-            (!is_ordered && has(self.losses))
-                .then_some("--losses changes nothing: any message can be late for ever"),
-            (self.disks == Some(Disks::Fast) && !has(self.crashes))
-                .then_some("--disks changes nothing without --crashes"),
-        ];
-        idle.into_iter().flatten().collect()
-    }
-}
-
 impl Explore {
     pub(crate) fn run(&self) -> Result<Ending, BadInput> {
         let mut page = self.report.as_deref().map(Page::prepare).transpose()?;
         let mut watch = Watch::new(self.limits)?;
+        let search = Search {
+            protocol: self.protocol.0,
+            asked: self.asked,
+            states_max: self.limits.states_max,
+            json: self.json,
+        };
         if let Some(name) = &self.weaken {
-            return weaken::run(self, name.as_deref(), page, &mut watch);
+            return weaken::run(&search, name.as_deref(), page, &mut watch);
         }
         let mut worst = Ending::Holds;
-        for system in self.systems()? {
-            let runs = self.runs(system);
+        for system in search.systems()? {
+            let runs = search.runs(system);
             let mut report = Report::new(system);
             for run in &runs {
                 if watch.reason.is_some() {
@@ -178,7 +98,7 @@ impl Explore {
                     worst = worst.max(Ending::Unknown);
                     continue;
                 }
-                let found = self.explore(system, run, &mut watch)?;
+                let found = search.explore(system, run, &mut watch)?;
                 worst = worst.max(ending_of(&found));
                 if !self.json {
                     print(&mut report, run, &found);
@@ -194,47 +114,5 @@ impl Explore {
         }
         page.map_or(Ok(()), Page::write)?;
         Ok(worst)
-    }
-
-    /// The protocols that can be checked within these bounds.
-    fn systems(&self) -> Result<Vec<System>, BadInput> {
-        if let Some(system) = self.protocol.0
-            && let Some(reason) = self.asked.rules_out(system)
-        {
-            return Err(BadInput::at(system.name(), reason));
-        }
-        let mut systems = self.protocol.0.map_or(System::ALL.to_vec(), |one| vec![one]);
-        systems.retain(|system| {
-            let reason = self.asked.rules_out(*system);
-            if let Some(reason) = reason {
-                log!("{} is left out: {reason}", system.name());
-            }
-            reason.is_none()
-        });
-        for system in &systems {
-            for option in self.asked.idle(*system) {
-                log!("{}: {option}", system.name());
-            }
-        }
-        Ok(systems)
-    }
-
-    fn runs(&self, system: System) -> Vec<Run> {
-        self.asked.run(system).map_or_else(|| system.runs().to_vec(), |run| vec![run])
-    }
-
-    /// Shows the number of states on a terminal while the search runs.
-    fn explore(&self, system: System, run: &Run, watch: &mut Watch) -> Result<Found, BadInput> {
-        let bar = ProgressBar::new_spinner();
-        bar.enable_steady_tick(Duration::from_millis(100));
-        let found = system.explore(run, self.limits.states_max, &mut |counts| {
-            let Counts { states, depth, .. } = counts;
-            bar.set_message(format!("{}: {states} states, depth {depth}", system.name()));
-            watch.goes_on()
-        });
-        bar.finish_and_clear();
-        let mut found = found.map_err(|error: ExploreError| BadInput::at(system.name(), error))?;
-        found.explain(watch.reason.as_deref());
-        Ok(found)
     }
 }

@@ -18,10 +18,9 @@ use std::time::{Duration, Instant};
 use crc32fast::Hasher;
 use redis_machine::Machine;
 
-use super::PAUSE;
-use super::client::{Access, Client};
+use super::client::{Access, Client, info};
 use super::members::members;
-use super::status::info;
+use super::retry::PAUSE;
 
 const END: &str = "end of backup after";
 /// How the last command begins, and no other.

@@ -1,7 +1,8 @@
 //! A client of the Redis protocol, version 2: one command at a time.
 
+use std::collections::BTreeMap;
 use std::io::{self, BufRead, Error, ErrorKind, Read, Write};
-use std::net::TcpStream;
+use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
 use std::path::Path;
 use std::time::Duration;
 
@@ -39,7 +40,7 @@ impl Access {
         authority: Option<&Path>,
     ) -> Result<Self, BadInput> {
         let tls = authority.map(TlsClient::read).transpose();
-        Ok(Self { password: super::password(password)?, tls: tls.map_err(BadInput::new)? })
+        Ok(Self { password: read_password(password)?, tls: tls.map_err(BadInput::new)? })
     }
 
     /// Connects, and gives the password if there is one.
@@ -47,7 +48,7 @@ impl Access {
         let (host, _) = address.rsplit_once(':').unwrap_or((address, ""));
         let host = host.trim_start_matches('[').trim_end_matches(']');
         let mut last = Error::other("the name has no address");
-        for address in super::members::resolve(address)? {
+        for address in resolve(address)? {
             match TcpStream::connect_timeout(&address, DIAL_MAX) {
                 Ok(stream) => {
                     stream.set_read_timeout(Some(PATIENCE))?;
@@ -180,5 +181,47 @@ impl Read for Client {
         let count = self.fill_buf()?.read(out)?;
         self.consume(count);
         Ok(count)
+    }
+}
+
+/// The values of `INFO` by their names.
+pub(super) fn info(client: &mut Client) -> io::Result<BTreeMap<String, String>> {
+    let info = client.ask_text(&["INFO"])?;
+    let lines = info.lines().filter_map(|line| line.split_once(':'));
+    Ok(lines.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+}
+
+/// The addresses of `HOST:PORT`, one at least.
+pub(crate) fn resolve(text: &str) -> io::Result<Vec<SocketAddr>> {
+    let found = text.to_socket_addrs().map_err(|error| match error.kind() {
+        ErrorKind::InvalidInput => Error::new(ErrorKind::InvalidInput, "expected HOST:PORT"),
+        _ => error,
+    });
+    let found: Vec<SocketAddr> = found?.collect();
+    if found.is_empty() { Err(Error::other("the name has no address")) } else { Ok(found) }
+}
+
+/// The password in a file.
+pub(crate) fn read_password(file: Option<&Path>) -> Result<Option<String>, BadInput> {
+    let Some(file) = file else {
+        return Ok(None);
+    };
+    let text = std::fs::read_to_string(file);
+    let text = text.map_err(|error| BadInput::at(file.display(), error))?;
+    let password = text.trim_end_matches(['\r', '\n']);
+    if password.is_empty() {
+        return Err(BadInput::at(file.display(), "the password is empty"));
+    }
+    Ok(Some(password.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_without_a_port_is_explained() {
+        assert_eq!(resolve("localhost").unwrap_err().to_string(), "expected HOST:PORT");
+        assert_eq!(resolve("[::1]:7").unwrap(), [SocketAddr::from(([0, 0, 0, 0, 0, 0, 0, 1], 7))]);
     }
 }

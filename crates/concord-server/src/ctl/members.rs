@@ -1,11 +1,10 @@
 //! The members of a cluster, as its nodes report them.
 
-use std::io::{self, Error, ErrorKind};
-use std::net::{SocketAddr, ToSocketAddrs};
+use std::io::{self, Error};
 use std::time::{Duration, Instant};
 
-use super::client::{Access, Client};
-use super::{PAUSE, order, status, transfer};
+use super::client::{Access, Client, info};
+use super::retry::{PATIENCE, PAUSE, order};
 
 /// A line of `CLUSTER NODES`.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -15,16 +14,6 @@ pub(crate) struct Entry {
     pub(crate) address: String,
     /// The port on which it hears the other members.
     pub(crate) peer_port: u16,
-}
-
-/// The addresses of `HOST:PORT`, one at least.
-pub(crate) fn resolve(text: &str) -> io::Result<Vec<SocketAddr>> {
-    let found = text.to_socket_addrs().map_err(|error| match error.kind() {
-        ErrorKind::InvalidInput => Error::new(ErrorKind::InvalidInput, "expected HOST:PORT"),
-        _ => error,
-    });
-    let found: Vec<SocketAddr> = found?.collect();
-    if found.is_empty() { Err(Error::other("the name has no address")) } else { Ok(found) }
 }
 
 /// The members, the leader first.
@@ -54,10 +43,28 @@ pub(super) fn remove(client: &mut Client, access: &Access, node: u32) -> io::Res
     order(other.as_mut().unwrap_or(client), &["CLUSTER", "FORGET", &node.to_string()]).map(drop)
 }
 
+/// Hands the leadership over, and returns the new leader once this server knows it.
+pub(super) fn transfer(client: &mut Client, node: Option<u32>) -> io::Result<u32> {
+    let before = members(client)?[0].node;
+    let number = node.map(|node| node.to_string());
+    match &number {
+        Some(number) => order(client, &["FAILOVER", "TO", number])?,
+        None => order(client, &["FAILOVER"])?,
+    };
+    let begin = Instant::now();
+    loop {
+        let leader = members(client)?[0].node;
+        if node.map_or(leader != before, |node| leader == node) || begin.elapsed() > PATIENCE {
+            return Ok(leader);
+        }
+        std::thread::sleep(PAUSE);
+    }
+}
+
 /// Without a majority no order is carried out: an error says so at once.
 fn await_leader(client: &mut Client, access: &Access, known: &[Entry]) -> io::Result<()> {
     let begin = Instant::now();
-    while status::info(client)?.get("raft_leader_id").is_none_or(|leader| leader == "none") {
+    while info(client)?.get("raft_leader_id").is_none_or(|leader| leader == "none") {
         if begin.elapsed() < ELECTION_MAX {
             std::thread::sleep(PAUSE);
             continue;
@@ -85,12 +92,6 @@ fn parse(line: &str) -> Option<Entry> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn an_address_without_a_port_is_explained() {
-        assert_eq!(resolve("localhost").unwrap_err().to_string(), "expected HOST:PORT");
-        assert_eq!(resolve("[::1]:7").unwrap(), [SocketAddr::from(([0, 0, 0, 0, 0, 0, 0, 1], 7))]);
-    }
 
     #[test]
     fn lines_of_cluster_nodes_are_read() {

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use serde_json::json;
 
-use super::client::{Access, Client};
+use super::client::{Access, Client, info};
 use super::members::{Entry, members};
 use crate::exit::Ending;
 use crate::say::say;
@@ -206,13 +206,6 @@ impl Look {
         info.insert("keys".into(), keys);
         Ok(Self { info, clock })
     }
-}
-
-/// The values of `INFO` by their names.
-pub(super) fn info(client: &mut Client) -> io::Result<BTreeMap<String, String>> {
-    let info = client.ask_text(&["INFO"])?;
-    let lines = info.lines().filter_map(|line| line.split_once(':'));
-    Ok(lines.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
 }
 
 impl Row {

@@ -21,7 +21,7 @@ use transport::NodeId;
 use super::member;
 use crate::ctl::client::Client;
 use crate::ctl::members::members;
-use crate::ctl::{is_open, order};
+use crate::ctl::retry::{is_open, order};
 use crate::say::note;
 
 /// The place of the options that a node keeps.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use redis_machine::Member;
 use transport::NodeId;
 
-use crate::ctl::members::resolve;
+use crate::ctl::client::resolve;
 use crate::exit::BadInput;
 use crate::say::log;
 

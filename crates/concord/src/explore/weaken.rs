@@ -5,10 +5,10 @@ use concord_testbed::explore::{Found, Run, System, wrap};
 use serde_json::json;
 use transport::with_weakness;
 
-use super::Explore;
 use super::limits::Watch;
 use super::page::Page;
 use super::report::{Report, ending_of, print};
+use super::search::Search;
 use crate::exit::{BadInput, Ending};
 use crate::say::{log, say};
 
@@ -19,14 +19,14 @@ struct Noticed {
 }
 
 pub(super) fn run(
-    explore: &Explore,
+    search: &Search,
     name: Option<&str>,
     page: Option<Page>,
     watch: &mut Watch,
 ) -> Result<Ending, BadInput> {
     match (name, page) {
-        (Some(name), page) => one(explore, name, page, watch),
-        (None, None) => all(explore, watch),
+        (Some(name), page) => one(search, name, page, watch),
+        (None, None) => all(search, watch),
         (None, Some(_)) => {
             let message = "the page shows what one guard prevents: name it after --weaken";
             Err(BadInput::at("--report", message))
@@ -35,7 +35,7 @@ pub(super) fn run(
 }
 
 fn one(
-    explore: &Explore,
+    search: &Search,
     name: &str,
     page: Option<Page>,
     watch: &mut Watch,
@@ -47,13 +47,13 @@ fn one(
         )
     };
     let (system, weakness) = weaknesses::find(name).ok_or_else(unknown)?;
-    if explore.protocol.0.is_some_and(|chosen| chosen != system) {
+    if search.protocol.is_some_and(|chosen| chosen != system) {
         return Err(BadInput::at("--weaken", format!("`{name}` belongs to {}", system.name())));
     }
-    if let Some(reason) = explore.asked.rules_out(system) {
+    if let Some(reason) = search.asked.rules_out(system) {
         return Err(BadInput::at(system.name(), reason));
     }
-    let noticed = notice(explore, system, weakness, watch)?;
+    let noticed = notice(search, system, weakness, watch)?;
     if let Some(mut page) = page {
         if let Some(Noticed { run, found }) = &noticed {
             page.offer(system, run, found);
@@ -61,7 +61,7 @@ fn one(
         }
         page.write()?;
     }
-    if explore.json {
+    if search.json {
         say!("{}", row_json(system, weakness, noticed.as_ref()));
         return Ok(ending(noticed.as_ref(), watch));
     }
@@ -82,18 +82,18 @@ const fn ending(noticed: Option<&Noticed>, watch: &Watch) -> Ending {
 }
 
 /// The table. It is no verdict about a protocol, so it ends well unless it is incomplete.
-fn all(explore: &Explore, watch: &mut Watch) -> Result<Ending, BadInput> {
-    for system in explore.systems()? {
-        if !explore.json {
+fn all(search: &Search, watch: &mut Watch) -> Result<Ending, BadInput> {
+    for system in search.systems()? {
+        if !search.json {
             say!("{}, without one guard at a time:", system.name());
         }
         for weakness in weaknesses::of(system) {
-            let noticed = notice(explore, system, weakness, watch)?;
+            let noticed = notice(search, system, weakness, watch)?;
             if let Some(reason) = &watch.reason {
                 log!("ended: {reason}");
                 return Ok(Ending::Unknown);
             }
-            if explore.json {
+            if search.json {
                 say!("{}", row_json(system, weakness, noticed.as_ref()));
             } else {
                 say!("  {}", weakness.name);
@@ -135,17 +135,17 @@ fn row_json(system: System, weakness: &Weakness, noticed: Option<&Noticed>) -> s
 /// Explores the protocol without this guard, run by run, until a promise is broken. If no default run would notice, one that was
 /// made for this guard does.
 fn notice(
-    explore: &Explore,
+    search: &Search,
     system: System,
     weakness: &Weakness,
     watch: &mut Watch,
 ) -> Result<Option<Noticed>, BadInput> {
     let runs = match weakness.own_run {
-        Some(run) if !explore.asked.is_given() => vec![run],
-        _ => explore.runs(system),
+        Some(run) if !search.asked.is_given() => vec![run],
+        _ => search.runs(system),
     };
     for run in runs {
-        let (found, _) = with_weakness(weakness.name, || explore.explore(system, &run, watch));
+        let (found, _) = with_weakness(weakness.name, || search.explore(system, &run, watch));
         let found = found?;
         if ending_of(&found) == Ending::Violated {
             return Ok(Some(Noticed { run, found }));

@@ -1,0 +1,37 @@
+//! Retries of administrative commands, which are idempotent.
+
+use std::io;
+use std::time::{Duration, Instant};
+
+use super::client::Client;
+
+/// How long a change of the members may take.
+pub(super) const PATIENCE: Duration = Duration::from_secs(30);
+pub(super) const PAUSE: Duration = Duration::from_millis(200);
+
+/// Gives an order, and again while it has to wait for an earlier one or its fate is open: orders can be repeated. An election
+/// is over before the second refusal that names members out of reach.
+pub(crate) fn order(client: &mut Client, words: &[&str]) -> io::Result<String> {
+    let begin = Instant::now();
+    let mut refusals = 0;
+    loop {
+        match client.ask_text(words) {
+            Err(error) if error.to_string().contains("Out of reach: ") && refusals == 1 => {
+                let hint = "If they are lost for good: concord ctl rescue";
+                return Err(io::Error::other(format!("{error}. {hint}")));
+            }
+            Err(error) if is_open(&error) && begin.elapsed() < PATIENCE => {
+                refusals += u32::from(error.to_string().contains("Out of reach: "));
+                std::thread::sleep(PAUSE);
+            }
+            outcome => return outcome,
+        }
+    }
+}
+
+/// Whether the order has to be given again.
+pub(crate) fn is_open(error: &io::Error) -> bool {
+    let text = error.to_string();
+    let codes = ["TRYAGAIN", "CLUSTERDOWN", "UNKNOWN"];
+    codes.iter().any(|code| text.starts_with(code))
+}

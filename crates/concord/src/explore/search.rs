@@ -1,0 +1,70 @@
+//! The searches that the command line selects, and their progress display.
+
+use std::time::Duration;
+
+use concord_testbed::explore::{Found, Run, System};
+use explorer::{Counts, ExploreError};
+use indicatif::ProgressBar;
+
+use super::bounds::Asked;
+use super::limits::Watch;
+use crate::exit::BadInput;
+use crate::say::log;
+
+/// The options of `concord explore` that apply with and without `--weaken`.
+pub(super) struct Search {
+    /// `None` selects all protocols.
+    pub(super) protocol: Option<System>,
+    pub(super) asked: Asked,
+    pub(super) states_max: usize,
+    pub(super) json: bool,
+}
+
+impl Search {
+    /// The protocols that can be checked within these bounds.
+    pub(super) fn systems(&self) -> Result<Vec<System>, BadInput> {
+        if let Some(system) = self.protocol
+            && let Some(reason) = self.asked.rules_out(system)
+        {
+            return Err(BadInput::at(system.name(), reason));
+        }
+        let mut systems = self.protocol.map_or(System::ALL.to_vec(), |one| vec![one]);
+        systems.retain(|system| {
+            let reason = self.asked.rules_out(*system);
+            if let Some(reason) = reason {
+                log!("{} is left out: {reason}", system.name());
+            }
+            reason.is_none()
+        });
+        for system in &systems {
+            for option in self.asked.idle(*system) {
+                log!("{}: {option}", system.name());
+            }
+        }
+        Ok(systems)
+    }
+
+    pub(super) fn runs(&self, system: System) -> Vec<Run> {
+        self.asked.run(system).map_or_else(|| system.runs().to_vec(), |run| vec![run])
+    }
+
+    /// Shows the number of states on a terminal while the search runs.
+    pub(super) fn explore(
+        &self,
+        system: System,
+        run: &Run,
+        watch: &mut Watch,
+    ) -> Result<Found, BadInput> {
+        let bar = ProgressBar::new_spinner();
+        bar.enable_steady_tick(Duration::from_millis(100));
+        let found = system.explore(run, self.states_max, &mut |counts| {
+            let Counts { states, depth, .. } = counts;
+            bar.set_message(format!("{}: {states} states, depth {depth}", system.name()));
+            watch.goes_on()
+        });
+        bar.finish_and_clear();
+        let mut found = found.map_err(|error: ExploreError| BadInput::at(system.name(), error))?;
+        found.explain(watch.reason.as_deref());
+        Ok(found)
+    }
+}
