@@ -11,7 +11,7 @@ use crate::serve::Serve;
 
 /// A Redis-compatible server, replicated with Raft, and its administration tool.
 #[derive(Debug, Parser)]
-#[command(version, propagate_version = true, arg_required_else_help = true, max_term_width = 80)]
+#[command(propagate_version = true, arg_required_else_help = true, max_term_width = 80)]
 #[command(after_help = "\
 Examples:
   concord-server serve             one node on 127.0.0.1:6379
@@ -23,11 +23,19 @@ enum Command {
 }
 
 /// Runs the command that the arguments of this process name.
-pub fn main() -> ExitCode {
-    finish(match Command::parse() {
+pub fn main(version: &'static str) -> ExitCode {
+    finish(match parse(version) {
         Command::Serve(serve) => serve.run(),
         Command::Ctl(ctl) => ctl.run(),
     })
+}
+
+/// Parses the arguments of this process, with `version` as the text of `--version`. Exits after a
+/// usage error.
+pub fn parse<C: Parser>(version: &'static str) -> C {
+    let mut command = C::command().version(version);
+    let matches = command.get_matches_mut();
+    C::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit())
 }
 
 /// Prints the error of a command, if any, flushes the server's output, and returns the exit code.

@@ -3,7 +3,7 @@
 #![cfg_attr(not(test), warn(clippy::print_stderr, clippy::print_stdout))]
 
 mod cli;
-pub use cli::{finish, main};
+pub use cli::{finish, main, parse};
 
 mod ctl;
 pub use ctl::Ctl;
@@ -18,3 +18,5 @@ pub use serve::Serve;
 pub mod exit;
 #[doc(hidden)]
 pub mod say;
+#[doc(hidden)]
+pub mod version;

@@ -1,0 +1,54 @@
+//! The top-level command, and the dispatch to its subcommands.
+
+use std::process::ExitCode;
+
+use clap::{CommandFactory, Parser};
+use concord_server::{Ctl, Serve};
+
+use crate::{cap, check, explore, manual, merge, plan, replay, sim};
+
+/// Build, break, prove and run distributed systems.
+#[derive(Debug, Parser)]
+#[command(propagate_version = true, arg_required_else_help = true, max_term_width = 80)]
+#[command(after_help = "\
+Examples:
+  concord sim                                   core protocols under every fault
+  concord sim --protocol raft --seed 7 --history run.jsonl
+                                                one run, and what its clients saw
+  concord check run.jsonl --model kv            check a recorded history
+  concord replay concord-raft-7.json            run a failure again
+  concord explore                               every state of small clusters
+  concord cap                                   what each protocol gives up in a partition
+  concord serve --local 3                       a replicated store for Redis clients
+  concord ctl status                            its nodes
+
+Exit codes: 0 all held, 1 something was violated, 2 bad usage or input, 3 something is unknown.")]
+enum Command {
+    Sim(sim::Sim),
+    Merge(merge::Merge),
+    Replay(replay::Replay),
+    Check(check::Check),
+    Explore(explore::Explore),
+    Cap(cap::Cap),
+    Plan(plan::Command),
+    Serve(Box<Serve>),
+    Ctl(Ctl),
+    Manual(manual::Manual),
+}
+
+/// Runs the command that the arguments of this process name.
+pub fn main(version: &'static str) -> ExitCode {
+    let ending = match concord_server::parse(version) {
+        Command::Sim(sim) => sim.run(),
+        Command::Merge(merge) => merge.run(),
+        Command::Replay(replay) => replay.run(),
+        Command::Check(check) => check.run(),
+        Command::Explore(explore) => explore.run(),
+        Command::Cap(cap) => cap.run(),
+        Command::Plan(plan) => plan.run(),
+        Command::Serve(serve) => serve.run(),
+        Command::Ctl(ctl) => ctl.run(),
+        Command::Manual(manual) => manual.run(Command::command().version(version)),
+    };
+    concord_server::finish(ending)
+}

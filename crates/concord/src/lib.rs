@@ -1,0 +1,23 @@
+//! The `concord` command line: arguments, text and JSON output, HTML reports, and `concord check`.
+//!
+//! This library exists so that a new commit hash recompiles only `main.rs`. It has no stable API.
+
+// These macros panic on a closed pipe or a full disk. The macros of `say` do not.
+#![cfg_attr(not(test), warn(clippy::print_stderr, clippy::print_stdout))]
+
+mod cap;
+mod check;
+mod explore;
+mod manual;
+mod merge;
+mod paint;
+mod plan;
+mod replay;
+mod report_file;
+mod share;
+mod sim;
+
+mod cli;
+pub use cli::main;
+
+use concord_server::{exit, say};
