@@ -6,6 +6,7 @@ use clap::Parser;
 
 use crate::ctl::Ctl;
 use crate::exit::{BAD_INPUT, BadInput, Ending};
+use crate::program;
 use crate::say::{self, log};
 use crate::serve::Serve;
 
@@ -24,6 +25,7 @@ enum Command {
 
 /// Runs the command that the arguments of this process name.
 pub fn main(version: &'static str) -> ExitCode {
+    program::set_name("concord-server");
     finish(match parse(version) {
         Command::Serve(serve) => serve.run(),
         Command::Ctl(ctl) => ctl.run(),

@@ -15,26 +15,26 @@ use std::path::PathBuf;
 use raft_core::Index;
 
 use crate::exit::{BadInput, Ending};
+use crate::program;
 use crate::say::say;
 use client::Access;
 
-/// Shows and changes a cluster of `concord serve`.
+/// Shows and changes a running cluster.
 ///
 /// Any node will do: it passes the work on to the leader.
 #[derive(clap::Args, Debug)]
-#[command(after_help = "\
+#[command(after_help = program::fill("\
 Examples:
-  concord ctl status
-  concord ctl remove 3
-  concord ctl transfer 2           node 2 leads from now on
-  concord ctl backup monday.resp   all keys, as Redis commands
-  concord ctl restore monday.resp
-  concord ctl rescue /var/lib/shop when the majority is lost for good
+  {program} ctl status
+  {program} ctl remove 3
+  {program} ctl transfer 2             make node 2 the leader
+  {program} ctl backup monday.resp     all keys, as Redis commands
+  {program} ctl restore monday.resp
+  {program} ctl rescue /var/lib/shop   forced recovery after quorum loss
 
-A node is added by itself: concord serve --join HOST:PORT
+To add a node, start it with: {program} serve --join HOST:PORT
 
-Exit codes: 0 done, 1 status: something is wrong, and the end of a line says
-what, 2 it could not be done.")]
+Exit codes: 0 success, 1 `status` found a problem, 2 the command failed."))]
 pub struct Ctl {
     /// Any node of the cluster.
     #[arg(long, global = true, value_name = "HOST:PORT", default_value = "127.0.0.1:6379")]

@@ -9,6 +9,7 @@ mod ctl;
 pub use ctl::Ctl;
 
 mod journal;
+mod program;
 
 mod serve;
 pub use serve::Serve;

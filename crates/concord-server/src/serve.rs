@@ -25,6 +25,7 @@ use transport::NodeId;
 use crate::ctl::client::{Access, Client, read_password};
 use crate::exit::{BadInput, Ending};
 use crate::journal::{Journal, Level};
+use crate::program;
 use crate::say::{log, note};
 
 /// Notices that wait to be logged. Further ones are dropped.
@@ -41,20 +42,22 @@ const FILES_KEPT: u64 = 300;
 /// Every answered write is on the disks of a majority, and every read sees it. Without options it is one node for this
 /// machine alone. Any client of Redis connects to any node.
 #[derive(clap::Args, Debug)]
-#[command(after_help = "\
+#[command(after_help = program::fill("\
 Examples:
-  concord serve                        one node; then: redis-cli
-  concord serve --local 3              three nodes on this machine
-  concord serve --node 1 --data /var/lib/shop \\
-      --member 1=10.0.0.1:6379 --member 2=10.0.0.2:6379 \\
-      --member 3=10.0.0.3:6379 --password-file secret
-                                       one node of three machines
-  concord serve --join 10.0.0.1:6379 --address 10.0.0.4:6379 \
-      --data /var/lib/shop --password-file secret
-                                       one more; see also: concord ctl
+  One node; connect to it with redis-cli:
+    {program} serve
+  Three nodes on this machine:
+    {program} serve --local 3
+  One node of a cluster on three machines:
+    {program} serve --node 1 --data /var/lib/shop \\
+        --member 1=10.0.0.1:6379 --member 2=10.0.0.2:6379 \\
+        --member 3=10.0.0.3:6379 --password-file secret
+  Add a node to that cluster (see also `{program} ctl`):
+    {program} serve --join 10.0.0.1:6379 --address 10.0.0.4:6379 \\
+        --data /var/lib/shop --password-file secret
 
-Exit codes: 0 ended by SIGTERM or Ctrl-C, 2 bad usage, a damaged log, a failed
-disk, or a lost folder.")]
+Exit codes: 0 stopped by SIGTERM or Ctrl-C; 2 bad usage, a corrupt log, a disk
+failure, or a lost data directory."))]
 pub struct Serve {
     /// The port for clients; with --local, that of the first node. --member names
     /// it for a node of several machines. [default: 6379]
@@ -261,8 +264,9 @@ impl Serve {
                     }
                 }
                 Err(error) => log!(
-                    "error: node {0} is no member yet: {error}; start it again, or give it up: concord ctl remove {0}",
-                    own.id.0
+                    "error: node {0} is no member yet: {error}; start it again, or give it up: {1} ctl remove {0}",
+                    own.id.0,
+                    program::name()
                 ),
             }
         });

@@ -53,11 +53,27 @@ fn a_write_to_a_node_is_in_the_backup_of_its_data_directory() {
     assert!(output.status.success(), "{output:?}");
     let bytes = std::fs::read(&backup).expect("a backup");
     assert!(String::from_utf8_lossy(&bytes).contains("greeting"));
+
+    let advice = String::from_utf8(run(&["ctl", "rescue", &data]).stderr).expect("UTF-8");
+    assert!(
+        advice.contains(&format!("concord-server ctl rescue {data} --accept-loss")),
+        "{advice}"
+    );
 }
 
 #[test]
 fn the_test_tools_are_not_included() {
     for command in ["sim", "explore", "check"] {
         assert_eq!(run(&[command, "--help"]).status.code(), Some(2), "{command}");
+    }
+}
+
+#[test]
+fn suggested_commands_name_this_binary() {
+    for command in ["serve", "ctl"] {
+        let help = String::from_utf8(run(&[command, "--help"]).stdout).expect("UTF-8");
+        assert!(help.contains("concord-server serve --join"), "{help}");
+        assert!(!help.contains("concord serve") && !help.contains("concord ctl"), "{help}");
+        assert!(help.lines().all(|line| line.chars().count() <= 80), "{help}");
     }
 }

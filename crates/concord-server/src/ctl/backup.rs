@@ -21,6 +21,7 @@ use redis_machine::Machine;
 use super::client::{Access, Client, info};
 use super::members::members;
 use super::retry::PAUSE;
+use crate::program;
 
 const END: &str = "end of backup after";
 /// How the last command begins, and no other.
@@ -38,8 +39,8 @@ pub(super) fn begin(client: &mut Client, access: &Access) -> io::Result<Client> 
             return Ok(leader);
         }
         if start.elapsed() > ELECTION_MAX {
-            let error = "no node leads, so a backup could lack acknowledged writes; see: concord ctl status";
-            return Err(kept.err().unwrap_or_else(|| Error::other(error)));
+            let error = "no node leads, so a backup could lack acknowledged writes; see: {program} ctl status";
+            return Err(kept.err().unwrap_or_else(|| Error::other(program::fill(error))));
         }
         std::thread::sleep(PAUSE);
     }

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::client::{Access, Client, info};
 use super::retry::{PATIENCE, PAUSE, order};
+use crate::program;
 
 /// A line of `CLUSTER NODES`.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -21,7 +22,7 @@ pub(crate) fn members(client: &mut Client) -> io::Result<Vec<Entry>> {
     let text = client.ask_text(&["CLUSTER", "NODES"])?;
     let entries: Option<Vec<Entry>> = text.lines().map(parse).collect();
     let entries = entries.filter(|entries| !entries.is_empty());
-    entries.ok_or_else(|| Error::other("the server is no node of `concord serve`"))
+    entries.ok_or_else(|| Error::other(program::fill("the server is no node of `{program} serve`")))
 }
 
 /// How long a cluster may need to elect a leader.
@@ -74,9 +75,10 @@ fn await_leader(client: &mut Client, access: &Access, known: &[Entry]) -> io::Re
             absent.map(|member| format!("{} at {}", member.node, member.address)).collect();
         return Err(Error::other(format!(
             "no node leads, because a majority of the {} members is missing. These do not answer: {}. Start them. \
-             If they are lost for good, stop a node that is left, and let it go on alone: concord ctl rescue FOLDER",
+             If they are lost for good, stop a node that is left, and let it go on alone: {} ctl rescue FOLDER",
             known.len(),
-            absent.join(", ")
+            absent.join(", "),
+            program::name()
         )));
     }
     Ok(())

@@ -13,6 +13,7 @@ use transport::{NodeId, Process, Stored};
 
 use super::stopped;
 use crate::exit::{BadInput, Ending};
+use crate::program;
 use crate::say::say;
 
 type Record = <Node as Process>::Record;
@@ -52,7 +53,8 @@ pub(super) fn run(
             None => ("If the others are lost for good", String::new()),
         };
         let error = format_args!(
-            "nothing was changed. {condition}: concord ctl rescue {}{option} --accept-loss",
+            "nothing was changed. {condition}: {} ctl rescue {}{option} --accept-loss",
+            program::name(),
             data.display()
         );
         return Err(BadInput::at("rescue", error));
@@ -67,8 +69,9 @@ pub(super) fn run(
     given_up.retain(|&id| id != node);
     log.give_up_peers_and(&given_up).map_err(|error| here(&error))?;
     say!(
-        "node {} is the only member now: start it with its options, and add others with concord serve --join",
-        node.0
+        "node {} is the only member now: start it with its options, and add others with {} serve --join",
+        node.0,
+        program::name()
     );
     Ok(Ending::Holds)
 }

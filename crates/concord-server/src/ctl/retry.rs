@@ -4,6 +4,7 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use super::client::Client;
+use crate::program;
 
 /// How long a change of the members may take.
 pub(super) const PATIENCE: Duration = Duration::from_secs(30);
@@ -17,7 +18,7 @@ pub(crate) fn order(client: &mut Client, words: &[&str]) -> io::Result<String> {
     loop {
         match client.ask_text(words) {
             Err(error) if error.to_string().contains("Out of reach: ") && refusals == 1 => {
-                let hint = "If they are lost for good: concord ctl rescue";
+                let hint = program::fill("If they are lost for good: {program} ctl rescue");
                 return Err(io::Error::other(format!("{error}. {hint}")));
             }
             Err(error) if is_open(&error) && begin.elapsed() < PATIENCE => {

@@ -17,6 +17,7 @@ use serde_json::json;
 use super::client::{Access, Client, info};
 use super::members::{Entry, members};
 use crate::exit::Ending;
+use crate::program;
 use crate::say::say;
 
 /// The lines of `INFO` that are shown, and their names in JSON.
@@ -122,7 +123,7 @@ fn find_problems(rows: &mut [Row], access: &Access) -> bool {
                 let node = row.entry.node;
                 if learners.contains(&node.to_string()) {
                     row.problems.push(format!(
-                        "its join has not ended: start it again, or give it up: concord ctl remove {node}"
+                        "its join has not ended: start it again, or give it up: {} ctl remove {node}", program::name()
                     ));
                 }
                 continue;

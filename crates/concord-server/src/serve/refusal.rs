@@ -10,6 +10,7 @@ use transport::NodeId;
 
 use super::{Serve, member};
 use crate::exit::BadInput;
+use crate::program;
 
 /// Each way goes on with these commands: `server`, `remove` and `join` stand for them.
 const LOST: &str =
@@ -25,16 +26,16 @@ const STRANGER: &str =
 To replace a lost member, remove that one as well:
   {remove} NUMBER
 If most members of that cluster are lost for good, stop node {peer} and rescue its folder first:
-  concord ctl rescue FOLDER";
+  {program} ctl rescue FOLDER";
 const OTHER_HISTORY: &str = "The cluster goes on without it. Keep the folder if something in it is still needed, and join with a new one:
   {join}";
 const ROLLED_BACK: &str = "Do not delete {data}: it may be the only copy of those writes. Save its keys:
-  concord ctl backup --folder {data} FILE
+  {program} ctl backup --folder {data} FILE
 Then choose:
 - to continue with the running cluster, write the missing keys again from the backup, and join with a new data directory:
   {join}
 - to continue with this node's data, stop the other nodes for good, and recover this one:
-  concord ctl rescue {data}";
+  {program} ctl rescue {data}";
 const REMOVED: &str = "Clients connect to {server}. To make it a member again, join under a new number with a new folder:
   {join}";
 const SURVIVOR: &str = "Only one of the two can go on, and each may have writes that the other one lacks. Choose:
@@ -119,9 +120,10 @@ impl Serve {
             address.push_str(&format!("@{}", own.peer_address.port()));
         }
         let data = self.data.display().to_string();
-        let remove = format!("concord ctl --server {server}{password}{authority} remove");
+        let program = program::name();
+        let remove = format!("{program} ctl --server {server}{password}{authority} remove");
         let join = format!(
-            "concord serve --join {server} --address {address} --data {data}-new{cluster}{password}{tls}"
+            "{program} serve --join {server} --address {address} --data {data}-new{cluster}{password}{tls}"
         );
         let words = [
             ("{remove}", remove),
@@ -131,7 +133,7 @@ impl Serve {
             ("{peer}", peer.0.to_string()),
             ("{data}", data),
         ];
-        let mut text = advice.to_owned();
+        let mut text = program::fill(advice);
         for (name, value) in words {
             text = text.replace(name, &value);
         }
