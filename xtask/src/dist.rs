@@ -1,8 +1,12 @@
-//! One archive for machines without Rust: the binary, its manual, completions and licences.
+//! The release archive for machines without Rust: `concord`, `concord-server`, their documentation,
+//! shell completions and licences.
 //!
-//! 1. The binary is the one that `cargo build --release` makes, at most [`BINARY_BYTES_MAX`] large.
-//! 2. `LICENSES.txt` holds the licence of every crate that is linked into it.
-//! 3. The archive is unpacked again and its binary run without any environment.
+//! 1. `concord` is the binary that `cargo build --release` makes.
+//! 2. `concord-server` is built by a Cargo invocation of its own, because Cargo unifies features and
+//!    `concord` enables `weaken`. `cargo tree` confirms that the server does not have that feature.
+//! 3. Each binary has at most [`BINARY_BYTES_MAX`] bytes.
+//! 4. `LICENSES.txt` holds the licence of every crate that is linked into them.
+//! 5. The archive is unpacked again, and both binaries are run in an empty environment.
 
 mod licenses;
 
@@ -19,6 +23,8 @@ use crate::workspace::{Workspace, write};
 
 /// The largest binary that a release may have.
 const BINARY_BYTES_MAX: u64 = 18_000_000;
+
+const SERVER: &str = "concord-server";
 
 /// `cargo xtask dist`.
 #[derive(Debug, clap::Args)]
@@ -45,10 +51,7 @@ pub(crate) fn step(workspace: &Workspace) -> Findings {
 
 fn archive(workspace: &Workspace) -> Result<PathBuf, String> {
     let program = build(workspace, Profile::Release)?;
-    let bytes = size(program.path())?;
-    if bytes > BINARY_BYTES_MAX {
-        return Err(format!("the binary has {bytes} bytes, more than {BINARY_BYTES_MAX}"));
-    }
+    let server = build_server(workspace)?;
     let host = host()?;
     let name = format!("concord-{}-{host}", env!("CARGO_PKG_VERSION"));
     let out = workspace.scratch().join("dist");
@@ -56,11 +59,10 @@ fn archive(workspace: &Workspace) -> Result<PathBuf, String> {
     // A file of an earlier run must not stay in the archive.
     let _ = fs::remove_dir_all(&folder);
     fs::create_dir_all(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
-    let source = workspace.root.join("crates").join("concord");
-    let binary = format!("concord{}", env::consts::EXE_SUFFIX);
-    copy(program.path(), &folder.join(&binary))?;
+    add_package(workspace, "concord", program.path(), &folder)?;
+    add_package(workspace, SERVER, &server, &folder)?;
     for file in ["README.md", "LICENSE-APACHE", "LICENSE-MIT"] {
-        copy(&source.join(file), &folder.join(file))?;
+        copy(&workspace.root.join("crates/concord").join(file), &folder.join(file))?;
     }
     write(&folder.join("LICENSES.txt"), licenses::text(workspace, &host)?.as_bytes())?;
     let mut manual = Command::new(program.path());
@@ -71,25 +73,79 @@ fn archive(workspace: &Workspace) -> Result<PathBuf, String> {
     let mut tar = Command::new("tar");
     tar.arg("-czf").arg(&archive).arg("-C").arg(&out).arg(&name);
     shell::check(tar)?;
-    proves_itself(&archive, &out.join("unpacked"), &name, &binary)?;
+    smoke_test(&archive, &out.join("unpacked"), &name)?;
     Ok(archive)
 }
 
-/// Unpacks the archive and runs one simulated cluster with its binary, in an empty environment.
-fn proves_itself(archive: &Path, folder: &Path, name: &str, binary: &str) -> Result<(), String> {
+/// Builds the server in the target directory of `concord`, which lets it reuse third-party crates.
+fn build_server(workspace: &Workspace) -> Result<PathBuf, String> {
+    // `stores` is not compiled. Selecting it gives `serde` and `syn` the features that they have in
+    // `concord`; otherwise they and all their dependents would be compiled again.
+    let packages = ["--package", SERVER, "--package", "stores"];
+    let mut tree = workspace.cargo(&["tree", "--edges", "normal"]);
+    tree.args(packages).args(["--prefix", "none", "--format", "{lib} {f}"]);
+    check_not_weakened(&shell::check(tree)?)?;
+    let mut build = workspace.cargo(&["build", "--quiet", "--release", "--bin", SERVER]);
+    build.args(packages);
+    shell::check(build)?;
+    Ok(workspace.program("release", SERVER))
+}
+
+/// Checks the output of `cargo tree`: a line for each library, with its name and its features.
+fn check_not_weakened(tree: &str) -> Result<(), String> {
+    let features = tree.lines().find_map(|line| line.strip_prefix("transport "));
+    let features = features.ok_or_else(|| format!("cargo tree lists no transport:\n{tree}"))?;
+    if features.split([',', ' ']).any(|feature| feature == "weaken") {
+        return Err(format!(
+            "{SERVER} enables transport/weaken; `cargo tree -p {SERVER} -e features -i transport` shows why"
+        ));
+    }
+    Ok(())
+}
+
+/// Copies the binary of a package into the archive, and its guides to `docs/`.
+fn add_package(
+    workspace: &Workspace,
+    package: &str,
+    binary: &Path,
+    folder: &Path,
+) -> Result<(), String> {
+    let bytes = size(binary)?;
+    if bytes > BINARY_BYTES_MAX {
+        return Err(format!("{package} has {bytes} bytes, more than {BINARY_BYTES_MAX}"));
+    }
+    copy(binary, &folder.join(format!("{package}{}", env::consts::EXE_SUFFIX)))?;
+    let docs = format!("crates/{package}/docs/");
+    for file in workspace.files()? {
+        if let Some(name) = file.strip_prefix(&docs) {
+            let source = workspace.root.join(&file);
+            let bytes = fs::read(source).map_err(|error| format!("{file}: {error}"))?;
+            write(&folder.join("docs").join(name), &bytes)?;
+        }
+    }
+    Ok(())
+}
+
+/// Unpacks the archive, and runs both binaries in an empty environment.
+fn smoke_test(archive: &Path, folder: &Path, name: &str) -> Result<(), String> {
     let _ = fs::remove_dir_all(folder);
     fs::create_dir_all(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
     let mut tar = Command::new("tar");
     tar.arg("-xzf").arg(archive).arg("-C").arg(folder);
     shell::check(tar)?;
-    let mut command = Command::new(folder.join(name).join(binary));
-    command.args(["sim", "--protocol", "raft", "--seed", "1"]).env_clear();
-    let printed = shell::check(command)?;
-    if printed.contains("holds") {
-        Ok(())
-    } else {
-        Err(format!("the binary of the archive printed:\n{printed}"))
+    for (binary, arguments, expected) in [
+        ("concord", &["sim", "--protocol", "raft", "--seed", "1"][..], "holds"),
+        (SERVER, &["--version"], SERVER),
+    ] {
+        let file = format!("{binary}{}", env::consts::EXE_SUFFIX);
+        let mut command = Command::new(folder.join(name).join(file));
+        command.args(arguments).env_clear();
+        let printed = shell::check(command)?;
+        if !printed.contains(expected) {
+            return Err(format!("{binary} of the archive printed:\n{printed}"));
+        }
     }
+    Ok(())
 }
 
 /// The platform that rustc builds for, such as `x86_64-unknown-linux-gnu`.
@@ -109,4 +165,18 @@ fn size(file: &Path) -> Result<u64, String> {
 fn copy(from: &Path, to: &Path) -> Result<(), String> {
     let copied = fs::copy(from, to).map(drop);
     copied.map_err(|error| format!("{}: {error}", from.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_with_weaken_or_without_transport_is_rejected() {
+        let tree = |features| format!("concord_server default,tls\ntransport {features}\n");
+        assert_eq!(check_not_weakened(&tree("codec,std")), Ok(()));
+        assert!(check_not_weakened(&tree("codec,std,weaken")).is_err());
+        assert!(check_not_weakened(&tree("weaken (*)")).is_err());
+        assert!(check_not_weakened("concord_server default,tls\n").is_err());
+    }
 }

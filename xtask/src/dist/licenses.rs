@@ -71,7 +71,8 @@ pub(super) fn text(workspace: &Workspace, host: &str) -> Result<String, String> 
         let folder = package.manifest_path.parent().unwrap_or(Path::new("."));
         texts.entry(notices(folder)?).or_default().push(name);
     }
-    let mut all = "The program `concord` contains these crates, under these licences.\n".to_owned();
+    let mut all =
+        "The binaries in this archive contain these crates, under these licences.\n".to_owned();
     for (text, names) in texts {
         let _ = write!(all, "\n{}\n{}\n\n{text}", "=".repeat(80), names.join("\n"));
     }
