@@ -4,7 +4,7 @@ use core::fmt::Debug;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
-use checker::space_time::SpaceTime;
+use consistency::space_time::SpaceTime;
 use explorer::{Clients, Counts, Ended, Explorable, ExploreError, Explorer};
 use transport::{NodeId, Words};
 

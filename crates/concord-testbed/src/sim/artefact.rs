@@ -3,7 +3,7 @@
 use std::fmt;
 use std::path::Path;
 
-use checker::space_time::SpaceTime;
+use consistency::space_time::SpaceTime;
 use serde::{Deserialize, Serialize};
 use simulator::{Choices, FaultPlan, Outcome, Tape, Violation, shrink};
 

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use checker::report::Finding;
-use checker::space_time::SpaceTime;
+use consistency::report::Finding;
+use consistency::space_time::SpaceTime;
 use raft_core::{Config, Event, Members, Outcome, Raft, Request};
 use simulator::{Delay, Settings, Tape, Workload, WorkloadContext, record};
 use transport::{NodeId, RequestId};

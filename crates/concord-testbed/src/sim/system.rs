@@ -3,8 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
-use checker::report::Finding;
-use checker::space_time::SpaceTime;
+use consistency::report::Finding;
+use consistency::space_time::SpaceTime;
 use consistency::{Consistency, History};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

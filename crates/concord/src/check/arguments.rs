@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use checker::{Consistency, Format};
+use consistency::{Consistency, Format};
 
 use super::choices::{Keys, NilReads, Order};
 use super::models::ModelName;

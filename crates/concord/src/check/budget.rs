@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use checker::{Checked, HistoryKeys, Judgement, Limits, Timeout, UnknownReason, Value, Verdict};
+use consistency::{
+    Checked, HistoryKeys, Judgement, Limits, Timeout, UnknownReason, Value, Verdict,
+};
 use indicatif::{ProgressBar, ProgressStyle};
 use rayon::prelude::*;
 

@@ -1,7 +1,7 @@
 //! The options for what the notation of a history leaves open.
 
-use checker::KeyPlace;
 use clap::ValueEnum;
+use consistency::KeyPlace;
 
 use super::models::ModelName;
 

@@ -6,9 +6,9 @@
 
 use std::time::Instant;
 
-use checker::report::Report;
-use checker::transactions::Transactions;
-use checker::{
+use consistency::report::Report;
+use consistency::transactions::Transactions;
+use consistency::{
     Converged, FinalAnswer, Judgement, Object, ObjectInput, ObjectOutput, Operation, convergence,
     final_answers,
 };
@@ -47,7 +47,7 @@ pub(super) fn decide(
         is_minimal: judgement.anomaly().is_some_and(|anomaly| anomaly.is_minimal),
         reason: budget.why_not(&judgement),
         ..Finding::new(
-            Some(checker::Notation::name(model)),
+            Some(consistency::Notation::name(model)),
             Promise::Convergence.name(),
             operations.len(),
             seconds,

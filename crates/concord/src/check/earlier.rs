@@ -3,7 +3,7 @@
 //! The reads of a register may leave open how it began. A violation counts only if the history violates the promise however the
 //! registers of the evidence began. Otherwise the verdict is that of another beginning.
 
-use checker::{Consistency, History, Object, Source};
+use consistency::{Consistency, History, Object, Source};
 
 use super::budget::Budget;
 use super::finding::Finding;

@@ -2,9 +2,9 @@
 
 use std::time::Instant;
 
-use checker::report::Report;
-use checker::transactions::{self, Transactions};
-use checker::{
+use consistency::report::Report;
+use consistency::transactions::{self, Transactions};
+use consistency::{
     Consistency, EventKind, Format, Function, History, Judgement, Object, ObjectInput,
     ObjectOutput, Operation, Recorded, UnknownReason, check_all_transactions_within,
 };

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use checker::report::{Finding as Verdict, Report};
-use checker::{Method, OperationId, Value};
+use consistency::report::{Finding as Verdict, Report};
+use consistency::{Method, OperationId, Value};
 use serde::{Deserialize, Serialize};
 
 use super::successes::{Functions, Shown};
@@ -134,6 +134,6 @@ pub(super) struct Answers {
 }
 
 /// A witness that does not replay is a fault of the checker: nothing was decided.
-pub(super) fn witness_fault(error: &checker::Error) -> String {
+pub(super) fn witness_fault(error: &consistency::Error) -> String {
     format!("the checker's witness does not replay: {error}")
 }

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{Cursor, ErrorKind, IsTerminal as _, Read};
 use std::path::{Path, PathBuf};
 
-use checker::{EventKind, Format, Recorded, RecordedReader, Value};
+use consistency::{EventKind, Format, Recorded, RecordedReader, Value};
 use flate2::read::MultiGzDecoder;
 use indicatif::{ProgressBar, ProgressStyle};
 

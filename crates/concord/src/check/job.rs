@@ -1,6 +1,6 @@
 //! The input of one check of a history of single operations.
 
-use checker::History;
+use consistency::History;
 
 use super::budget::Budget;
 use super::options::Promise;

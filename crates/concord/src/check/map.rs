@@ -1,7 +1,7 @@
 //! Checks a history against every consistency model and reports the strongest that holds.
 
-use checker::report::{Finding as Verdict, Report};
-use checker::{
+use consistency::report::{Finding as Verdict, Report};
+use consistency::{
     Consistency, Judgement, MapRow, ModelMap, OperationId, Proof, Source, UnknownReason,
     causal::Certificate,
 };

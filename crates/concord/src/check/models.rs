@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use checker::{EventKind, Function, History, KeyPlace, Object, Value, Workload};
 use clap::ValueEnum;
+use consistency::{EventKind, Function, History, KeyPlace, Object, Value, Workload};
 
 use crate::exit::BadInput;
 

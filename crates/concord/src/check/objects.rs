@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use checker::causal::{self, Certificate};
-use checker::report::Report;
-use checker::transactions::Transactions;
-use checker::{
+use consistency::causal::{self, Certificate};
+use consistency::report::Report;
+use consistency::transactions::Transactions;
+use consistency::{
     Checked, Consistency, HistoryKeys, Judgement, ModelMap, Notation as _, Object, OperationId,
     Operations, UnknownReason, Verdict, replay_sequential,
 };

@@ -1,6 +1,6 @@
 //! The options of a check, as plain data. `arguments` converts the command line into them.
 
-use checker::{Consistency, Format};
+use consistency::{Consistency, Format};
 
 use super::choices::{Keys, NilReads, Order};
 use super::models::ModelName;

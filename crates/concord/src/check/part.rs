@@ -5,10 +5,10 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use checker::{
+use clap::ValueEnum;
+use consistency::{
     Consistency, Error, Event, Format, Function, KeyPlace, Recorded, RecordedReader, Value,
 };
-use clap::ValueEnum;
 use flate2::Crc;
 
 use super::choices::Keys;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use checker::{EventKind, Function, History, KeyPlace, Object, OperationId, Value};
+use consistency::{EventKind, Function, History, KeyPlace, Object, OperationId, Value};
 
 use super::choices::{Keys, NilReads};
 use super::models::ModelName;

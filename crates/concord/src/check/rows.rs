@@ -1,7 +1,7 @@
 //! Hints for transaction histories: rows that were there before, and levels that other tools name differently.
 
-use checker::transactions::{Ending as End, MicroOperation, Transactions, check};
-use checker::{Consistency, Format, ModelMap, OperationId, Value};
+use consistency::transactions::{Ending as End, MicroOperation, Transactions, check};
+use consistency::{Consistency, Format, ModelMap, OperationId, Value};
 
 use super::budget::Budget;
 use super::finding::Finding;

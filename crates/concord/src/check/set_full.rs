@@ -2,8 +2,8 @@
 
 use std::time::Instant;
 
-use checker::report::Report;
-use checker::{History, Set, visibility_with_final_reads};
+use consistency::report::Report;
+use consistency::{History, Set, visibility_with_final_reads};
 
 use super::finding::Finding;
 use super::models::ModelName;

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use checker::{Value, Verdict};
+use consistency::{Value, Verdict};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 

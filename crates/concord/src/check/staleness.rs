@@ -4,9 +4,9 @@
 
 use std::time::Instant;
 
-use checker::report::Report;
-use checker::transactions::Transactions;
-use checker::{
+use consistency::report::Report;
+use consistency::transactions::Transactions;
+use consistency::{
     Judgement, NotCheckable, Notation as _, Object, Operations, UnknownReason, staleness,
     verify_staleness,
 };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use checker::{Function, History, Outcomes};
+use consistency::{Function, History, Outcomes};
 use serde::{Deserialize, Serialize};
 
 use crate::exit::Ending;

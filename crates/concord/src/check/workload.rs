@@ -2,8 +2,8 @@
 
 use std::time::Instant;
 
-use checker::report::Report;
-use checker::{History, Workload};
+use consistency::report::Report;
+use consistency::{History, Workload};
 
 use super::choices::Keys;
 use super::finding::Finding;

@@ -2,8 +2,8 @@
 //!
 //! A write that timed out has not failed: it may have taken effect.
 
-use checker::transactions::{Ending as End, MicroOperation, Transaction, Transactions};
-use checker::{History, OperationId};
+use consistency::transactions::{Ending as End, MicroOperation, Transaction, Transactions};
+use consistency::{History, OperationId};
 
 use super::choices::NilReads;
 use super::finding::Finding;

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use checker::space_time::SpaceTime;
 use concord_testbed::explore::{Found, Run, System};
+use consistency::space_time::SpaceTime;
 
 use super::report::ending_of;
 use crate::exit::{BadInput, Ending};

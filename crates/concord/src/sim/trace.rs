@@ -1,7 +1,7 @@
 //! One run to read: as lines of text, and as a page with its space-time diagram.
 
-use checker::space_time::SpaceTime;
 use concord_testbed::sim::{Drawn, Lesson, Scenario, SeedRun};
+use consistency::space_time::SpaceTime;
 use simulator::Tape;
 
 use crate::exit::{BadInput, Ending};

@@ -3,7 +3,7 @@
 //! All nodes take part in a snapshot, so no side but the whole cluster is promised one.
 
 use cap_model::{Ask, Heard, Operation, Side, Subject};
-use checker::Model;
+use consistency::Model;
 use snapshot::bank::{Bank, BankEvent, Transfer};
 use snapshot::{
     GlobalSnapshot, SnapshotConfig, SnapshotError, SnapshotEvent, SnapshotRequest, Snapshotting,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cap_model::{Operation, Side};
-use checker::RegisterInput;
+use consistency::RegisterInput;
 use quorum::QuorumSystem;
 use transport::NodeId;
 

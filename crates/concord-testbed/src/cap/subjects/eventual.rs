@@ -1,10 +1,10 @@
 //! The eventual store: a write and a read of one key, at any node, checked against a register.
 
 use cap_model::{Ask, Heard, Operation, Side, Subject};
-use checker::{Register, RegisterInput, RegisterOutput, Value};
 use consistency::eventual::{
     CausalContext, Config, Event, EventualStore, Reply, Request, Versions,
 };
+use consistency::{Register, RegisterInput, RegisterOutput, Value};
 use transport::{Ends, NodeId, Recover, RequestId};
 
 use super::common::{KEY, built, members, register_input};

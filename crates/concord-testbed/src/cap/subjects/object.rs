@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Debug};
 
-use checker::{
+use consistency::{
     EventKind, Model, Notation, Object, ObjectInput, ObjectOutput, ObjectState, Register,
     RegisterInput, RegisterOutput, Value,
 };

@@ -1,7 +1,7 @@
 //! Single-decree Paxos: propose and learn, checked against an object that keeps the first proposal.
 
 use cap_model::{Ask, Heard, Operation, Subject};
-use checker::Model;
+use consistency::Model;
 use paxos_core::{Config, Event, Paxos, Request};
 use transport::{Ends, NodeId, Recover, RequestId};
 

@@ -3,7 +3,7 @@
 //! Only the leader answers. Clients open a session before the partition.
 
 use cap_model::{Ask, Heard, Operation, Side, Subject};
-use checker::{Register, RegisterInput, RegisterOutput, Value};
+use consistency::{Register, RegisterInput, RegisterOutput, Value};
 use kv::{Event, Kv, Reply, Request};
 use quorum::QuorumSystem;
 use raft_core::Role;

@@ -3,8 +3,8 @@
 use std::fmt::Debug;
 
 use cap_model::{Ask, Heard, Operation, Side, Subject};
-use checker::{Register, RegisterInput, RegisterOutput, Value};
 use consistency::registers::{ConfigError, Event, Request};
+use consistency::{Register, RegisterInput, RegisterOutput, Value};
 use consistency::{partial, strong};
 use quorum::QuorumSystem;
 use transport::{Ends, NodeId, Process, Recover, RequestId};

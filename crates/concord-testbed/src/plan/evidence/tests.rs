@@ -2,7 +2,7 @@
 
 use cap_model::partition::{Leadership, Row, rows};
 use cap_model::{Availability, Operation, Side, link_states};
-use checker::Consistency as Model;
+use consistency::Consistency as Model;
 use planner::outcome::PartitionRow;
 use planner::{Attested, Names, Outcome, Plan};
 use quorum::QuorumSystem;

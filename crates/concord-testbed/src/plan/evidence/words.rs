@@ -142,7 +142,7 @@ fn told_answer(subject: &AnySubject, answer: &Answered<AnyOutput>) -> String {
 #[cfg(test)]
 mod tests {
     use cap_model::sample::SampleStore;
-    use checker::{ObjectOutput, RegisterOutput, Value};
+    use consistency::{ObjectOutput, RegisterOutput, Value};
     use transport::{NodeId, Time};
 
     use super::*;

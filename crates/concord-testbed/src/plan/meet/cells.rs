@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 
 use cap_model::partition::{Leadership, Protocol, Row, rows};
 use cap_model::{Availability, Operation, Shape, Side, link_states};
-use checker::causal::check;
-use checker::{Consistency, KeyValue, Limits, Object, Operations, Value, Verdict};
+use consistency::causal::check;
+use consistency::{Consistency, KeyValue, Limits, Object, Operations, Value, Verdict};
 use quorum::QuorumSystem;
 use serde::Serialize;
 use simulator::{Settings, Tape};

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cap_model::Shape;
-use checker::{
+use consistency::{
     KvInput, KvOutput, Object, ObjectInput, ObjectOutput, OperationId, Operations, ProcessId,
     Recorder,
 };

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use checker::Value;
+use consistency::Value;
 use consistency::strong::{Event, Request};
 use consistency::{partial, strong};
 use kv::{Ask, Kv, Reply, SessionId};

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::Scope;
 use std::time::{Duration, Instant};
 
-use checker::{
+use consistency::{
     History, KeyValue, KvInput, KvOutput, Limits, ProcessId, Recorder, Value, Verdict,
     check_linearizable, replay, write_json_lines,
 };
