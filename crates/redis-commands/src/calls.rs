@@ -48,6 +48,7 @@ impl Calls {
 
     /// The version of the protocol for the replies.
     #[must_use]
+    #[inline]
     pub fn protocol(&self) -> u8 {
         self.0.first().copied().unwrap_or(2)
     }
@@ -60,6 +61,7 @@ impl Calls {
 
     /// Their length in bytes.
     #[must_use]
+    #[inline]
     pub fn bytes_len(&self) -> usize {
         self.0.len()
     }
@@ -75,6 +77,7 @@ impl Calls {
 
     /// How many replies they have.
     #[doc(hidden)]
+    #[inline]
     pub fn replies_len(&self) -> usize {
         // A transaction has one, and so has a command that may wait.
         let is_one = matches!(self.first_name(), Some(b"EXEC" | b"AWAIT"));
@@ -114,6 +117,7 @@ impl Calls {
 
     /// The name of the first call.
     #[doc(hidden)]
+    #[inline]
     pub fn first_name(&self) -> Option<&[u8]> {
         let mut rest = self.0.get(1..)?;
         read_number(&mut rest)?;
@@ -144,18 +148,21 @@ impl CallsBuilder {
 
     /// How many calls it holds.
     #[must_use]
+    #[inline]
     pub const fn len(&self) -> usize {
         self.count
     }
 
     /// Whether it holds none.
     #[must_use]
+    #[inline]
     pub const fn is_empty(&self) -> bool {
         self.count == 0
     }
 
     /// Their length in bytes.
     #[must_use]
+    #[inline]
     pub const fn bytes_len(&self) -> usize {
         self.bytes.len()
     }
@@ -183,6 +190,7 @@ impl CallsBuilder {
     }
 }
 
+#[inline]
 fn next_call<'a>(rest: &mut &'a [u8]) -> Option<Vec<&'a [u8]>> {
     let count = read_number(rest)?;
     // An argument takes a byte at least, so no count allocates more than the bytes at hand.

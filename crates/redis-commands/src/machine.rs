@@ -194,6 +194,7 @@ impl Machine {
 
     /// The last entry applied.
     #[must_use]
+    #[inline]
     pub const fn applied(&self) -> Index {
         self.applied
     }
@@ -205,12 +206,14 @@ impl Machine {
 
     /// The rules of the log that have begun, and the random number of the cluster; zero before the first rules.
     #[must_use]
+    #[inline]
     pub const fn rules(&self) -> (u32, u64) {
         (self.members.rules, self.members.cluster)
     }
 
     /// The machine's clock: the greatest time of an entry.
     #[must_use]
+    #[inline]
     pub const fn time_ms(&self) -> u64 {
         self.keys.now_ms()
     }
@@ -229,12 +232,14 @@ impl Machine {
 
     /// The counters of this node.
     #[doc(hidden)]
+    #[inline]
     pub const fn statistics(&self) -> &statistics::Statistics {
         &self.keys.statistics
     }
 
     /// The replicated settings.
     #[doc(hidden)]
+    #[inline]
     pub const fn settings(&self) -> &Settings {
         &self.keys.settings
     }
@@ -261,6 +266,7 @@ impl Machine {
 
     /// Collects messages and events of keys from the next entry on.
     #[doc(hidden)]
+    #[inline]
     pub const fn listen(&mut self, messages: bool, events: bool) {
         self.keys.listening.messages = messages;
         self.keys.listening.events = events;
@@ -280,6 +286,7 @@ impl Machine {
 
     /// The memory that all keys need at most, with the commands that a Raft node keeps of them.
     #[must_use]
+    #[inline]
     pub const fn weight_bytes(&self) -> usize {
         self.keys.weight_bytes()
     }

@@ -11,6 +11,7 @@ pub struct Replies<'a> {
 
 impl<'a> Replies<'a> {
     /// Appends replies to `out`.
+    #[inline]
     pub const fn new(out: &'a mut Vec<u8>, protocol: u8) -> Self {
         Self { out, protocol }
     }
@@ -39,6 +40,7 @@ impl<'a> Replies<'a> {
     }
 
     /// `OK`.
+    #[inline]
     pub fn ok(&mut self) {
         self.out.extend_from_slice(b"+OK\r\n");
     }
@@ -55,6 +57,7 @@ impl<'a> Replies<'a> {
     }
 
     /// A number.
+    #[inline]
     pub fn integer(&mut self, number: i64) {
         match number {
             0 => self.out.extend_from_slice(b":0\r\n"),
@@ -64,6 +67,7 @@ impl<'a> Replies<'a> {
     }
 
     /// A byte string.
+    #[inline]
     pub fn bulk(&mut self, bytes: &[u8]) {
         self.number(b'$', bytes.len() as i64);
         self.out.extend_from_slice(bytes);
@@ -91,6 +95,7 @@ impl<'a> Replies<'a> {
     }
 
     /// The beginning of an array; its `len` elements follow.
+    #[inline]
     pub fn array(&mut self, len: usize) {
         self.number(b'*', len as i64);
     }

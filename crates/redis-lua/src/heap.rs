@@ -35,14 +35,17 @@ pub enum Value {
 }
 
 impl Value {
+    #[inline]
     pub(crate) const fn is_nil(self) -> bool {
         matches!(self, Self::Nil)
     }
 
+    #[inline]
     pub(crate) const fn is_true(self) -> bool {
         !matches!(self, Self::Nil | Self::Bool(false))
     }
 
+    #[inline]
     pub const fn is_function(self) -> bool {
         matches!(self, Self::Function(_) | Self::Native(..) | Self::Bound(_))
     }
@@ -172,6 +175,7 @@ impl Heap {
         self.texts.append(head, tail, &mut self.meter).map(Value::Text)
     }
 
+    #[inline]
     pub fn bytes(&self, text: Id) -> &[u8] {
         self.texts.bytes(text)
     }

@@ -32,6 +32,7 @@ impl Meter {
     }
 
     /// Charges steps in both dialects.
+    #[inline]
     pub(super) const fn spend(&mut self, steps: usize) -> Run<()> {
         match self.left.steps.checked_sub(steps as u64) {
             Some(left) => {
@@ -46,6 +47,7 @@ impl Meter {
     }
 
     /// Charges for work that the legacy dialect does not count. If the steps do not suffice, the run ends at its next charge.
+    #[inline]
     pub(super) const fn surcharge(&mut self, steps: usize) {
         if !self.is_legacy() && self.spend(steps).is_err() {
             self.is_overdrawn = true;
@@ -53,6 +55,7 @@ impl Meter {
     }
 
     /// Counts memory. If it does not suffice, the run ends at its next charge.
+    #[inline]
     pub(super) const fn allocate(&mut self, bytes: usize) {
         match self.left.bytes.checked_sub(bytes as u64) {
             Some(left) => self.left.bytes = left,
@@ -74,14 +77,17 @@ impl Meter {
     }
 
     /// Ends the run if a surcharge or an allocation has exceeded its limit.
+    #[inline]
     pub const fn check(&self) -> Run<()> {
         if self.is_full || self.is_overdrawn { Err(Stop::Limit) } else { Ok(()) }
     }
 
+    #[inline]
     pub(super) const fn is_legacy(&self) -> bool {
         matches!(self.dialect, Dialect::Legacy)
     }
 
+    #[inline]
     pub const fn is_full(&self) -> bool {
         self.is_full
     }
@@ -89,22 +95,26 @@ impl Meter {
 
 impl super::Vm<'_> {
     /// Charges for work that takes longer than an instruction.
+    #[inline]
     pub const fn spend(&mut self, steps: usize) -> Run<()> {
         self.heap.meter.spend(steps)
     }
 
     /// Charges for bytes that are read or written.
+    #[inline]
     pub const fn spend_bytes(&mut self, bytes: usize) -> Run<()> {
         self.spend(bytes / STEP_BYTES)
     }
 
     /// Charges for work that the legacy dialect does not count.
+    #[inline]
     pub const fn surcharge(&mut self, steps: usize) -> Run<()> {
         self.heap.meter.surcharge(steps);
         self.heap.meter.check()
     }
 
     /// Counts memory that stays until the run ends, before it is taken.
+    #[inline]
     pub const fn allocate(&mut self, bytes: usize) -> Run<()> {
         self.heap.meter.allocate(bytes);
         self.heap.meter.check()
@@ -123,10 +133,12 @@ impl super::Vm<'_> {
         outcome
     }
 
+    #[inline]
     pub const fn steps_left(&self) -> u64 {
         self.heap.meter.left.steps
     }
 
+    #[inline]
     pub const fn is_legacy(&self) -> bool {
         self.heap.meter.is_legacy()
     }

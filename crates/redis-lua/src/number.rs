@@ -40,6 +40,7 @@ fn parse_hexadecimal(digits: &str) -> Option<f64> {
 }
 
 /// The whole part, as processors give it for most numbers: those beyond the range become the least one.
+#[inline]
 pub fn whole(number: f64) -> i64 {
     let is_inside = (-9_223_372_036_854_775_808.0..9_223_372_036_854_775_808.0).contains(&number);
     if is_inside { number as i64 } else { i64::MIN }

@@ -25,16 +25,19 @@ pub(crate) type Native = fn(&mut Vm<'_>, Arguments) -> Run<usize>;
 pub(super) const RESULTS_MAX: usize = 8_000;
 
 impl Vm<'_> {
+    #[inline]
     pub fn argument(&self, arguments: Arguments, at: usize) -> Value {
         if at < arguments.count { self.stack[arguments.at + at] } else { Value::Nil }
     }
 
+    #[inline]
     pub fn rest(&self, arguments: Arguments, from: usize) -> &[Value] {
         let end = arguments.at + arguments.count;
         &self.stack[(arguments.at + from).min(end)..end]
     }
 
     /// Puts a result on the stack.
+    #[inline]
     pub fn give(&mut self, value: Value) -> Run<usize> {
         self.stack.push(value);
         Ok(1)

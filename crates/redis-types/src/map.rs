@@ -24,18 +24,22 @@ impl Map {
         Self { is_sorted: true, ..Self::default() }
     }
 
+    #[inline]
     pub const fn is_sorted(&self) -> bool {
         self.is_sorted
     }
 
+    #[inline]
     pub const fn len(&self) -> usize {
         self.elements.len()
     }
 
+    #[inline]
     pub const fn bytes(&self) -> usize {
         self.elements.bytes()
     }
 
+    #[inline]
     pub const fn weight_bytes(&self) -> usize {
         self.elements.weight_bytes()
     }

@@ -46,29 +46,35 @@ pub struct Iter<'a> {
 }
 
 impl Packed {
+    #[inline]
     pub const fn len(&self) -> usize {
         self.len
     }
 
     /// The bytes of the elements and of their lengths, however they are divided into leaves.
+    #[inline]
     pub const fn bytes(&self) -> usize {
         self.bytes
     }
 
     /// The memory that it needs, nearly.
+    #[inline]
     pub const fn weight_bytes(&self) -> usize {
         size_of::<Self>() + self.bytes + self.bytes / 2
     }
 
+    #[inline]
     pub fn get(&self, at: usize) -> Option<&[u8]> {
         self.iter_from(at).next()
     }
 
+    #[inline]
     pub fn iter(&self) -> Iter<'_> {
         self.iter_from(0)
     }
 
     /// The elements from a place on.
+    #[inline]
     pub const fn iter_from(&self, first: usize) -> Iter<'_> {
         Iter { packed: self, next: first, leaf: &[] }
     }
@@ -140,6 +146,7 @@ impl Packed {
         self.bytes += size(element);
     }
 
+    #[inline]
     pub fn push(&mut self, element: &[u8]) {
         self.insert(self.len, element);
     }

@@ -1,5 +1,6 @@
 //! Variable-length integers (LEB128).
 
+#[inline]
 pub fn write_number(mut number: usize, out: &mut Vec<u8>) {
     while number > 127 {
         out.push(number as u8 | 128);
@@ -8,6 +9,7 @@ pub fn write_number(mut number: usize, out: &mut Vec<u8>) {
     out.push(number as u8);
 }
 
+#[inline]
 pub fn read_number(rest: &mut &[u8]) -> Option<usize> {
     let mut number = 0;
     for shift in (0..35).step_by(7) {

@@ -78,6 +78,7 @@ type Writer = fn(&mut Keyspace, Args<'_>, &mut Replies<'_>) -> Done;
 impl CommandSpec {
     /// The state that the command uses.
     #[must_use]
+    #[inline]
     pub const fn access(&self) -> Access {
         match self.run {
             Run::Connection => Access::Connection,
@@ -105,6 +106,7 @@ impl CommandSpec {
     /// assert!(find_command(b"SET").unwrap().grows() && !find_command(b"DEL").unwrap().grows());
     /// ```
     #[must_use]
+    #[inline]
     pub const fn grows(&self) -> bool {
         self.grows
     }
@@ -147,6 +149,7 @@ impl CommandSpec {
 
     /// Whether it can have so many arguments, its name among them.
     #[must_use]
+    #[inline]
     pub const fn takes(&self, count: usize) -> bool {
         let arity = self.arity.unsigned_abs() as usize;
         if self.arity < 0 { count >= arity } else { count == arity }

@@ -68,14 +68,17 @@ fn byte_at(element: &[u8]) -> usize {
 }
 
 impl Entries {
+    #[inline]
     pub const fn len(&self) -> usize {
         self.packed.len()
     }
 
+    #[inline]
     pub const fn bytes(&self) -> usize {
         self.packed.bytes()
     }
 
+    #[inline]
     pub const fn weight_bytes(&self) -> usize {
         self.packed.weight_bytes() + self.shapes_bytes
     }
