@@ -3,54 +3,44 @@
 //! A connection has one request at the node at a time. The calls that have arrived together, as a pipeline, go as one
 //! request: they are executed in order, and take one entry of the log.
 
-mod acl;
 mod addresses;
-mod answers;
-mod backup;
-mod blocked;
+mod arguments;
 mod channels;
-mod clients;
-mod cluster;
+mod command_stats;
+mod commands;
 mod connection;
-mod counts;
-mod databases;
-mod early;
-mod front;
-mod gather;
-mod greeting;
-mod help;
+mod counters;
+mod event_loop;
 mod http;
-mod info;
-mod local;
-mod memory;
+mod inline;
+mod liveness;
+mod mailbox;
 mod monitor;
 mod parser;
-mod parts;
 mod pause;
-mod sentinel;
-mod settings;
+mod pipeline;
 mod shared;
-mod slow;
+mod slowlog;
 mod subcommands;
 mod subscribers;
-mod tally;
-mod transaction;
-mod words;
+mod subscriptions;
+mod warning;
 
-use std::fmt;
 use std::net::{SocketAddr, TcpListener};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use runtime::{Alarm, Error, Handler, Runtime, Tls};
-use transport::{NodeId, RequestId};
+use runtime::{Alarm, Error, Runtime, Tls};
+use transport::RequestId;
 
 use crate::{Calls, Event, Member, Node, NodeConfig, Request};
-use counts::Counts;
-use front::Front;
+use counters::Counts;
+use event_loop::Front;
+use mailbox::{Mailbox, Postman};
 use subscribers::RemoteCounts;
+pub use warning::Warning;
 
 /// The configuration of a server.
 #[derive(Debug)]
@@ -67,87 +57,6 @@ pub struct ServerConfig {
     pub password: Option<String>,
     /// How many clients may be connected at once.
     pub clients_max: usize,
-}
-
-/// An event that concerns the operator of a server.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-#[non_exhaustive]
-pub enum Warning {
-    /// A client sent an HTTP request, and its connection was closed. Any web page can make a browser on this machine send one,
-    /// with commands in its text.
-    HttpRequest {
-        /// The address of the client, if it was still connected.
-        client: Option<SocketAddr>,
-    },
-    /// Another node leads now, or none.
-    Leader {
-        /// The leader, if known.
-        leader: Option<NodeId>,
-    },
-    /// Members have joined or left.
-    Members,
-    /// A member was found at another address than that in the list or the log.
-    Moved {
-        /// The member.
-        node: NodeId,
-        /// Where clients reach it.
-        address: SocketAddr,
-    },
-    /// A subscriber did not read its messages, and its connection was closed.
-    Subscriber {
-        /// The address of the client, if it was still connected.
-        client: Option<SocketAddr>,
-    },
-    /// A client was turned away, because [`ServerConfig::clients_max`] are connected. Reported once a minute at most.
-    Clients {
-        /// So many are connected.
-        clients: usize,
-    },
-}
-
-impl Warning {
-    /// Whether an operator should look: a change of the leader or the members is news, and no fault.
-    ///
-    /// ```
-    /// use redis_machine::Warning;
-    /// assert!(!Warning::Members.is_fault());
-    /// ```
-    #[must_use]
-    pub const fn is_fault(&self) -> bool {
-        !matches!(self, Self::Leader { .. } | Self::Members)
-    }
-}
-
-impl fmt::Display for Warning {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::HttpRequest { client } => {
-                f.write_str("a client ")?;
-                if let Some(client) = client {
-                    write!(f, "at {client} ")?;
-                }
-                f.write_str("sent an HTTP request, perhaps for a web page that tries to write here: its connection was closed")
-            }
-            Self::Subscriber { client } => {
-                f.write_str("a subscriber ")?;
-                if let Some(client) = client {
-                    write!(f, "at {client} ")?;
-                }
-                f.write_str("did not read its messages: its connection was closed")
-            }
-            Self::Moved { node, address } => write!(
-                f,
-                "node {} has moved to {address}: if --member names another address here, correct it",
-                node.0
-            ),
-            Self::Leader { leader: Some(leader) } => write!(f, "node {} leads", leader.0),
-            Self::Leader { leader: None } => f.write_str("no node is known to lead"),
-            Self::Members => f.write_str("the members have changed"),
-            Self::Clients { clients } => {
-                write!(f, "{clients} clients are connected, and others are turned away")
-            }
-        }
-    }
 }
 
 /// A running server: a node, and the sockets of its clients.
@@ -167,86 +76,6 @@ const HANDOVER_MAX: Duration = Duration::from_secs(2);
 /// How long the news of the next leader takes to the other nodes.
 const NEWS_MAX: Duration = Duration::from_millis(100);
 const PAUSE: Duration = Duration::from_millis(5);
-
-/// Warnings that nobody has asked for yet.
-const WARNINGS_MAX: usize = 64;
-
-/// Events on their way from the node to the connections.
-#[derive(Debug)]
-struct Mailbox {
-    events: Mutex<Vec<Event>>,
-    warnings: Mutex<Vec<Warning>>,
-    counts: Counts,
-    subscribers: RemoteCounts,
-    alarm: Alarm,
-    is_closed: AtomicBool,
-}
-
-/// The node's side of the mailbox: it hands over the events of a round together.
-struct Postman {
-    mailbox: Arc<Mailbox>,
-    events: Vec<Event>,
-}
-
-impl Handler<Event> for Postman {
-    fn event(&mut self, event: Event) {
-        match event {
-            Event::Leader { leader } => {
-                self.mailbox.counts.led_by(leader);
-                self.mailbox.warn(Warning::Leader { leader });
-            }
-            Event::Members { .. } => self.mailbox.warn(Warning::Members),
-            // At once, because the acknowledgement is the node's next effect.
-            Event::Subscribers { node, replaces_all, counts } => {
-                return self.mailbox.subscribers.update(node, replaces_all, counts);
-            }
-            _ => {}
-        }
-        self.events.push(event);
-    }
-
-    fn flush(&mut self) {
-        if self.events.is_empty() {
-            return;
-        }
-        let mailbox = self.mailbox.events.lock();
-        let mut mailbox = mailbox.unwrap_or_else(PoisonError::into_inner);
-        if mailbox.is_empty() {
-            std::mem::swap(&mut *mailbox, &mut self.events);
-        } else {
-            mailbox.append(&mut self.events);
-        }
-        drop(mailbox);
-        let _ = self.mailbox.alarm.ring();
-    }
-}
-
-impl Drop for Postman {
-    /// The node has ended.
-    fn drop(&mut self) {
-        self.mailbox.close();
-    }
-}
-
-impl Mailbox {
-    fn warn(&self, warning: Warning) {
-        let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
-        // Many programs ask for faults alone.
-        if warnings.len() == WARNINGS_MAX
-            && let Some(news) = warnings.iter().position(|warning| !warning.is_fault())
-        {
-            warnings.remove(news);
-        }
-        if warnings.len() < WARNINGS_MAX {
-            warnings.push(warning);
-        }
-    }
-
-    fn close(&self) {
-        self.is_closed.store(true, Ordering::SeqCst);
-        let _ = self.alarm.ring();
-    }
-}
 
 impl Server {
     /// Starts the node, then listens to clients.
@@ -292,7 +121,7 @@ impl Server {
             warnings: Mutex::default(),
             counts: Counts::default(),
             subscribers: RemoteCounts::default(),
-            alarm: Alarm::new(&poll, front::WAKER).map_err(io)?,
+            alarm: Alarm::new(&poll, event_loop::WAKER).map_err(io)?,
             is_closed: AtomicBool::new(false),
         });
         let postman = Postman { mailbox: Arc::clone(&mailbox), events: Vec::new() };

@@ -13,12 +13,12 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use runtime::Runtime;
 use transport::NodeId;
 
-use super::Warning;
-use super::pause::INSPECTION_MAX;
-use super::shared::Shared;
-use crate::{Member, Request};
+use super::mailbox::{INSPECTION_MAX, Mailbox};
+use super::warning::Warning;
+use crate::{Member, Node, Request};
 
 const PAUSE: Duration = Duration::from_secs(1);
 /// In this many announcements both addresses get a turn, at the least.
@@ -55,61 +55,71 @@ fn step(known: &Member, told: &Member, link: (SocketAddr, bool), in_vain: u32) -
     }
 }
 
-impl Shared {
+impl Addresses {
     /// When to say next where this node is. `None`: there are no others.
-    pub(super) fn next_announcement(&self) -> Option<Instant> {
-        let is_alone = self.settings.members.len() < 2;
-        let last = self.addresses.announced.filter(|_| !is_alone)?;
+    pub(super) fn next_announcement(&self, members: &[Member]) -> Option<Instant> {
+        let is_alone = members.len() < 2;
+        let last = self.announced.filter(|_| !is_alone)?;
         Some(last + PAUSE)
     }
 
-    pub(super) fn announce(&mut self, now: Instant) {
-        if self.addresses.announced.is_some_and(|last| last + PAUSE > now) {
+    pub(super) fn announce(
+        &mut self,
+        now: Instant,
+        id: NodeId,
+        members: &[Member],
+        runtime: &Runtime<Node>,
+    ) {
+        if self.announced.is_some_and(|last| last + PAUSE > now) {
             return;
         }
-        self.addresses.announced = Some(now);
-        if !self.runtime.has_begun() {
+        self.announced = Some(now);
+        if !runtime.has_begun() {
             return;
         }
-        let own = self.settings.members.iter().find(|member| member.id == self.settings.id);
+        let own = members.iter().find(|member| member.id == id);
         let is_anywhere = |member: &&Member| member.peer_address.ip().is_unspecified();
         if let Some(own) = own.filter(|own| own.has_address() && !is_anywhere(own))
-            && self.settings.members.len() > 1
+            && members.len() > 1
         {
             // The next one comes soon.
-            let _ = self.runtime.request(Request::announcement(own));
+            let _ = runtime.request(Request::announcement(own));
         }
     }
 
     /// A member says where it is.
-    pub(super) fn hear_address(&mut self, told: Member) {
-        let known = self.settings.members.iter().position(|member| member.id == told.id);
-        let Some(at) = known.filter(|&at| self.settings.members[at] != told) else {
-            self.addresses.in_vain.remove(&told.id);
+    pub(super) fn hear_address(
+        &mut self,
+        told: Member,
+        members: &mut [Member],
+        runtime: &Runtime<Node>,
+        mailbox: &Mailbox,
+    ) {
+        let known = members.iter().position(|member| member.id == told.id);
+        let Some(at) = known.filter(|&at| members[at] != told) else {
+            self.in_vain.remove(&told.id);
             return;
         };
         // The next announcement finds a busy node free again.
-        let Ok(status) = self.runtime.status_within(INSPECTION_MAX) else { return };
+        let Ok(status) = runtime.status_within(INSPECTION_MAX) else { return };
         let link = status.links.iter().find(|link| link.peer == told.id);
         let link = link.map(|link| (link.address, link.down.is_none()));
-        let known = self.settings.members[at];
-        let in_vain = self.addresses.in_vain.entry(told.id).or_default();
+        let known = members[at];
+        let in_vain = self.in_vain.entry(told.id).or_default();
         match step(&known, &told, link.unwrap_or((known.peer_address, false)), *in_vain) {
             Step::Wait => {}
-            Step::Try(address) => self.runtime.connect(told.id, address),
+            Step::Try(address) => runtime.connect(told.id, address),
             Step::Adopt => {
-                self.settings.members[at] = told;
-                self.addresses.moved.insert(told.id, (known, told));
+                members[at] = told;
+                self.moved.insert(told.id, (known, told));
                 let address = told.client_address;
-                self.mailbox.warn(Warning::Moved { node: told.id, address });
+                mailbox.warn(Warning::Moved { node: told.id, address });
             }
         }
         let is_up = link.is_some_and(|(_, is_up)| is_up);
         *in_vain = if is_up { 0 } else { *in_vain + 1 };
     }
-}
 
-impl Addresses {
     /// Where a member is that the log or a list places there.
     pub(super) fn correct(&self, member: Member) -> Member {
         match self.moved.get(&member.id) {

@@ -10,67 +10,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
+use redis_commands::internal::{EVENT_CHANNELS, glob_matches};
 use transport::Bytes;
 
 use super::connection::{Call, Connection};
 use super::subscribers::{RemoteCounts, Reports};
-pub(super) use crate::SubscriptionKind as Kind;
+use super::subscriptions::Kind;
 use crate::{News, Replies};
-use redis_commands::internal::{EVENT_CHANNELS, glob_matches};
 
 /// The names that one connection listens to may have so many bytes, with some for each.
 const NAMES_BYTES_MAX: usize = 8 << 20;
 const NAME_BYTES: usize = 64;
-
-impl Kind {
-    /// The kind that a command is about, and whether it subscribes.
-    pub(super) fn of(command: &[u8]) -> Option<(Self, bool)> {
-        Some(match command {
-            b"SUBSCRIBE" => (Self::Channel, true),
-            b"PSUBSCRIBE" => (Self::Pattern, true),
-            b"SSUBSCRIBE" => (Self::Shard, true),
-            b"UNSUBSCRIBE" => (Self::Channel, false),
-            b"PUNSUBSCRIBE" => (Self::Pattern, false),
-            b"SUNSUBSCRIBE" => (Self::Shard, false),
-            _ => return None,
-        })
-    }
-
-    /// The first letters of its commands and messages.
-    const fn letter(self) -> &'static str {
-        match self {
-            Self::Channel => "",
-            Self::Pattern => "p",
-            Self::Shard => "s",
-        }
-    }
-}
-
-/// What one connection listens to.
-#[derive(Debug, Default)]
-pub(super) struct Subscriptions {
-    names: [BTreeSet<Box<[u8]>>; 3],
-    bytes: usize,
-}
-
-impl Subscriptions {
-    pub(super) fn is_empty(&self) -> bool {
-        self.names.iter().all(BTreeSet::is_empty)
-    }
-
-    pub(super) fn len(&self, kind: Kind) -> usize {
-        self.names[kind as usize].len()
-    }
-
-    /// The count that a client is told.
-    fn told(&self, kind: Kind) -> i64 {
-        let count = match kind {
-            Kind::Shard => self.len(kind),
-            _ => self.len(Kind::Channel) + self.len(Kind::Pattern),
-        };
-        count as i64
-    }
-}
 
 /// The connections that listen to a name, and the last entry before each subscription.
 type Listeners = BTreeMap<u64, u64>;

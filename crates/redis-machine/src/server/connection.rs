@@ -17,12 +17,13 @@ use std::time::Instant;
 
 use runtime::Stream;
 
-use super::blocked::Pop;
-use super::channels::{Kind, Subscriptions};
-use super::front::CLIENTS_MAX;
 use super::parser::Parser;
+use super::subscriptions::{Kind, Subscriptions};
 use crate::{Calls, CallsBuilder, Replies, Snapshot};
 
+/// A connection's place in the table takes these bits of its id; the rest tells it from its predecessors there.
+pub(super) const PLACE_BITS: u32 = 20;
+pub(super) const CLIENTS_MAX: usize = 1 << PLACE_BITS;
 /// A client that has not read so many bytes gets no more.
 const UNREAD_BYTES_MAX: usize = 1 << 20;
 const BUFFER_BYTES: usize = 1 << 12;
@@ -124,6 +125,25 @@ pub(super) enum Question {
     Subscribe(Kind, Call),
     /// An element, for which the client waits.
     Pop(Pop),
+}
+
+impl Question {
+    pub(super) const fn replies(&self) -> usize {
+        match self {
+            Self::Calls(count, _) => *count,
+            _ => 1,
+        }
+    }
+}
+
+/// Why a blocked client ends early, if it does.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Pop {
+    Waiting,
+    /// `CLIENT UNBLOCK`, with the error that stands for nil.
+    Unblocked(Option<&'static str>),
+    /// The server stops. Without an element the connection closes without a reply, so that its client repeats the command elsewhere.
+    Stopping,
 }
 
 /// A command of a client: its name and its arguments.
@@ -254,6 +274,27 @@ impl Connection {
         if !self.pushes.is_empty() {
             self.output.extend(std::mem::take(&mut self.pushes));
         }
+    }
+
+    /// Nothing was executed, or nobody knows.
+    pub(super) fn refuse(&mut self, text: &str) {
+        self.asked = None;
+        if let Stage::Waiting(question) = std::mem::replace(&mut self.stage, Stage::Ready) {
+            let begin = self.output.len();
+            for _ in 0..question.replies() {
+                self.replies().error(text);
+            }
+            self.hush(begin);
+        }
+    }
+
+    /// Replies with an error, and marks the open transaction, if any, as failed.
+    pub(super) fn fail(&mut self, text: &str) -> Option<Next> {
+        self.replies().error(text);
+        if let Some(transaction) = &mut self.transaction {
+            transaction.has_failed = true;
+        }
+        None
     }
 
     /// Reads one chunk, by way of `scratch`, so that an idle connection needs no buffer. A refused request is dropped.

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant, SystemTime};
 use runtime::{LinkStatus, Runtime, Status, Tls, Unavailable};
 use transport::NodeId;
 
-use super::Mailbox;
-use super::counts::{Counts, resident_bytes};
+use super::counters::{Counts, resident_bytes};
+use super::mailbox::Mailbox;
 use crate::Node;
 use crate::node::Totals;
 

@@ -6,20 +6,19 @@ use std::fmt::Write;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use redis_commands::internal::TRACED_ARGUMENT_BYTES_MAX;
+use runtime::Runtime;
 
-use super::connection::{Connection, Stage};
-use super::front::Front;
-use super::shared::Shared;
-use crate::Calls;
+use super::connection::Connection;
+use crate::{Calls, Node};
 
 /// Between two rounds of the loop, no more is kept. What comes then is not shown.
-const BYTES_MAX: usize = 1 << 20;
+pub(super) const BYTES_MAX: usize = 1 << 20;
 
 /// The clients that watch, and what they have not got.
 #[derive(Debug, Default)]
 pub(super) struct Monitor {
-    clients: Vec<u64>,
-    text: String,
+    pub(super) clients: Vec<u64>,
+    pub(super) text: String,
     /// Whether the node reports the calls of scripts.
     is_tracing: bool,
 }
@@ -66,36 +65,13 @@ impl Monitor {
         }
         self.text.push_str("\r\n");
     }
-}
 
-impl Shared {
     /// Lets the node report the calls of scripts while a client watches.
-    pub(super) fn trace_scripts(&mut self) {
-        let is_wanted = !self.monitor.clients.is_empty();
-        if std::mem::replace(&mut self.monitor.is_tracing, is_wanted) != is_wanted {
+    pub(super) fn trace_scripts(&mut self, runtime: &Runtime<Node>) {
+        let is_wanted = !self.clients.is_empty();
+        if std::mem::replace(&mut self.is_tracing, is_wanted) != is_wanted {
             let timeout = if is_wanted { Duration::MAX } else { Duration::ZERO };
-            let _ = self.runtime.inspect_within(timeout, move |node| node.monitor(is_wanted));
-        }
-    }
-}
-
-impl Front {
-    /// Gives the commands of a round to those who watch.
-    pub(super) fn report_commands(&mut self) {
-        self.shared.trace_scripts();
-        if self.shared.monitor.text.is_empty() {
-            return;
-        }
-        let text = std::mem::take(&mut self.shared.monitor.text);
-        for id in self.shared.monitor.clients.clone() {
-            let Some(at) = self.place(id) else { continue };
-            if let Some(connection) = &mut self.connections[at] {
-                connection.output.extend_from_slice(text.as_bytes());
-                if connection.unread_len() > 8 * BYTES_MAX {
-                    connection.stage = Stage::Lost;
-                }
-                self.stirred.push(at);
-            }
+            let _ = runtime.inspect_within(timeout, move |node| node.monitor(is_wanted));
         }
     }
 }

@@ -4,7 +4,7 @@
 
 use std::ops::Range;
 
-use super::words;
+use super::inline;
 use crate::VALUE_BYTES_MAX;
 
 const LINE_BYTES_MAX: usize = 1 << 16;
@@ -141,7 +141,7 @@ impl Parser {
             };
         };
         let mut text = Vec::new();
-        words::split(&input[..end], &mut text, &mut self.arguments)
+        inline::split(&input[..end], &mut text, &mut self.arguments)
             .ok_or("ERR Protocol error: unbalanced quotes in request")?;
         self.unquoted = Some(text);
         self.at = end + 1;

@@ -11,12 +11,12 @@ use std::time::{Duration, Instant};
 use runtime::Unavailable;
 
 use super::connection::Connection;
+use super::mailbox::INSPECTION_MAX;
 use super::shared::Shared;
 use super::subcommands;
 use crate::{Access, CallsBuilder, find_command};
 
-/// How long the thread of the connections waits for the node, and when it tries again.
-pub(super) const INSPECTION_MAX: Duration = Duration::from_millis(20);
+/// How long a held command waits before the loop inspects a busy node again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(80);
 
 const INSPECTING: [&[u8]; 6] = [b"BACKUP", b"CONFIG", b"INFO", b"MEMORY", b"MONITOR", b"SENTINEL"];

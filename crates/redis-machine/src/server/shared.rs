@@ -12,12 +12,13 @@ use transport::NodeId;
 
 use super::addresses::Addresses;
 use super::channels::Channels;
-use super::counts::Rate;
+use super::command_stats::Tallies;
+use super::counters::Rate;
+use super::liveness::Silence;
+use super::mailbox::Mailbox;
 use super::monitor::Monitor;
-use super::sentinel::Silence;
-use super::slow::Slow;
-use super::tally::Tallies;
-use super::{Mailbox, Warning};
+use super::slowlog::Slow;
+use super::warning::Warning;
 use crate::node::Totals;
 use crate::{Member, Node};
 

@@ -1,6 +1,6 @@
 //! Commands that have subcommands: how each is written, and how many arguments it takes.
 
-use super::local::wrong_number;
+use super::arguments::wrong_number;
 use crate::Replies;
 
 /// A subcommand with its arguments, as `HELP` shows it, and their number as in the table of commands.

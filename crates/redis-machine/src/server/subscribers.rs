@@ -12,10 +12,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use redis_commands::internal::glob_matches;
 use transport::{Bytes, NodeId, RequestId};
 
-use super::channels::Kind;
 use super::connection::Connection;
-use super::front::Front;
-use crate::{Request, SubscriberCount};
+use super::subscriptions::Kind;
+use crate::SubscriberCount;
 
 /// The ID of the request that reports counts. No connection has it.
 pub(super) const REPORT: RequestId = RequestId(u64::MAX - 64);
@@ -77,16 +76,16 @@ fn sum(nodes: &[(NodeId, u32)]) -> i64 {
 /// Changes of this node's subscriptions that the other nodes may not know yet.
 #[derive(Debug, Default)]
 pub(super) struct Reports {
-    next: Report,
+    pub(super) next: Report,
     /// The connections that wait for the report that the node has, if it has one.
-    open: Option<BTreeSet<u64>>,
+    pub(super) open: Option<BTreeSet<u64>>,
 }
 
 #[derive(Debug, Default)]
-struct Report {
-    names: BTreeSet<(Kind, Bytes)>,
+pub(super) struct Report {
+    pub(super) names: BTreeSet<(Kind, Bytes)>,
     /// The connections that wait for it.
-    connections: BTreeSet<u64>,
+    pub(super) connections: BTreeSet<u64>,
 }
 
 impl Reports {
@@ -100,35 +99,5 @@ impl Reports {
     /// Whether the node can be given a report.
     pub(super) fn is_due(&self) -> bool {
         self.open.is_none() && !self.next.names.is_empty()
-    }
-}
-
-impl Front {
-    /// Gives the changed counts to the node. If its queue is full, the next round tries again.
-    pub(super) fn report_subscribers(&mut self) {
-        let channels = &mut self.shared.channels;
-        if !channels.reports.is_due() {
-            return;
-        }
-        let counts = channels.reports.next.names.iter().map(|(kind, name)| {
-            let count = channels.local_count(*kind, name) as u32;
-            SubscriberCount { kind: *kind, name: name.clone(), count }
-        });
-        let request = Request::subscribers(REPORT, &counts.collect::<Vec<_>>());
-        if self.shared.runtime.request(request).is_ok() {
-            channels.reports.open = Some(std::mem::take(&mut channels.reports.next).connections);
-        }
-    }
-
-    /// Resumes the connections that waited for the open report. With one report at a time, only a node that exits rejects it.
-    pub(super) fn end_report(&mut self) {
-        for id in self.shared.channels.reports.open.take().unwrap_or_default() {
-            if let Some(at) = self.place(id)
-                && let Some(connection) = &mut self.connections[at]
-            {
-                connection.awaits_report = false;
-                self.stirred.push(at);
-            }
-        }
     }
 }

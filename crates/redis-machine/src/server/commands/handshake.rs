@@ -1,8 +1,8 @@
 //! `HELLO`, `AUTH` and `RESET`: who a client is, and how it speaks.
 
-use super::connection::{Connection, Voice};
 use super::info;
-use super::shared::Shared;
+use crate::server::connection::{Connection, Voice};
+use crate::server::shared::Shared;
 
 const BAD_NAME: &str = "ERR Client names cannot contain spaces, newlines or special characters.";
 const WRONG_PASS: &str = "WRONGPASS invalid username-password pair or user is disabled.";

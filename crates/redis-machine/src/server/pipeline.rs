@@ -7,8 +7,7 @@ use std::time::Instant;
 
 use redis_commands::internal::{POSTPONED, first_len};
 
-use super::blocked;
-use super::channels::Kind;
+use super::commands::blocking;
 use super::connection::{Addition, Connection, Next, Part, Question, Stage, Voice};
 use super::shared::Shared;
 use super::subcommands;
@@ -178,11 +177,6 @@ fn access(call: &[&[u8]], connection: &Connection) -> Option<(&'static str, Acce
     let is_direct = spec.access() != Access::Connection
         && !subcommands::is_answered_here(spec.name, call)
         && spec.name != "WATCH"
-        && !blocked::is_blocking(spec.name, call);
+        && !blocking::is_blocking(spec.name, call);
     is_direct.then_some((spec.name, spec.access()))
-}
-
-/// Whether a client that only listens may use a command.
-pub(super) fn is_for_listeners(name: &[u8]) -> bool {
-    Kind::of(name).is_some() || matches!(name, b"PING" | b"QUIT" | b"RESET")
 }

@@ -2,7 +2,8 @@
 
 use redis_commands::internal::glob_matches;
 
-use super::{acl, subcommands};
+use super::acl;
+use crate::server::subcommands;
 use crate::{Access, CommandSpec, Replies, commands, find_command};
 
 pub(super) fn command(call: &[&[u8]], replies: &mut Replies<'_>) {

@@ -1,8 +1,9 @@
 //! `MEMORY` but for `USAGE`, which looks at keys.
 
-use super::shared::Shared;
-use super::{counts, subcommands};
 use crate::Replies;
+use crate::server::counters;
+use crate::server::shared::Shared;
+use crate::server::subcommands;
 
 impl Shared {
     pub(super) fn memory(&self, call: &[&[u8]], replies: &mut Replies<'_>) {
@@ -13,7 +14,7 @@ impl Shared {
             b"MALLOC-STATS" => replies.bulk(b"Stats not supported for the current allocator"),
             b"STATS" => {
                 let (weight, keys) = self.weight();
-                let resident = counts::resident_bytes().unwrap_or(0) as i64;
+                let resident = counters::resident_bytes().unwrap_or(0) as i64;
                 let facts = [
                     ("total.allocated", weight),
                     ("keys.count", keys),

@@ -6,10 +6,10 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use redis_commands::internal::{Memory, Settings};
 
-use super::channels::Kind;
-use super::counts::{Usage, resident_bytes};
-use super::shared::Shared;
 use crate::node::Totals;
+use crate::server::counters::{Usage, resident_bytes};
+use crate::server::shared::Shared;
+use crate::server::subscriptions::Kind;
 
 /// The version whose commands and replies this server follows.
 pub(super) const REDIS_VERSION: &str = "7.0.15";

@@ -10,8 +10,8 @@
 
 use runtime::Runtime;
 
-use super::connection::Connection;
 use crate::Node;
+use crate::server::connection::Connection;
 
 pub(super) fn backup(call: &[&[u8]], runtime: &Runtime<Node>, connection: &mut Connection) {
     match &call[1].to_ascii_uppercase()[..] {

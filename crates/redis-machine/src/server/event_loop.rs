@@ -1,5 +1,11 @@
 //! The loop of the connections.
 
+mod blocked;
+mod long_replies;
+mod reports;
+mod responses;
+mod startup;
+
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 use std::net::TcpListener;
@@ -11,22 +17,20 @@ use mio::{Events, Interest, Poll, Token};
 use runtime::{Refused, Runtime, Stream};
 use transport::RequestId;
 
-use super::blocked::Pop;
-use super::connection::{Connection, Next, Stage};
-use super::counts::Failure;
-use super::early::Early;
-use super::parts::Parts;
+use super::commands::client::Clients;
+use super::commands::cluster;
+use super::connection::{CLIENTS_MAX, Connection, Next, PLACE_BITS, Pop, Stage};
+use super::counters::Failure;
+use super::mailbox::Mailbox;
 use super::shared::{Settings, Shared};
-use super::{Mailbox, cluster};
 use crate::{Calls, Event, Node, Request};
+use long_replies::Parts;
+use startup::Early;
 
 pub(super) const WAKER: Token = Token(0);
 const LISTENER: Token = Token(1);
 const FIRST: usize = 2;
 
-/// A connection's place in the table takes these bits of its id; the rest tells it from its predecessors there.
-const PLACE_BITS: u32 = 20;
-pub(super) const CLIENTS_MAX: usize = 1 << PLACE_BITS;
 /// How long a server that stops waits for the answers to open requests, and for clients to read them.
 const LEAVE_MAX: Duration = Duration::from_secs(2);
 /// How long a silent network, or a client that has vanished, may keep a connection.
@@ -39,19 +43,19 @@ const TLS_ONLY: &[u8] = b"-ERR This port takes connections with TLS only\r\n";
 pub(super) struct Front {
     poll: Poll,
     listener: mio::net::TcpListener,
-    pub(super) connections: Vec<Option<Connection>>,
+    connections: Vec<Option<Connection>>,
     free: Vec<usize>,
     accepted: u64,
     /// Clients wait for a place, because no file descriptor was left.
     is_queue_open: bool,
     scratch: Vec<u8>,
-    pub(super) early: Early,
-    pub(super) parts: Parts,
+    early: Early,
+    parts: Parts,
     /// Connections that another one has changed.
-    pub(super) stirred: Vec<usize>,
+    stirred: Vec<usize>,
     /// Requests that end waits, while the node is too busy to take them. One for each connection, and one for its end.
-    pub(super) unsent: VecDeque<Request>,
-    pub(super) shared: Shared,
+    unsent: VecDeque<Request>,
+    shared: Shared,
 }
 
 impl Front {
@@ -136,7 +140,9 @@ impl Front {
             || self.shared.channels.reports.is_due();
         let early = is_retrying.then_some(EARLY_PAUSE);
         let due = self.shared.pause.map(|pause| pause.until).into_iter();
-        let due = due.chain(self.shared.next_announcement()).chain(self.shared.busy_until.get());
+        let due = due
+            .chain(self.shared.addresses.next_announcement(&self.shared.settings.members))
+            .chain(self.shared.busy_until.get());
         let due = due.min().map(|due| due.saturating_duration_since(Instant::now()));
         early.into_iter().chain(due).min()
     }
@@ -144,12 +150,13 @@ impl Front {
     fn watch_time(&mut self) {
         let now = Instant::now();
         self.shared.rate.measure(self.shared.commands, now);
-        self.shared.announce(now);
+        let Shared { addresses, settings, runtime, .. } = &mut self.shared;
+        addresses.announce(now, settings.id, &settings.members, runtime);
         if self.shared.pause.is_some_and(|pause| pause.until <= now) {
-            self.resume();
+            self.clients().resume();
         }
         if self.shared.busy_until.get_mut().take_if(|until| *until <= now).is_some() {
-            self.retry_held();
+            self.clients().retry_held();
         }
         self.send_unsent();
     }
@@ -302,6 +309,28 @@ impl Front {
         }
     }
 
+    /// Executes `CLIENT` or `INFO`. Only `CLIENT UNBLOCK` needs the loop itself: it sends a request.
+    fn survey(&mut self, at: usize, call: &[&[u8]]) {
+        match call {
+            [name, word, options @ ..]
+                if name.eq_ignore_ascii_case(b"CLIENT")
+                    && word.eq_ignore_ascii_case(b"UNBLOCK")
+                    && matches!(options.len(), 1 | 2) =>
+            {
+                self.unblock(at, options);
+            }
+            _ => self.clients().survey(at, call),
+        }
+    }
+
+    fn clients(&mut self) -> Clients<'_> {
+        Clients {
+            connections: &mut self.connections,
+            stirred: &mut self.stirred,
+            shared: &mut self.shared,
+        }
+    }
+
     fn close(&mut self, at: usize) {
         if let Some(mut connection) = self.connections[at].take() {
             self.part_from(&connection);
@@ -319,7 +348,7 @@ impl Front {
     }
 
     /// Gives a request of a connection to the node, or its error to the connection.
-    pub(super) fn ask(&mut self, at: usize, calls: Calls, is_read: bool) {
+    fn ask(&mut self, at: usize, calls: Calls, is_read: bool) {
         let Some(Some(connection)) = self.connections.get_mut(at) else {
             return;
         };
@@ -341,13 +370,13 @@ impl Front {
     }
 
     /// Tells a connection why its request has no result. Without a text, that of the failure counts.
-    pub(super) fn refuse(&mut self, at: usize, failure: Failure, text: Option<&str>) {
+    fn refuse(&mut self, at: usize, failure: Failure, text: Option<&str>) {
         self.shared.mailbox.counts.failed(failure);
         self.end_with(at, text.unwrap_or(failure.text()));
     }
 
     /// Ends the request of a connection with an error.
-    pub(super) fn end_with(&mut self, at: usize, text: &str) {
+    fn end_with(&mut self, at: usize, text: &str) {
         if let Some(Some(connection)) = self.connections.get_mut(at) {
             connection.refuse(text);
             self.stirred.push(at);
@@ -374,7 +403,7 @@ impl Front {
     }
 
     /// The place of a connection. The client may have gone, and another may have its place.
-    pub(super) fn place(&self, id: u64) -> Option<usize> {
+    fn place(&self, id: u64) -> Option<usize> {
         let at = id as usize % CLIENTS_MAX;
         let connection = self.connections.get(at)?.as_ref()?;
         (connection.id == id).then_some(at)

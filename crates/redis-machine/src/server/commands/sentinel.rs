@@ -10,45 +10,14 @@
 //! Any name means this cluster. `SENTINEL MASTERS` calls it `mymaster`, as Redis' documents do. A change of the leader is a message on the
 //! channel `+switch-master`.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
 
 use transport::NodeId;
 
-use super::shared::Shared;
+use crate::server::shared::Shared;
 use crate::{Member, News, Replies};
 
 const MASTER: &str = "mymaster";
-
-const MISSED_MAX: u32 = 5;
-/// Own announcements that end closer together have waited behind a long step, and count as one.
-const ROUND_MIN: Duration = Duration::from_millis(500);
-
-/// How many announcements each member has missed. They are counted by this node's own, so that its long steps blame nobody.
-#[derive(Debug, Default)]
-pub(super) struct Silence {
-    missed: BTreeMap<NodeId, u32>,
-    last_round: Option<Instant>,
-}
-
-impl Silence {
-    pub(super) fn hear(&mut self, member: NodeId) {
-        self.missed.insert(member, 0);
-    }
-
-    /// This node has sent an announcement.
-    pub(super) fn count_round(&mut self, now: Instant) {
-        if self.last_round.replace(now).is_none_or(|last| last + ROUND_MIN <= now) {
-            self.missed.values_mut().for_each(|missed| *missed = missed.saturating_add(1));
-        }
-    }
-
-    /// A member that has never announced itself is judged by its link alone.
-    fn is_silent(&self, member: NodeId) -> bool {
-        self.missed.get(&member).is_some_and(|&missed| missed > MISSED_MAX)
-    }
-}
 
 pub(super) fn sentinel(shared: &Shared, call: &[&[u8]], replies: &mut Replies<'_>) {
     let word = call[1].to_ascii_uppercase();
@@ -75,12 +44,12 @@ pub(super) fn sentinel(shared: &Shared, call: &[&[u8]], replies: &mut Replies<'_
         }
         (b"CKQUORUM", [_]) => check_quorum(shared, replies),
         (b"MYID", []) => replies.bulk(super::cluster::name(shared.settings.id.0).as_bytes()),
-        _ => super::subcommands::help("SENTINEL", replies),
+        _ => crate::server::subcommands::help("SENTINEL", replies),
     }
 }
 
 /// The message for clients that wait for another master.
-pub(super) fn switched(old: SocketAddr, new: SocketAddr) -> News {
+pub(in crate::server) fn switched(old: SocketAddr, new: SocketAddr) -> News {
     let text = format!("{MASTER} {} {} {} {}", old.ip(), old.port(), new.ip(), new.port());
     News::local("+switch-master", &text)
 }
@@ -164,24 +133,5 @@ fn describe(name: &[u8], fields: &[(&str, String)], replies: &mut Replies<'_>) {
     for (field, value) in fields {
         replies.bulk(field.as_bytes());
         replies.bulk(value.as_bytes());
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_member_is_silent_after_five_missed_rounds_but_not_after_a_long_step_of_this_node() {
-        let (mut silence, member, begin) = (Silence::default(), NodeId(2), Instant::now());
-        silence.hear(member);
-        (0..10).for_each(|_| silence.count_round(begin));
-        for second in 1..=5 {
-            assert!(!silence.is_silent(member));
-            silence.count_round(begin + Duration::from_secs(second));
-        }
-        assert!(silence.is_silent(member) && !silence.is_silent(NodeId(3)));
-        silence.hear(member);
-        assert!(!silence.is_silent(member));
     }
 }

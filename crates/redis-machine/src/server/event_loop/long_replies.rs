@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use runtime::Runtime;
 use transport::{Bytes, RequestId};
 
-use super::counts::Failure;
 use crate::node::LongReply;
+use crate::server::counters::Failure;
 use crate::{Node, Request};
 
 /// The replies that are coming, by the connections that wait for them.

@@ -3,11 +3,11 @@
 //! The commands on keys are one entry of the log. Those of the connection are answered when it is applied, and their replies stand in
 //! their places.
 
-use super::channels::Channels;
-use super::connection::{Addition, Connection, Next, Part, Question, Stage, Transaction};
-use super::local::fail;
-use super::shared::Shared;
-use super::{cluster, subcommands};
+use super::cluster;
+use crate::server::channels::Channels;
+use crate::server::connection::{Addition, Connection, Next, Part, Question, Stage, Transaction};
+use crate::server::shared::Shared;
+use crate::server::subcommands;
 use crate::{Access, CallsBuilder, CommandSpec};
 
 impl Shared {
@@ -29,16 +29,16 @@ impl Shared {
             spec.access() == Access::Connection || subcommands::is_answered_here(spec.name, call);
         if is_local && (cluster::order(call).is_some() || matches!(spec.name, "BACKUP" | "MONITOR"))
         {
-            return fail(connection, "ERR Command not allowed inside a transaction");
+            return connection.fail("ERR Command not allowed inside a transaction");
         }
         // The commands after it would work on the one database that there is.
         if spec.name == "SELECT" && call[1] != b"0" {
-            return fail(connection, "ERR DB index is out of range");
+            return connection.fail("ERR DB index is out of range");
         }
         let transaction = connection.transaction.as_mut()?;
         let bytes = transaction.calls.bytes_len() + transaction.additions_bytes;
-        if bytes > super::parser::REQUEST_BYTES_MAX {
-            return fail(connection, "ERR the transaction is too long");
+        if bytes > crate::server::parser::REQUEST_BYTES_MAX {
+            return connection.fail("ERR the transaction is too long");
         }
         let place = transaction.len;
         transaction.len += 1;

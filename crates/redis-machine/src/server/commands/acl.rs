@@ -1,7 +1,7 @@
 //! `ACL`: there is one user, `default`, who may do everything.
 
-use super::shared::Shared;
-use super::subcommands;
+use crate::server::shared::Shared;
+use crate::server::subcommands;
 use crate::{Access, CommandSpec, Replies, commands, find_command};
 
 const CATEGORIES: &str = "keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin fast slow blocking \
@@ -76,7 +76,7 @@ impl Shared {
             (b"CAT", names) => categories(call[1], names, replies),
             (b"DRYRUN", [b"default", command, ..]) => match find_command(command) {
                 Some(spec) if spec.takes(call.len() - 3) => replies.ok(),
-                Some(spec) => replies.error(&super::local::wrong_number(spec.name)),
+                Some(spec) => replies.error(&super::wrong_number(spec.name)),
                 None => replies.error(&format!(
                     "ERR Command '{}' not found",
                     String::from_utf8_lossy(command)
@@ -88,7 +88,9 @@ impl Shared {
             // Only a wrong password refuses a client.
             (b"LOG", []) => replies.array(0),
             (b"LOG", [word]) if word.eq_ignore_ascii_case(b"RESET") => replies.ok(),
-            (b"LOG", [count]) if super::clients::parse::<i64>(count).is_some() => replies.array(0),
+            (b"LOG", [count]) if crate::server::arguments::parse::<i64>(count).is_some() => {
+                replies.array(0)
+            }
             (b"LOG", _) => replies.error("ERR value is not an integer or out of range"),
             (b"HELP", _) => subcommands::help("ACL", replies),
             _ => replies

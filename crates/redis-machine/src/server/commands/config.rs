@@ -11,11 +11,11 @@
 
 use redis_commands::internal::{Memory, NOT_BEGUN, SETTINGS, Settings, glob_matches};
 
-use super::clients::parse;
-use super::connection::{Addition, Connection, Next, Part, Question, Stage};
-use super::front::CLIENTS_MAX;
-use super::shared::Shared;
-use super::{slow, subcommands};
+use crate::server::arguments::parse;
+use crate::server::connection::{Addition, CLIENTS_MAX, Connection, Next, Part, Question, Stage};
+use crate::server::shared::Shared;
+use crate::server::slowlog;
+use crate::server::subcommands;
 use crate::{CallsBuilder, Replies, VALUE_BYTES_MAX};
 
 /// A valid new value.
@@ -67,7 +67,7 @@ impl Shared {
     }
 
     /// Answers `CONFIG`. `cluster` is the reply to `SETTINGS`, which is an error before cluster version 5, or empty if none was needed.
-    pub(super) fn finish_config(
+    pub(in crate::server) fn finish_config(
         &mut self,
         call: &[&[u8]],
         cluster: &[u8],
@@ -199,7 +199,7 @@ fn change(name: &str, old: &str, value: &[u8]) -> Result<Change, String> {
         "latency-monitor-threshold" => Change::LatencyThreshold(number(0, i64::MAX)? as u64),
         "maxclients" => Change::ClientsMax(number(1, CLIENTS_MAX as i64)? as usize),
         "slowlog-log-slower-than" => Change::SlowerThan(number(-1, i64::MAX)?),
-        "slowlog-max-len" => Change::SlowlogLen(number(0, slow::LEN_MAX as i64)? as usize),
+        "slowlog-max-len" => Change::SlowlogLen(number(0, slowlog::LEN_MAX as i64)? as usize),
         _ if Settings::NAMES.contains(&name) => {
             Settings::default().set(name.as_bytes(), value)?;
             Change::Replicated(name.into(), value.into())

@@ -3,11 +3,13 @@
 use std::fmt::Write;
 use std::time::{Duration, Instant};
 
-use super::channels::Kind;
-use super::connection::{Connection, Question, Stage, Voice};
-use super::front::Front;
-use super::shared::Pause;
-use super::{greeting, info, subcommands};
+use super::handshake;
+use super::info;
+use crate::server::arguments::parse;
+use crate::server::connection::{Connection, Question, Stage, Voice};
+use crate::server::shared::{Pause, Shared};
+use crate::server::subcommands;
+use crate::server::subscriptions::Kind;
 
 /// The longest pause: a client that gives too great a number does not lock everybody out for ever.
 const PAUSE_MAX: Duration = Duration::from_secs(24 * 60 * 60);
@@ -65,16 +67,24 @@ impl Filter {
     }
 }
 
-impl Front {
+/// The state that `CLIENT` and `INFO` work on: all connections of this node.
+pub(in crate::server) struct Clients<'a> {
+    pub(in crate::server) connections: &'a mut [Option<Connection>],
+    /// The slots of the connections that a command has changed, which the loop must advance.
+    pub(in crate::server) stirred: &'a mut Vec<usize>,
+    pub(in crate::server) shared: &'a mut Shared,
+}
+
+impl Clients<'_> {
     /// Answers a command about all connections.
-    pub(super) fn survey(&mut self, at: usize, call: &[&[u8]]) {
+    pub(in crate::server) fn survey(&mut self, at: usize, call: &[&[u8]]) {
         if call[0].eq_ignore_ascii_case(b"INFO") {
             self.shared.rate.measure(self.shared.commands, Instant::now());
             // Without a pause, a held command only waits for a step of the node.
             let counts =
                 |it: &&Connection| is_blocked(it) && (!it.is_held || self.shared.pause.is_some());
             let blocked = self.connections.iter().flatten().filter(counts).count();
-            let text = info::text(&self.shared, blocked, &call[1..]);
+            let text = info::text(self.shared, blocked, &call[1..]);
             return self.reply(at, |connection| connection.replies().bulk(text.as_bytes()));
         }
         let word = call[1].to_ascii_uppercase();
@@ -86,7 +96,6 @@ impl Front {
                 self.resume();
                 self.reply(at, |connection| connection.replies().ok());
             }
-            (b"UNBLOCK", options @ ([_] | [_, _])) => self.unblock(at, options),
             (b"INFO", []) => self.reply(at, |connection| {
                 let text = line(connection, Some("client|info"));
                 connection.replies().bulk(text.as_bytes());
@@ -193,12 +202,12 @@ impl Front {
     }
 
     /// Ends a pause.
-    pub(super) fn resume(&mut self) {
+    pub(in crate::server) fn resume(&mut self) {
         self.shared.pause = None;
         self.retry_held();
     }
 
-    pub(super) fn retry_held(&mut self) {
+    pub(in crate::server) fn retry_held(&mut self) {
         let held = self.connections.iter().enumerate();
         let held = held.filter(|(_, it)| it.as_ref().is_some_and(|it| it.is_held));
         self.stirred.extend(held.map(|(place, _)| place));
@@ -215,12 +224,12 @@ fn own(word: &[u8], options: &[&[u8]], connection: &mut Connection) {
             let mut replies = connection.replies();
             replies.optional(Some(&name[..]).filter(|name| !name.is_empty()));
         }
-        (b"SETNAME", [name]) => greeting::set_name(name, connection),
+        (b"SETNAME", [name]) => handshake::set_name(name, connection),
         (b"SETINFO", [field, value]) => {
             let places = ["LIB-NAME", "LIB-VER"];
             let place = places.iter().position(|it| field.eq_ignore_ascii_case(it.as_bytes()));
             match place {
-                Some(place) if greeting::is_name(value) => {
+                Some(place) if handshake::is_name(value) => {
                     connection.library[place] = value.to_vec();
                     connection.replies().ok();
                 }
@@ -268,10 +277,6 @@ fn own(word: &[u8], options: &[&[u8]], connection: &mut Connection) {
 
 fn is_switch(mode: &[u8]) -> bool {
     mode.eq_ignore_ascii_case(b"ON") || mode.eq_ignore_ascii_case(b"OFF")
-}
-
-pub(super) fn parse<T: std::str::FromStr>(bytes: &[u8]) -> Option<T> {
-    std::str::from_utf8(bytes).ok()?.parse().ok()
 }
 
 fn kind(connection: &Connection) -> &'static str {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use redis_commands::internal::{CallCount, first_len};
 
-use super::slow::Histogram;
+use super::slowlog::Histogram;
 use crate::{Access, CommandSpec, Replies};
 
 /// The commands by their names.

@@ -5,13 +5,17 @@ use std::time::Instant;
 use redis_commands::internal::{NOT_BEGUN, first_len};
 use transport::{Ends, NodeId};
 
-use super::channels::{self, Kind};
-use super::connection::{Activity, Addition, Connection, Next, Part, Question, Stage};
-use super::counts::Failure;
-use super::front::Front;
-use super::parts::Answer;
-use super::{Warning, sentinel, subscribers};
+use super::Front;
+use super::long_replies::Answer;
 use crate::node::ANNOUNCEMENT;
+use crate::server::channels;
+use crate::server::commands::sentinel;
+use crate::server::connection::{Activity, Addition, Next, Part, Question, Stage};
+use crate::server::counters::Failure;
+use crate::server::shared::Shared;
+use crate::server::subscribers;
+use crate::server::subscriptions::Kind;
+use crate::server::warning::Warning;
 use crate::{Event, News, Refusal};
 
 /// What a leader of an earlier build answers to a command that it does not know.
@@ -52,7 +56,8 @@ impl Front {
             }
             Event::Address(member) => {
                 self.shared.silence.hear(member.id);
-                self.shared.hear_address(member);
+                let Shared { addresses, settings, runtime, mailbox, .. } = &mut self.shared;
+                addresses.hear_address(member, &mut settings.members, runtime, mailbox);
                 return None;
             }
             Event::ScriptCalls(calls) => {
@@ -258,29 +263,6 @@ impl Front {
                 connection.stage = Stage::Lost;
                 self.stirred.push(at);
             }
-        }
-    }
-}
-
-impl Question {
-    const fn replies(&self) -> usize {
-        match self {
-            Self::Calls(count, _) => *count,
-            _ => 1,
-        }
-    }
-}
-
-impl Connection {
-    /// Nothing was executed, or nobody knows.
-    pub(super) fn refuse(&mut self, text: &str) {
-        self.asked = None;
-        if let Stage::Waiting(question) = std::mem::replace(&mut self.stage, Stage::Ready) {
-            let begin = self.output.len();
-            for _ in 0..question.replies() {
-                self.replies().error(text);
-            }
-            self.hush(begin);
         }
     }
 }

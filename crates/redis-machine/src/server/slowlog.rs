@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use super::clients::parse;
+use super::arguments::parse;
 use super::connection::Connection;
 use super::subcommands;
 use crate::Replies;

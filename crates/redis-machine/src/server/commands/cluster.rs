@@ -2,9 +2,9 @@
 
 use runtime::Error;
 
-use super::counts::Failure;
-use super::shared::Shared;
-use super::subcommands;
+use crate::server::counters::Failure;
+use crate::server::shared::Shared;
+use crate::server::subcommands;
 use crate::{Calls, Member, Replies};
 
 const SLOTS: i64 = 16_384;
@@ -111,7 +111,7 @@ fn line(shared: &Shared, at: usize, member: &Member) -> String {
 }
 
 /// The answer to requests that are open when the node ends.
-pub(super) fn last_words(shared: &Shared) -> String {
+pub(in crate::server) fn last_words(shared: &Shared) -> String {
     let ended = if shared.runtime.is_running() { Ok(()) } else { shared.runtime.stop() };
     let Err(Error::Removed { peer, .. }) = ended else {
         return Failure::Unknown.text().to_owned();

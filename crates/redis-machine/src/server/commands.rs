@@ -1,13 +1,28 @@
 //! Commands that the connection's own node answers.
 
+mod acl;
+mod backup;
+pub(super) mod blocking;
+pub(super) mod client;
+pub(super) mod cluster;
+mod config;
+mod databases;
+mod handshake;
+mod info;
+mod introspection;
+mod memory;
+pub(super) mod sentinel;
+mod transaction;
+
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use super::channels::{self, Kind};
+use super::arguments::wrong_number;
+use super::channels;
 use super::connection::{Connection, Next, Question, Stage};
 use super::shared::Shared;
-use super::{
-    Warning, blocked, cluster, databases, gather, help, sentinel, subcommands, transaction,
-};
+use super::subcommands;
+use super::subscriptions::Kind;
+use super::warning::Warning;
 use crate::{Access, Calls, Replies, find_command};
 
 const HTTP_WARNING_PAUSE: Duration = Duration::from_secs(60);
@@ -30,24 +45,24 @@ impl Shared {
             return None;
         }
         let Some(spec) = find_command(&name) else {
-            return fail(connection, &unknown(call));
+            return connection.fail(&unknown(call));
         };
         if !spec.takes(call.len()) || name == b"PING" && call.len() > 2 {
-            return fail(connection, &wrong_number(spec.name));
+            return connection.fail(&wrong_number(spec.name));
         }
         if let Some(text) = subcommands::fault(spec.name, call) {
-            return fail(connection, &text);
+            return connection.fail(&text);
         }
-        if connection.only_listens() && !gather::is_for_listeners(&name) {
+        if connection.only_listens() && !is_for_listeners(&name) {
             let text = format!(
                 "ERR Can't execute '{}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this \
                  context",
                 spec.name.to_lowercase()
             );
-            return fail(connection, &text);
+            return connection.fail(&text);
         }
         if connection.is_astray && spec.access() != Access::Connection {
-            return fail(connection, ASTRAY);
+            return connection.fail(ASTRAY);
         }
         if connection.transaction.is_some()
             && !matches!(&name[..], b"EXEC" | b"DISCARD" | b"QUIT" | b"RESET")
@@ -61,7 +76,7 @@ impl Shared {
         if let Some((kind, begins)) = Kind::of(&name) {
             return self.listen(kind, begins, call, connection);
         }
-        if blocked::is_blocking(spec.name, call) {
+        if blocking::is_blocking(spec.name, call) {
             return Some(Next::Wait(call.iter().map(|word| word.to_vec()).collect()));
         }
         match &name[..] {
@@ -79,7 +94,7 @@ impl Shared {
             b"RESET" => self.reset(connection),
             b"MONITOR" => {
                 self.monitor.begin(connection);
-                self.trace_scripts();
+                self.monitor.trace_scripts(&self.runtime);
             }
             b"SELECT" => databases::select(call[1], connection),
             b"CONFIG" => return self.config(call, connection),
@@ -88,7 +103,7 @@ impl Shared {
                 self.tallies.histograms(&call[2..], &mut connection.replies());
             }
             b"LATENCY" => self.slow.latency(call, &mut connection.replies()),
-            b"BACKUP" => super::backup::backup(call, &self.runtime, connection),
+            b"BACKUP" => backup::backup(call, &self.runtime, connection),
             b"MULTI" | b"DISCARD" | b"UNWATCH" => transaction::mark(&name, connection),
             b"PING" if connection.only_listens() => {
                 let mut replies = connection.replies();
@@ -144,7 +159,7 @@ impl Shared {
             b"FUNCTION" => subcommands::help("FUNCTION", replies),
             b"OBJECT" => subcommands::help("OBJECT", replies),
             b"SCRIPT" => subcommands::help("SCRIPT", replies),
-            b"COMMAND" => help::command(call, replies),
+            b"COMMAND" => introspection::command(call, replies),
             b"CLUSTER" => cluster::cluster(self, call, replies),
             b"SENTINEL" => sentinel::sentinel(self, call, replies),
             b"PUBSUB" => channels::pubsub(call, &self.channels, replies),
@@ -181,19 +196,6 @@ impl Shared {
 const ASTRAY: &str = "ERR there is one database, and the last SELECT asked for another: this command was not executed. SELECT 0 comes \
                       first";
 
-/// An error that also ends the transaction which the command was meant for.
-pub(super) fn fail(connection: &mut Connection, text: &str) -> Option<Next> {
-    connection.replies().error(text);
-    if let Some(transaction) = &mut connection.transaction {
-        transaction.has_failed = true;
-    }
-    None
-}
-
-pub(super) fn wrong_number(command: &str) -> String {
-    format!("ERR wrong number of arguments for '{}' command", command.to_lowercase())
-}
-
 /// Redis shows the beginning of the arguments.
 fn unknown(call: &[&[u8]]) -> String {
     let shorten =
@@ -207,4 +209,9 @@ fn unknown(call: &[&[u8]]) -> String {
         text.push_str(&format!("'{}' ", shorten(argument)));
     }
     text
+}
+
+/// Whether a client that only listens may use a command.
+fn is_for_listeners(name: &[u8]) -> bool {
+    Kind::of(name).is_some() || matches!(name, b"PING" | b"QUIT" | b"RESET")
 }

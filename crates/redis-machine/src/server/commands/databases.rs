@@ -1,8 +1,8 @@
 //! `SELECT`, `MOVE` and `SWAPDB`: there is one database, with the number 0.
 
-use super::clients::parse;
-use super::connection::Connection;
 use crate::Replies;
+use crate::server::arguments::parse;
+use crate::server::connection::Connection;
 
 const OUT_OF_RANGE: &str = "ERR DB index is out of range";
 

@@ -1,0 +1,95 @@
+//! The mailbox through which the node's thread passes events to the connection loop.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use runtime::{Alarm, Handler};
+
+use super::counters::Counts;
+use super::subscribers::RemoteCounts;
+use super::warning::Warning;
+use crate::Event;
+
+/// How long the connection loop waits to inspect the node.
+pub(super) const INSPECTION_MAX: Duration = Duration::from_millis(20);
+
+/// Warnings that nobody has asked for yet.
+const WARNINGS_MAX: usize = 64;
+
+/// Events on their way from the node to the connections.
+#[derive(Debug)]
+pub(super) struct Mailbox {
+    pub(super) events: Mutex<Vec<Event>>,
+    pub(super) warnings: Mutex<Vec<Warning>>,
+    pub(super) counts: Counts,
+    pub(super) subscribers: RemoteCounts,
+    pub(super) alarm: Alarm,
+    pub(super) is_closed: AtomicBool,
+}
+
+/// The node's side of the mailbox: it hands over the events of a round together.
+pub(super) struct Postman {
+    pub(super) mailbox: Arc<Mailbox>,
+    pub(super) events: Vec<Event>,
+}
+
+impl Handler<Event> for Postman {
+    fn event(&mut self, event: Event) {
+        match event {
+            Event::Leader { leader } => {
+                self.mailbox.counts.led_by(leader);
+                self.mailbox.warn(Warning::Leader { leader });
+            }
+            Event::Members { .. } => self.mailbox.warn(Warning::Members),
+            // At once, because the acknowledgement is the node's next effect.
+            Event::Subscribers { node, replaces_all, counts } => {
+                return self.mailbox.subscribers.update(node, replaces_all, counts);
+            }
+            _ => {}
+        }
+        self.events.push(event);
+    }
+
+    fn flush(&mut self) {
+        if self.events.is_empty() {
+            return;
+        }
+        let mailbox = self.mailbox.events.lock();
+        let mut mailbox = mailbox.unwrap_or_else(PoisonError::into_inner);
+        if mailbox.is_empty() {
+            std::mem::swap(&mut *mailbox, &mut self.events);
+        } else {
+            mailbox.append(&mut self.events);
+        }
+        drop(mailbox);
+        let _ = self.mailbox.alarm.ring();
+    }
+}
+
+impl Drop for Postman {
+    /// The node has ended.
+    fn drop(&mut self) {
+        self.mailbox.close();
+    }
+}
+
+impl Mailbox {
+    pub(super) fn warn(&self, warning: Warning) {
+        let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
+        // Many programs ask for faults alone.
+        if warnings.len() == WARNINGS_MAX
+            && let Some(news) = warnings.iter().position(|warning| !warning.is_fault())
+        {
+            warnings.remove(news);
+        }
+        if warnings.len() < WARNINGS_MAX {
+            warnings.push(warning);
+        }
+    }
+
+    pub(super) fn close(&self) {
+        self.is_closed.store(true, Ordering::SeqCst);
+        let _ = self.alarm.ring();
+    }
+}

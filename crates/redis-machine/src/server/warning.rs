@@ -1,0 +1,87 @@
+//! Events that a server reports to its operator.
+
+use std::fmt;
+use std::net::SocketAddr;
+
+use transport::NodeId;
+
+/// An event that concerns the operator of a server.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub enum Warning {
+    /// A client sent an HTTP request, and its connection was closed. Any web page can make a browser on this machine send one,
+    /// with commands in its text.
+    HttpRequest {
+        /// The address of the client, if it was still connected.
+        client: Option<SocketAddr>,
+    },
+    /// Another node leads now, or none.
+    Leader {
+        /// The leader, if known.
+        leader: Option<NodeId>,
+    },
+    /// Members have joined or left.
+    Members,
+    /// A member was found at another address than that in the list or the log.
+    Moved {
+        /// The member.
+        node: NodeId,
+        /// Where clients reach it.
+        address: SocketAddr,
+    },
+    /// A subscriber did not read its messages, and its connection was closed.
+    Subscriber {
+        /// The address of the client, if it was still connected.
+        client: Option<SocketAddr>,
+    },
+    /// A client was turned away, because [`ServerConfig::clients_max`] are connected. Reported once a minute at most.
+    Clients {
+        /// So many are connected.
+        clients: usize,
+    },
+}
+
+impl Warning {
+    /// Whether an operator should look: a change of the leader or the members is news, and no fault.
+    ///
+    /// ```
+    /// use redis_machine::Warning;
+    /// assert!(!Warning::Members.is_fault());
+    /// ```
+    #[must_use]
+    pub const fn is_fault(&self) -> bool {
+        !matches!(self, Self::Leader { .. } | Self::Members)
+    }
+}
+
+impl fmt::Display for Warning {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::HttpRequest { client } => {
+                f.write_str("a client ")?;
+                if let Some(client) = client {
+                    write!(f, "at {client} ")?;
+                }
+                f.write_str("sent an HTTP request, perhaps for a web page that tries to write here: its connection was closed")
+            }
+            Self::Subscriber { client } => {
+                f.write_str("a subscriber ")?;
+                if let Some(client) = client {
+                    write!(f, "at {client} ")?;
+                }
+                f.write_str("did not read its messages: its connection was closed")
+            }
+            Self::Moved { node, address } => write!(
+                f,
+                "node {} has moved to {address}: if --member names another address here, correct it",
+                node.0
+            ),
+            Self::Leader { leader: Some(leader) } => write!(f, "node {} leads", leader.0),
+            Self::Leader { leader: None } => f.write_str("no node is known to lead"),
+            Self::Members => f.write_str("the members have changed"),
+            Self::Clients { clients } => {
+                write!(f, "{clients} clients are connected, and others are turned away")
+            }
+        }
+    }
+}
