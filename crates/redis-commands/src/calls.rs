@@ -10,6 +10,8 @@
 //! watched key with its revision. The call `AWAIT` stands before one that may wait, and names its client. A request with `BLOCK` before its call
 //! stays at its node, which sends `AWAIT` for it.
 
+use std::fmt;
+
 use redis_types::varint::{read_number, write_number};
 use serde::{Deserialize, Serialize};
 use transport::Bytes;
@@ -123,6 +125,31 @@ impl Calls {
         read_number(&mut rest)?;
         let len = read_number(&mut rest)?;
         rest.get(..len)
+    }
+}
+
+/// Shows the commands separated by `; `, with bytes other than printable ASCII escaped. A precision
+/// truncates each argument to that many characters.
+///
+/// ```
+/// # use redis_commands as redis_machine;
+/// let calls = redis_machine::Calls::new([&["SET", "k", "one\ntwo"][..], &["GET", "k"]]);
+/// assert_eq!(calls.to_string(), r"SET k one\ntwo; GET k");
+/// assert_eq!(format!("{calls:.3}"), "SET k one; GET k");
+/// ```
+impl fmt::Display for Calls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let len_max = f.precision().unwrap_or(usize::MAX);
+        let mut separator = "";
+        for call in self.iter() {
+            for argument in call {
+                let text: String = argument.escape_ascii().take(len_max).map(char::from).collect();
+                write!(f, "{separator}{text}")?;
+                separator = " ";
+            }
+            separator = "; ";
+        }
+        Ok(())
     }
 }
 

@@ -66,7 +66,7 @@ pub use snapshot::Layout;
 pub use snapshot::Snapshot;
 use table::Run;
 pub use table::{Access, CommandSpec, commands, find_command};
-pub use waits::{Client, LocalNode, READ_FROM, TURN_MS};
+pub use waits::{Client, LocalNode, READ_FROM, TURN_MS, unsigned};
 
 /// Redis' keys and values, as of an index of the log.
 ///

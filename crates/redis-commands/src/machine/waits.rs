@@ -166,7 +166,8 @@ pub(super) fn client(order: Args<'_>) -> Option<Client> {
     Some((unsigned(order.get(1)?)?, unsigned(order.get(2)?)?))
 }
 
-pub(super) fn unsigned(word: &[u8]) -> Option<u64> {
+/// Parses a decimal argument of an internal command.
+pub fn unsigned(word: &[u8]) -> Option<u64> {
     std::str::from_utf8(word).ok()?.parse().ok()
 }
 

@@ -3,14 +3,6 @@
 use transport::{Summary, Words};
 
 use super::{Event, Message, Node, Request};
-use crate::Calls;
-
-/// The calls as a client would type them, with long arguments cut.
-fn text(calls: &Calls) -> String {
-    let word = |word: &&[u8]| format!("{:.40}", word.escape_ascii().to_string());
-    let call = |call: Vec<&[u8]>| call.iter().map(word).collect::<Vec<_>>().join(" ");
-    calls.iter().map(call).collect::<Vec<_>>().join("; ")
-}
 
 impl Words for Node {
     fn message(message: &Message) -> String {
@@ -18,7 +10,7 @@ impl Words for Node {
     }
 
     fn request(request: &Request) -> String {
-        format!("{}: {}", request.id, text(&request.calls))
+        format!("{}: {:.40}", request.id, request.calls)
     }
 
     fn event(event: &Event) -> Option<String> {

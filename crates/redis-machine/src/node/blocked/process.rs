@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use redis_commands::internal::unsigned;
 use transport::{Bytes, Context, Effect, Effects, Ends, Input, RequestId, Time};
 
 use super::{OWN_IDS, State};
@@ -64,10 +65,6 @@ impl Request {
     }
 }
 
-fn number(word: Option<&&[u8]>) -> Option<u64> {
-    std::str::from_utf8(word?).ok()?.parse().ok()
-}
-
 impl Node {
     /// Steps the replica, and the blocked clients on top of it.
     pub(in crate::node) fn step_with_blocked(
@@ -96,7 +93,7 @@ impl Node {
         }
         let (mut calls, now) = (request.calls.iter(), cx.now());
         let header = calls.next().unwrap_or_default();
-        let argument = number(header.get(1));
+        let argument = header.get(1).and_then(|word| unsigned(word));
         if request.id == CONTROL {
             match (header.first().copied(), argument.map(RequestId)) {
                 (Some(b"UNBLOCK"), Some(id)) => self.blocked.unblock(id, now),
