@@ -72,7 +72,8 @@ pub(super) fn refused(calls: &Calls, refusal: Refusal) -> Option<Bytes> {
 
 /// `MEET` as it stands in the log: with the greatest number that a node has or had.
 pub(super) fn meet(calls: &Calls, raft: &Raft<Command>) -> Option<Calls> {
-    let call = calls.iter().next().filter(|call| call[0] == b"MEET")?;
+    calls.first_name().filter(|name| *name == b"MEET")?;
+    let call = calls.iter().next()?;
     // The first members count even after they were removed: their numbers are known with other folders.
     let members = raft.members().map_or(Vec::new(), Members::ids);
     let known = members.iter().chain(raft.config().voters());

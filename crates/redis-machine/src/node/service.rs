@@ -16,8 +16,9 @@ use super::config::Options;
 use super::eviction::Uses;
 use super::long::LongReplies;
 use super::orders;
-use crate::Eviction;
-use crate::{Calls, CallsBuilder, Command, CommandSpec, Machine, News, Snapshot, find_command};
+use crate::{
+    Calls, CallsBuilder, Command, CommandSpec, Eviction, Machine, News, Snapshot, find_command,
+};
 
 /// Calls that are executed together, as they travel to the leader.
 #[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
@@ -55,6 +56,11 @@ const PASSED: [&str; 2] = ["XINFO", "XPENDING"];
 fn has_any(calls: &Calls, names: &[&str]) -> bool {
     let is_one = |name: &[u8]| names.iter().any(|it| name.eq_ignore_ascii_case(it.as_bytes()));
     calls.names().any(is_one)
+}
+
+/// One `OOM` error for each reply of a request.
+fn out_of_memory(calls: &Calls) -> Bytes {
+    format!("-{OUT_OF_MEMORY}\r\n").repeat(calls.replies_len()).as_str().into()
 }
 
 const fn ms(time: Time) -> u64 {
@@ -137,6 +143,36 @@ impl Service {
         heard.news.extend(news);
         heard.ready.extend(ready);
         heard.served.extend(self.machine.take_served());
+    }
+
+    /// Whether a read must go through the log to advance the machine's clock: a key has expired
+    /// since the last entry, or the reply contains a duration and the last entry is not recent.
+    fn needs_clock(&self, calls: &Calls, time_ms: u64) -> bool {
+        let is_old = time_ms > self.machine.time_ms() + TTL_ERROR_MS;
+        let has_ttl = || self.machine.next_expiry_ms().is_some() && has_any(calls, &LEFT);
+        is_old && (has_ttl() || has_any(calls, &PASSED)) || self.machine.expires_by(time_ms)
+    }
+
+    /// The reply to an internal command that takes no log entry: `PART`, which fetches part of a
+    /// long reply, or a command that the cluster version does not have yet.
+    fn answer_internal(&self, calls: &Calls) -> Option<Bytes> {
+        match calls.first_name()? {
+            b"PART" => Some(self.long.borrow_mut().part(calls)),
+            SETTINGS | b"RETURN" if self.machine.rules().0 < METERED => {
+                Some("-ERR not a command of the log\r\n".into())
+            }
+            _ => None,
+        }
+    }
+
+    /// The calls of the log entry for a request: `first`, and then the request as the leader
+    /// completes it for a blocking command or for `MEET`.
+    fn entry(&self, calls: &Calls, first: &CallsBuilder, raft: &Raft<Command>) -> Calls {
+        let blocking = self.machine.in_turn(calls);
+        if !first.is_empty() {
+            return blocking.as_ref().unwrap_or(calls).after(first);
+        }
+        blocking.or_else(|| orders::meet(calls, raft)).unwrap_or_else(|| calls.clone())
     }
 
     /// The calls that must stand before a request because of the memory limit, often none. `None`: all its calls are rejected.
@@ -240,41 +276,19 @@ impl replica::Machine for Service {
     const RULES: u32 = NEWEST;
 
     fn plan(&self, ask: &Ask, now: Time, raft: &Raft<Command>) -> Plan<Self> {
-        let time_ms = ms(now);
-        // A read at a moment when a key expires takes the way of a write, which carries the time. So does one of the time
-        // that is left or has passed, unless the last entry is fresh.
-        let is_old = time_ms > self.machine.time_ms() + TTL_ERROR_MS;
-        let wants_time = ask.is_read
-            && is_old
-            && (self.machine.next_expiry_ms().is_some() && has_any(&ask.calls, &LEFT)
-                || has_any(&ask.calls, &PASSED));
-        if ask.is_read && !wants_time && !self.machine.expires_by(time_ms) {
+        if ask.is_read && !self.needs_clock(&ask.calls, ms(now)) {
             return Plan::Read;
         }
         if let Some(plan) = orders::plan(&ask.calls, raft) {
             return plan;
         }
-        if ask.calls.first_name() == Some(b"PART") {
-            return Plan::Answer(self.long.borrow_mut().part(&ask.calls));
-        }
-        if matches!(ask.calls.first_name(), Some(SETTINGS | b"RETURN")) && self.rules() < METERED {
-            return Plan::Answer("-ERR not a command of the log\r\n".into());
+        if let Some(reply) = self.answer_internal(&ask.calls) {
+            return Plan::Answer(reply);
         }
         let Some(first) = self.make_room(&ask.calls, now) else {
-            let errors = format!("-{OUT_OF_MEMORY}\r\n").repeat(ask.calls.replies_len());
-            return Plan::Answer(errors.as_str().into());
+            return Plan::Answer(out_of_memory(&ask.calls));
         };
-        if !first.is_empty() {
-            let calls = self.machine.in_turn(&ask.calls);
-            let calls = calls.as_ref().unwrap_or(&ask.calls).after(&first);
-            return Plan::Write(Command { time_ms, calls });
-        }
-        if let Some(calls) = self.machine.in_turn(&ask.calls) {
-            return Plan::Write(Command { time_ms, calls });
-        }
-        let is_meet = ask.calls.first_name() == Some(b"MEET");
-        let calls = is_meet.then(|| orders::meet(&ask.calls, raft)).flatten();
-        Plan::Write(Command { time_ms, calls: calls.unwrap_or_else(|| ask.calls.clone()) })
+        Plan::Write(Command { time_ms: ms(now), calls: self.entry(&ask.calls, &first, raft) })
     }
 
     fn apply(&mut self, index: Index, command: &Command) -> Option<Bytes> {
