@@ -140,6 +140,28 @@ fn memory_is_charged_before_it_is_taken() {
     }
 }
 
+/// An undo record of the failed write would share the string, and hide the cost of copying it.
+#[test]
+fn a_string_is_not_copied_for_free_after_a_wrongtype_error() {
+    let steps_after = |first: &[&[u8]], reply: &[u8]| {
+        let (mut machine, mut replies) = (Machine::newest(), Vec::new());
+        let elements = (0..3_000).map(|number| number.to_string().into_bytes());
+        let dense = ["PFADD", "k"].map(Vec::from).into_iter().chain(elements).collect();
+        apply(&mut machine, 0, &[dense]);
+        let keys = &mut machine.keys;
+        keys.begin_undoable();
+        call(keys, &mut first.to_vec(), &mut Replies::new(&mut replies, 2));
+        assert!(replies.starts_with(reply));
+        keys.meter.start(u64::MAX);
+        call(keys, &mut [b"PFADD", b"k", b"new"], &mut Replies::new(&mut replies, 2));
+        keys.meter.finish()
+    };
+    let usual = steps_after(&[b"EXISTS", b"k"], b":1");
+    for command in [&b"LPUSH"[..], b"SADD"] {
+        assert_eq!(steps_after(&[command, b"k", b"a"], b"-WRONGTYPE"), usual);
+    }
+}
+
 #[test]
 fn a_slow_pattern_stops_when_the_budget_ends() {
     let line = format!("SSCAN long-set 0 MATCH *{}x", "7".repeat(200));
