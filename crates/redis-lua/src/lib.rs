@@ -37,6 +37,8 @@ mod setup;
 mod shape;
 mod stdlib;
 mod table;
+#[cfg(test)]
+mod tests;
 mod texts;
 mod vm;
 

@@ -1,0 +1,50 @@
+//! The parser and the compiler: precedence, scopes, syntax errors and limits.
+
+use super::assert_results;
+use crate::{Chunk, Dialect};
+
+fn error(script: &str) -> String {
+    Chunk::compile("test", script.as_bytes(), Dialect::Current).unwrap_err()
+}
+
+#[test]
+fn operators_have_the_precedence_and_associativity_of_lua() {
+    assert_results(&[
+        ("return 1 + 2 * 3 - 4 / 2", "5"),
+        ("return -2 ^ 2", "-4"),
+        ("return 2 ^ 3 ^ 2", "512"),
+        ("return 1 .. 2 + 3", "15"),
+        ("return not 1 == 2", "false"),
+        ("return 1 or error() and 2", "1"),
+    ]);
+}
+
+#[test]
+fn assignments_and_scopes_follow_the_manual() {
+    assert_results(&[
+        ("local a, b = 1, 2 a, b = b, a return a .. b", "21"),
+        ("local i, t = 1, {} i, t[i] = 2, 'x' return t[1]", "x"),
+        ("local x = 1 do local x = x + 1 end return x", "1"),
+        ("local n = 0 repeat local done = n == 3 n = n + 1 until done return n", "4"),
+    ]);
+}
+
+#[test]
+fn a_function_may_have_more_constants_than_an_operand_can_name() {
+    let sums: String = (1..=600).map(|number| format!("n = n + {number} ")).collect();
+    assert_results(&[(&format!("local n = 0 {sums} return n"), "180300")]);
+}
+
+#[test]
+fn a_syntax_error_names_its_line_and_token() {
+    assert_eq!(error("local a\nreturn )"), "test:2: unexpected symbol near ')'");
+    assert_eq!(error("break"), "test:1: no loop to break near '<eof>'");
+}
+
+#[test]
+fn a_script_beyond_a_limit_is_rejected() {
+    let nested = format!("return {}1{}", "(".repeat(10_000), ")".repeat(10_000));
+    assert!(error(&nested).contains("too many syntax levels"));
+    assert!(error(&"local a ".repeat(201)).contains("more than 200 local variables"));
+    assert!(error(&format!("f({}1)", "1,".repeat(300))).contains("too complex"));
+}

@@ -1,0 +1,64 @@
+//! The virtual machine: calls, closures, metatables, errors and coroutines.
+
+use super::{AMPLE, assert_results, eval};
+
+#[test]
+fn only_the_last_expression_expands_to_several_values() {
+    assert_results(&[
+        ("local function f() return 1, 2, 3 end return select('#', f(), f())", "4"),
+        ("local function f() return 1, 2, 3 end return select('#', (f()))", "1"),
+        ("local function f(...) return select('#', ...) end return f(nil, nil)", "2"),
+    ]);
+}
+
+#[test]
+fn closures_share_a_variable_but_not_the_iterations_of_a_loop() {
+    assert_results(&[
+        ("local n = 0 local function f() n = n + 1 end f() f() return n", "2"),
+        (
+            "local t = {} for i = 1, 2 do t[i] = function() return i end end return t[1]() .. t[2]()",
+            "12",
+        ),
+    ]);
+}
+
+#[test]
+fn metamethods_are_called() {
+    assert_results(&[
+        ("return setmetatable({}, {__index = function(_, key) return key .. '!' end}).a", "a!"),
+        ("local t = {} setmetatable({}, {__newindex = t}).a = 1 return t.a", "1"),
+        ("return 1 + setmetatable({}, {__add = function(a) return a + 1 end})", "2"),
+        ("return setmetatable({}, {__call = function(_, a) return a end})(7)", "7"),
+    ]);
+}
+
+#[test]
+fn an_error_names_its_line_and_pcall_catches_it() {
+    assert_results(&[
+        ("local t\nreturn t.a", "user_script:2: attempt to index local 't' (a nil value)"),
+        ("return select(2, pcall(error, {7}))[1]", "7"),
+    ]);
+}
+
+#[test]
+fn only_tail_calls_recurse_without_a_limit() {
+    let script = |call| {
+        format!("local function f(n) if n == 0 then return 0 end return {call} end return f(20000)")
+    };
+    assert_eq!(eval(&script("f(n - 1)"), AMPLE), "0");
+    assert!(eval(&script("1 + f(n - 1)"), AMPLE).ends_with("stack overflow"));
+}
+
+#[test]
+fn a_coroutine_passes_values_in_both_directions() {
+    let script = "local f = coroutine.wrap(function(a) return 2 * coroutine.yield(a + 1) end) \
+                  return f(1) .. ',' .. f(5)";
+    assert_results(&[(script, "2,10")]);
+}
+
+#[test]
+fn globals_and_libraries_are_read_only() {
+    for script in ["x = 1", "string.rep = nil", "rawset(_G, 'x', 1)"] {
+        assert!(eval(script, AMPLE).contains("readonly table"), "{script}");
+    }
+}
