@@ -1,16 +1,19 @@
-//! The environment of a run beyond its [`Settings`]: slow steps, the bandwidth of links, and the codec.
+//! The environment of a run beyond its [`Settings`]: slow steps, the codec, and further behaviour of links.
 
 use core::fmt;
+use core::time::Duration;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use transport::{Bincode, Codec, FrameError, Limits, Process};
+use transport::{Bincode, Codec, FrameError, Limits, Process, Time};
 
 use crate::run::run_before;
-use crate::{Observer, Outcome, Settings, Simulated, SimulatorError, SlowSteps, Tape, Workload};
+use crate::{
+    Delay, Observer, Outcome, Settings, Simulated, SimulatorError, SlowSteps, Tape, Workload,
+};
 
 /// The largest message or record: the default of the crate `runtime`.
-const BYTES_MAX: usize = 16 << 20;
+const FRAME_BYTES_MAX: usize = 16 << 20;
 
 /// A link that is busy for longer than this drops further messages, as a full send queue does.
 pub(crate) const BACKLOG_MAX_NS: u64 = 2_000_000_000;
@@ -41,6 +44,10 @@ pub struct Environment<P: Process> {
     pub(crate) codec: Option<RoundTrips<P>>,
     /// Whether every step is told to yield, so that it applies at most one log entry.
     pub(crate) always_yields: bool,
+    pub(crate) frame_bytes_max: usize,
+    /// The longest delay of a late duplicate. Zero: there are none.
+    pub(crate) late_duplicate_ns: u64,
+    pub(crate) resumes_unordered: bool,
 }
 
 pub(crate) struct Bandwidth<M> {
@@ -48,25 +55,66 @@ pub(crate) struct Bandwidth<M> {
     len: fn(&M) -> usize,
 }
 
-/// Functions that encode a value and decode it again.
+/// Functions that encode a value and decode it again. The last argument of each is the frame limit.
 pub(crate) struct RoundTrips<P: Process> {
-    pub(crate) message: fn(&P::Message) -> Result<P::Message, FrameError>,
-    pub(crate) record: fn(&P::Record) -> Result<P::Record, FrameError>,
+    pub(crate) message: fn(&P::Message, usize) -> Result<P::Message, FrameError>,
+    pub(crate) record: fn(&P::Record, usize) -> Result<P::Record, FrameError>,
     /// Tells a process the limits of the codec, as the runtime does.
-    pub(crate) fit: fn(&mut P) -> Result<(), String>,
+    pub(crate) fit: fn(&mut P, usize) -> Result<(), String>,
 }
 
 impl<P: Process> Environment<P> {
     /// An environment that adds nothing.
     #[must_use]
     pub fn new() -> Self {
-        Self { slow: SlowSteps::default(), bandwidth: None, codec: None, always_yields: false }
+        Self {
+            slow: SlowSteps::default(),
+            bandwidth: None,
+            codec: None,
+            always_yields: false,
+            frame_bytes_max: FRAME_BYTES_MAX,
+            late_duplicate_ns: 0,
+            resumes_unordered: false,
+        }
     }
 
     /// Lets steps take long.
     #[must_use]
     pub const fn slow_steps(mut self, slow: SlowSteps) -> Self {
         self.slow = slow;
+        self
+    }
+
+    /// Makes [`Context::should_yield`](transport::Context::should_yield) true in every step, as on
+    /// an overloaded machine. A process then defers all the work that it can.
+    #[must_use]
+    pub const fn always_yield(mut self) -> Self {
+        self.always_yields = true;
+        self
+    }
+
+    /// Lets a node that resumes after a pause or a slow step read its sources (each peer, the
+    /// clients, the disk) in a random order, as a process does that polls several sockets. The
+    /// inputs of one source keep their order. By default all inputs keep their order of arrival.
+    #[must_use]
+    pub const fn unordered_resume(mut self) -> Self {
+        self.resumes_unordered = true;
+        self
+    }
+
+    /// While the fault plan duplicates messages, delivers a quarter of the other messages a second
+    /// time, up to `delay_max` after the first. Such a duplicate can outlive a leader.
+    #[must_use]
+    pub fn late_duplicates(mut self, delay_max: Duration) -> Self {
+        self.late_duplicate_ns = (Time::ZERO + delay_max).as_nanos().min(Delay::LONGEST_NS);
+        self
+    }
+
+    /// Sets the size limit of an encoded message or record, which applies with
+    /// [`codec`](Self::codec). The default is 16 MiB, as in the crate `runtime`.
+    #[must_use]
+    pub const fn frame_bytes_max(mut self, bytes: usize) -> Self {
+        self.frame_bytes_max = bytes;
         self
     }
 
@@ -82,7 +130,7 @@ impl<P: Process> Environment<P> {
     }
 
     /// Encodes and decodes each message and record with [`Bincode`], the codec of the crate `runtime`, and continues with the decoded
-    /// value. A value that does not decode, or has more than 16 MiB, violates the rule `codec`. As in the runtime, each process learns
+    /// value. A value that does not decode, or exceeds the [frame limit](Self::frame_bytes_max), violates the rule `codec`. As in the runtime, each process learns
     /// these limits through [`Process::fit`] and [`Process::fit_messages`].
     #[must_use]
     pub fn codec(mut self) -> Self
@@ -90,9 +138,9 @@ impl<P: Process> Environment<P> {
         P::Message: DeserializeOwned + Serialize,
         P::Record: DeserializeOwned + Serialize,
     {
-        let fit = |process: &mut P| {
-            process.fit(limits()).map_err(|error| error.to_string())?;
-            process.fit_messages(limits());
+        let fit = |process: &mut P, bytes_max| {
+            process.fit(limits(bytes_max)).map_err(|error| error.to_string())?;
+            process.fit_messages(limits(bytes_max));
             Ok(())
         };
         self.codec = Some(RoundTrips { message: round_trip, record: round_trip, fit });
@@ -109,7 +157,9 @@ impl<P: Process> Environment<P> {
         P: Simulated,
     {
         let mut process = P::recover(config, records).map_err(|error| error.to_string())?;
-        self.codec.as_ref().map_or(Ok(()), |codec| (codec.fit)(&mut process))?;
+        self.codec
+            .as_ref()
+            .map_or(Ok(()), |codec| (codec.fit)(&mut process, self.frame_bytes_max))?;
         Ok(process)
     }
 
@@ -117,7 +167,8 @@ impl<P: Process> Environment<P> {
     ///
     /// # Errors
     ///
-    /// Those of [`SlowSteps::run`].
+    /// Those of [`run`](crate::run), and [`SimulatorError::BadPlan`] for slow steps of more than
+    /// [`Delay::LONGEST_NS`].
     pub fn run<W: Workload<P>, O: Observer<P>>(
         self,
         settings: &Settings,
@@ -140,18 +191,21 @@ impl<M> Bandwidth<M> {
     }
 }
 
-fn limits<T: DeserializeOwned + Serialize>() -> Limits<T> {
-    Limits::new(BYTES_MAX).measured_by(encoded_len).verified_by(Bincode::verify)
+fn limits<T: DeserializeOwned + Serialize>(bytes_max: usize) -> Limits<T> {
+    Limits::new(bytes_max).measured_by(encoded_len).verified_by(Bincode::verify)
 }
 
 fn encoded_len<T: Serialize>(value: &T) -> usize {
     let mut bytes = Vec::new();
-    Bincode.encode(value, &mut bytes, BYTES_MAX).map_or(usize::MAX, |()| bytes.len())
+    Bincode.encode(value, &mut bytes, usize::MAX).map_or(usize::MAX, |()| bytes.len())
 }
 
-fn round_trip<T: DeserializeOwned + Serialize>(value: &T) -> Result<T, FrameError> {
+fn round_trip<T: DeserializeOwned + Serialize>(
+    value: &T,
+    bytes_max: usize,
+) -> Result<T, FrameError> {
     let mut bytes = Vec::new();
-    Bincode.encode(value, &mut bytes, BYTES_MAX)?;
+    Bincode.encode(value, &mut bytes, bytes_max)?;
     Bincode.decode(&bytes)
 }
 
@@ -165,7 +219,7 @@ impl<P: Process> Clone for Environment<P> {
     fn clone(&self) -> Self {
         let bandwidth = self.bandwidth.as_ref().map(|it| Bandwidth { ..*it });
         let codec = self.codec.as_ref().map(|it| RoundTrips { ..*it });
-        Self { slow: self.slow, bandwidth, codec, always_yields: self.always_yields }
+        Self { bandwidth, codec, ..*self }
     }
 }
 

@@ -4,11 +4,14 @@
 //! 2. Otherwise a message is lost, delivered once, or delivered twice, each copy after a drawn delay.
 //! 3. A message that is to be overtaken is held back beyond its delay.
 //! 4. On a FIFO link no copy arrives before a message sent earlier on that link; nothing else waits.
+//!    Late duplicates are exempt.
 //! 5. A node's messages to itself take no time and meet no fault.
 //! 6. A link that the workload has cut stays blocked until the heal, whatever episodes come and go.
 
 use crate::environment::BACKLOG_MAX_NS;
 use crate::{Delay, Fault, FaultCounts, FaultPlan, Links, Settings, Tape};
+
+const LATE_DUPLICATE_PPM: u32 = 250_000;
 
 /// When the copies of a message arrive.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -25,6 +28,8 @@ pub(crate) struct Network {
     delay: Delay,
     loss_ppm: u32,
     duplicate_ppm: u32,
+    /// The longest delay of a late duplicate. Zero: there are none.
+    late_duplicate_ns: u64,
     reorder_ppm: u32,
     reorder_hold_ns: u64,
     keeps_order: bool,
@@ -67,6 +72,7 @@ impl Network {
             delay: plan.delay.unwrap_or(settings.delay),
             loss_ppm: plan.loss_ppm,
             duplicate_ppm: plan.duplicate_ppm,
+            late_duplicate_ns: 0,
             reorder_ppm: plan.reorder_ppm,
             reorder_hold_ns: plan.reorder_hold_ns,
             keeps_order: settings.links == Links::Fifo && !plan.reorder,
@@ -76,6 +82,11 @@ impl Network {
             blocks: Vec::new(),
             is_cut: false,
         }
+    }
+
+    /// Adds late duplicates, if the plan has duplicates at all.
+    pub(crate) fn with_late_duplicates(self, delay_max_ns: u64) -> Self {
+        Self { late_duplicate_ns: if self.duplicate_ppm > 0 { delay_max_ns } else { 0 }, ..self }
     }
 
     /// The end of all faults; what is on its way arrives by `latest_ns`.
@@ -113,6 +124,11 @@ impl Network {
             counts.add(Fault::Duplicate, 1);
             let second_ns = self.arrival(now_ns, from, to, tape, counts);
             return Route::Twice(first_ns, second_ns);
+        }
+        if self.late_duplicate_ns > 0 && tape.happens(LATE_DUPLICATE_PPM) {
+            counts.add(Fault::Duplicate, 1);
+            let delay_ns = tape.draw(self.late_duplicate_ns + 1);
+            return Route::Twice(first_ns, first_ns.saturating_add(delay_ns));
         }
         Route::Once(first_ns)
     }

@@ -55,7 +55,7 @@ pub fn run<P: Simulated, W: Workload<P>, O: Observer<P>>(
     observer: &mut O,
     tape: Tape,
 ) -> Result<Outcome, SimulatorError> {
-    SlowSteps::default().run(settings, configs, workload, observer, tape)
+    Environment::new().run(settings, configs, workload, observer, tape)
 }
 
 /// [`run`], with a listener who hears every step.

@@ -17,16 +17,13 @@ use transport::{Keepalives, NodeId, StepMonitor, Time};
 use crate::run::Run;
 use crate::trace::Condition;
 use crate::world::{Event, NEVER, Node};
-use crate::{
-    Delay, Environment, Observer, Outcome, Settings, Simulated, SimulatorError, Tape, Workload,
-    WorkloadContext,
-};
+use crate::{Delay, Observer, Simulated, SimulatorError, Tape, Workload, WorkloadContext};
 
 /// The setting of a run in which steps can take long. The default has none, and no keepalives.
 ///
 /// ```
 /// use std::time::Duration;
-/// use simulator::{Settings, SlowSteps, Tape};
+/// use simulator::{Environment, Settings, SlowSteps, Tape};
 /// # use transport::*;
 /// # struct Idle;
 /// # impl Process for Idle {
@@ -41,7 +38,8 @@ use crate::{
 /// // About every 20 s, a step of each node takes up to 12 s. Its peers wait for 10 s.
 /// let slow = SlowSteps::new(Duration::from_secs(10)).random(Duration::from_secs(20), Duration::from_secs(12));
 /// let settings = Settings { chaos_ns: 60_000_000_000, ..Settings::new(3) };
-/// assert!(slow.run::<Idle, _, _>(&settings, &[(); 3], &mut (), &mut (), Tape::seeded(1))?.holds());
+/// let environment = Environment::<Idle>::new().slow_steps(slow);
+/// assert!(environment.run(&settings, &[(); 3], &mut (), &mut (), Tape::seeded(1))?.holds());
 /// # Ok::<(), simulator::SimulatorError>(())
 /// ```
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
@@ -64,22 +62,6 @@ impl SlowSteps {
     #[must_use]
     pub fn random(self, gap: Duration, longest: Duration) -> Self {
         Self { gap_ns: nanos(gap), longest_ns: nanos(longest), ..self }
-    }
-
-    /// As [`run`](crate::run), with this setting.
-    ///
-    /// # Errors
-    ///
-    /// Those of [`run`](crate::run), and [`SimulatorError::BadPlan`] for a duration of more than [`Delay::LONGEST_NS`].
-    pub fn run<P: Simulated, W: Workload<P>, O: Observer<P>>(
-        self,
-        settings: &Settings,
-        configs: &[P::Config],
-        workload: &mut W,
-        observer: &mut O,
-        tape: Tape,
-    ) -> Result<Outcome, SimulatorError> {
-        Environment::<P>::new().slow_steps(self).run(settings, configs, workload, observer, tape)
     }
 
     pub(crate) fn check(self) -> Result<(), SimulatorError> {

@@ -10,12 +10,13 @@
 //!    stays bounded whatever its peers send.
 
 use core::hash::Hash;
+use std::collections::VecDeque;
 
 use transport::{Context, Disk, Effect, EffectOf, Input, NodeId, Token};
 
 use crate::trace::{Happening, Loss};
 use crate::world::{ArmedCrash, Event, EventOf, Mark, NEVER, Node, Wire};
-use crate::{Cluster, Fault, Observer, Simulated, Workload, WorkloadContext, run::Run};
+use crate::{Cluster, Fault, Observer, Simulated, Tape, Workload, WorkloadContext, run::Run};
 
 impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
     #[inline]
@@ -99,7 +100,11 @@ impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
     pub(crate) fn resume(&mut self, node: u32) {
         self.world.nodes[node as usize].paused_by = None;
         self.end_slow_step(node);
-        for event in core::mem::take(&mut self.world.nodes[node as usize].held) {
+        let mut held = core::mem::take(&mut self.world.nodes[node as usize].held);
+        if self.world.wire.environment.resumes_unordered {
+            held = shuffle_sources(held, self.settings.nodes, &mut self.world.wire.tape);
+        }
+        for event in held {
             match event {
                 _ if self.world.nodes[node as usize].is_held() => self.hold(node, event),
                 Event::Deliver { from, message, .. } => {
@@ -182,6 +187,27 @@ impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
     fn hold(&mut self, node: u32, event: EventOf<P>) {
         self.world.nodes[node as usize].held.push_back(event);
     }
+}
+
+/// Moves the inputs of a random set of sources behind the others. The sources are the nodes, the
+/// clients and the disk.
+#[cold]
+fn shuffle_sources<M, Q>(
+    held: VecDeque<Event<M, Q>>,
+    nodes: u32,
+    tape: &mut Tape,
+) -> VecDeque<Event<M, Q>> {
+    let is_late: Vec<bool> = (0..nodes + 2).map(|_| tape.draw(2) == 1).collect();
+    let (mut late, mut early): (VecDeque<_>, VecDeque<_>) = held.into_iter().partition(|event| {
+        let source = match event {
+            Event::Deliver { from, .. } => *from,
+            Event::Request { .. } => nodes,
+            _ => nodes + 1,
+        };
+        is_late[source as usize]
+    });
+    early.append(&mut late);
+    early
 }
 
 /// Writes an input into the event stream.

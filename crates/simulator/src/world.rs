@@ -222,7 +222,8 @@ impl<P: Simulated> Wire<P> {
     /// Passes a message through the codec, and returns when its last byte leaves. `None`: its link is full.
     #[cold]
     fn serialize(&mut self, from: u32, to: u32, message: &mut P::Message) -> Option<u64> {
-        match self.environment.codec.as_ref().map(|codec| (codec.message)(message)) {
+        let bytes_max = self.environment.frame_bytes_max;
+        match self.environment.codec.as_ref().map(|codec| (codec.message)(message, bytes_max)) {
             Some(Ok(decoded)) => *message = decoded,
             Some(Err(error)) => self.violate("codec", format!("a message of n{from}: {error}")),
             None => {}
@@ -242,7 +243,7 @@ impl<P: Simulated> Wire<P> {
     #[inline]
     pub(crate) fn stored(&mut self, node: u32, record: P::Record) -> P::Record {
         let Some(codec) = &self.environment.codec else { return record };
-        (codec.record)(&record).unwrap_or_else(|error| {
+        (codec.record)(&record, self.environment.frame_bytes_max).unwrap_or_else(|error| {
             self.violate("codec", format!("a record of n{node}: {error}"));
             record
         })
@@ -337,7 +338,7 @@ impl<P: Simulated> World<P> {
             queue: Queue::new(),
             tape,
             hasher: StreamHasher::new(),
-            network: Network::new(settings),
+            network: Network::new(settings).with_late_duplicates(environment.late_duplicate_ns),
             environment,
             sync: settings.sync,
             slow_sync_ns: plan.slow_sync_ns,

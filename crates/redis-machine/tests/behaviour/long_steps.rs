@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use redis_machine::{Calls, Event, Node, NodeConfig, Request};
-use simulator::{Settings, SlowSteps, Tape, Workload, WorkloadContext};
+use simulator::{Environment, Settings, SlowSteps, Tape, Workload, WorkloadContext};
 use transport::{Ends, NodeId, RequestId};
 
 const STEP: Duration = Duration::from_millis(9_900);
@@ -54,7 +54,10 @@ fn a_step_of_ten_seconds_on_each_node_in_turn_fails_no_request() {
     let configs = ids.map(|id| NodeConfig::new(raft_core::Config::new(id, ids).unwrap()));
     let settings = Settings { chaos_ns: 25_000_000_000, ..Settings::new(3) };
     let (slow, mut clients) = (SlowSteps::new(Duration::from_secs(10)), Clients::default());
-    let outcome = slow.run(&settings, &configs, &mut clients, &mut (), Tape::seeded(1)).unwrap();
+    let outcome = Environment::new()
+        .slow_steps(slow)
+        .run(&settings, &configs, &mut clients, &mut (), Tape::seeded(1))
+        .unwrap();
     assert!(outcome.holds(), "{:?}", outcome.violation);
     let heard = clients.heard;
     assert!(

@@ -96,7 +96,13 @@ fn play(count: u32, acts: &[(u64, Act)]) -> impl Iterator<Item = Script> {
         let mut script = Script { acts: acts.to_vec(), ..Script::default() };
         let settings = Settings { chaos_ns: 40_000_000_000, ..Settings::new(count) };
         let (slow, configs) = (SlowSteps::new(LIMIT), configs(count, seed == 0));
-        let outcome = slow.run(&settings, &configs, &mut script, &mut (), Tape::seeded(seed));
+        let outcome = Environment::new().slow_steps(slow).run(
+            &settings,
+            &configs,
+            &mut script,
+            &mut (),
+            Tape::seeded(seed),
+        );
         assert!(outcome.unwrap().holds());
         script
     })
@@ -200,7 +206,10 @@ fn random_steps_within_the_limit_cause_no_election() {
         let settings = Settings { chaos_ns: 40_000_000_000, ..Settings::new(count) };
         let (configs, tape) = (configs(count, seed % 2 == 0), Tape::seeded(seed));
         let mut observer = OneTerm::default();
-        let outcome = slow.run(&settings, &configs, &mut (), &mut observer, tape).unwrap();
+        let outcome = Environment::new()
+            .slow_steps(slow)
+            .run(&settings, &configs, &mut (), &mut observer, tape)
+            .unwrap();
         assert!(outcome.holds(), "seed {seed}: {:?}\n{}", outcome.violation, outcome.timeline);
         waited += observer.waited;
     }
