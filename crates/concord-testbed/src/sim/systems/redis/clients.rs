@@ -32,7 +32,8 @@ const PHASE: u64 = 0;
 const BURST: u64 = 1;
 const SEND: u64 = 2;
 const OPERATOR: u64 = 3;
-const LEAVE: u64 = 4;
+const POLL: u64 = 4;
+const LEAVE: u64 = 5;
 
 const RECOVERY: Duration = Duration::from_secs(6);
 const CALM_ROUNDS: u32 = 10;
@@ -41,6 +42,8 @@ const WAKE_MAX: Duration = Duration::from_millis(600);
 /// How long the end may take.
 const END_MAX: Duration = Duration::from_secs(40);
 const BLOCKED_MAX: usize = 6;
+/// The longest interval between two polls.
+const POLL_US_MAX: u64 = 12_000;
 
 #[derive(Clone, Copy)]
 enum Phase {
@@ -186,14 +189,25 @@ impl Clients {
         let count = self.burst(cx);
         self.operations_left = self.operations_left.saturating_sub(count);
         let chaos_ns = nanos(Redis::CHAOS);
-        let mut pause_ns = cx.choose(2 * count * chaos_ns / self.case.operations + 1);
-        let now_ns = cx.now().as_nanos();
-        if (now_ns..now_ns + pause_ns).contains(&(chaos_ns / 2)) {
-            pause_ns += nanos(Duration::from_secs(self.features.quiet_s));
-        }
+        let pause_ns = cx.choose(2 * count * chaos_ns / self.case.operations + 1);
         if self.operations_left > 0 {
-            cx.set_timer(Duration::from_nanos(pause_ns), BURST);
+            cx.set_timer(self.skip_quiet_period(pause_ns, cx), BURST);
         }
+    }
+
+    /// Reads the revision of a key, which every write changes.
+    fn poll(&self, cx: &mut Cx<'_>) {
+        self.send(Kind::Read, vec![call(&["OBJECT", "REVISION", self.generator.key(cx)])], cx);
+        let pause_ns = 1_000 * (1 + cx.choose(POLL_US_MAX));
+        cx.set_timer(self.skip_quiet_period(pause_ns, cx), POLL);
+    }
+
+    /// A pause, extended by the quiet period if that begins within it.
+    fn skip_quiet_period(&self, pause_ns: u64, cx: &Cx<'_>) -> Duration {
+        let now_ns = cx.now().as_nanos();
+        let is_quiet = (now_ns..now_ns + pause_ns).contains(&(nanos(Redis::CHAOS) / 2));
+        let quiet_s = if is_quiet { self.features.quiet_s } else { 0 };
+        Duration::from_nanos(pause_ns) + Duration::from_secs(quiet_s)
     }
 
     fn advance_phase(&mut self, cx: &mut Cx<'_>) -> Result<(), Violation> {
@@ -265,18 +279,22 @@ impl Workload<Node> for Clients {
         // No client is served before the first election.
         cx.set_timer(Duration::from_millis(200), BURST);
         cx.set_timer(Duration::from_millis(400), OPERATOR);
+        if self.features.polls {
+            cx.set_timer(Duration::from_millis(200), POLL);
+        }
     }
 
     fn on_timer(&mut self, timer: u64, cx: &mut Cx<'_>) {
         match timer {
             _ if self.model.borrow().has_lost_time => cx.stop(),
-            BURST if cx.is_healed() => {}
+            BURST | POLL if cx.is_healed() => {}
             OPERATOR if self.healed_at.is_some_and(|at| at + RECOVERY / 2 < cx.now()) => {}
             BURST => self.burst_under_faults(cx),
             OPERATOR => {
                 let pause = self.operator.act(&self.model.borrow(), cx);
                 cx.set_timer(pause, OPERATOR);
             }
+            POLL => self.poll(cx),
             SEND => self.send_any(cx),
             PHASE => self.advance_phase(cx).unwrap_or_else(|violation| cx.violate(violation)),
             _ => self.leave((timer - LEAVE) as usize, cx),

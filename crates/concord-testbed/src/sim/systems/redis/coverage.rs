@@ -24,6 +24,9 @@ pub(super) const JOIN: &str = "join";
 pub(super) const REMOVAL: &str = "removal";
 pub(super) const UPGRADE: &str = "cluster version raised by an upgrade";
 
+/// Counted, but not required: the run has met a known limit of cluster version 0.
+pub(super) const STOPPED_EARLY: &str = "run stopped at an empty snapshot without log time";
+
 pub(super) const ALL: &[&str] = &[
     SNAPSHOT,
     SNAPSHOT_INSTALLED,

@@ -14,6 +14,13 @@ use crate::sim::limits::pick;
 /// The most bytes of a command where limits are small.
 pub(super) const COMMAND_BYTES_MAX: usize = 4_096;
 
+/// The frame limit where commands are limited and encoded. It just fits the largest command with
+/// the overhead of a Raft message.
+const FRAME_BYTES_MAX: usize = COMMAND_BYTES_MAX + 2_200;
+
+/// How late a duplicate may arrive: several elections later.
+const DUPLICATE_DELAY_MAX: Duration = Duration::from_millis(1_500);
+
 /// How long a step may take without an election.
 const STEP_LIMIT: Duration = Duration::from_secs(2);
 
@@ -36,6 +43,8 @@ pub(crate) struct Features {
     pub(super) blocking: bool,
     /// Clients take more than they add, so that keys are mostly empty.
     pub(super) drains: bool,
+    /// Clients also poll keys, so that reads are always in flight.
+    pub(super) polls: bool,
     pub(super) messages: bool,
     /// Keys get deadlines, and clients take leases.
     pub(super) expiry: bool,
@@ -55,6 +64,9 @@ pub(crate) struct Features {
     /// The initial members know only this cluster version, until each is upgraded.
     pub(super) old_version: Option<u32>,
     pub(super) slow_steps: bool,
+    /// Each step applies at most one entry.
+    pub(super) always_yields: bool,
+    pub(super) late_duplicates: bool,
     pub(super) link_bytes_per_s: Option<u64>,
     /// Messages and records pass through the runtime's codec.
     pub(super) codec: bool,
@@ -67,6 +79,8 @@ impl Features {
             [2, 2, 2, 4, 2, 2].map(&mut one_in);
         let [large_values, membership, slow_steps, codec, is_quiet, is_old, is_narrow] =
             [6, 4, 4, 4, 6, 5, 4].map(&mut one_in);
+        let [polls, always_yields, late_duplicates] = [4, 6, 2].map(&mut one_in);
+        let codec = codec || large_values && one_in(2);
         let drains = blocking && one_in(2);
         // Under LRU the leader takes part in the choice, so more can go wrong.
         let policy = one_in(3)
@@ -80,6 +94,7 @@ impl Features {
             transactions,
             blocking,
             drains,
+            polls,
             messages,
             expiry: expiry || is_volatile,
             quiet_s: if is_quiet { [8, 8, 25, 25, 25, 125][choices.choose(6) as usize] } else { 0 },
@@ -91,6 +106,8 @@ impl Features {
             membership,
             old_version: is_old.then(|| pick(choices, [4, 4, 3])),
             slow_steps,
+            always_yields,
+            late_duplicates,
             link_bytes_per_s: is_narrow.then(|| pick(choices, [100_000, 30_000, 10_000])),
             codec,
         }
@@ -148,7 +165,16 @@ impl Features {
         if self.slow_steps {
             steps = steps.random(Duration::from_secs(6), STEP_LIMIT * 5 / 4);
         }
-        let mut environment = Environment::new().slow_steps(steps);
+        let mut environment = Environment::new().slow_steps(steps).unordered_resume();
+        if self.always_yields {
+            environment = environment.always_yield();
+        }
+        if self.late_duplicates {
+            environment = environment.late_duplicates(DUPLICATE_DELAY_MAX);
+        }
+        if self.large_values {
+            environment = environment.frame_bytes_max(FRAME_BYTES_MAX);
+        }
         if let Some(bytes) = self.link_bytes_per_s {
             environment = environment.bandwidth(bytes);
         }

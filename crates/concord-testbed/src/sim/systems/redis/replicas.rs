@@ -43,6 +43,8 @@ struct Seen {
     applied: Index,
     changes: u64,
     loaded: u64,
+    /// Whether Raft has delivered a snapshot that still waits in the backlog of the machine.
+    is_loading: bool,
     snapshot: Option<Position>,
     end: Option<Position>,
     /// The term in which it receives a snapshot.
@@ -108,6 +110,8 @@ impl Replicas {
 
     pub(super) fn finish(self) -> (Tally, Situations) {
         let mut model = self.model.borrow_mut();
+        let is_stopped = model.has_lost_time;
+        model.situations.add(coverage::STOPPED_EARLY, is_stopped.into());
         (model.tally, std::mem::take(&mut model.situations))
     }
 
@@ -161,10 +165,13 @@ impl Replicas {
         let (raft, old) = (node.raft(), self.nodes.get(&id).copied().unwrap_or_default());
         let applied = node.machine().applied();
         let snapshot = raft.snapshot().map(raft_core::Snapshot::position);
+        let loaded = node.snapshots().1;
+        let has_load = loaded > old.loaded || old.is_loading;
         let new = Seen {
             applied,
             changes: old.changes + u64::from(applied != old.applied),
-            loaded: node.snapshots().1,
+            loaded,
+            is_loading: has_load && snapshot.is_some_and(|it| applied < it.index),
             snapshot,
             end: Some(raft.log().last()),
             receiving: raft.is_receiving_snapshot().then(|| old.receiving.unwrap_or(raft.term())),
@@ -182,7 +189,7 @@ impl Replicas {
             let model = &mut *self.model.borrow_mut();
             let snapshot = snapshot.map_or(Index(0), |position| position.index);
             model.progress.insert(id, (snapshot, raft.applied()));
-            if new.loaded > old.loaded {
+            if has_load {
                 self.leases.on_reset(id, model.index);
             }
             let mut open = model.open.iter().map(|&request| &model.asked[request]);
@@ -209,7 +216,7 @@ impl Replicas {
         }
         let is_due = new.changes > old.changes && new.changes.is_multiple_of(CHANGES_PER_CHECK);
         // A machine that is being loaded has no index yet.
-        if (is_due || new.loaded > old.loaded) && applied > Index(0) {
+        if (is_due || has_load && !new.is_loading) && applied > Index(0) {
             self.compare("divergence", &id.to_string(), node.machine())?;
         }
         Ok(())
