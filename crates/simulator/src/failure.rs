@@ -13,9 +13,9 @@ use transport::{Disk, Effects, Gate, Input, NodeId};
 
 use crate::trace::{Condition, Happening, Loss};
 use crate::world::{DiskFaults, Event, Mark, NEVER};
-use crate::{Cluster, Fault, Observer, Simulated, Workload, WorkloadContext, run::Run};
+use crate::{Cluster, Fault, Simulated, WorkloadContext, run::Run};
 
-impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
+impl<P: Simulated> Run<'_, P> {
     /// Stops a node that is up and brings it back after `away_ns`.
     pub(crate) fn crash(&mut self, node: u32, fault: Fault, away_ns: u64) {
         let state = &mut self.world.nodes[node as usize];

@@ -12,7 +12,7 @@
 use crate::network::Block;
 use crate::trace::Condition;
 use crate::world::{ArmedCrash, Event, Mark, signed};
-use crate::{Episodes, Fault, Observer, Simulated, Workload, run::Run};
+use crate::{Episodes, Fault, Simulated, run::Run};
 
 /// A short absence is this part of a long one.
 const SHORTER: u64 = 64;
@@ -21,7 +21,7 @@ const LONGER: u64 = 4;
 
 type Pairs = Vec<(usize, usize)>;
 
-impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
+impl<P: Simulated> Run<'_, P> {
     /// Draws when each kind of episode first begins.
     pub(crate) fn plan_episodes(&mut self) {
         for fault in Fault::EVERY {

@@ -59,12 +59,12 @@ pub fn run<P: Simulated, W: Workload<P>, O: Observer<P>>(
 }
 
 /// [`run`], with a listener who hears every step.
-pub(crate) fn run_before<P: Simulated, W: Workload<P>, O: Observer<P>>(
+pub(crate) fn run_before<P: Simulated>(
     listener: Option<Box<dyn Listener<P> + Send + Sync>>,
     (settings, environment): (&Settings, Environment<P>),
     configs: &[P::Config],
-    workload: &mut W,
-    observer: &mut O,
+    workload: &mut dyn Workload<P>,
+    observer: &mut dyn Observer<P>,
     tape: Tape,
 ) -> Result<Outcome, SimulatorError> {
     settings.check()?;
@@ -110,13 +110,14 @@ pub(crate) fn run_before<P: Simulated, W: Workload<P>, O: Observer<P>>(
     Ok(run.finish())
 }
 
-/// A run under way.
-pub(crate) struct Run<'a, P: Simulated, W, O> {
+/// A run in progress. Workload and observer are trait objects, so that the event loop is compiled
+/// once for each process type.
+pub(crate) struct Run<'a, P: Simulated> {
     pub(crate) settings: &'a Settings,
     pub(crate) slow: SlowSteps,
     pub(crate) configs: Configs<'a, P::Config>,
-    pub(crate) workload: &'a mut W,
-    pub(crate) observer: &'a mut O,
+    pub(crate) workload: &'a mut dyn Workload<P>,
+    pub(crate) observer: &'a mut dyn Observer<P>,
     pub(crate) world: World<P>,
     pub(crate) events: u64,
     /// Whether the process itself is running now, so that a panic is its own.
@@ -129,7 +130,7 @@ pub(crate) struct Run<'a, P: Simulated, W, O> {
     pub(crate) episodes: u64,
 }
 
-impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
+impl<P: Simulated> Run<'_, P> {
     fn drive(&mut self) {
         for node in 0..self.settings.nodes {
             self.step(node, Input::Start);

@@ -17,7 +17,7 @@ use transport::{Keepalives, NodeId, StepMonitor, Time};
 use crate::run::Run;
 use crate::trace::Condition;
 use crate::world::{Event, NEVER, Node};
-use crate::{Delay, Observer, Simulated, SimulatorError, Tape, Workload, WorkloadContext};
+use crate::{Delay, Simulated, SimulatorError, Tape, WorkloadContext};
 
 /// The setting of a run in which steps can take long. The default has none, and no keepalives.
 ///
@@ -172,7 +172,7 @@ impl<P: Simulated> WorkloadContext<'_, P> {
     }
 }
 
-impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
+impl<P: Simulated> Run<'_, P> {
     /// The step that the node is about to take is its next slow one.
     #[cold]
     pub(crate) fn begin_slow_step(&mut self, node: u32) {

@@ -16,9 +16,9 @@ use transport::{Context, Disk, Effect, EffectOf, Input, NodeId, Token};
 
 use crate::trace::{Happening, Loss};
 use crate::world::{ArmedCrash, Event, EventOf, Mark, NEVER, Node, Wire};
-use crate::{Cluster, Fault, Observer, Simulated, Tape, Workload, WorkloadContext, run::Run};
+use crate::{Cluster, Fault, Simulated, Tape, WorkloadContext, run::Run};
 
-impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
+impl<P: Simulated> Run<'_, P> {
     #[inline]
     pub(crate) fn deliver(&mut self, from: u32, to: u32, message: P::Message) {
         let wire = &mut self.world.wire;
@@ -189,25 +189,26 @@ impl<P: Simulated, W: Workload<P>, O: Observer<P>> Run<'_, P, W, O> {
     }
 }
 
-/// Moves the inputs of a random set of sources behind the others. The sources are the nodes, the
-/// clients and the disk.
+/// Groups inputs by their source, and orders the sources at random. The sources are the nodes, the
+/// clients and the disk. If all choices are zero, the order of arrival stays.
 #[cold]
 fn shuffle_sources<M, Q>(
     held: VecDeque<Event<M, Q>>,
     nodes: u32,
     tape: &mut Tape,
 ) -> VecDeque<Event<M, Q>> {
-    let is_late: Vec<bool> = (0..nodes + 2).map(|_| tape.draw(2) == 1).collect();
-    let (mut late, mut early): (VecDeque<_>, VecDeque<_>) = held.into_iter().partition(|event| {
+    let sources = nodes as usize + 2;
+    let ranks: Vec<usize> = (0..sources).map(|_| tape.draw(sources as u64) as usize).collect();
+    let mut groups: Vec<Vec<_>> = ranks.iter().map(|_| Vec::new()).collect();
+    for event in held {
         let source = match event {
-            Event::Deliver { from, .. } => *from,
+            Event::Deliver { from, .. } => from,
             Event::Request { .. } => nodes,
             _ => nodes + 1,
         };
-        is_late[source as usize]
-    });
-    early.append(&mut late);
-    early
+        groups[ranks[source as usize]].push(event);
+    }
+    groups.into_iter().flatten().collect()
 }
 
 /// Writes an input into the event stream.

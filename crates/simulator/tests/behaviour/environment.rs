@@ -1,5 +1,6 @@
 //! The environment of a run (codec, bandwidth, slow steps), and restarts that a workload requests.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -8,7 +9,7 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use simulator::{
-    Cluster, Environment, Fault, Observer, Outcome, Settings, Tape, Violation, Workload,
+    Cluster, Environment, Fault, FaultPlan, Observer, Outcome, Settings, Tape, Violation, Workload,
     WorkloadContext,
 };
 use transport::{Context, Input, NodeId, Process, Recover, Stored, Time, Words};
@@ -30,6 +31,7 @@ struct Relay<T> {
 enum Ask<T> {
     Send(T),
     Store(T),
+    Report(T),
 }
 
 #[derive(Clone, Debug, Hash, PartialEq)]
@@ -49,7 +51,9 @@ impl<T: Payload> Process for Relay<T> {
             Input::Start => cx.emit(Told::Started(self.version, self.recovered.clone())),
             Input::Request(Ask::Send(value)) => cx.send(NODES[1], value),
             Input::Request(Ask::Store(value)) => drop(cx.persist(value)),
-            Input::Message { message, .. } => cx.emit(Told::Received(message)),
+            Input::Request(Ask::Report(message)) | Input::Message { message, .. } => {
+                cx.emit(Told::Received(message))
+            }
             _ => {}
         }
     }
@@ -166,6 +170,74 @@ fn a_limited_link_delays_messages_and_drops_those_beyond_its_backlog() {
     // Each takes 300 ms, and the eighth would wait for more than two seconds.
     let limited = arrivals(Environment::new().bandwidth(100));
     assert_eq!(limited, [300, 600, 900, 1_200, 1_500, 1_800, 2_100]);
+}
+
+#[test]
+fn a_value_beyond_the_frame_limit_is_a_violation() {
+    for ask in [Ask::Send([7_u8; 30]), Ask::Store([7; 30])] {
+        let run = |bytes| run(Environment::new().codec().frame_bytes_max(bytes), vec![ask.clone()]);
+        assert!(run(30).0.holds());
+        assert_eq!(run(29).0.violation.expect("it does not fit").rule, "codec");
+    }
+}
+
+#[test]
+fn late_duplicates_occur_only_where_the_plan_has_duplicates() {
+    let late_arrivals = |duplicate_ppm| {
+        let plan = FaultPlan { duplicate_ppm, ..FaultPlan::none() };
+        let mut script = Script::new(vec![Ask::Send(7_u8); 100]);
+        let environment = Environment::new().late_duplicates(900 * MS);
+        let settings = Settings { plan, ..settings() };
+        environment.run(&settings, &[1, 1], &mut script, &mut (), Tape::seeded(1)).unwrap();
+        script.told.iter().filter(|(ms, _)| (10..=901).contains(ms)).count()
+    };
+    assert_eq!(late_arrivals(0), 0);
+    assert!((10..40).contains(&late_arrivals(1)));
+}
+
+/// While node 1 is in a slow step, it gets the messages 1 and 2, and then the request 3.
+struct Backlog(Vec<u8>);
+
+impl Workload<Relay<u8>> for Backlog {
+    fn start(&mut self, cx: &mut WorkloadContext<'_, Relay<u8>>) {
+        cx.slow_step(NODES[1], 100 * MS);
+        cx.request(NODES[1], Ask::Store(0));
+        (1..=3).for_each(|timer| cx.set_timer(timer * 10 * MS, timer.into()));
+    }
+
+    fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, Relay<u8>>) {
+        match timer {
+            3 => cx.request(NODES[1], Ask::Report(3)),
+            _ => cx.request(NODES[0], Ask::Send(timer as u8)),
+        };
+    }
+
+    fn on_event(&mut self, _: NodeId, told: Told<u8>, _: &mut WorkloadContext<'_, Relay<u8>>) {
+        if let Told::Received(value) = told {
+            self.0.push(value);
+        }
+    }
+
+    fn is_done(&self) -> bool {
+        true
+    }
+}
+
+#[test]
+fn an_unordered_resume_keeps_only_the_order_within_a_source() {
+    let orders = |environment: Environment<Relay<u8>>| -> BTreeSet<Vec<u8>> {
+        let order = |seed| {
+            let (mut backlog, tape) = (Backlog(Vec::new()), Tape::seeded(seed));
+            environment.clone().run(&settings(), &[1, 1], &mut backlog, &mut (), tape).unwrap();
+            backlog.0
+        };
+        (0..20).map(order).collect()
+    };
+    assert_eq!(orders(Environment::new()), [vec![1, 2, 3]].into());
+    assert_eq!(
+        orders(Environment::new().unordered_resume()),
+        [vec![1, 2, 3], vec![3, 1, 2]].into()
+    );
 }
 
 #[test]
