@@ -47,6 +47,10 @@ pub(super) struct Asked {
     is_void: bool,
     /// The name under which the log has it waiting.
     waits_as: Option<Bytes>,
+    /// Whether its node has loaded a snapshot, and so lost the wait queues, since it began to wait.
+    has_lost_queue: bool,
+    /// Whether it has joined the queues again since. Its node may then have it at another position.
+    is_requeued: bool,
 }
 
 pub(super) struct Model {
@@ -147,6 +151,8 @@ impl Model {
             is_executed: false,
             is_void: false,
             waits_as: None,
+            has_lost_queue: false,
+            is_requeued: false,
         };
         asked.allow_read(&self.machine);
         self.open.insert(self.asked.len());
@@ -161,6 +167,14 @@ impl Model {
     /// Ends a request without a response: its client has left, or its node has crashed.
     pub(super) fn forget(&mut self, request: usize) {
         self.tally.unknown += u64::from(self.open.remove(&request));
+    }
+
+    /// Records that a node loads a snapshot.
+    pub(super) fn on_load(&mut self, node: NodeId) {
+        for &request in &self.open {
+            let asked = &mut self.asked[request];
+            asked.has_lost_queue |= asked.node == node && asked.waits_as.is_some();
+        }
     }
 
     /// Applies a committed entry, and returns the request that it executes.
@@ -220,6 +234,7 @@ impl Model {
         let asked = &mut self.asked[request];
         self.queued.insert(name.clone(), request);
         asked.waits_as = Some(name);
+        asked.is_requeued |= asked.has_lost_queue;
         if let Some(id) = reply.strip_prefix(b"-READFROM ") {
             let call = [&call[..call.len() - 1], &[id.trim_ascii_end()]].concat();
             asked.read = Some(one_call(call));
@@ -299,13 +314,14 @@ impl Model {
         Some(asked.violation("progress", "stays blocked while its element is there"))
     }
 
-    /// Whether the queues may hold a client that is gone, for which elements are reserved for a while.
+    /// Whether an element may stay reserved for a whole turn: for a client that is gone, or because
+    /// two nodes disagree on the order of a queue.
     pub(super) fn has_stale_waits(&self) -> bool {
         self.queued.values().any(|request| {
             let asked = &self.asked[*request];
             let has_timed_out = matches!(asked.kind, Kind::Blocking(Some(_)));
             let is_there = self.open.contains(request) && self.members.contains(&asked.node);
-            !is_there && !has_timed_out && asked.read.is_none()
+            (!is_there && !has_timed_out || asked.is_requeued) && asked.read.is_none()
         })
     }
 }

@@ -191,6 +191,7 @@ impl Replicas {
             model.progress.insert(id, (snapshot, raft.applied()));
             if has_load {
                 self.leases.on_reset(id, model.index);
+                model.on_load(id);
             }
             let mut open = model.open.iter().map(|&request| &model.asked[request]);
             let is_blocked = is_installed
