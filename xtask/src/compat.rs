@@ -1,8 +1,8 @@
-//! The promise of compatibility: programs written against an earlier commit keep compiling and passing.
+//! Compatibility tests: programs written against an earlier commit keep compiling and passing.
 //!
-//! In a copy of the workspace, the integration tests, the example programs and the READMEs of that commit
-//! replace today's; the sources stay. A package's manifest gains the dependencies that those tests had and
-//! it lacks. Each package is built with every feature it had then.
+//! In a copy of the workspace, the integration tests, examples and Markdown pages of that commit
+//! replace the current ones; the sources stay. A package's manifest gains the dependencies that
+//! those tests had and it lacks. Each package is built with every feature that it had then.
 
 mod amendments;
 mod earlier;
@@ -24,6 +24,10 @@ use programs::Tree;
 
 /// The first commit whose public items, flags and formats are promised.
 const PROMISED: &str = "5f63ea6";
+
+/// Gives the examples of the earlier README a name of their own among the doctests.
+const README_MODULE: &str =
+    "#[cfg(doctest)]\nmod earlier_readme {\n    #![doc = include_str!(\"../README.md\")]\n}\n";
 
 /// `cargo xtask compat`.
 #[derive(Debug, clap::Args)]
@@ -106,6 +110,11 @@ fn files(workspace: &Workspace, earlier: &Earlier) -> Result<Files, String> {
     let is_promised = earlier.commit.starts_with(PROMISED);
     let amendments = if is_promised { AMENDMENTS } else { &[] };
     let mut files = mirror::files(workspace)?;
+    // Tests read pages, and READMEs include other files, which may have moved since.
+    for file in earlier.files.iter().filter(|it| it.ends_with(".md") || it.ends_with(".rs.txt")) {
+        let bytes = fs::read(earlier.root.join(file));
+        files.insert(file.clone(), bytes.map_err(|error| format!("{file}: {error}"))?);
+    }
     for member in &earlier.members {
         let folder = member.folder(&earlier.root);
         let Some(today) = workspace.package(&member.name) else {
@@ -125,6 +134,9 @@ fn files(workspace: &Workspace, earlier: &Earlier) -> Result<Files, String> {
             if workspace.root.join(&main).is_file() {
                 files.entry(main).or_insert_with(|| b"//! No tests.\n".to_vec());
             }
+        }
+        if let Some(library) = files.get_mut(&format!("{folder}/src/lib.rs")) {
+            library.extend(README_MODULE.bytes());
         }
         if let Some(manifest) = files.get_mut(&format!("{folder}/Cargo.toml")) {
             let more = member.missing_dependencies(today, &earlier.root);

@@ -66,10 +66,11 @@ impl Tree {
         if !member.targets("lib").is_empty() {
             eprintln!("     {}: README.md ...", member.name);
             let mut readme = self.cargo(&["test", "--doc"], member);
-            readme.args(["--", "README.md"]);
+            readme.args(["--", "earlier_readme"]);
             let run = shell::run(readme, None)?;
-            // Named by their place: `crates/quorum/src/../README.md - (line 12)`.
-            let line = |test: &str| test.rsplit(" - ").next().unwrap_or(test).to_owned();
+            // A test is named `crates/quorum/src/../README.md - earlier_readme (line 12)`.
+            let line =
+                |test: &str| test.rsplit("earlier_readme ").next().unwrap_or(test).to_owned();
             outcome.add(&run, |test| format!("README.md::{}", line(test)));
         }
         Ok(outcome)
