@@ -1,4 +1,4 @@
-//! `concord ctl`: the work of operators on a cluster of `concord serve`.
+//! `ctl`: the administration commands for a cluster.
 
 mod backup;
 pub(crate) mod client;
@@ -19,9 +19,9 @@ use crate::program;
 use crate::say::say;
 use client::Access;
 
-/// Shows and changes a running cluster.
+/// Inspects and administers a cluster.
 ///
-/// Any node will do: it passes the work on to the leader.
+/// Connect to any node: it forwards requests to the leader.
 #[derive(clap::Args, Debug)]
 #[command(after_help = program::fill("\
 Examples:
@@ -39,10 +39,10 @@ pub struct Ctl {
     /// Any node of the cluster.
     #[arg(long, global = true, value_name = "HOST:PORT", default_value = "127.0.0.1:6379")]
     server: String,
-    /// A file with the password of the cluster.
+    /// File with the cluster's password.
     #[arg(long, global = true, value_name = "FILE")]
     password_file: Option<PathBuf>,
-    /// Connect with TLS, to nodes whose certificates this authority (CA) has signed.
+    /// Connect with TLS, and trust this CA certificate.
     #[arg(long, global = true, value_name = "FILE")]
     tls_ca: Option<PathBuf>,
     #[command(subcommand)]
@@ -51,57 +51,58 @@ pub struct Ctl {
 
 #[derive(clap::Subcommand, Debug)]
 enum Work {
-    /// Shows every node.
+    /// Shows the state and the problems of every node.
     Status {
-        /// Print an object for each node.
+        /// Print one JSON object per node.
         #[arg(long)]
         json: bool,
     },
-    /// Removes a node, which ends as soon as it hears of it.
+    /// Removes a node from the cluster. It exits when it learns of that.
     Remove {
-        /// Its number.
+        /// Node ID.
         node: u32,
     },
-    /// Lets another node lead: the one named, or the one with the longest log.
+    /// Transfers leadership to a node, by default the one with the longest log.
     Transfer {
-        /// Its number.
+        /// Node ID.
         node: Option<u32>,
     },
-    /// Writes all keys to a file, as they are at one moment. The cluster goes on.
+    /// Writes a point-in-time backup of all keys while the cluster runs.
     Backup {
-        /// The file. `redis-cli --pipe` reads it, too.
+        /// Backup file. `redis-cli --pipe` can load it too.
         file: PathBuf,
-        /// Take the keys from the folder of a stopped node instead, with all writes that it has.
-        #[arg(long, value_name = "FOLDER")]
+        /// Read the data directory of a stopped node instead, including its uncommitted writes.
+        #[arg(long, value_name = "DIR")]
         folder: Option<PathBuf>,
-        /// Leave out this log entry and all later ones, such as one that no node can apply.
+        /// Omit this log entry and all later ones, for example if no node can apply it.
         #[arg(long, value_name = "INDEX", requires = "folder")]
         before: Option<u64>,
     },
-    /// Checks that a backup is whole.
+    /// Verifies the length and the checksum of a backup.
     Verify {
-        /// The file.
+        /// Backup file.
         file: PathBuf,
     },
-    /// Writes the keys of a backup into a cluster that has none. If it was interrupted, give the same command again.
+    /// Restores a backup into an empty cluster. If interrupted, run it again.
     Restore {
-        /// The file.
+        /// Backup file.
         file: PathBuf,
     },
-    /// Lets a stopped node go on alone when the majority is lost for good.
+    /// Forces recovery after quorum loss: a stopped node becomes the only member.
     ///
-    /// Says what may be lost, and changes nothing without --accept-loss. A copy of the folder stays beside it.
+    /// Without --accept-loss, it only reports what may be lost. It keeps a copy of the data
+    /// directory next to the original.
     Rescue {
-        /// The folder of the node.
+        /// Data directory of the node.
         data: PathBuf,
-        /// A lost member to refuse if it comes back. Needed only if this node ran with an
-        /// earlier build alone: otherwise its folder names the members that it has met.
+        /// A lost member to reject if it returns. Needed only if the data directory has no
+        /// `identity` file, which records the known members.
         #[arg(long, value_name = "NUMBER")]
         lost: Vec<u32>,
-        /// Also drop this log entry and all later ones, such as one that no node can apply.
+        /// Also drop this log entry and all later ones, for example if no node can apply it.
         #[arg(long, value_name = "INDEX")]
         before: Option<u64>,
-        /// Give up the other members, and all that only they have.
+        /// Proceed: abandon the other members and any writes that only they have.
         #[arg(long)]
         accept_loss: bool,
     },
@@ -116,7 +117,7 @@ impl Ctl {
         if let Work::Verify { file } = &self.work {
             let verified = backup::verify(file, |_| {});
             let verified = verified.map_err(|error| BadInput::at(file.display(), error))?;
-            say!("{}: whole, {} commands", file.display(), verified.commands);
+            say!("{}: intact, {} commands", file.display(), verified.commands);
             return Ok(Ending::Holds);
         }
         if let Work::Backup { file, folder: Some(folder), before } = &self.work {
@@ -137,7 +138,9 @@ impl Ctl {
             Work::Remove { node } => {
                 let removed = members::remove(&mut client, &access, *node);
                 removed.map_err(|error| BadInput::at("remove", error))?;
-                say!("node {node} is no member any more, and ends if it runs: delete its data");
+                say!(
+                    "node {node} was removed, and exits if it is running: delete its data directory"
+                );
             }
             Work::Transfer { node } => {
                 let leader = members::transfer(&mut client, *node).map_err(here)?;

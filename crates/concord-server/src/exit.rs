@@ -1,4 +1,4 @@
-//! Exit codes, and errors that name their place.
+//! Exit codes, and the error type of all commands.
 
 use std::fmt;
 use std::process::ExitCode;
@@ -6,11 +6,11 @@ use std::process::ExitCode;
 /// The result of a command, from best to worst.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Ending {
-    /// Everything held.
+    /// Success: every checked property holds.
     Holds,
-    /// Something could not be decided. Never success.
+    /// Something could not be decided. This never counts as success.
     Unknown,
-    /// A promise was broken.
+    /// A property was violated.
     Violated,
 }
 
@@ -36,7 +36,7 @@ pub const fn name_of(verdict: Ending) -> &'static str {
 /// Exit code of a usage error or bad input.
 pub const BAD_INPUT: u8 = 2;
 
-/// Input that cannot be used: where, and why.
+/// An error that makes a command exit with code 2.
 #[derive(Debug)]
 pub struct BadInput(String);
 
@@ -46,7 +46,7 @@ impl BadInput {
         Self(message.to_string())
     }
 
-    /// Input that was named on the command line, or came from it.
+    /// An error caused by `place`, such as an option, a file or an address.
     pub fn at(place: impl fmt::Display, message: impl fmt::Display) -> Self {
         Self(format!("{place}: {message}"))
     }

@@ -1,11 +1,11 @@
-//! The log of a node: one line for each event, to standard error.
+//! A node's diagnostic log: one line per event, on standard error.
 //!
 //! ```text
 //! 2026-12-21T08:01:02.345Z node 1 term 4 info: node 2 leads
 //! ```
 //!
-//! The time is that of this machine, in UTC. Sorted by it, the lines of all nodes tell one story. `operators.md` has a row
-//! for each message.
+//! Timestamps are in UTC, so the logs of all nodes can be merged by sorting. `docs/operate.md`
+//! explains each message.
 
 use std::fmt::Display;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,14 +13,14 @@ use std::time::SystemTime;
 
 use crate::say::log;
 
-/// Which lines are written.
+/// The log level.
 #[derive(clap::ValueEnum, Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum Level {
-    /// The node ends, or does less than it should.
+    /// The node exits, or its service is degraded.
     Error,
-    /// Somebody should look.
+    /// An operator should investigate.
     Warning,
-    /// Each change of the leader, the members, links, the disk and the clock.
+    /// Changes of the leader, the membership, links, the disk and the clock.
     #[default]
     Info,
 }
@@ -37,7 +37,7 @@ impl Journal {
         Self { node, level, term: AtomicU64::new(0) }
     }
 
-    /// The term of the lines from now on.
+    /// Sets the term for subsequent lines.
     pub(crate) fn enter(&self, term: u64) {
         self.term.store(term, Ordering::Relaxed);
     }

@@ -1,14 +1,14 @@
-//! Lines for people.
+//! Terminal output that never panics, and never blocks a server.
 //!
-//! | macro | place | if it cannot be written |
+//! | macro | destination | on a write error |
 //! |---|---|---|
-//! | `say!` | standard output: results | the command ends with exit code 2, or in silence if nobody reads any more |
-//! | `note!` | standard output: the state of a server | the work goes on |
-//! | `log!` | standard error | the work goes on |
+//! | `say!` | standard output: results | exits with code 2; a closed pipe is ignored |
+//! | `note!` | standard output: server status | continues |
+//! | `log!` | standard error | continues |
 //!
-//! A server outlives its log: a full disk or a closed pipe must not end a node, and a reader that stands still must not delay one.
-//! So a server hands its lines over to a thread for each output. The next line that can be written says how many
-//! were lost before it.
+//! A full disk or a closed pipe must not stop a node, and a stalled reader must not delay it. So a
+//! server queues its lines for one thread per stream, and drops them when the queue is full. The
+//! next line that is written reports how many were dropped.
 
 use std::fmt;
 use std::io::{ErrorKind, Write};
@@ -17,9 +17,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::{Duration, Instant};
 
-/// The lines of a server that wait for a slow reader.
+/// The capacity of a queue, in lines.
 const LINES_MAX: usize = 1_024;
-/// How long a server that ends waits for the readers of its last lines.
+/// How long an exiting server waits for its last lines to be written.
 const PARTING_MAX: Duration = Duration::from_secs(1);
 
 static NOTES: Output = Output::new();
@@ -29,9 +29,9 @@ static LOG: Output = Output::new();
 struct Output {
     /// Lines that could not be written.
     lost: AtomicU64,
-    /// Lines that wait.
+    /// Queued lines.
     open: AtomicU64,
-    /// To the thread that writes, if this is a server.
+    /// The queue of the writer thread, if this is a server.
     lines: OnceLock<SyncSender<String>>,
 }
 
@@ -66,13 +66,13 @@ impl Output {
     }
 }
 
-/// From now on no line of `note!` and `log!` delays its caller.
+/// Starts the writer threads, after which `note!` and `log!` never block.
 pub(crate) fn begin_server() {
     NOTES.begin(std::io::stdout());
     LOG.begin(std::io::stderr());
 }
 
-/// Gives the readers of a server a moment for its last lines.
+/// Waits briefly for the queues to drain.
 pub(crate) fn end_server() {
     let begin = Instant::now();
     let waits = |output: &Output| output.open.load(Ordering::Acquire) > 0;
@@ -81,8 +81,8 @@ pub(crate) fn end_server() {
     }
 }
 
-/// Writes a line. When nobody reads any more, the work goes on in silence, for its exit code; any
-/// other error ends the program with exit code 2.
+/// Writes a line to standard output. After a closed pipe the command continues, so that its exit
+/// code is meaningful. Any other error exits with code 2.
 pub fn line(text: fmt::Arguments<'_>) {
     match writeln!(std::io::stdout(), "{text}") {
         Ok(()) => {}
@@ -103,7 +103,8 @@ pub fn log_line(text: fmt::Arguments<'_>) {
     LOG.write(std::io::stderr(), text);
 }
 
-/// Every line of a server goes through here. One call writes it whole, so that lines of two threads do not mix.
+/// Writes a line in one call, so that the lines of two threads do not interleave. Counts it as lost
+/// on an error.
 fn write_or_count(mut out: impl Write, lost: &AtomicU64, text: fmt::Arguments<'_>) {
     let before = lost.swap(0, Ordering::Relaxed);
     let lines = match before {
@@ -141,7 +142,7 @@ pub use {log_macro as log, say_macro as say};
 mod tests {
     use super::*;
 
-    /// A disk that has room for some time.
+    /// A disk that is sometimes full.
     struct Disk {
         is_full: bool,
         text: Vec<u8>,

@@ -1,4 +1,4 @@
-//! `concord serve`: a node of the replicated store that Redis clients use.
+//! `serve`: configuration and main loop of a server node.
 
 mod file;
 mod join;
@@ -31,16 +31,18 @@ use crate::say::{log, note};
 /// Notices that wait to be logged. Further ones are dropped.
 const NOTICES_MAX: usize = 64;
 
-/// How often a signal, or the end of a node, is looked for.
+/// The polling interval for signals and for the exit of a node.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// The files of a node besides those of its clients: the log, the links, and 256 connections of strangers to the port for members.
+/// File descriptors reserved for the write-ahead log, the peer links, and 256 unidentified
+/// connections to the peer port.
 const FILES_KEPT: u64 = 300;
 
-/// Runs a replicated store for Redis clients.
+/// Runs a node of a Redis-compatible server, replicated with Raft.
 ///
-/// Every answered write is on the disks of a majority, and every read sees it. Without options it is one node for this
-/// machine alone. Any client of Redis connects to any node.
+/// Every acknowledged write is durable on a majority of the nodes, and reads are linearizable. Any
+/// Redis client can connect to any node. Without options, it runs a single node on the loopback
+/// interface.
 #[derive(clap::Args, Debug)]
 #[command(after_help = program::fill("\
 Examples:
@@ -59,75 +61,75 @@ Examples:
 Exit codes: 0 stopped by SIGTERM or Ctrl-C; 2 bad usage, a corrupt log, a disk
 failure, or a lost data directory."))]
 pub struct Serve {
-    /// The port for clients; with --local, that of the first node. --member names
-    /// it for a node of several machines. [default: 6379]
+    /// Client port; with --local, that of the first node. With --member, the port comes from this
+    /// node's entry. [default: 6379]
     #[arg(long, value_name = "PORT")]
     port: Option<u16>,
-    /// The folder for the data, made if it is not there.
-    #[arg(long, value_name = "FOLDER", default_value = "concord-data")]
+    /// Data directory, created if it is missing.
+    #[arg(long, value_name = "DIR", default_value = "concord-data")]
     data: PathBuf,
-    /// Start so many nodes on this machine, each in a process of its own. They also
-    /// use the ports 1,000 above those for clients.
+    /// Start this many nodes on this machine, each in its own process. Their peer ports are their
+    /// client ports plus 1000.
     #[arg(long, value_name = "NODES", value_parser = clap::value_parser!(u32).range(1..=9))]
     #[arg(conflicts_with_all = ["node", "member"])]
     local: Option<u32>,
-    /// Which member this node is.
+    /// This node's ID.
     #[arg(long, value_name = "NUMBER", requires = "member")]
     node: Option<u32>,
-    /// A member of the cluster: its number and its address for clients. Members
-    /// reach each other 1,000 ports above, or at the port after an @.
+    /// A member's ID and client address; repeat it for each member. The peer port is the client
+    /// port plus 1000, or the port after an @.
     #[arg(long, value_name = "NUMBER=HOST:PORT", requires = "node")]
     member: Vec<String>,
-    /// Become a member of a running cluster, of which this is a node. Later starts
-    /// need only --data, and the files for the password and for TLS.
+    /// Join the running cluster that has a node at this address. Later starts need only --data and
+    /// the password and TLS options.
     #[arg(long, value_name = "HOST:PORT", conflicts_with = "local")]
     join: Option<String>,
-    /// With --join, the address at which clients and members reach this node.
-    /// [default: 127.0.0.1 and --port]
+    /// With --join, the address at which clients and peers reach this node. [default: 127.0.0.1 and
+    /// --port]
     #[arg(long, value_name = "HOST:PORT", requires = "join")]
     address: Option<String>,
-    /// A TOML file with options: data = "...", member = ["1=...", "2=..."]
+    /// TOML file with options, such as data = "..." and member = ["1=...", "2=..."]
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// The node was made a member; its log names the others.
+    /// The node has joined, and its log has the membership.
     #[arg(long, hide = true)]
     joined: bool,
-    /// The name of the cluster. Nodes of other clusters are refused.
+    /// Cluster name. Nodes with another name are rejected.
     #[arg(long, value_name = "NAME", default_value = "concord")]
     cluster: String,
-    /// A file with the password that clients give after AUTH.
+    /// File with the password that clients must send with AUTH.
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
     #[command(flatten)]
     tls: tls::Files,
-    /// Serve other machines without a password.
+    /// Allow a non-loopback address without a password.
     #[arg(long)]
     open: bool,
-    /// The most clients at once.
+    /// Maximum number of client connections.
     #[arg(long, value_name = "CLIENTS", default_value_t = 10_000)]
     clients_max: usize,
-    /// The memory that the keys may need, such as 2G. Beyond it, writes are refused, and
-    /// reads and DEL go on. Give the same to every node. [default: no limit]
+    /// Memory limit for the keys, such as 2G. Above it, writes are rejected; reads and DEL still
+    /// work. Use the same value on every node. [default: no limit]
     #[arg(long, value_name = "BYTES", value_parser = bytes)]
     memory_max: Option<usize>,
-    /// The keys that leave when memory is full, so that writes go on: for caches.
+    /// Eviction policy at the memory limit, for caches.
     #[arg(long, value_name = "POLICY", requires = "memory_max", value_parser = policies())]
     #[arg(default_value = "noeviction")]
     memory_policy: Eviction,
-    /// For how long one command may keep a node busy before the others treat the node
-    /// as failed. Give the same to every node. 0: a busy node counts as failed.
+    /// How long one command may block a node before its peers treat it as failed. Use the same
+    /// value on every node. With 0, a blocked node counts as failed.
     #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = seconds)]
     step_limit: Duration,
-    /// Answer /health and /metrics on this port of this machine.
+    /// Serve /health and /metrics on this loopback port.
     #[arg(long, value_name = "PORT", conflicts_with = "local")]
     metrics_port: Option<u16>,
-    /// Which events a node writes to standard error.
+    /// Which events to log to standard error.
     #[arg(long, value_name = "LEVEL", value_enum, default_value_t)]
     log_level: Level,
-    /// After how many entries a snapshot replaces the log, for tests.
+    /// The number of entries between snapshots, for tests.
     #[arg(long, hide = true, value_name = "ENTRIES")]
     snapshot_entries: Option<u64>,
-    /// End when standard input ends, because the process that started this one has ended.
+    /// Exit when standard input closes, which means that the parent process has exited.
     #[arg(long, hide = true)]
     until_eof: bool,
 }
@@ -155,7 +157,8 @@ impl Serve {
         for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {
             signal_hook::flag::register(signal, Arc::clone(&stop)).map_err(BadInput::new)?;
         }
-        // A service that is reloaded, or whose terminal closes, goes on. A cluster on this machine ends with its terminal.
+        // A node survives SIGHUP and reloads its certificates. A local cluster exits with its
+        // terminal.
         let hangup = match self.local {
             Some(_) => Arc::clone(&stop),
             None => Arc::default(),
@@ -172,7 +175,7 @@ impl Serve {
                 stop.store(true, Ordering::Relaxed);
             });
         }
-        // A wrong file is found before the node becomes a member.
+        // Invalid TLS files must be detected before the node joins.
         let tls = self.tls.read()?;
         let (own, members) = self.members()?;
         let journal = Arc::new(Journal::new(own.id.0, self.log_level));
@@ -226,7 +229,8 @@ impl Serve {
         Ok(Ending::Holds)
     }
 
-    /// As many clients as there are files for them. Without a file for the next part of its log a node would end.
+    /// The client limit that the file descriptor limit allows. A node that cannot open its next log
+    /// segment would exit.
     fn clients(&self) -> usize {
         let files = rlimit::increase_nofile_limit(self.clients_max as u64 + FILES_KEPT);
         let files = files.unwrap_or(u64::MAX);
@@ -247,7 +251,7 @@ impl Serve {
         self.join.is_some() && !self.joined
     }
 
-    /// Makes this node a member while it runs.
+    /// Completes the join in the background.
     fn take_part(&self, own: Member, members: Vec<Member>) -> Result<(), BadInput> {
         let mut client = self.contact()?;
         let (data, cluster) = (self.data.clone(), self.cluster.clone());
@@ -264,7 +268,7 @@ impl Serve {
                     }
                 }
                 Err(error) => log!(
-                    "error: node {0} is no member yet: {error}; start it again, or give it up: {1} ctl remove {0}",
+                    "error: node {0} has not joined: {error}; start it again, or remove it: {1} ctl remove {0}",
                     own.id.0,
                     program::name()
                 ),
@@ -281,7 +285,7 @@ impl Serve {
             .map_err(|error| BadInput::at(format_args!("--join {contact}"), error))
     }
 
-    /// A number for this node, and all members.
+    /// Obtains a node ID and the membership from the cluster.
     fn join(&self) -> Result<(Member, Vec<Member>), BadInput> {
         let address = match &self.address {
             Some(address) => address.clone(),
@@ -354,7 +358,7 @@ impl Serve {
             .map_err(|error| BadInput::at("--member", error))?
             .members_change()
             .fate_patience(Duration::from_secs(1));
-        // First the port that the operator has typed.
+        // The client port comes first, so that an error names the port that the operator gave.
         let listener = listen(own.client_address)?;
         let links = match listen(own.peer_address) {
             // A lone node needs the port only when another one joins it.
@@ -362,8 +366,7 @@ impl Serve {
                 listen(SocketAddr::from(([127, 0, 0, 1], 0)))?
             }
             Err(error) => {
-                let why =
-                    "members reach each other here; choose another port after an @ in --member";
+                let why = "this is the peer port; choose another port after an @ in --member";
                 return Err(BadInput::new(format_args!("{error} ({why})")));
             }
             Ok(links) => links,
@@ -408,7 +411,7 @@ fn seconds(text: &str) -> Result<Duration, String> {
     seconds.map(Duration::from_secs_f64).ok_or_else(|| "expected a number from 0 to 3600".into())
 }
 
-/// A number of bytes, with K, M or G behind it for powers of 1,024.
+/// Parses a number of bytes, with an optional suffix K, M or G for powers of 1024.
 fn bytes(text: &str) -> Result<usize, String> {
     let digits = text.trim_end_matches(['K', 'M', 'G', 'k', 'm', 'g']);
     let shift = match &text[digits.len()..] {
@@ -420,7 +423,7 @@ fn bytes(text: &str) -> Result<usize, String> {
     };
     let number: usize = digits.parse().map_err(|_| "expected a number such as 2G or 500M")?;
     let bytes = number.checked_mul(1 << shift).filter(|&bytes| bytes > 0);
-    bytes.ok_or_else(|| "this is no size of a memory".into())
+    bytes.ok_or_else(|| "the size must be above 0 and fit the address space".into())
 }
 
 fn listen(address: SocketAddr) -> Result<TcpListener, BadInput> {

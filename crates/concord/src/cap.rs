@@ -11,14 +11,16 @@ use crate::exit::{BadInput, Ending};
 use crate::say::say;
 use report::Report;
 
-/// Measures the consistency and availability of each protocol in partitions.
+/// Measures each protocol's consistency and availability under partitions.
 ///
-/// Gilbert and Lynch proved that no service is both linearizable and available once messages between two sides can be
-/// lost. Their construction runs here against every protocol, on every split into two sides and for every placement of
-/// two clients. Each case ends with an operation without an answer, or with two answers that no order explains.
-/// Controls must give no such witness: no partition, one node, or both clients on a side that the protocol promises to
-/// serve. Then every operation is asked at every node in every kind of partition, and the answers are summed up in a
-/// table. Time is virtual: the figures are the same on every machine.
+/// Gilbert and Lynch proved that no service is both linearizable and available during a network
+/// partition. This command runs their construction against each protocol, for every two-sided split
+/// and every placement of two clients. Each case yields a witness: an operation without a response,
+/// or a history that is not linearizable. The control experiments must yield none: they have no
+/// partition, a single node, or both clients on a side that the protocol guarantees to serve.
+///
+/// It then sends every operation to every node in every kind of partition, and prints the results
+/// as a table. Time is virtual, so the results are the same on every machine.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -27,51 +29,51 @@ Examples:
   concord cap --protocol eventual --explain  the witness behind every cell
   concord cap --json                         one object per protocol
 
-Clients of the table keep to one node. Availability on a side:
-  total         via any node of any side
+In the table, each client uses one node. A side is available:
+  total         at any node of any side
   sticky        the same, but a client that changes nodes may miss its updates
-  side          via any node of this side, not of every other
-  partly        via some nodes of this side
-  leader-bound  via one node, though others there have its links
-  none          via no node
-Latency is in link delays where messages alone caused it. The column `sees`
-says whether an observer saw an update that had returned: lagging is late,
-stale is not before the partition ends.
+  side          at any node of this side, but not of every side
+  partly        at some nodes of this side
+  leader-bound  at one node only, although others have the same links
+  none          at no node
+Latency is in link delays unless a timer was involved. The column `sees` says
+when an observer sees a completed update: at once (linearizable), later
+(lagging), or only after the partition heals (stale).
 
-Exit codes: 0 every split is refuted and no control is, as the theorem says,
-1 otherwise, 2 bad usage, 3 a run had no verdict.")]
+Exit codes: 0 every split has a witness and no control has one, as the theorem
+predicts, 1 otherwise, 2 bad usage, 3 a run had no verdict.")]
 pub(crate) struct Cap {
-    /// The protocol to examine.
+    /// The protocol to measure.
     #[arg(long, value_enum, default_value_t = Choice::All)]
     protocol: Choice,
-    /// How many nodes the cluster has.
+    /// Cluster size.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=7))]
     nodes: u32,
-    /// The seed of all random choices: another seed may elect another leader.
+    /// Seed of all random choices. Another seed may elect another leader.
     #[arg(long, value_name = "S", default_value_t = 1)]
     seed: u64,
     /// Print one JSON object per protocol.
     #[arg(long)]
     json: bool,
-    /// Print the witness of every case, and every answer behind every cell.
+    /// Print the witness of every case, and the responses behind every cell.
     #[arg(long)]
     explain: bool,
 }
 
-/// The protocols, and all of them.
+/// The values of `--protocol`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 enum Choice {
     /// The key-value store on Raft: write and read.
     Raft,
     /// Single-decree Paxos: propose and learn.
     Paxos,
-    /// The strong store, registers on quorums: write and read.
+    /// Linearizable registers on quorums: write and read.
     Strong,
-    /// The partial store, reads from one node and writes to a majority: write and read.
+    /// Partial quorums, with R = 1 and W = a majority: write and read.
     Partial,
-    /// The eventual store: write and read.
+    /// The eventually consistent store: write and read.
     Eventual,
-    /// Accounts with global snapshots: transfer and snapshot.
+    /// Bank accounts with global snapshots: transfer and snapshot.
     Snapshot,
     /// All of these.
     All,
@@ -92,7 +94,7 @@ impl Choice {
 }
 
 impl Cap {
-    /// Puts every chosen protocol on trial; the ending is the worst verdict.
+    /// Measures the selected protocols, and returns the worst verdict.
     pub(crate) fn run(&self) -> Result<Ending, BadInput> {
         let reports = self.protocol.protocols().iter().map(|&protocol| self.measure(protocol));
         let reports: Vec<Report> = reports.collect::<Result<_, _>>()?;

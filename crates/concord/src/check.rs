@@ -1,19 +1,19 @@
-//! `concord check`: checks recorded histories.
+//! `concord check`: consistency checking of recorded histories.
 //!
 //! | module | contents |
 //! |---|---|
-//! | `arguments`, `options` | the flags and the help text; the plain options that they become |
-//! | `input`, `encoding` | files, folders and their formats; text that is not UTF-8 |
-//! | `models` | models by name, and a guess for a history without one |
-//! | `budget`, `memory` | time, memory and threads |
-//! | `reading`, `rows` | what a notation leaves open, and how it was read: of one object, of transactions |
-//! | `file`, `objects` | the check of one file; of single operations |
-//! | `set_full`, `workload` | a set that may be late; workloads with rules of their own |
+//! | `arguments`, `choices`, `options` | flags and help text; the plain options that they become |
+//! | `input`, `encoding` | files, directories and format detection; UTF-16 |
+//! | `models` | object models by name, and their detection |
+//! | `budget`, `memory` | limits on time, memory and threads |
+//! | `interpretation`, `initial_state`, `isolation_hints` | ambiguous notation, unknown initial values, hints |
+//! | `file`, `job`, `objects` | the check of one file; histories of single operations |
+//! | `set_full`, `workload` | eventually consistent sets; workloads with checkers of their own |
 //! | `map` | the check against every consistency model |
-//! | `convergence`, `staleness` | whether replicas agree in the end; how far reads are behind |
-//! | `part`, `shard` | the keys of one shard; shards put together |
-//! | `finding`, `worth` | the verdict on one file, and what it is worth |
-//! | `show`, `page` | text and JSON; the page of `--report` |
+//! | `convergence`, `staleness` | agreement of the final reads; k-atomicity |
+//! | `part`, `shard` | the keys of one shard; merging of shards |
+//! | `finding`, `successes`, `vacuity` | the result for one file; detection of vacuous results |
+//! | `show`, `page` | text and JSON output; the HTML report |
 
 mod arguments;
 mod budget;
@@ -58,8 +58,8 @@ use crate::exit::{BadInput, Ending};
 use crate::say::log;
 
 impl Check {
-    /// Checks every file; the ending is the worst verdict. A file that cannot be used does not keep the others from
-    /// being checked.
+    /// Checks every file, and returns the worst verdict. An unusable file does not stop the checks
+    /// of the others.
     pub(crate) fn run(&self) -> Result<Ending, BadInput> {
         let options = &self.options();
         let candidates = input::candidates(&self.files)?;

@@ -7,22 +7,23 @@ use concord_server::{Ctl, Serve};
 
 use crate::{cap, check, explore, manual, merge, plan, replay, sim};
 
-/// Build, break, prove and run distributed systems.
+/// Simulate, model-check, analyse and run distributed systems.
 #[derive(Debug, Parser)]
 #[command(propagate_version = true, arg_required_else_help = true, max_term_width = 80)]
 #[command(after_help = "\
 Examples:
-  concord sim                                   core protocols under every fault
+  concord sim                          simulate the protocols with faults
   concord sim --protocol raft --seed 7 --history run.jsonl
-                                                one run, and what its clients saw
-  concord check run.jsonl --model kv            check a recorded history
-  concord replay concord-raft-7.json            run a failure again
-  concord explore                               every state of small clusters
-  concord cap                                   what each protocol gives up in a partition
-  concord serve --local 3                       a replicated store for Redis clients
-  concord ctl status                            its nodes
+                                       one run, and its client history
+  concord check run.jsonl --model kv   check a recorded history
+  concord replay concord-raft-7.json   reproduce a failing run
+  concord explore                      model-check small clusters
+  concord cap                          measure behaviour under partitions
+  concord plan --n 3,4,5               compare cluster sizes
+  concord serve --local 3              run a Redis-compatible cluster
+  concord ctl status                   show its nodes
 
-Exit codes: 0 all held, 1 something was violated, 2 bad usage or input, 3 something is unknown.")]
+Exit codes: 0 everything holds, 1 a violation, 2 bad usage or input, 3 unknown.")]
 enum Command {
     Sim(sim::Sim),
     Merge(merge::Merge),

@@ -1,4 +1,4 @@
-//! `concord explore`: every interleaving of a small cluster.
+//! `concord explore`: model checking of small clusters.
 
 mod bounds;
 mod limits;
@@ -19,26 +19,28 @@ use page::Page;
 use report::{Report, ending_of, print};
 use search::Search;
 
-/// Visits every state of small clusters, and prints the shortest run that violates an invariant.
+/// Model-checks small clusters, and prints the shortest counterexample.
 ///
-/// The simulator draws long runs from seeds. This command tries every order in which messages, requests, timers and
-/// crashes can follow each other, for a few of them. An invariant that holds here has no exception within these bounds.
+/// Where `concord sim` samples long random runs, this command explores every interleaving of a few
+/// messages, requests, timeouts and crashes. An invariant that holds has no counterexample within
+/// these bounds.
 ///
-/// Without bounds, each protocol is explored in several small runs. With bounds, there is one run.
+/// By default, each protocol is checked in several small configurations. Any bound selects a single
+/// configuration.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
 Examples:
   concord explore                            every protocol, in seconds
   concord explore --protocol raft --wakes 1 --crashes 2
   concord explore --protocol paxos --crashes 1 --disks fast --seconds 60
-  concord explore --weaken                   which run notices which fault
+  concord explore --weaken                   which injected bugs are detected
   concord explore --weaken votes-twice-in-a-term --report run.html
 
-Each further message, timer or fault multiplies the number of states: begin
-small.
+Each further message, timeout or fault multiplies the number of states, so start
+with small bounds.
 
-Exit codes: 0 every state was visited and all invariants hold, 1 one is
-violated, 2 bad usage, 3 the search ended before it had seen every state.")]
+Exit codes: 0 the search was exhaustive and all invariants hold, 1 a violation,
+2 bad usage, 3 the search was incomplete.")]
 pub(crate) struct Explore {
     /// The protocol, or `all`.
     #[arg(long, value_name = "NAME", default_value = "all", value_parser = named)]
@@ -47,15 +49,15 @@ pub(crate) struct Explore {
     asked: Asked,
     #[command(flatten)]
     limits: Limits,
-    /// Switch one guard of a protocol off, and print the violation that it prevents. Without a name: a table of all guards
-    /// and of the runs that notice their absence.
+    /// Inject a bug by disabling one safety check, and print the resulting violation. Without a
+    /// name, list all bugs and the configurations that detect them.
     #[arg(long, value_name = "NAME", num_args = 0..=1)]
     weaken: Option<Option<String>>,
-    /// Write a page with one run to step through, and what else could have happened at each step: the run that violates
-    /// an invariant, or else the longest one of the first cluster.
+    /// Write an HTML report that steps through one trace and shows the alternatives at each step:
+    /// the counterexample, or else the longest trace of the first configuration.
     #[arg(long, value_name = "FILE.html")]
     report: Option<PathBuf>,
-    /// Print one JSON object a protocol, or a guard.
+    /// Print one JSON object per protocol or injected bug.
     #[arg(long)]
     json: bool,
 }
@@ -71,7 +73,7 @@ fn named(name: &str) -> Result<Chosen, String> {
     let known = System::ALL.iter().find(|system| system.name() == name);
     known.map(|system| Chosen(Some(*system))).ok_or_else(|| {
         let names = System::ALL.map(System::name).join(", ");
-        format!("there are {names} and all")
+        format!("expected {names} or all")
     })
 }
 

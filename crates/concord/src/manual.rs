@@ -8,18 +8,18 @@ use clap_complete::Shell;
 use crate::exit::{BadInput, Ending};
 use crate::say::say;
 
-/// Writes the manual pages and the shell completions into a folder.
+/// Writes man pages and shell completions to a directory.
 ///
-/// The folder gets `man1/concord.1` with a page for each command, and `completions/` with a file
-/// each for bash, zsh, fish and PowerShell. Files of these names are replaced.
+/// The directory gets `man1/` with a page for each command, and `completions/` with a file each for
+/// bash, zsh, fish and PowerShell. Existing files with these names are replaced.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
 Examples:
-  concord manual ~/.local/share/man           then: man concord-sim
-  concord manual docs                         then, for bash: . docs/completions/concord.bash")]
+  concord manual ~/.local/share/man   then: man concord-sim
+  concord manual docs                 then: . docs/completions/concord.bash")]
 pub(crate) struct Manual {
-    /// The folder, made if it is not there.
-    #[arg(value_name = "FOLDER")]
+    /// Output directory, created if it is missing.
+    #[arg(value_name = "DIR")]
     folder: PathBuf,
 }
 

@@ -1,4 +1,4 @@
-//! `concord merge`: the result of a campaign or of a history whose shards ran on several machines.
+//! `concord merge`: combines the results of the shards of a campaign or a history.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
@@ -15,10 +15,10 @@ use crate::sim::{Report, Shard, Shards, print_header};
 /// A shard of a campaign has at most 2,000 seeds with their reasons, and one of a history a line number for each operation.
 const LINE_BYTES_MAX: u64 = 4 << 30;
 
-/// Puts the shards of a campaign or of a history together.
+/// Merges the shards of a simulation campaign or of a history check.
 ///
-/// Reads what `concord sim` or `concord check` wrote with `--shard I/N --json`, in any order. A shard that ran twice counts
-/// once.
+/// Reads the output of `concord sim` or `concord check` with `--shard I/N --json`, in any order. A
+/// shard that ran twice counts once.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -28,19 +28,18 @@ Examples:
   seq 8 | parallel 'concord check h.jsonl --model kv --shard {}/8 --json' > all
   concord merge all
 
-Exit codes: as one `concord sim` over all seeds, or one `concord check` of the
-whole history; 3 if a shard is missing and none is violated; 2 if shards do not
-belong together.")]
+Exit codes: those of the whole campaign or check; 3 if a shard is missing and
+none is violated; 2 if the shards do not belong together.")]
 pub(crate) struct Merge {
-    /// The output of the shards. Files may be put together first.
+    /// Files with the output of the shards. A file may hold several shards.
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// Print one JSON object per protocol, or that of the history.
+    /// Print one JSON object per protocol, or one for the history.
     #[arg(long)]
     json: bool,
 }
 
-/// The part of the output of `concord sim` that counts.
+/// The fields of the output of `concord sim` that merging needs.
 #[derive(Deserialize)]
 struct Line {
     protocol: String,
@@ -48,7 +47,7 @@ struct Line {
     shard: Shard,
 }
 
-/// The fields that tell a campaign from a history.
+/// The fields that distinguish a campaign from a history.
 #[derive(Deserialize)]
 struct Kind {
     protocol: Option<IgnoredAny>,

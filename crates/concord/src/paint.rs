@@ -11,7 +11,7 @@ pub(crate) enum Tone {
     Quiet,
 }
 
-/// `text`, in a colour if anybody sees it.
+/// Colours `text` if the output is a terminal.
 pub(crate) fn paint(tone: Tone, text: &str) -> String {
     let wanted = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
     if !wanted || !std::io::stdout().is_terminal() {

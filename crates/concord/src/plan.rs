@@ -1,4 +1,4 @@
-//! `concord plan`: compares ways to replicate by load, latency, staleness, fault tolerance and partitions.
+//! `concord plan`: comparison of replication schemes.
 
 mod meet;
 mod object;
@@ -20,15 +20,16 @@ use planner::Plan;
 use show::Depth;
 use small::Small;
 
-/// Compares ways to replicate by load, latency, staleness, fault tolerance and partitions.
+/// Compares replication schemes: load, latency, staleness, fault tolerance.
 ///
-/// A TOML file describes nodes, zones, delays, failure probabilities and candidates: quorums, partial quorums, leaders,
-/// leases, chains. The output begins with plain answers about each. Small questions need no file.
+/// A TOML file describes nodes, zones, delays, failure probabilities and candidate schemes:
+/// quorums, partial quorums, leaders, leases or chains. The output begins with a summary of each
+/// candidate. Simple questions can be given as flags instead.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
 Examples:
-  concord plan cluster.toml                     the answers about each candidate
-  concord plan cluster.toml --all               all figures and partitions
+  concord plan cluster.toml                     a summary of each candidate
+  concord plan cluster.toml --all               all results and partitions
   concord plan cluster.toml --brief             only the tables
   concord plan --n 3,4,5                        failures that majorities survive
   concord plan --n 3 --servers 9 --ranges 5000  ranges that two failures stop
@@ -40,8 +41,8 @@ Examples:
   concord plan --format-help                    the file format, with examples
   concord plan cluster.toml --simulate          compare with a simulation
 
-Exit codes: 0 every figure is known, 1 a simulated state machine contradicts the
-model, 2 bad usage or input, 3 some figure is unknown.")]
+Exit codes: 0 every result is known, 1 a simulated state machine contradicts the
+model, 2 bad usage or input, 3 some result is unknown.")]
 pub(crate) struct Command {
     /// The plan, in TOML.
     #[arg(value_name = "FILE.toml")]
@@ -54,26 +55,27 @@ pub(crate) struct Command {
     /// Print one JSON object per candidate.
     #[arg(long)]
     json: bool,
-    /// Write a page with charts of all trade-offs: one file that needs no network.
+    /// Write a self-contained HTML report with charts of all trade-offs.
     #[arg(long, value_name = "FILE.html")]
     report: Option<PathBuf>,
-    /// Print all figures too: tables, every shape of partition, CAP and PACELC.
+    /// Also print all tables, every partition shape, and the CAP and PACELC classes.
     #[arg(long, conflicts_with = "json")]
     all: bool,
-    /// Print all figures, the strategies, and the reason for each row of a partition.
+    /// Like --all, with the strategies and the reason for each partition result.
     #[arg(long)]
     explain: bool,
     /// Print only the tables that compare the candidates.
     #[arg(long, conflicts_with_all = ["all", "explain", "json"])]
     brief: bool,
-    /// Run the real state machine of each candidate of three nodes, in every state of the links, and print where it
-    /// differs from the model.
+    /// Simulate the real state machine of each three-node candidate in every link state, and print
+    /// where it differs from the model.
     #[arg(long)]
     simulate: bool,
-    /// How many candidates to evaluate in parallel. Default: one for each core.
+    /// Number of candidates to evaluate in parallel. Default: the number of cores.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
-    /// Stop the search for the best system after this many seconds; the rest is then unknown.
+    /// Time limit of the search for the best quorum system. When it is exceeded, the result of the
+    /// search is unknown.
     #[arg(long, value_name = "SECONDS", default_value_t = 60.0, value_parser = positive_seconds)]
     timeout: f64,
 }
@@ -89,7 +91,7 @@ impl Command {
         }
     }
 
-    /// Reads the plan, finds everything out, and only then prints.
+    /// Reads and evaluates the whole plan before it prints anything.
     pub(crate) fn run(&self) -> Result<Ending, BadInput> {
         if self.format_help {
             say!("{}", include_str!("plan/format.md").trim_end());
@@ -107,7 +109,8 @@ impl Command {
         let page = self.report.as_deref();
         let page = page.map(|path| Page::prepare(path, self.file.as_deref()));
         let page = page.transpose()?;
-        // The runs behind the partitions take longest, and the usual answers do not show them.
+        // Simulating the partitions takes longest, and the default output does not show the
+        // results.
         let is_explained = matches!(self.depth(), Depth::All | Depth::Explained);
         plan.is_pictured = self.json || page.is_some();
         let is_measured = is_explained || plan.is_pictured;

@@ -1,4 +1,4 @@
-//! `concord replay`: repeats a recorded failure.
+//! `concord replay`: reproduces a failing run from its replay file.
 
 use std::path::PathBuf;
 
@@ -12,8 +12,9 @@ use crate::report_file::ReportFile;
 use crate::say::say;
 use crate::sim::Shown;
 
-/// Repeats a failing run from the file that `concord sim` wrote, and compares the hash of all events and
-/// the violation with the recorded ones.
+/// Reproduces a failing run from the file that `concord sim` wrote.
+///
+/// Compares the trace hash and the violation with the recorded ones.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -21,16 +22,16 @@ Examples:
   concord replay concord-raft-7.json --trace | grep n2
   concord replay concord-raft-7.json --report run.html
 
-Exit codes: 1 the violation happened again, 2 bad usage or input, 3 the run
+Exit codes: 1 the violation was reproduced, 2 bad usage or input, 3 the run
 differs, because another version recorded it or the code has changed since.")]
 pub(crate) struct Replay {
-    /// The file.
+    /// The replay file.
     #[arg(value_name = "FILE")]
     file: PathBuf,
-    /// Print every event of the run: messages, requests, answers, roles and faults.
+    /// Print every event of the run: messages, requests, responses, role changes and faults.
     #[arg(long)]
     trace: bool,
-    /// Write a page with the diagram of the run.
+    /// Write an HTML report with a space-time diagram of the run.
     #[arg(long, value_name = "FILE.html")]
     report: Option<PathBuf>,
     /// Print one JSON object: file, seed, reproduced, hash, rule, detail.

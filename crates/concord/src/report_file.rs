@@ -1,4 +1,4 @@
-//! The file that `--report` names.
+//! Output file of an HTML report (`--report`).
 
 use std::fs::{self, OpenOptions};
 use std::path::{Path, PathBuf};
@@ -10,8 +10,8 @@ use crate::exit::BadInput;
 pub(crate) struct ReportFile(PathBuf);
 
 impl ReportFile {
-    /// Finds out before any work is done whether the file can be written, and leaves what is there alone. It
-    /// must be none of the `inputs`, by whatever name or link.
+    /// Checks before any work that the file can be written, without changing it. It must not be one
+    /// of the `inputs`, under any name or link.
     pub(crate) fn prepare<'a>(
         path: &Path,
         inputs: impl IntoIterator<Item = &'a Path>,
@@ -33,7 +33,7 @@ impl ReportFile {
         Ok(Self(path.to_owned()))
     }
 
-    /// Puts this text in the place of whatever the file held.
+    /// Replaces the content of the file.
     pub(crate) fn write(&self, text: &str) -> Result<(), BadInput> {
         fs::write(&self.0, text).map_err(|error| BadInput::at(self.0.display(), error))
     }

@@ -1,4 +1,4 @@
-//! `--shard 3/40`: one of several parts of the work, each for a machine of its own.
+//! Shard specifications such as `--shard 3/40`, which divide work among machines.
 
 use std::fmt;
 use std::ops::Range;
@@ -12,7 +12,7 @@ const SHARDS_MAX: u64 = 1_000_000;
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
 #[serde(into = "String", try_from = "String")]
 pub(crate) struct Share {
-    /// From 1 on.
+    /// Starts at 1.
     pub(crate) number: u64,
     pub(crate) count: u64,
 }
@@ -27,7 +27,7 @@ impl Share {
         end(self.number - 1)..end(self.number)
     }
 
-    /// Whether it has the object with this hash.
+    /// Whether the key with this hash belongs to this shard.
     pub(crate) fn has(self, hash: u32) -> bool {
         // The hashes of similar keys are similar in their low bits: the product spreads them.
         let spread = u64::from(hash).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;

@@ -1,11 +1,11 @@
-//! `concord sim`: runs protocols on simulated clusters under faults, and checks the results.
+//! `concord sim`: deterministic simulation with fault injection.
 //!
 //! | module | contents |
 //! |---|---|
 //! | `list` | the protocols with their guarantees and checks |
-//! | `campaign`, `report` | many runs, their table and JSON |
-//! | `shard` | a campaign in parts, and the parts put together |
-//! | `trace` | one run to read: as text, and as a page |
+//! | `campaign`, `report` | runs of many seeds; their table and JSON |
+//! | `shard` | sharding and merging of campaigns |
+//! | `trace` | one run as a text trace and as an HTML report |
 
 mod campaign;
 mod list;
@@ -28,78 +28,77 @@ use crate::report_file::ReportFile;
 use crate::say::say;
 use crate::share::Share;
 
-/// Runs protocols on simulated clusters under faults, and checks the results.
+/// Tests protocols by deterministic simulation with fault injection.
 ///
-/// A seed is one run. It decides every delay, fault and choice, so the same seed gives the same run on
-/// every machine. A seed fails when an invariant of the protocol breaks, a process panics, the clients'
-/// history violates its consistency model, or the cluster does not recover after the last fault.
-/// The first failing seed is reduced to a small run, and written to a file for `concord replay`.
+/// A seed determines every delay, fault and choice of one run, so it gives the same run on every
+/// machine. A run fails if an invariant is violated, a process panics, the client history violates
+/// its consistency model, or the cluster does not recover after the last fault. The first failing
+/// run is minimized and written to a file for `concord replay`.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
 Examples:
   concord sim                   six protocols, 5 nodes, all faults
-  concord sim --seeds 10000     the same, longer: rare faults need more seeds
+  concord sim --seeds 10000     a longer campaign, which finds rarer bugs
   concord sim --protocol redis  the node of `concord serve`
   concord sim --protocol all    also CRDT counters and causal sessions
-  concord sim --list            the protocols, their promises and checks
+  concord sim --list            the protocols, their guarantees and checks
   concord sim --nodes 3 --seeds 500 --faults crash,partition
   concord sim --protocol raft --seed 7 --history run.jsonl
-                                one run, and the history of its clients
+                                one run, and its client history
   concord sim --protocol raft --nodes 3 --ops 3 --faults crash --seed 7 --trace
-                                what each node of one run says and does
+                                every event of one run
   concord sim --protocol raft --seed 7 --report run.html
-                                the same as a page: step from event to event
-  concord sim --scenario election
-                                Raft explained: a short run with a sentence at
-                                each turn; with --report also as a page
+                                the same as an interactive HTML report
+  concord sim --scenario lost-leader --report raft.html
+                                a protocol explained in chapters; without
+                                --report, as text
   concord sim --json            one object per protocol
 
 Faults: loss, duplicate, reorder, delay, partition, one-way, partial, crash,
 torn, slow-disk, disk-failure, pause, clock-offset, clock-drift, clock-jump,
-and lost-disk for paxos and strong, whose nodes return without their disks.
-With `all`, each seed draws a random part of them (swarm testing). A list turns
-on exactly those, in every seed. The result is unknown when a fault was on and
-never happened (with `all`, from 40 seeds on), or when 500 seeds of redis with
-all faults miss one of its rare situations. Faults that a protocol assumes not
-to happen are left out and named.
+and lost-disk for paxos and strong. With `all`, each seed enables a random
+subset (swarm testing). A list enables exactly those faults in every seed.
+Faults that a protocol does not tolerate are excluded, and named in the output.
 
-Operations: ok were answered, failed were certainly not executed, unknown may
-have been executed. None of the three is a fault.
+The verdict is unknown if an enabled fault was never injected (with `all`, from
+40 seeds on), or if 500 seeds of redis with all faults miss a rare situation.
+
+Operations are ok (completed), failed (certainly not executed) or unknown
+(possibly executed). All three are legal outcomes.
 
 A campaign uses all cores. RAYON_NUM_THREADS=1 limits it to one, with the same
 results.
 
-Exit codes: 0 everything held, 1 something was violated, 2 bad usage,
-3 something is unknown.")]
+Exit codes: 0 everything holds, 1 a violation, 2 bad usage, 3 unknown.")]
 pub(crate) struct Sim {
     /// The protocol to run. `core` is the first five, and `default` adds redis.
     #[arg(long, value_name = "NAME", default_value = "default", value_parser = protocols_named())]
     protocol: Protocols,
-    /// Nodes of the cluster.
+    /// Cluster size.
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=64))]
     nodes: u32,
-    /// Clients that ask at the same time. All of them share four keys: from 100 clients on, a history
-    /// can exceed the checker's budget, and its seed ends unknown.
+    /// Number of concurrent clients. They share four keys, so with 100 or more a history can exceed
+    /// the checker's budget, and its verdict is unknown.
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=1000))]
     clients: u32,
-    /// Operations of one seed while faults happen, at most: a client waits for each answer.
+    /// Maximum number of operations per seed while faults are injected. A client waits for each
+    /// response.
     #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     ops: u64,
-    /// Seeds of each protocol: 0, 1, 2, … Default: 3000, and 500 for redis.
+    /// Number of seeds per protocol, starting at 0. Default: 3000, and 500 for redis.
     #[arg(long, value_name = "K", value_parser = clap::value_parser!(u64).range(1..=1_000_000_000_000))]
     seeds: Option<u64>,
-    /// Run one part of the seeds, and leave the others to other machines: `concord merge` puts the
-    /// results together. Needs --json.
+    /// Run only shard I of N of the seeds; `concord merge` combines the results. Requires --json.
     #[arg(long, value_name = "I/N", conflicts_with = "seed", requires = "json")]
     shard: Option<Share>,
-    /// Run this one seed.
+    /// Run only this seed.
     #[arg(long, value_name = "S", group = "one-run", conflicts_with = "seeds", value_parser = clap::value_parser!(u64).range(..u64::MAX))]
     seed: Option<u64>,
-    /// The faults that happen: `all`, `none`, or a list.
+    /// Faults to inject: `all`, `none`, or a comma-separated list.
     #[arg(long, value_name = "LIST", default_value = "all", value_parser = faults_named)]
     faults: FaultSet,
-    /// Let some steps of each node take long, while its heartbeats are repeated as in `concord serve`.
-    /// For raft.
+    /// Make some steps of each node slow, and repeat its heartbeats meanwhile, as `concord serve`
+    /// does. Only for raft.
     #[arg(long, conflicts_with = "scenario")]
     slow_steps: bool,
     /// Write the clients' history of the seed as JSON lines, for `concord check`: raft and strong with
@@ -107,17 +106,18 @@ pub(crate) struct Sim {
     /// causal-convergence`. The other protocols have none.
     #[arg(long, value_name = "FILE", requires = "seed")]
     history: Option<PathBuf>,
-    /// The file for the first failing run. Default: concord-PROTOCOL-SEED.json in this folder.
+    /// Replay file for the first failing run. Default: concord-PROTOCOL-SEED.json in the current
+    /// directory.
     #[arg(long, value_name = "FILE")]
     artefact: Option<PathBuf>,
-    /// Print every event of the run: messages, requests, answers, roles and faults.
+    /// Print every event of the run: messages, requests, responses, role changes and faults.
     #[arg(long, requires = "one-run", conflicts_with_all = ["json", "history", "artefact"])]
     trace: bool,
-    /// Write a page with the diagram of the run: a lane for each node, an arrow for each message, and the
-    /// state of each node at any moment.
+    /// Write an HTML report with a space-time diagram of the run and the state of each node at
+    /// every step.
     #[arg(long, value_name = "FILE.html", requires = "one-run")]
     report: Option<PathBuf>,
-    /// Begin trace and report at this time of the run, in milliseconds.
+    /// Start the trace and the report at this virtual time, in milliseconds.
     #[arg(
         long,
         value_name = "MS",
@@ -126,14 +126,14 @@ pub(crate) struct Sim {
         hide_default_value = true
     )]
     from_ms: u64,
-    /// Play a scripted run of Raft, which explains one situation.
+    /// Play a scripted run that explains a protocol in chapters.
     #[arg(long, value_name = "NAME", group = "one-run", conflicts_with_all = ["seeds", "json", "history", "artefact"])]
     #[arg(value_parser = lessons_named())]
     scenario: Option<Lesson>,
     /// Print one JSON object per protocol, as soon as it is done.
     #[arg(long)]
     json: bool,
-    /// Print each protocol, its promise and its checks, and run nothing.
+    /// List the protocols with their guarantees and checks, and exit.
     #[arg(long)]
     list: bool,
 }
@@ -185,7 +185,8 @@ fn faults_named(list: &str) -> Result<FaultSet, String> {
 }
 
 impl Sim {
-    /// Runs every chosen protocol, and prints each result at once. The ending is the worst verdict.
+    /// Runs the selected protocols, printing each result when it is ready. Returns the worst
+    /// verdict.
     pub(crate) fn run(&self) -> Result<Ending, BadInput> {
         if self.list {
             list::print();
@@ -226,7 +227,7 @@ impl Sim {
                 }
                 report.print_row();
             }
-            // Making a failing run small takes its time: the verdict comes first.
+            // Minimizing a failing run is slow, so the verdict is printed first.
             report.write_artefact(self.artefact.as_deref())?;
             if self.json {
                 say!("{}", report.json());
@@ -246,7 +247,7 @@ impl Sim {
         Ok(worst)
     }
 
-    /// A file is of one protocol, and so are slow steps.
+    /// Rejects options that need a single protocol.
     fn check_flags(&self, protocols: usize) -> Result<(), BadInput> {
         // The other protocols mark no keepalives, and their clients count a late answer as a violation.
         if self.slow_steps && !matches!(self.protocol, Protocols::One(Protocol::Raft)) {
@@ -259,7 +260,7 @@ impl Sim {
             ("--report", self.report.is_some()),
         ] {
             if is_given && protocols > 1 {
-                return Err(BadInput::at(flag, "needs --protocol: it is of one protocol"));
+                return Err(BadInput::at(flag, "needs --protocol with a single protocol"));
             }
         }
         Ok(())
@@ -268,7 +269,8 @@ impl Sim {
     fn setting(&self, protocol: Protocol) -> Scenario {
         let mut faults = self.faults;
         if !matches!(self.protocol, Protocols::One(_)) && faults != FaultSet::all() {
-            // Of a list for all protocols each takes the faults that may happen to it; the report says so.
+            // In a group, each protocol gets only the listed faults that it tolerates. The report
+            // names the others.
             let admitted = (protocol.entry().faults)();
             for fault in self.faults.iter().filter(|&fault| !admitted.contains(fault)) {
                 faults.remove(fault);

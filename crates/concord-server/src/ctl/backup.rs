@@ -1,13 +1,13 @@
-//! Backups: files of Redis commands that set all keys again.
+//! Backup files: RESP commands that recreate all keys, followed by a checksum.
 //!
-//! The last command is `ECHO` with a text that names the number of bytes before it, and their checksum, the CRC-32 of IEEE 802.3 as
-//! eight hexadecimal digits:
+//! The last command is an `ECHO` whose text has the CRC-32 (IEEE 802.3, eight hexadecimal digits)
+//! and the number of all preceding bytes:
 //!
 //! ```text
 //! crc32 89abcdef, end of backup after 4711
 //! ```
 //!
-//! Backups of earlier builds have no checksum, and the text begins with `end`.
+//! Backups of earlier releases have no checksum, and the text begins with `end`.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, BufWriter, Error, Read, Write};
@@ -24,12 +24,12 @@ use super::retry::PAUSE;
 use crate::program;
 
 const END: &str = "end of backup after";
-/// How the last command begins, and no other.
+/// The prefix of the last command. No other command has it.
 const ECHO: &[u8] = b"*2\r\n$4\r\nECHO\r\n";
 /// How long a backup waits for a leader.
 const ELECTION_MAX: Duration = Duration::from_secs(4);
 
-/// Connects to the leader, which keeps its keys as they are now, with every write that was acknowledged before.
+/// Connects to the leader, and makes it take a snapshot that includes every acknowledged write.
 pub(super) fn begin(client: &mut Client, access: &Access) -> io::Result<Client> {
     let start = Instant::now();
     loop {
@@ -46,8 +46,9 @@ pub(super) fn begin(client: &mut Client, access: &Access) -> io::Result<Client> 
     }
 }
 
-/// Lets a node keep its keys, if it leads. A node that does not lead may lack acknowledged writes, and one that has begun to
-/// lead has not applied them all. So it must lead in one term from before a read, which waits for them, until the end.
+/// Makes a node take a snapshot, if it is the leader. A follower may lack acknowledged writes, and
+/// a new leader may not have applied them. So the node must lead in one term from before a
+/// linearizable read until after the snapshot.
 fn keep(mut node: Client) -> io::Result<Option<Client>> {
     let Some(term) = term_as_leader(&mut node)? else {
         return Ok(None);
@@ -65,7 +66,8 @@ fn term_as_leader(node: &mut Client) -> io::Result<Option<String>> {
     Ok(info.remove("raft_current_term").filter(|_| leads))
 }
 
-/// Writes the keys that the leader has kept to a file, and returns its length. The file appears when it is whole.
+/// Writes the leader's snapshot to a file, and returns its length. The file appears only when it is
+/// complete.
 pub(super) fn write(leader: &mut Client, path: &Path) -> io::Result<u64> {
     write_parts(path, || leader.ask(&["BACKUP", "NEXT"]))
 }
@@ -83,7 +85,7 @@ fn write_parts(path: &Path, next: impl FnMut() -> io::Result<Option<Vec<u8>>>) -
         Ok(len)
     });
     if written.is_err() {
-        // It may hold the last space of the disk.
+        // The partial file may have filled the disk.
         let _ = fs::remove_file(&partial);
     }
     written
@@ -138,7 +140,7 @@ pub(super) fn open(path: &Path) -> io::Result<BufReader<File>> {
     File::open(path).map(BufReader::new)
 }
 
-/// Hands over every command but the last, which says that the file is whole. Returns its text.
+/// Visits every command but the trailer, verifies the trailer, and returns its text.
 pub(super) fn each_command(
     file: &mut impl BufRead,
     mut visit: impl FnMut(&[&[u8]]) -> io::Result<()>,
@@ -146,7 +148,9 @@ pub(super) fn each_command(
     let (mut len, mut sum) = (0, Hasher::new());
     loop {
         let Some(Encoded { bytes: command, words }) = next_command(file)? else {
-            return Err(Error::other("the file has no end: it was cut, or is no backup"));
+            return Err(Error::other(
+                "the file has no end marker: it is truncated, or is not a backup",
+            ));
         };
         if command.starts_with(ECHO) {
             let texts = [text(len, Some(sum)), text(len, None)];
@@ -154,7 +158,7 @@ pub(super) fn each_command(
             return match (found, file.fill_buf()?) {
                 (Some(text), []) => Ok(text),
                 (Some(_), _) => Err(Error::other("something follows the end of the backup")),
-                (None, _) => Err(Error::other("the file is damaged: its checksum is another one")),
+                (None, _) => Err(Error::other("the file is damaged: checksum mismatch")),
             };
         }
         len += command.len() as u64;
@@ -163,7 +167,7 @@ pub(super) fn each_command(
     }
 }
 
-/// A command as the file has it.
+/// A command in its RESP encoding.
 struct Encoded {
     bytes: Vec<u8>,
     words: Vec<Range<usize>>,
@@ -197,7 +201,7 @@ fn number(file: &mut impl BufRead, kind: u8, out: &mut Vec<u8>) -> io::Result<Op
     let digits = line.strip_prefix(&[kind]).and_then(|line| line.strip_suffix(b"\r\n"));
     let digits = digits.and_then(|digits| std::str::from_utf8(digits).ok());
     let number = digits.and_then(|digits| digits.parse().ok());
-    number.map(Some).ok_or_else(|| Error::other("the file is no backup"))
+    number.map(Some).ok_or_else(|| Error::other("the file is not a backup"))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! A client of the Redis protocol, version 2: one command at a time.
+//! A minimal blocking RESP2 client.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, Error, ErrorKind, Read, Write};
@@ -34,7 +34,7 @@ pub(crate) struct Client {
 }
 
 impl Access {
-    /// Reads the file of the password, and that of the authority for TLS.
+    /// Reads the password file and the CA certificate.
     pub(crate) fn read(
         password: Option<&Path>,
         authority: Option<&Path>,
@@ -43,7 +43,7 @@ impl Access {
         Ok(Self { password: read_password(password)?, tls: tls.map_err(BadInput::new)? })
     }
 
-    /// Connects, and gives the password if there is one.
+    /// Connects, and authenticates if there is a password.
     pub(crate) fn connect(&self, address: &str) -> io::Result<Client> {
         let (host, _) = address.rsplit_once(':').unwrap_or((address, ""));
         let host = host.trim_start_matches('[').trim_end_matches(']');
@@ -72,7 +72,8 @@ impl Access {
 }
 
 impl Client {
-    /// The reply as bytes: a text, the digits of a number, or nothing for nil. An error reply is an error.
+    /// Sends a command, and returns its reply: a string, the digits of an integer, or `None` for
+    /// nil. An error reply is an error.
     pub(crate) fn ask(&mut self, words: &[&str]) -> io::Result<Option<Vec<u8>>> {
         self.send(&words.iter().map(|word| word.as_bytes()).collect::<Vec<_>>())?;
         self.reply()
@@ -125,7 +126,7 @@ impl Client {
         let mut line = Vec::new();
         self.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line)?;
         let line = line.strip_suffix(b"\r\n").map(<[u8]>::to_vec);
-        line.ok_or_else(|| Error::other("the server ended the connection"))
+        line.ok_or_else(|| Error::other("the server closed the connection"))
     }
 
     /// The reply that begins with this line.
@@ -144,12 +145,12 @@ impl Client {
                 let mut bulk = Vec::new();
                 self.by_ref().take(len + 2).read_to_end(&mut bulk)?;
                 if bulk.len() as u64 != len + 2 {
-                    return Err(Error::other("the server ended the connection"));
+                    return Err(Error::other("the server closed the connection"));
                 }
                 bulk.truncate(len as usize);
                 Ok(Some(bulk))
             }
-            _ => Err(Error::other("this is no Redis server")),
+            _ => Err(Error::other("this is not a Redis server")),
         }
     }
 }
@@ -160,7 +161,7 @@ impl BufRead for Client {
             self.input.clear();
             self.taken = 0;
         }
-        // The handshake of TLS brings nothing to read.
+        // The TLS handshake yields no application data.
         while self.input.is_empty() {
             match self.stream.receive(&mut [0; 1 << 14], &mut self.input) {
                 Ok(0) => break,
@@ -191,7 +192,7 @@ pub(super) fn info(client: &mut Client) -> io::Result<BTreeMap<String, String>> 
     Ok(lines.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
 }
 
-/// The addresses of `HOST:PORT`, one at least.
+/// Resolves `HOST:PORT` to at least one address.
 pub(crate) fn resolve(text: &str) -> io::Result<Vec<SocketAddr>> {
     let found = text.to_socket_addrs().map_err(|error| match error.kind() {
         ErrorKind::InvalidInput => Error::new(ErrorKind::InvalidInput, "expected HOST:PORT"),

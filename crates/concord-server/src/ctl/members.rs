@@ -1,4 +1,4 @@
-//! The members of a cluster, as its nodes report them.
+//! Cluster membership: listing and removal of members, and leadership transfer.
 
 use std::io::{self, Error};
 use std::time::{Duration, Instant};
@@ -11,9 +11,9 @@ use crate::program;
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Entry {
     pub(crate) node: u32,
-    /// Where it hears clients.
+    /// The address for clients.
     pub(crate) address: String,
-    /// The port on which it hears the other members.
+    /// The port for peers.
     pub(crate) peer_port: u16,
 }
 
@@ -22,13 +22,14 @@ pub(crate) fn members(client: &mut Client) -> io::Result<Vec<Entry>> {
     let text = client.ask_text(&["CLUSTER", "NODES"])?;
     let entries: Option<Vec<Entry>> = text.lines().map(parse).collect();
     let entries = entries.filter(|entries| !entries.is_empty());
-    entries.ok_or_else(|| Error::other(program::fill("the server is no node of `{program} serve`")))
+    entries
+        .ok_or_else(|| Error::other(program::fill("the server is not a node of `{program} serve`")))
 }
 
 /// How long a cluster may need to elect a leader.
 const ELECTION_MAX: Duration = Duration::from_secs(4);
 
-/// Removes a node, by way of another one: it ends as soon as it hears of it.
+/// Removes a node. The request goes to another node, because this one exits when it learns of it.
 pub(super) fn remove(client: &mut Client, access: &Access, node: u32) -> io::Result<()> {
     let known = members(client)?;
     if !known.iter().any(|member| member.node == node) {
@@ -36,7 +37,8 @@ pub(super) fn remove(client: &mut Client, access: &Access, node: u32) -> io::Res
     }
     await_leader(client, access, &known)?;
     if members(client)?[0].node == node && known.len() > 1 {
-        // Clients hardly notice a leader that hands over. If nobody can take over, it goes as it is.
+        // A leadership transfer avoids an election timeout. If it fails, the removal proceeds
+        // anyway.
         let _ = transfer(client, None);
     }
     let others = known.iter().filter(|member| member.node != node);
@@ -44,7 +46,7 @@ pub(super) fn remove(client: &mut Client, access: &Access, node: u32) -> io::Res
     order(other.as_mut().unwrap_or(client), &["CLUSTER", "FORGET", &node.to_string()]).map(drop)
 }
 
-/// Hands the leadership over, and returns the new leader once this server knows it.
+/// Transfers leadership, and returns the new leader once this server knows it.
 pub(super) fn transfer(client: &mut Client, node: Option<u32>) -> io::Result<u32> {
     let before = members(client)?[0].node;
     let number = node.map(|node| node.to_string());
@@ -62,7 +64,7 @@ pub(super) fn transfer(client: &mut Client, node: Option<u32>) -> io::Result<u32
     }
 }
 
-/// Without a majority no order is carried out: an error says so at once.
+/// Waits for a leader, and fails early if the cluster has no quorum.
 fn await_leader(client: &mut Client, access: &Access, known: &[Entry]) -> io::Result<()> {
     let begin = Instant::now();
     while info(client)?.get("raft_leader_id").is_none_or(|leader| leader == "none") {
@@ -74,8 +76,8 @@ fn await_leader(client: &mut Client, access: &Access, known: &[Entry]) -> io::Re
         let absent: Vec<String> =
             absent.map(|member| format!("{} at {}", member.node, member.address)).collect();
         return Err(Error::other(format!(
-            "no node leads, because a majority of the {} members is missing. These do not answer: {}. Start them. \
-             If they are lost for good, stop a node that is left, and let it go on alone: {} ctl rescue FOLDER",
+            "no node leads, because a majority of the {} members is missing. Unreachable: {}. Start them. \
+             If they are lost for good, stop a surviving node, and force its recovery: {} ctl rescue DIR",
             known.len(),
             absent.join(", "),
             program::name()

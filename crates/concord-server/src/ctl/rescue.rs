@@ -1,6 +1,7 @@
 //! `concord ctl rescue`: forced recovery on one node, after quorum loss or when no node can apply an entry.
 //!
-//! It works on the folder of a stopped node, because no leader can carry out an order. `raft_core::Rescue` has the rules.
+//! It edits the data directory of a stopped node, because there is no leader to execute a command.
+//! `raft_core::Rescue` documents the rules.
 
 use std::fs::{self, File};
 use std::io;
@@ -26,8 +27,10 @@ pub(super) fn run(
 ) -> Result<Ending, BadInput> {
     let here = |error: &dyn std::fmt::Display| BadInput::at(data.display(), error);
     if let Some(node) = node_of_local(data) {
-        let hint =
-            format_args!("the folder of several nodes: name one, such as {}", node.display());
+        let hint = format_args!(
+            "this directory holds several nodes: name one, such as {}",
+            node.display()
+        );
         return Err(here(&hint));
     }
     let opened = StoppedLog::open::<Record>(data);
@@ -60,7 +63,7 @@ pub(super) fn run(
         return Err(BadInput::at("rescue", error));
     }
     let copy = copy(data).map_err(|error| here(&error))?;
-    say!("{}: the folder as it was", copy.display());
+    say!("{}: a copy of the original data directory", copy.display());
     let lost_voters = rescue.loss().lost_voters.clone();
     let records: Vec<Stored<Record>> = rescue.accept_loss(log.newest());
     log.append(&records).map_err(|error| here(&error))?;
@@ -76,7 +79,7 @@ pub(super) fn run(
     Ok(Ending::Holds)
 }
 
-/// The folder of the first node, if these are the nodes of `concord serve --local`.
+/// The data directory of the first node, if `data` belongs to `serve --local`.
 fn node_of_local(data: &Path) -> Option<PathBuf> {
     let node = data.join("1");
     (!data.join("identity").exists() && node.join("identity").exists()).then_some(node)
@@ -102,7 +105,7 @@ fn explain(
         last.term.0
     );
     say!("");
-    say!("After a rescue it goes on alone, without {others}:");
+    say!("After the recovery it continues alone, without {others}:");
     if let Some(dropped) = dropped {
         say!("- It drops {dropped}.");
         say!("- Writes after entry {} are lost, acknowledged ones too.", loss.last.index.0);
@@ -110,20 +113,18 @@ fn explain(
         say!("- Writes after this entry are lost, acknowledged ones too.");
     }
     say!(
-        "- Writes after entry {} count from then on, even if their clients got an error.",
+        "- Writes after entry {} become committed, even if their clients got an error.",
         loss.certain.0
     );
     say!(
-        "- A lost member that comes back is refused. Delete its folder: if it cannot reach this node,\n  it could go on with others."
+        "- A lost member that comes back is rejected. Delete its data directory: if it cannot\n  reach this node, it could form a quorum with other lost members."
     );
-    say!(
-        "If the folders of several members are left, rescue the one with the greatest term, and of"
-    );
-    say!("these the one with the greatest entry.");
+    say!("If several data directories survive, recover the one with the highest term, and among");
+    say!("those the one with the highest entry.");
     say!("");
 }
 
-/// Copies the files of the folder beside it.
+/// Copies the data directory to a sibling directory.
 fn copy(data: &Path) -> io::Result<PathBuf> {
     let mut name = data.canonicalize()?.into_os_string();
     name.push("-before-rescue");

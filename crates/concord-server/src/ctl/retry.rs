@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 use super::client::Client;
 use crate::program;
 
-/// How long a change of the members may take.
+/// How long a membership change may take.
 pub(super) const PATIENCE: Duration = Duration::from_secs(30);
 pub(super) const PAUSE: Duration = Duration::from_millis(200);
 
-/// Gives an order, and again while it has to wait for an earlier one or its fate is open: orders can be repeated. An election
-/// is over before the second refusal that names members out of reach.
+/// Sends a command, and retries while it is blocked or its outcome is unknown. Gives up at the
+/// second error that names unreachable members, because an election would have finished by then.
 pub(crate) fn order(client: &mut Client, words: &[&str]) -> io::Result<String> {
     let begin = Instant::now();
     let mut refusals = 0;
@@ -30,7 +30,7 @@ pub(crate) fn order(client: &mut Client, words: &[&str]) -> io::Result<String> {
     }
 }
 
-/// Whether the order has to be given again.
+/// Whether the command should be retried.
 pub(crate) fn is_open(error: &io::Error) -> bool {
     let text = error.to_string();
     let codes = ["TRYAGAIN", "CLUSTERDOWN", "UNKNOWN"];

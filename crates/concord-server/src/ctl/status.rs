@@ -1,12 +1,12 @@
-//! `concord ctl status`: every node, as it sees itself, and its problems.
+//! `ctl status`: health check of every node.
 //!
-//! | wrong | found by |
+//! | problem | detection |
 //! |---|---|
-//! | it does not answer, its disk is full | itself |
-//! | it is behind | it lacks, [`LAG_MAX`] later, entries that the leader had applied |
-//! | its clock differs | its clock and that of the majority, each measured against this machine's clock |
-//! | it has not finished its join | the leader counts it without a vote, and it does not answer |
-//! | it was removed | the log of the node that was asked has no place for it |
+//! | unreachable, or disk full | the node's own `INFO` |
+//! | lagging | after [`LAG_MAX`], it still lacks entries that the leader had applied |
+//! | clock skew | its clock and the majority's, each measured against this machine's |
+//! | unfinished join | the leader lists it as a learner, and it is unreachable |
+//! | removed | the queried node is not in its own list of members |
 
 use std::collections::BTreeMap;
 use std::io;
@@ -30,17 +30,17 @@ const FIELDS: [(&str, &str); 6] = [
     ("disk_full", "disk_full"),
 ];
 
-/// A node that works has applied what was committed so long ago.
+/// The time within which a healthy node applies a committed entry.
 const LAG_MAX: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(50);
 /// Clocks that are kept by NTP differ by some milliseconds.
 const CLOCK_DIFFERENCE_MAX: f64 = 2.0;
 
-/// A node as it answered.
+/// A node's response to `INFO`.
 #[derive(Debug, Default)]
 struct Look {
     info: BTreeMap<String, String>,
-    /// Its clock minus that of this machine, in seconds. A build that does not tell its time: none.
+    /// Its clock minus this machine's, in seconds. `None` if its release does not report the time.
     clock: Option<f64>,
 }
 
@@ -77,7 +77,7 @@ pub(super) fn run(client: &mut Client, access: &Access, is_json: bool) -> io::Re
             say!("{}", row.line());
         }
     }
-    // A node that does not answer says nothing of what it knows.
+    // The version of an unreachable node is unknown.
     let rules = rows.iter().filter_map(|row| {
         let info = &row.look.as_ref().ok()?.info;
         let rules = |name| number(info, name).and_then(|rules| rules.try_into().ok());
@@ -92,7 +92,7 @@ pub(super) fn run(client: &mut Client, access: &Access, is_json: bool) -> io::Re
     }
     if is_removed {
         let node = asked.unwrap_or_default();
-        say!("the server that was asked, node {node}, was removed: ask another one");
+        say!("the queried server, node {node}, was removed: query another one");
     }
     if is_partial {
         say!("a restore is under way, or was interrupted: keys are missing until it has run again");
@@ -123,7 +123,7 @@ fn find_problems(rows: &mut [Row], access: &Access) -> bool {
                 let node = row.entry.node;
                 if learners.contains(&node.to_string()) {
                     row.problems.push(format!(
-                        "its join has not ended: start it again, or give it up: {} ctl remove {node}", program::name()
+                        "its join is incomplete: start it again, or remove it: {} ctl remove {node}", program::name()
                     ));
                 }
                 continue;
@@ -143,7 +143,7 @@ fn find_problems(rows: &mut [Row], access: &Access) -> bool {
             }
         }
         row.behind = behind(look);
-        // A node that joins receives the log, and votes when it has it.
+        // A learner that is catching up is expected to lag.
         if row.behind > 0 && is(&look.info, "raft_is_voter", "1") {
             row.problems.push(format!("behind by {} entries", row.behind));
         }
@@ -178,9 +178,9 @@ fn number(info: &BTreeMap<String, String>, name: &str) -> Option<u64> {
     info.get(name)?.parse().ok()
 }
 
-/// The members that are to be upgraded, if there are any, because newer rules of the log wait for them or have begun without
-/// them: each member with the newest rules that it knows, and with those that have begun. A build that knows no rules says
-/// neither.
+/// Names the members that need an upgrade, because they block a newer cluster version or do not
+/// support the active one. Each member comes with the newest version that it supports and its
+/// active version. A release without cluster versions reports neither.
 fn held_back(members: &[(u32, Option<u32>, Option<u32>)]) -> Option<String> {
     let newest = members.iter().filter_map(|&(_, known, _)| known).max()?;
     let begun = members.iter().filter_map(|&(.., begun)| begun).max()?;
@@ -188,8 +188,8 @@ fn held_back(members: &[(u32, Option<u32>, Option<u32>)]) -> Option<String> {
     let holding: Vec<String> = holding.map(|(node, ..)| node.to_string()).collect();
     let nodes = holding.join(", ");
     (!holding.is_empty()).then(|| match begun < newest {
-        true => format!("rules {newest} of the log begin when these nodes are upgraded: {nodes}"),
-        false => format!("these nodes do not know rules {begun} of the log, and follow when they are upgraded: {nodes}"),
+        true => format!("cluster version {newest} takes effect when these nodes are upgraded: {nodes}"),
+        false => format!("these nodes do not support cluster version {begun}, and catch up when they are upgraded: {nodes}"),
     })
 }
 
@@ -309,7 +309,7 @@ mod tests {
         assert!(find_problems(&mut rows, &access));
         let problems = rows.map(|row| row.problems.join("; "));
         assert_eq!(problems[1], "does not answer: refused");
-        assert!(problems[2].ends_with("give it up: concord ctl remove 5"), "{}", problems[2]);
+        assert!(problems[2].ends_with("remove it: concord ctl remove 5"), "{}", problems[2]);
     }
 
     #[test]
@@ -321,7 +321,8 @@ mod tests {
         assert_eq!(held_back(&[(1, Some(1), Some(1)), (2, Some(1), Some(1))]), None);
         let text = held_back(&[(1, Some(1), Some(1)), old(4)]).unwrap();
         assert!(
-            text.starts_with("these nodes do not know rules 1") && text.ends_with(": 4"),
+            text.starts_with("these nodes do not support cluster version 1")
+                && text.ends_with(": 4"),
             "{text}"
         );
     }

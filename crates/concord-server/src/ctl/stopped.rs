@@ -1,4 +1,4 @@
-//! The log of a stopped node: `concord ctl backup --folder`, and the entries that `--before` leaves out.
+//! Offline access to a stopped node's log, for `ctl backup --folder` and `--before`.
 
 use std::io::{self, Error};
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -1,4 +1,4 @@
-//! The file of `--config`: the options of `concord serve` as TOML. The command line counts more.
+//! Configuration file (`--config`): the options of `serve` as TOML. The command line overrides it.
 //!
 //! ```toml
 //! node = 1
@@ -19,7 +19,7 @@ use toml::de::{DeTable, DeValue};
 use super::Serve;
 use crate::exit::BadInput;
 
-/// The options of the file, then those of the command line.
+/// Parses the options of the file, then those of the command line.
 pub(super) fn read(file: &Path, command_line: &[OsString]) -> Result<Serve, BadInput> {
     let there = |message: String| BadInput::at(file.display(), message);
     let text = std::fs::read_to_string(file).map_err(|error| there(error.to_string()))?;
@@ -28,7 +28,7 @@ pub(super) fn read(file: &Path, command_line: &[OsString]) -> Result<Serve, BadI
     for (key, value) in table.get_ref() {
         let key = key.get_ref();
         if key == "config" {
-            return Err(there("a file names no other file".into()));
+            return Err(there("a configuration file cannot contain `config`".into()));
         }
         let values = match value.get_ref() {
             DeValue::Array(values) => values.iter().map(|value| value.get_ref()).collect(),
@@ -42,7 +42,7 @@ pub(super) fn read(file: &Path, command_line: &[OsString]) -> Result<Serve, BadI
                 DeValue::Boolean(false) => continue,
                 _ => {
                     return Err(there(format!(
-                        "{key}: expected a text, a number or a list of texts"
+                        "{key}: expected a string, an integer, a boolean or an array of strings"
                     )));
                 }
             };

@@ -1,15 +1,17 @@
-//! `concord serve --join`: a node becomes a member of a running cluster.
+//! The join protocol (`serve --join`): adds this node to a running cluster. Every step can be
+//! repeated after a crash.
 //!
-//! | step | at | can be repeated, because |
+//! | step | executed by | why it is safe to repeat |
 //! |---|---|---|
-//! | `CLUSTER JOIN` gives a number | any member | a number that nobody uses costs nothing |
-//! | the number and the members go to `node.toml` in the folder for the data | this node | a file is replaced whole |
+//! | `CLUSTER JOIN` allocates a node ID | any member | an unused ID is harmless |
+//! | ID and membership are saved in `node.toml` in the data directory | this node | the file is replaced atomically |
 //! | the node starts, and waits for a leader | this node | |
-//! | `CLUSTER LEARN`: it receives the log | any member | it is one already |
-//! | `CLUSTER VOTE`, once it has caught up | any member | it is one already |
-//! | `joined = true` goes to `node.toml` | this node | |
+//! | `CLUSTER LEARN` makes it a learner | any member | idempotent |
+//! | `CLUSTER VOTE` makes it a voter once it has caught up | any member | idempotent |
+//! | `joined = true` is saved in `node.toml` | this node | |
 //!
-//! A node with `joined = true` starts without orders: one that was removed does not come back by itself.
+//! A node with `joined = true` sends none of these commands, so a removed node does not rejoin by
+//! itself.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -24,12 +26,12 @@ use crate::ctl::members::members;
 use crate::ctl::retry::{is_open, order};
 use crate::say::note;
 
-/// The place of the options that a node keeps.
+/// The path of a joined node's saved options.
 pub(super) fn file(data: &Path) -> PathBuf {
     data.join("node.toml")
 }
 
-/// Asks a member for a number, and for the other members.
+/// Obtains a node ID and the membership from a member.
 pub(super) fn ask(client: &mut Client, mut own: Member) -> io::Result<(Member, Vec<Member>)> {
     let addresses = [own.client_address, own.peer_address].map(|address| address.to_string());
     let number = order(client, &["CLUSTER", "JOIN", &addresses[0], &addresses[1]])?;
@@ -52,14 +54,14 @@ pub(super) fn take_part(client: &mut Client, own: NodeId) -> io::Result<()> {
     note!("node {number} receives the log");
     loop {
         match order(client, &["CLUSTER", "VOTE", &number]) {
-            // A long log may take longer than the patience.
+            // Catching up on a long log may outlast the retry timeout.
             Err(error) if is_open(&error) => {}
             outcome => return outcome.map(drop),
         }
     }
 }
 
-/// Keeps what the node needs to start again; with a `contact` as long as it is no member.
+/// Saves the options for later starts. `contact` is set until the join is complete.
 pub(super) fn keep(
     data: &Path,
     cluster: &str,

@@ -1,9 +1,9 @@
-//! `concord serve --local`: a cluster of processes on this machine.
+//! Local cluster (`serve --local`): starts and supervises one process per node.
 //!
-//! | a node | then |
+//! | a node | action |
 //! |---|---|
-//! | was killed, or crashed | it is started again after [`ABSENCE`] |
-//! | has ended with exit code 2 | it stays away: the next start would end in the same way |
+//! | was killed or crashed | restart it after [`ABSENCE`] |
+//! | exited with code 2 | none, because a restart would fail in the same way |
 
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
@@ -16,7 +16,7 @@ use super::{PAUSE, Serve};
 use crate::exit::{BAD_INPUT, BadInput, Ending};
 use crate::say::note;
 
-/// How long a node that was killed stays away, so that its absence can be watched.
+/// The delay before a restart, so that users can observe the failover.
 const ABSENCE: Duration = Duration::from_secs(5);
 
 struct Node {
@@ -65,7 +65,7 @@ pub(super) fn run(serve: &Serve, count: u32, stop: &AtomicBool) -> Result<Ending
             return Err(BadInput::new("no node is left"));
         }
     }
-    // The end of its standard input ends a node.
+    // A node exits when its standard input closes.
     for node in &mut nodes {
         drop(node.process.stdin.take());
     }
@@ -85,11 +85,11 @@ impl Node {
                 let id = self.id;
                 // It has said why on standard error.
                 if status.code() == Some(BAD_INPUT.into()) {
-                    note!("node {id} has ended ({status}) and is not started again");
+                    note!("node {id} has exited ({status}) and is not started again");
                     self.state = State::Refused;
                 } else {
                     let seconds = ABSENCE.as_secs();
-                    note!("node {id} has ended ({status}) and starts again in {seconds} s");
+                    note!("node {id} has exited ({status}) and starts again in {seconds} s");
                     self.state = State::Absent(Instant::now());
                 }
             }

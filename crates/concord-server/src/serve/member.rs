@@ -1,4 +1,4 @@
-//! Members on the command line: `NUMBER=HOST:PORT`, or `NUMBER=HOST:PORT@PORT` with the port for other members.
+//! Parsing and DNS resolution of `--member NUMBER=HOST:PORT[@PEER_PORT]`.
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -13,10 +13,10 @@ use crate::ctl::client::resolve;
 use crate::exit::BadInput;
 use crate::say::log;
 
-/// So far above the port for clients stands that for the other members, as in Redis Cluster.
+/// The default peer port is the client port plus this offset, as in Redis Cluster.
 const PEER_PORTS: u16 = 1_000;
 
-/// The address of a member whose name has none at the moment. No link is opened to port 0.
+/// The address of a member whose name does not resolve. No link is opened to port 0.
 const NOWHERE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 const LOOK_UP_PAUSE: Duration = Duration::from_secs(5);
 
@@ -24,8 +24,8 @@ pub(super) fn parse(text: &str) -> Result<Member, BadInput> {
     parse_for(text, None)
 }
 
-/// Looks the names of the other members up again and again: machines come back with new addresses. `members` are in the order
-/// of `texts`.
+/// Resolves the peers' host names periodically, because machines can return with new addresses.
+/// `members` are in the order of `texts`.
 pub(super) fn look_up(texts: &[String], members: &[Member], own: NodeId) -> Receiver<Member> {
     let others = texts.iter().cloned().zip(members.iter().copied());
     let is_named = |text: &str| host(text).parse::<SocketAddr>().is_err();
@@ -48,7 +48,8 @@ pub(super) fn look_up(texts: &[String], members: &[Member], own: NodeId) -> Rece
     found
 }
 
-/// The member with its new address, if its name no longer has the known one. Some names have several, in changing order.
+/// The member with its new address, if its name does not resolve to the known one. A name can have
+/// several addresses, in any order.
 fn moved(text: &str, known: &Member) -> Option<Member> {
     let found = resolve(host(text)).ok()?;
     if found.contains(&known.client_address) { None } else { parse(text).ok() }
@@ -60,7 +61,7 @@ fn host(text: &str) -> &str {
     client.split_once('@').map_or(client, |(client, _)| client)
 }
 
-/// As [`parse`], for the list of this node. A deleted name of another member does not keep it from starting.
+/// Like [`parse`], but a peer's unresolvable name does not prevent the node `own` from starting.
 pub(super) fn parse_for(text: &str, own: Option<u32>) -> Result<Member, BadInput> {
     let refuse = |why: &str| BadInput::at(format_args!("--member {text}"), why);
     let (id, client) = text.split_once('=').ok_or_else(|| refuse("expected NUMBER=HOST:PORT"))?;
@@ -92,7 +93,7 @@ pub(super) fn parse_for(text: &str, own: Option<u32>) -> Result<Member, BadInput
     Ok(Member { id: NodeId(id), peer_address, client_address })
 }
 
-/// The port for the other members, unless the operator names one. Port 0: there is no such port.
+/// The default peer address. Its port is 0 if the sum overflows.
 pub(super) fn peer_address(client_address: SocketAddr) -> SocketAddr {
     let port = client_address.port().checked_add(PEER_PORTS);
     SocketAddr::new(client_address.ip(), port.unwrap_or(0))

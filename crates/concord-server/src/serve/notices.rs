@@ -1,4 +1,4 @@
-//! Notices of the runtime in the log of a node.
+//! Logging of the runtime's notices.
 //!
 //! They have a thread of their own: the main thread waits for the node during a long step, and the notice about that step must not.
 

@@ -1,4 +1,5 @@
-//! Differences between a running node and its peers: members that are missing at the first start, another list, another clock.
+//! Diagnostics about peers: initial members that have not connected, an outdated `--member` list,
+//! and clock skew.
 
 use std::collections::BTreeSet;
 
@@ -14,15 +15,15 @@ const CLOCK_MS_MAX: u64 = 2_000;
 
 #[derive(Debug)]
 pub(super) struct Peers {
-    /// The nodes of the list with which this one was started, until they were compared with the members of the log.
+    /// The IDs in `--member`, until they have been compared with the membership in the log.
     listed: Vec<NodeId>,
     /// The members for which a new node waits, as they were printed.
     awaited: Vec<NodeId>,
     /// Whether it had a log when it began to wait.
     had_log: bool,
-    /// Peers with another time.
+    /// Peers whose clocks are skewed.
     clocks: BTreeSet<NodeId>,
-    /// Whether a majority has another time than this node.
+    /// Whether this node's clock differs from the majority's.
     is_odd: bool,
 }
 
@@ -89,7 +90,8 @@ impl Peers {
         }
     }
 
-    /// The members of the log count, not those of the command line.
+    /// Warns about entries of `--member` that are not in the log's membership, which is
+    /// authoritative.
     fn compare_list(&mut self, server: &Server, journal: &Journal) {
         let members = |node: &Node| {
             let raft = node.raft();
@@ -109,7 +111,8 @@ impl Peers {
         }
     }
 
-    /// A line when a difference begins, as an error, and one when it ends.
+    /// Returns a warning (`Err`) when a peer's clock becomes skewed, and a note (`Ok`) when it
+    /// recovers.
     fn compare_clock(&mut self, peer: NodeId, ahead_ms: i64) -> Option<Result<String, String>> {
         let (node, difference_ms) = (peer.0, ahead_ms.unsigned_abs());
         if difference_ms <= CLOCK_MS_MAX {
@@ -125,8 +128,8 @@ impl Peers {
     }
 }
 
-/// The line about the nodes for which this one waits, or about the end of that. A node that had a log was rescued, and waits for
-/// a moment only.
+/// The log line about the peers that this node waits for, or about the end of that wait. A node
+/// that already had a log went through forced recovery, and waits only briefly.
 fn awaited_text(awaited: &str, had_log: bool) -> Option<(Level, String)> {
     match (awaited, had_log) {
         ("", true) => None,

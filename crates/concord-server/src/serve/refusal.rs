@@ -1,4 +1,4 @@
-//! What to do when other members have ended this node.
+//! Recovery advice for a node that exits because it conflicts with its cluster.
 
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
@@ -12,22 +12,22 @@ use super::{Serve, member};
 use crate::exit::BadInput;
 use crate::program;
 
-/// Each way goes on with these commands: `server`, `remove` and `join` stand for them.
+/// Templates of the advice. `fill` replaces the placeholders with this node's options.
 const LOST: &str =
-    "It has forgotten votes and writes. Remove it, and join under a new number with a new folder:
+    "It has forgotten votes and writes. Remove it, and join under a new number with a new data directory:
   {remove} {node}
   {join}
-If the cluster has never taken a client, empty the folders of all its nodes instead, and start them again.";
-const GIVEN_UP: &str = "Join under a new number with a new folder:
+If the cluster has never served a client, empty the data directories of all its nodes instead, and start them again.";
+const GIVEN_UP: &str = "Join under a new number with a new data directory:
   {join}";
 const STRANGER: &str =
     "Nothing has changed there: editing --member adds and replaces no members. To add this node:
   {join}
 To replace a lost member, remove that one as well:
   {remove} NUMBER
-If most members of that cluster are lost for good, stop node {peer} and rescue its folder first:
-  {program} ctl rescue FOLDER";
-const OTHER_HISTORY: &str = "The cluster goes on without it. Keep the folder if something in it is still needed, and join with a new one:
+If most members of that cluster are lost for good, stop node {peer} and force its recovery first:
+  {program} ctl rescue DIR";
+const OTHER_HISTORY: &str = "The cluster continues without it. Keep the data directory if something in it is still needed, and join with a new one:
   {join}";
 const ROLLED_BACK: &str = "Do not delete {data}: it may be the only copy of those writes. Save its keys:
   {program} ctl backup --folder {data} FILE
@@ -36,15 +36,15 @@ Then choose:
   {join}
 - to continue with this node's data, stop the other nodes for good, and recover this one:
   {program} ctl rescue {data}";
-const REMOVED: &str = "Clients connect to {server}. To make it a member again, join under a new number with a new folder:
+const REMOVED: &str = "Clients connect to {server}. To make it a member again, join under a new number with a new data directory:
   {join}";
-const SURVIVOR: &str = "Only one of the two can go on, and each may have writes that the other one lacks. Choose:
-- to keep the data of node {peer}, leave this node off, start node {peer}, and join with a new folder:
+const SURVIVOR: &str = "Only one of the two can continue, and each may have writes that the other one lacks. Choose:
+- to keep the data of node {peer}, leave this node off, start node {peer}, and join with a new data directory:
   {join}
-- to keep the data in {data}, stop node {peer} for good, move its folder away, and start this node again";
+- to keep the data in {data}, stop node {peer} for good, move its data directory away, and start this node again";
 
 const LEARN_PAUSE: Duration = Duration::from_secs(1);
-/// How long a member may take to answer.
+/// The connection timeout when probing a member.
 const DIAL_MAX: Duration = Duration::from_millis(300);
 
 /// The addresses of other members, from the list of this node and from its log.
@@ -58,7 +58,8 @@ impl Contacts {
         Self { members, learned: None }
     }
 
-    /// Reads the log of a running node now and then: when it has ended, it is too late.
+    /// Refreshes the addresses periodically, because the log is unavailable once the node has
+    /// exited.
     pub(super) fn learn(&mut self, server: &Server) {
         if self.learned.is_some_and(|learned| learned.elapsed() < LEARN_PAUSE) {
             return;
@@ -70,7 +71,8 @@ impl Contacts {
         }
     }
 
-    /// Where a client reaches the cluster: at the peer that has ended this node, or else at any address that answers.
+    /// A client address of the cluster: that of the peer that rejected this node, or else any that
+    /// accepts connections.
     fn server(&self, own: Member, peer: NodeId) -> Option<SocketAddr> {
         let has_address = |member: &&Member| member.id == peer && member.client_address.port() > 0;
         let known = self.members.iter().find(has_address);
@@ -83,7 +85,7 @@ impl Contacts {
 }
 
 impl Serve {
-    /// Why the node has ended, with the next steps if others have refused it.
+    /// The error with which the node exits, followed by recovery steps if a peer rejected it.
     pub(super) fn ended(&self, error: &Error, own: Member, contacts: &Contacts) -> BadInput {
         let (peer, advice) = match error {
             Error::OtherFolder { peer, .. } | Error::OldFolder { peer, .. } => (peer, LOST),

@@ -1,4 +1,4 @@
-//! The files for TLS, which encrypts the links between the nodes and the connections of clients.
+//! TLS options: the certificates for peer links and client connections.
 
 use std::path::{Path, PathBuf};
 
@@ -9,20 +9,20 @@ use crate::exit::BadInput;
 
 #[derive(clap::Args, Debug)]
 pub(super) struct Files {
-    /// Use TLS for members and clients. The file has the certificate of the
-    /// authority (CA) that signs those of the members, and nothing else.
+    /// Use TLS for peers and clients. The file must hold only the certificate of the CA that signs
+    /// the members' certificates.
     #[arg(long, value_name = "FILE", requires_all = ["tls_cert", "tls_key"])]
     tls_ca: Option<PathBuf>,
-    /// The certificate of this node, valid for its address.
+    /// This node's certificate, valid for its address.
     #[arg(long, value_name = "FILE", requires = "tls_ca")]
     tls_cert: Option<PathBuf>,
-    /// The key of the certificate.
+    /// The certificate's private key.
     #[arg(long, value_name = "FILE", requires = "tls_ca")]
     tls_key: Option<PathBuf>,
 }
 
 impl Files {
-    /// `None`: everything stays plain text.
+    /// Reads the files. `None` means that TLS is off.
     pub(super) fn read(&self) -> Result<Option<Tls>, BadInput> {
         let Some([authority, certificate, key]) = self.all() else {
             return Ok(None);
@@ -63,7 +63,8 @@ impl Files {
     }
 }
 
-/// The others would refuse a certificate for another address, and only they would say so.
+/// Checks that the certificate matches this node's address. Otherwise only the peers would report
+/// the mismatch.
 pub(super) fn check(tls: &Tls, own: Member) -> Result<(), BadInput> {
     let address = own.peer_address.ip();
     if address.is_unspecified() {

@@ -1,4 +1,5 @@
-//! The events of a running node, as its log tells them.
+//! Monitoring of a running node: logs changes of its leader, membership, links, disk, clock and
+//! certificate.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant, SystemTime};
@@ -10,16 +11,16 @@ use transport::NodeId;
 use super::peers::Peers;
 use crate::journal::Journal;
 
-/// A node that was killed and started again stays away for less.
+/// How long a link may be down without a warning. A restart takes less.
 const ABSENCE_MAX: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_secs(1);
-/// A clock that is set by so much has leapt; smaller steps are the daily work of NTP.
+/// The smallest clock step that is logged. NTP makes smaller ones routinely.
 const LEAP_MIN: Duration = Duration::from_millis(500);
-/// A certificate that ends so soon is to be renewed, as one warning a day says.
+/// A daily warning starts this long before the certificate expires.
 const RENEWAL: Duration = Duration::from_secs(30 * 86_400);
 const DAY: Duration = Duration::from_secs(86_400);
 
-/// The steady clock and the wall clock of this machine at one moment.
+/// A reading of the monotonic clock and the wall clock.
 type Clocks = (Instant, SystemTime);
 
 pub(super) struct Watch<'a> {
@@ -69,7 +70,7 @@ impl<'a> Watch<'a> {
             _ => {}
         }
         for refusal in runtime.refusals() {
-            // A node of an earlier build does not end, and tries again each second.
+            // A rejected node of an earlier release does not exit, and retries every second.
             if !self.refusals.contains(&refusal) {
                 self.journal.warn(format_args!("{refusal}; its messages are refused"));
                 self.refusals.push(refusal);
@@ -103,7 +104,7 @@ impl<'a> Watch<'a> {
             return self.journal.info(warning);
         }
         if term == 0 {
-            // Nothing is decided: it is the list with which the node was started.
+            // Nothing is committed yet: this is only the `--member` list.
             return;
         }
         let (voters, learners) = members.unwrap_or_default();
@@ -111,7 +112,7 @@ impl<'a> Watch<'a> {
         if !learners.is_empty() {
             text.push_str(&format!("; without a vote: {}", list(&learners)));
         }
-        // A node says it again when another one has told its address.
+        // The event repeats when a peer announces its address.
         if !voters.is_empty() && text != self.members {
             self.journal.info(&text);
             self.members = text;
@@ -164,7 +165,7 @@ impl<'a> Watch<'a> {
         }
     }
 
-    /// The files for TLS were read again.
+    /// Logs the result of reloading the TLS files.
     pub(super) fn renewed(&mut self, outcome: Result<bool, crate::exit::BadInput>) {
         self.renewal = None;
         match outcome {
@@ -179,7 +180,7 @@ impl<'a> Watch<'a> {
     }
 }
 
-/// The seconds by which the wall clock was set, if they are many.
+/// The direction and size in seconds of a large step of the wall clock.
 fn leap(before: Clocks, now: Clocks) -> Option<(&'static str, f64)> {
     let expected = before.1 + now.0.duration_since(before.0);
     let (direction, leap) = match now.1.duration_since(expected) {

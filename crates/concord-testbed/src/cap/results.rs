@@ -61,7 +61,7 @@ pub struct CellRow {
     pub cell: Cell,
 }
 
-/// Something heard in a measurement.
+/// One observation behind a cell.
 #[derive(Debug)]
 pub struct TrialRow {
     /// The partition, as text.
@@ -70,7 +70,7 @@ pub struct TrialRow {
     pub text: String,
 }
 
-/// The result of a pair of operations, with its evidence in words.
+/// The result of an update and a subsequent observation.
 #[derive(Debug)]
 pub enum Found {
     /// An operation got no response.

@@ -1,4 +1,4 @@
-//! The partitions of the table: every split into two sides, and partial partitions.
+//! Partition shapes that `concord cap` measures: all two-sided splits, and partial partitions.
 
 use std::fmt;
 
@@ -10,24 +10,24 @@ use transport::NodeId;
 pub enum Family {
     /// No partition.
     Whole,
-    /// The sizes of the two sides, the lesser first.
+    /// A two-sided split, with the sizes of its sides in ascending order.
     Split(u32, u32),
-    /// One node hears nobody.
+    /// One node receives no messages.
     OneWay,
-    /// The numbers of nodes on both sides of the bridge, the lesser first.
+    /// Two sides linked by one node, with their sizes in ascending order.
     Bridge(u32, u32),
     /// Each node is linked to its two neighbours only.
     Chain,
     /// Each node is linked to one central node only.
     Star,
-    /// A star, and a node without any link.
+    /// A star, and one isolated node.
     StarLost,
-    /// The same, and its centre was cut off before.
+    /// The same, with a central node that was isolated earlier and so lags.
     StarLags,
 }
 
 impl Family {
-    /// For programs.
+    /// The name in JSON.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Whole => "whole",

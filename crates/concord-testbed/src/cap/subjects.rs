@@ -1,6 +1,6 @@
-//! The protocols that the adversary examines, one file each.
+//! Adapters that make each protocol a `cap_model::Subject` (a system under test).
 //!
-//! Each file says how to send a request, how to read an answer, and which model the answers must fit.
+//! An adapter builds requests, interprets responses, and names the object model of the history.
 
 mod any;
 mod bank;
@@ -74,7 +74,7 @@ mod tests {
         check_forecasts(&any(RaftSubject::new(3).expect("a subject")), false);
     }
 
-    /// The words of both operations, which must be confirmed.
+    /// Checks the PACELC classes of both operations, which must be confirmed by runs.
     fn check_claims(subject: &AnySubject, expected: [&str; 2]) {
         let adversary = Adversary::new(subject, &Settings::default()).expect("a steady cluster");
         let injection = Injection::uniform(subject.nodes()).expect("a few nodes");
@@ -94,7 +94,7 @@ mod tests {
             check_claims(&any(StrongSubject::new(nodes).expect("strong")), ["PC/EC", "PC/EC"]);
             check_claims(&any(PartialSubject::new(nodes).expect("partial")), ["PC/EC", "PA/EL"]);
             check_claims(&any(EventualSubject::new(nodes).expect("eventual")), ["PA/EL", "PA/EL"]);
-            // A transfer needs nobody, and the snapshot waits for all: it pays for both.
+            // A transfer is local, and a snapshot waits for all nodes.
             check_claims(&any(BankSnapshots::new(nodes).expect("banks")), ["PA/EL", "PC/EC"]);
         }
     }

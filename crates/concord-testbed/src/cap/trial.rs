@@ -1,4 +1,4 @@
-//! Runs the adversary against one protocol and collects plain data.
+//! Parallel execution of all partition experiments on one protocol.
 
 use cap_model::{
     Adversary, CapError, Control, Finding, Measurement, Operation, Refutation, Settings, Shape,
@@ -120,7 +120,7 @@ fn measurement(subject: &AnySubject, family: Family, measured: &Measurement<AnyO
             Err(silence) => named(subject, silence.operation, silence),
         },
     };
-    // Evidence of what observers saw, where it was not the truth.
+    // Evidence for observations that were not linearizable.
     let pairs = measured.pairs.iter().filter_map(|pair| {
         let splice = pair.evidence.as_ref()?;
         let text = format!(
@@ -165,7 +165,7 @@ fn found(subject: &AnySubject, finding: &Finding<AnyObject>) -> Found {
     }
 }
 
-/// The text of an operation, with the subject's word for it.
+/// The text of an operation, with the protocol's name for it.
 fn named(subject: &AnySubject, operation: Operation, text: &impl std::fmt::Display) -> String {
     let text = text.to_string();
     match text.strip_prefix(&operation.to_string()) {

@@ -1,4 +1,4 @@
-//! Single-decree Paxos: nodes that propose different values.
+//! Model of single-decree Paxos with competing proposers.
 
 use explorer::{Clients, ExploreError, Explorer};
 use paxos_core::invariants::{agreement, one_value_a_ballot};
@@ -21,7 +21,7 @@ pub(super) const RUNS: &[Run] = &[
 
 pub(super) const SECOND_BALLOT: Run = Run { bounds: Bounds { wakes: 1, ..CALM }, ..USUAL };
 
-/// Nodes that will be asked to propose their own names, and the decision that a client has heard.
+/// The nodes that have yet to propose their own IDs, and the decision that a client has learned.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Callers {
     open: Vec<NodeId>,
@@ -79,8 +79,8 @@ pub(super) fn explore(run: &Run, states_max: usize, goes: Goes<'_>) -> Result<Fo
     search(explorer, bounds, &reached, &reason, goes)
 }
 
-/// Node 0 proposed in round 1 and was heard by itself alone. Then node 1 had its own value accepted by a majority, and
-/// crashed before it could tell anybody.
+/// Node 0 proposed in round 1, and only it accepted. Then a majority accepted node 1's value, and
+/// node 1 crashed before announcing it.
 fn two_ballots() -> Vec<(NodeId, Vec<Record<u64>>)> {
     let ballot = |round: u64, node: u32| Ballot { round, node: NodeId(node) };
     let accepted = |ballot, value| Record::Accepted(Proposal { ballot, value });

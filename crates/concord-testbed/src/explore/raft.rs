@@ -1,4 +1,4 @@
-//! Raft: elections, a command, a read, and the logs of figure 8 of the paper.
+//! Model of Raft: elections, a command, a read, and the logs of figure 8 of the Raft paper.
 
 use explorer::{Clients, ExploreError, Explorer, Network};
 use raft_core::invariants::agreement;
@@ -9,7 +9,7 @@ use super::cluster::{configs, names};
 use super::run::{Bounds, CALM, Found, Goes, Reached, Reason, Run, Scene, search};
 
 pub(super) const PROMISE: &str = "election safety, log matching, leader completeness and state machine safety (figure 3 of the Raft \
-     paper); an answered write stays, and later reads see it";
+     paper); acknowledged writes are never lost, and later reads see them";
 
 pub(super) const USUAL: Run =
     Run { scene: Scene::Usual, requests: "a command", bounds: Bounds { wakes: 2, ..CALM } };
@@ -26,7 +26,7 @@ pub(super) const RUNS: &[Run] = &[
     Run { scene: Scene::OldEntries, requests: "logs as in figure 8, n0 and n2 can lead", ..USUAL },
 ];
 
-/// Term 2 has begun for n2 alone: a node that is no member any more asked for its vote, with an empty log.
+/// Only n2 is in term 2: a removed node with an empty log requested its vote.
 pub(super) const KNOWN_TERM: Run = Run {
     scene: Scene::KnownTerm,
     requests: "n2 is in term 2 already, n0 and n1 can lead",
@@ -46,14 +46,14 @@ pub(super) const SECOND_TRY: Run = Run {
     bounds: Bounds { wakes: 3, ..CALM },
 };
 
-/// The clients of a cluster. They remember the last write that was answered.
+/// The clients, which remember the last acknowledged write.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Callers {
     /// The nodes that are asked to write, and to read after that.
     writes: Vec<NodeId>,
     reads: Vec<NodeId>,
     answered: Option<(Index, Term)>,
-    /// What a read that is under way has to see.
+    /// The index that a read in progress must see.
     read_floor: Index,
     has_read_old: bool,
 }
@@ -137,7 +137,7 @@ pub(super) fn explore(run: &Run, states_max: usize, goes: Goes<'_>) -> Result<Fo
             ]);
             sentence.holds(agreement(nodes()))
         })
-        .always("a later leader has every answered write", |view| {
+        .always("a later leader has every acknowledged write", |view| {
             let Some((index, term)) = view.clients().answered else {
                 return true;
             };
@@ -147,7 +147,7 @@ pub(super) fn explore(run: &Run, states_max: usize, goes: Goes<'_>) -> Result<Fo
                 .filter(|raft| raft.role() == Role::Leader && raft.term() > term);
             leaders.all(|raft| raft.log().term_at(index) == Some(term))
         })
-        .always("a read sees every write that was answered before", |view| {
+        .always("a read sees every write that was acknowledged before", |view| {
             !view.clients().has_read_old
         });
     let explorer = explorer.with_states_max(states_max);

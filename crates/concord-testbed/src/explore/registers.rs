@@ -1,4 +1,4 @@
-//! Registers on quorums: clients that write and read one key at any time. What they saw is a history, and has to be
+//! Model of quorum registers (ABD): concurrent writes and reads of one key, whose history must be
 //! linearizable.
 
 use std::cell::RefCell;
@@ -43,7 +43,7 @@ enum Seen {
     Nothing,
     /// The client that wrote the value, or none.
     Value(Option<u8>),
-    /// The store refused it: it had no effect.
+    /// The store rejected the operation, so it had no effect.
     Failed,
 }
 
@@ -54,7 +54,7 @@ struct Callers {
     clients: u64,
     /// How many of the clients write.
     writers: u64,
-    /// Whether each waits for the answers of those before it.
+    /// Whether each client waits for the responses to the earlier ones.
     is_patient: bool,
     history: Vec<Moment>,
 }

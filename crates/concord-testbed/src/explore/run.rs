@@ -1,4 +1,4 @@
-//! A run of the explorer: requests, nodes, and what can go wrong. And what came of it.
+//! Configurations to model-check, the search, and its result.
 
 use core::fmt::Debug;
 use std::cell::{Cell, RefCell};
@@ -10,7 +10,7 @@ use transport::{NodeId, Words};
 
 use super::text::wrap;
 
-/// The size of a cluster, and how often something happens on one way.
+/// The cluster size, and the maximum number of each fault in one trace.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
     /// The cluster size.
@@ -31,7 +31,7 @@ pub struct Bounds {
     pub has_slow_disks: bool,
 }
 
-/// Three nodes, and nothing goes wrong.
+/// Three nodes without faults.
 pub(super) const CALM: Bounds = Bounds {
     nodes: 3,
     wakes: 0,
@@ -43,7 +43,7 @@ pub(super) const CALM: Bounds = Bounds {
     has_slow_disks: false,
 };
 
-/// What clients ask, and what stands on the disks at the beginning. Each protocol has scenes of its own.
+/// A workload with an initial disk state. Each protocol defines the scenes that it uses.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[expect(missing_docs, reason = "each protocol documents the scenes that it uses")]
 pub enum Scene {
@@ -64,14 +64,14 @@ pub enum Scene {
 pub struct Run {
     /// The workload and the initial state.
     pub scene: Scene,
-    /// The requests in words.
+    /// A description of the workload.
     pub requests: &'static str,
     /// The cluster size and the fault budget.
     pub bounds: Bounds,
 }
 
 impl Run {
-    /// The faults in words, with the number of nodes.
+    /// Describes the cluster size and the faults.
     pub fn faults(&self) -> String {
         let Bounds { nodes, wakes, pauses, losses, repeats, crashes, crashing, has_slow_disks } =
             self.bounds;
@@ -118,20 +118,20 @@ pub struct Found {
     pub ended: Ended,
     /// Whether the invariants hold.
     pub verdict: Verdict,
-    /// Every way with at most this many steps keeps the promise.
+    /// Every trace of at most this many steps satisfies the invariants.
     pub steps_held: u32,
-    /// The run that violates an invariant, as lines.
+    /// The counterexample trace, as text.
     pub story: Option<String>,
-    /// That way, or the longest one if the promise holds.
+    /// The counterexample, or else the longest trace.
     pub diagram: SpaceTime,
-    /// What was not put to the test.
+    /// Why the search is inconclusive.
     pub doubts: Vec<String>,
-    /// How far the protocol came.
+    /// Coverage: the maximum of each tracked quantity, such as the term.
     pub reached: Vec<(&'static str, u64)>,
 }
 
 impl Found {
-    /// Says what stopped the search, if the command did.
+    /// Records why the caller stopped the search, if it did.
     pub fn explain(&mut self, reason: Option<&str>) {
         if let (Ended::Stopped, Some(reason)) = (self.ended, reason) {
             let steps = self.steps_held;
@@ -160,12 +160,12 @@ impl Reached {
     }
 }
 
-/// The sentence about the last promise that was broken: the names of rules are fixed, and the nodes and terms are not.
+/// The description of the last violation. Unlike an invariant's fixed name, it has nodes and terms.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reason(Rc<RefCell<Option<String>>>);
 
 impl Reason {
-    /// Whether the promise holds.
+    /// Whether the invariant holds. Remembers the error otherwise.
     pub(super) fn holds<E: ToString>(&self, promise: Result<(), E>) -> bool {
         let broken = promise.err().map(|error| error.to_string());
         let holds = broken.is_none();
@@ -176,10 +176,10 @@ impl Reason {
     }
 }
 
-/// Whether to go on.
+/// A progress callback that returns whether the search should continue.
 pub type Goes<'a> = &'a mut dyn FnMut(&Counts) -> bool;
 
-/// Explores a cluster within the bounds of this run.
+/// Model-checks a cluster within these bounds.
 pub(super) fn search<P, C>(
     explorer: Explorer<P, C>,
     bounds: &Bounds,
@@ -220,7 +220,7 @@ where
         doubts: explored.doubts(),
         story: explored.violation.as_ref().map(|violation| {
             story(
-                &format!("broken after {} steps: {}", violation.way.len(), violation.rule),
+                &format!("violated after {} steps: {}", violation.way.len(), violation.rule),
                 &diagram,
             )
         }),
@@ -229,7 +229,7 @@ where
     })
 }
 
-/// The way in the words of the protocol, and the nodes after it. Messages that never arrive are on the page only.
+/// Formats a trace and the final node states. Undelivered messages appear only in the HTML report.
 fn story(head: &str, diagram: &SpaceTime) -> String {
     let (text, states) = (diagram.text(), diagram.last_states());
     let steps = text.lines().filter(|line| !line.ends_with("(under way)")).map(str::to_owned);

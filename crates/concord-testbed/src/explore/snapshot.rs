@@ -1,4 +1,4 @@
-//! Global snapshots: a bank whose money must be in every snapshot, on its way or in an account.
+//! Model of Chandy–Lamport snapshots: each snapshot of a bank must conserve its money.
 
 use explorer::{ExploreError, Explorer, Network, Requests};
 use snapshot::bank::{Bank, Transfer, total};

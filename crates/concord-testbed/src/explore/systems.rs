@@ -1,11 +1,11 @@
-//! The protocols, each with its promise and the runs that put it to the test.
+//! The protocols that can be model-checked, with their invariants and default configurations.
 
 use explorer::ExploreError;
 
 use super::run::{Found, Goes, Run};
 use super::{paxos, raft, registers, snapshot};
 
-/// A protocol that can be explored.
+/// A protocol that can be model-checked.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum System {
     /// Raft.
@@ -42,7 +42,7 @@ impl System {
         }
     }
 
-    /// The runs without bounds on the command line.
+    /// The default configurations.
     pub const fn runs(self) -> &'static [Run] {
         match self {
             Self::Raft => raft::RUNS,
@@ -52,7 +52,7 @@ impl System {
         }
     }
 
-    /// The run that bounds on the command line change.
+    /// The configuration to which bounds from the command line apply.
     pub const fn usual(self) -> Run {
         match self {
             Self::Raft => raft::USUAL,
@@ -62,7 +62,8 @@ impl System {
         }
     }
 
-    /// The usual requests in words, if there is one node to ask: it pays nobody, and proposes once.
+    /// Describes that configuration's workload on a single node, which makes no transfer and one
+    /// proposal.
     pub const fn alone(self) -> &'static str {
         match self {
             Self::Paxos => "a proposal",

@@ -1,6 +1,6 @@
 //! Word wrapping for counterexample traces and reports.
 
-/// The text in lines of at most this many characters, if no word is longer.
+/// Wraps text at spaces into lines of at most `width` characters. Longer words are not split.
 pub fn wrap(text: &str, width: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in text.split(' ') {

@@ -1,19 +1,20 @@
-//! The guards that `--weaken` switches off. Their names are those of the mutants in `tests/mutants.toml` of each crate.
+//! Catalogue of the bugs that `--weaken` injects. Each has the name of a mutant in its crate's
+//! `tests/mutants.toml`.
 
 use super::run::Run;
 use super::systems::System;
 use super::{paxos, raft};
 
-/// What a protocol does without one of its guards.
+/// An injected bug: one disabled safety check.
 #[derive(Clone, Copy, Debug)]
 pub struct Weakness {
     /// The value of `--weaken`.
     pub name: &'static str,
-    /// The guard, with its source.
+    /// The safety check, with its source.
     pub guard: &'static str,
-    /// The run that notices it, if none of the default ones does.
+    /// The configuration that detects the bug, if no default one does.
     pub own_run: Option<Run>,
-    /// Why no run of a few nodes notices it, and the test that does.
+    /// Why no small configuration detects the bug, and the test that does.
     pub unnoticed: Option<&'static str>,
 }
 
@@ -39,7 +40,7 @@ pub const fn of(system: System) -> &'static [Weakness] {
     }
 }
 
-/// The protocol that can have this weakness.
+/// Finds a bug by name, with its protocol.
 pub fn find(name: &str) -> Option<(System, &'static Weakness)> {
     let all = System::ALL.into_iter();
     let mut all = all.flat_map(|system| of(system).iter().map(move |it| (system, it)));
@@ -59,7 +60,7 @@ const RAFT: &[Weakness] = &[
     ),
     noticed(
         "stale-read-round-accepted",
-        "an answer to an older round confirms no newer read (dissertation §6.4)",
+        "a response to an older round confirms no newer read (dissertation §6.4)",
     ),
     noticed(
         "read-before-the-blank-entry-commits",
@@ -67,7 +68,7 @@ const RAFT: &[Weakness] = &[
     ),
     noticed(
         "vote-told-before-durable",
-        "a vote is durable before it is told (figure 2, persistent state)",
+        "a vote is durable before it is sent (figure 2, persistent state)",
     ),
     noticed("own-append-counted-before-durable", "a leader's own copy counts once it is durable"),
     noticed_by(
@@ -87,7 +88,7 @@ const RAFT: &[Weakness] = &[
     ),
     unnoticed(
         "stale-append-answer-counted",
-        "an answer of an older term counts for nothing",
+        "a response from an older term is ignored",
         "does harm only to a node that leads, loses entries, and leads again: four elections, too many states. The test \
          `an_answer_of_an_older_term_counts_for_nothing` of raft-core shows it",
     ),
@@ -114,8 +115,8 @@ const PAXOS: &[Weakness] = &[
         "promise-not-recorded",
         "an acceptor records its promise before it answers (Paxos Made Simple, §2.5)",
     ),
-    noticed("promise-told-before-durable", "a promise is durable before it is told"),
-    noticed("acceptance-told-before-durable", "an acceptance is durable before it is told"),
+    noticed("promise-told-before-durable", "a promise is durable before it is sent"),
+    noticed("acceptance-told-before-durable", "an acceptance is durable before it is sent"),
     noticed_by(
         paxos::SECOND_BALLOT,
         "stale-promise-counted",
@@ -129,8 +130,8 @@ const PAXOS: &[Weakness] = &[
     ),
     unnoticed(
         "ballot-used-again-after-restart",
-        "a node's own promise is durable before it tells its ballot, so no ballot is used twice",
-        "does no harm alone: an acceptance is durable before it is told, so a ballot that is used again had no value. The \
+        "a node's own promise is durable before it sends its ballot, so no ballot is used twice",
+        "does no harm alone: an acceptance is durable before it is sent, so a ballot that is used again had no value. The \
          test `a_ballot_is_not_used_again_after_a_restart` of paxos-core shows it",
     ),
     unnoticed(
@@ -142,7 +143,7 @@ const PAXOS: &[Weakness] = &[
     unnoticed(
         "own-acceptance-counted-early",
         "a node counts its own acceptance once it is durable",
-        "needs a disk that syncs some of the waiting records, and here a sync covers all. The test \
+        "needs an fsync that covers only some pending records, and here it covers all. The test \
          `a_node_counts_its_own_promise_and_acceptance_only_when_durable` of paxos-core shows it",
     ),
 ];
@@ -161,7 +162,7 @@ const STRONG: &[Weakness] = &[
     noticed("abd-older-overwrites-newer", "a replica replaces a version only by a greater one"),
     noticed(
         "abd-replica-answers-before-durable",
-        "a replica acknowledges and tells only what is durable",
+        "a replica acknowledges and returns only what is durable",
     ),
     noticed(
         "abd-timestamp-reused-after-restart",

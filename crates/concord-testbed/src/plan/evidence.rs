@@ -1,4 +1,5 @@
-//! Runs the real state machines as candidates of a plan.
+//! Partition experiments that confirm a candidate's CAP and PACELC classes with a real state
+//! machine.
 //!
 //! | kind | state machine |
 //! |---|---|
@@ -30,13 +31,13 @@ use crate::cap::subjects::{
 };
 use words::Words;
 
-/// More nodes than this are not run: the splits double with each.
+/// The largest cluster that is run. Each further node doubles the number of splits.
 const NODES_MAX: u32 = 7;
 
-/// So many tapes are tried until the wanted node leads.
+/// The number of seeds tried to elect the wanted leader.
 const SEEDS_MAX: u64 = 64;
 
-/// Runs the machine of a candidate.
+/// Runs the partition experiments on a candidate's state machine. The error says why none was run.
 pub fn gather(experiment: &Experiment<'_>) -> Result<Evidence, String> {
     let protocol = experiment.protocol;
     let nodes = protocol.nodes();
@@ -93,7 +94,7 @@ fn error_text(error: impl std::fmt::Display) -> String {
     format!("no machine was run: {error}")
 }
 
-/// A tape that elects this node.
+/// A seed that elects this node.
 fn seed_of(subject: &AnySubject, leader: NodeId) -> Option<u64> {
     (1..=SEEDS_MAX).find(|&seed| {
         let settings = Settings { seed, ..Settings::default() };

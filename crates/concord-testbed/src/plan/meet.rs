@@ -1,4 +1,4 @@
-//! Compares the model of a plan with the real state machines, in the simulator.
+//! Validation of the planner's analytic model against simulated state machines.
 //!
 //! | candidate of three nodes | state machine | compared |
 //! |---|---|---|
@@ -24,16 +24,16 @@ use transport::NodeId;
 use self::simulated::Simulated;
 use crate::error::TestbedError;
 
-/// Every state of the links of so many nodes is run: 64.
+/// The only cluster size that is simulated. It has 64 link states.
 const NODES: usize = 3;
 
-/// Of every run, so that a plan gives the same answer each time.
+/// A fixed seed, so that a plan always gives the same result.
 const SEED: u64 = 1;
 const TRIALS: u64 = 3_000;
 const SAMPLES: u64 = 300_000;
 const CHANGES: u64 = 1_000;
 
-/// Runs the state machine of a candidate.
+/// Simulates a candidate's state machine, and compares it with the model.
 pub fn simulate(plan: &Plan, candidate: &Candidate) -> Result<Simulated, TestbedError> {
     let skipped = |why: String| {
         let skipped = Some(why);

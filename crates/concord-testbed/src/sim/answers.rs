@@ -1,4 +1,4 @@
-//! The rule that every request ends once: at the node that holds it, unless that node crashes.
+//! Checker for the rule that a node completes each request exactly once, unless it crashes.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -6,7 +6,7 @@ use std::fmt::Debug;
 use simulator::Violation;
 use transport::{NodeId, RequestId};
 
-/// Every request without a final answer, and the node that holds it.
+/// The pending requests, each with the node that holds it.
 ///
 /// A client calls [`asked`](Self::asked) when a node that is up has been given a request,
 /// [`heard`](Self::heard) at every event, [`crashed`](Self::crashed) when a node crashes, and

@@ -1,4 +1,4 @@
-//! The file of a failing run: everything needed to repeat it, and a timeline to read.
+//! Replay files: a minimized failing run, with all that is needed to reproduce it.
 
 use std::fmt;
 use std::path::Path;
@@ -13,16 +13,16 @@ use super::simplify::{Failure, breaks, simplify};
 use super::system::SeedRun;
 use crate::error::TestbedError;
 
-/// The version of the file's shape.
+/// The version of the file format.
 const FORMAT: u32 = 2;
-/// Runs spent on making a failure small, at most.
+/// The maximum number of runs spent on shrinking.
 const SHRINK_RUNS_MAX: u64 = 400;
 /// How many lines the timeline has.
 const OUTLINE_MAX: usize = 1_000;
 /// Steps of processes in all these runs: some ten seconds of work.
 const SHRINK_EVENTS_MAX: u64 = 30_000_000;
 
-/// A failing run as a file of JSON.
+/// A replay file, stored as JSON.
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Artefact {
@@ -31,19 +31,19 @@ pub struct Artefact {
     version: String,
     /// The seed in which the campaign found the violation.
     pub seed: u64,
-    /// With the fault plan spelled out.
+    /// The scenario, with its fault plan fixed.
     pub case: Scenario,
     /// The violation that the run reproduces.
     pub violation: Violation,
-    /// Of the event stream, in hexadecimal.
+    /// The trace hash, in hexadecimal.
     pub hash: String,
     /// The run as the campaign found it.
     found: Size,
     /// The simpler run of this file.
     shown: Size,
-    /// The operations that no order explains, if the history is at fault.
+    /// The operations that violate the consistency model, if any.
     pub operations: Vec<String>,
-    /// Requests and answers of clients, faults, restarts and the violation.
+    /// The client requests and responses, the faults, the restarts and the violation.
     pub timeline: Vec<String>,
     /// Every choice of the run, as `simulator::Choices` writes them.
     choices: Choices,
@@ -55,7 +55,7 @@ struct Format {
     format: u32,
 }
 
-/// How much there is to read in a run.
+/// The size of a run.
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 struct Size {
@@ -94,8 +94,7 @@ impl fmt::Display for Size {
 }
 
 impl Artefact {
-    /// Runs a failing seed again, makes it simple and small, and describes it. `None` when it does
-    /// not fail.
+    /// Reruns a failing seed and minimizes it. Returns `None` if the seed does not fail.
     pub fn of_seed(scenario: &Scenario, seed: u64) -> Result<Option<Self>, TestbedError> {
         let setup = scenario.setup(seed)?;
         let first = scenario.run(&setup, Tape::seeded(seed))?;
@@ -141,7 +140,7 @@ impl Artefact {
             let message = format!("not a file that `concord sim` wrote: {error}");
             TestbedError::at(file.display(), message)
         };
-        // First of all its format: another one has other fields.
+        // The version is read first, because another format has other fields.
         let Format { format } = serde_json::from_slice(&text).map_err(foreign)?;
         if format != FORMAT {
             let message = format!("is of format {format}; this version reads format {FORMAT}");
@@ -162,7 +161,7 @@ impl Artefact {
         }
     }
 
-    /// The version that wrote it, when it is another one than this.
+    /// The version that wrote the file, if it differs from this one.
     pub fn other_version(&self) -> Option<&str> {
         (self.version != env!("CARGO_PKG_VERSION")).then_some(self.version.as_str())
     }
@@ -180,7 +179,7 @@ impl Artefact {
         self.case.run(&setup, Tape::replay(self.choices.clone()))
     }
 
-    /// The size of the run before and after it was simplified, in words.
+    /// Describes the size of the run before and after minimization.
     pub fn shrinking(&self) -> String {
         format!("from {}\n  to {}", self.found, self.shown)
     }
@@ -197,7 +196,7 @@ pub struct Replayed {
     pub is_same: bool,
 }
 
-/// Runs an artefact again and compares.
+/// Replays a file, and compares the result with the recorded one.
 pub fn replay_of(artefact: &Artefact, drawn: Drawn) -> Result<Replayed, TestbedError> {
     let run = artefact.replay(drawn)?;
     let hash = hash_text(run.outcome.hash);
@@ -206,12 +205,13 @@ pub fn replay_of(artefact: &Artefact, drawn: Drawn) -> Result<Replayed, TestbedE
     Ok(Replayed { run, hash, is_same })
 }
 
-/// A hash as people and files see it.
+/// Formats a trace hash as 16 hexadecimal digits.
 pub fn hash_text(hash: u64) -> String {
     format!("{hash:016x}")
 }
 
-/// What clients asked and heard, and the faults, of a run that was drawn. Of a long one the beginning and the end.
+/// The timeline of a recorded run: client requests, responses and faults. A long one loses its
+/// middle.
 pub fn outline(run: &SeedRun) -> Vec<String> {
     let text = run.diagram.as_ref().map(SpaceTime::outline).unwrap_or_default();
     let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();

@@ -1,4 +1,4 @@
-//! The data of one run: its size, and its faults and limits.
+//! Parameters of one simulated run: its size, faults and node limits.
 
 use std::time::Duration;
 
@@ -35,7 +35,7 @@ impl Case {
 pub struct Setup {
     /// The faults to inject.
     pub plan: FaultPlan,
-    /// The limits of the nodes, as the system writes them.
+    /// The limits of the nodes, serialized by the system.
     pub limits: serde_json::Value,
     /// Which steps take long, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -43,12 +43,12 @@ pub struct Setup {
     /// Whether messages and records pass through the runtime's codec.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub codec: bool,
-    /// Draws the run, which stays the same.
+    /// Records a diagram of the run, without affecting it.
     #[serde(skip)]
     pub drawn: Option<Drawn>,
 }
 
-/// The part of a run that is drawn.
+/// The part of a run that its diagram records.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Drawn {
     /// The maximum number of events in the diagram.
@@ -58,12 +58,12 @@ pub struct Drawn {
 }
 
 impl Drawn {
-    /// For lines of text.
+    /// The limits for a text trace.
     pub const fn text(from_ms: u64) -> Self {
         Self { moments_max: 100_000, from_ns: from_ms.saturating_mul(1_000_000) }
     }
 
-    /// For a page: a browser draws all of it again at each step.
+    /// The limits for an HTML report, which a browser redraws at each step.
     pub const fn page(from_ms: u64) -> Self {
         Self { moments_max: 20_000, ..Self::text(from_ms) }
     }

@@ -1,20 +1,20 @@
-//! The schedule of the clients that wait for their answers.
+//! Closed-loop clients for simulated protocols: pauses, retries, backoff and timeouts.
 //!
-//! | a client | when | then |
+//! | state | event | action |
 //! |---|---|---|
-//! | rests | its pause is over | begins an operation and asks a node |
-//! | waits | the operation is answered | rests |
-//! | waits | the attempt was refused, or the node is down | backs off, or gives up |
-//! | waits | the node crashed, does not know the fate of the attempt, or does not answer in time | backs off or gives up; gives up an operation that must not be repeated |
-//! | backs off | its pause is over | asks again, the same node or another one |
+//! | idle | its pause ends | starts an operation and sends it to a node |
+//! | waiting | the operation completes | becomes idle |
+//! | waiting | the attempt is rejected, or the node is down | backs off, or gives up |
+//! | waiting | the node crashes, reports an unknown outcome, or times out | backs off, or gives up; always gives up an operation that is unsafe to retry |
+//! | backing off | its pause ends | retries at the same or another node |
 //!
-//! An operation given up is *unknown* if some attempt may have taken effect, or may do so later. Otherwise it
+//! An abandoned operation is *unknown* if any attempt may take effect, now or later. Otherwise it
 //! *failed*.
 //!
-//! When the last fault has ended, every client has a few operations left and none gives up. The run is over when
-//! all of them are answered and the nodes had time to settle.
+//! After the last fault, each client runs a few more operations and never gives up. The run ends
+//! when all have completed and the nodes have had time to settle.
 //!
-//! A protocol adds a [`Dialogue`]: the operations, and the meaning of the answers.
+//! Each protocol supplies a [`Dialogue`], which generates operations and interprets responses.
 
 use std::time::Duration;
 
@@ -25,12 +25,12 @@ use super::answers::Answers;
 use super::case::Case;
 use super::tally::Tally;
 
-/// The mean pause before an operation is asked again.
+/// The mean pause before a retry.
 const BACKOFF_NS: u64 = 20_000_000;
 /// The timer of the settling; those of clients are below it.
 pub(crate) const SETTLED: u64 = u64::MAX;
 
-/// The requests of the clients of one protocol, and the meaning of its answers.
+/// A protocol's client logic: generates requests, and interprets responses.
 ///
 /// `client` is the number of a client, from 0. An error is a violation of the protocol, and ends the run.
 pub(crate) trait Dialogue {
@@ -73,7 +73,7 @@ pub(crate) trait Dialogue {
         now: Time,
     ) -> Result<Answer, Violation>;
 
-    /// The allowed repetition of an attempt with an unknown result.
+    /// Whether an attempt with an unknown outcome may be retried.
     fn repetition(operation: &Self::Operation) -> Repetition;
 
     /// The operation ends without a result. `is_in_doubt`: some attempt may take effect.
@@ -148,7 +148,7 @@ pub(crate) trait Dialogue {
     }
 }
 
-/// The meaning of an answer for the operation.
+/// What a response means for the operation.
 pub(crate) enum Answer {
     /// It is done.
     Done,
@@ -162,13 +162,13 @@ pub(crate) enum Answer {
     Unknown,
 }
 
-/// The allowed repetition of an attempt with an unknown result.
+/// Whether an attempt with an unknown outcome may be retried.
 pub(crate) enum Repetition {
-    /// Another attempt, and no doubt stays: the operation has no effect.
+    /// Yes: the operation has no effect.
     Harmless,
-    /// Another attempt: all of them together take effect once at most.
+    /// Yes: all attempts together take effect at most once.
     Idempotent,
-    /// No other attempt: it would be another operation.
+    /// No: a retry would be a second operation.
     Never,
 }
 
@@ -323,7 +323,7 @@ impl<D: Dialogue> Clients<D> {
         }
     }
 
-    /// The fate of the attempt is unknown.
+    /// Handles an attempt whose outcome is unknown.
     fn doubt(&mut self, number: usize, cx: &mut WorkloadContext<'_, D::Process>) {
         let client = self.clients.get_mut(number);
         let Some(busy) = client.and_then(|client| client.busy.as_mut()) else {

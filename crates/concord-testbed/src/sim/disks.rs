@@ -1,5 +1,5 @@
-//! The disks of a simulated cluster: recovery from all of them, for invariants about durable state, and the
-//! replacement of a lost one.
+//! Simulated disks: recovery of all nodes for durability invariants, and replacement of a lost
+//! disk.
 
 use simulator::{Cluster, Simulated, Violation};
 use transport::{NodeId, Recover};
@@ -27,10 +27,10 @@ fn recover<P: Simulated>(
     Some((node, P::recover(cluster.config(node)?, records)))
 }
 
-/// The disks that a run could lose, of a protocol whose nodes return with the help of all others.
+/// Disk loss, for protocols in which a node rebuilds its state from all others.
 #[derive(Debug, Default)]
 pub(crate) struct LostDisks {
-    /// How often a process refused to return, because its disk may have had the only copy.
+    /// How often a process declined to rejoin, because its disk may have held the only copy.
     pub(crate) returns_refused: u64,
 }
 

@@ -1,4 +1,4 @@
-//! How a seed draws the limits of its nodes.
+//! Random selection of node limits, so that simulations reach them.
 
 use transport::Choose;
 

@@ -1,4 +1,5 @@
-//! The history of clients whose store must be linearizable: recorded during the run, checked at the end.
+//! Linearizability check of a simulated key-value store: records the client history, and checks it
+//! after the run.
 
 use consistency::report::describe;
 use consistency::{
@@ -22,7 +23,8 @@ const QUESTIONS_MAX: u64 = 50_000;
 /// The operations of clients on a key-value store.
 pub(crate) struct KvHistory {
     recorder: Recorder<ObjectInput, ObjectOutput>,
-    /// The process that each client is now: another one after an operation that stays open.
+    /// The current process ID of each client. It changes after an operation with an unknown
+    /// outcome.
     processes: Vec<ProcessId>,
     next_process: u64,
 }
@@ -105,7 +107,7 @@ fn misuse(error: &consistency::Error) -> Violation {
     Violation::new("workload", error.to_string())
 }
 
-/// Checks the history, and the checker's certificate. The operations behind a violation, in words.
+/// Checks the history, and verifies the certificate. Returns the operations behind a violation.
 fn check(
     model: &Object,
     history: &[Operation<ObjectInput, ObjectOutput>],
@@ -141,9 +143,8 @@ fn check(
         }
         Verdict::Unknown { key, reason } => {
             let key = key.unwrap_or_default();
-            let reason = format!(
-                "the history of key {key} was too much for the checker's budget ({reason})"
-            );
+            let reason =
+                format!("the history of key {key} exceeded the checker's budget ({reason})");
             outcome.unknown.get_or_insert(reason);
         }
     }

@@ -1,4 +1,4 @@
-//! Which quorums a simulated cluster has: a seed draws them, as it draws the nodes' limits.
+//! Random selection of a simulated cluster's quorum system.
 
 use quorum::{QuorumError, QuorumSystem};
 use serde::{Deserialize, Serialize};
@@ -8,11 +8,11 @@ use transport::{Choose, NodeId};
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Quorums {
-    /// More than half read, more than half write.
+    /// Majorities for reads and writes.
     Majority,
-    /// One more than a majority reads, so fewer write.
+    /// Read quorums of a majority plus one, and smaller write quorums.
     ReadMore,
-    /// One more than a majority writes, so fewer read.
+    /// Write quorums of a majority plus one, and smaller read quorums.
     WriteMore,
     /// A majority of votes, of which the first node has two.
     Weighted,

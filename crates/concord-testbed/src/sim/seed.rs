@@ -1,4 +1,4 @@
-//! One seed: a cluster, its clients, its faults, and the verdict on the run.
+//! Scenarios: the options that, together with a seed, determine a simulated run.
 
 use serde::{Deserialize, Serialize};
 use simulator::{Fault, FaultPlan, FaultSet, SlowSteps, Tape};
@@ -8,10 +8,10 @@ use super::system::SeedRun;
 use super::systems::Protocol;
 use crate::error::TestbedError;
 
-/// One of so many seeds encodes and decodes its messages and records, which takes time.
+/// One seed in this many passes its messages and records through the codec, which is slow.
 const SEEDS_PER_CODEC: u64 = 10;
 
-/// The options of a campaign. Together with a seed they decide everything in a run.
+/// The options of a campaign. Together with a seed, they determine a run.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Scenario {
@@ -28,17 +28,17 @@ pub struct Scenario {
     /// Whether some steps take long.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub slow_steps: bool,
-    /// The faults and limits of every seed, instead of drawing them.
+    /// Faults and limits for every seed, in place of random ones.
     pub fixed: Option<Box<Setup>>,
 }
 
-/// Where a seed's faults come from.
+/// How the faults of a seed are selected.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Faults {
-    /// A random part of all faults (swarm testing).
+    /// A random subset of all faults (swarm testing).
     Swarm,
-    /// All of these, named as on the command line.
+    /// Exactly these faults, named as on the command line.
     Listed(String),
 }
 
@@ -50,8 +50,8 @@ impl Faults {
 }
 
 impl Scenario {
-    /// The faults and limits of a seed. They are drawn from streams of their own, so that the tape
-    /// of the run holds only its own choices.
+    /// Draws the faults and limits of a seed. They use separate random streams, so that the run's
+    /// tape holds only its own choices.
     pub fn setup(&self, seed: u64) -> Result<Setup, TestbedError> {
         if let Some(fixed) = &self.fixed {
             return Ok((**fixed).clone());

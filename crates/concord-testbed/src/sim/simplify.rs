@@ -1,5 +1,5 @@
-//! From a failing seed to a simpler scenario that breaks the same rule: fewer faults, nodes, clients and
-//! operations. Its run is easier to read than the first one with fewer choices.
+//! Test-case minimization: searches for a scenario with fewer faults, nodes, clients and operations
+//! that violates the same rule.
 
 use simulator::{Outcome, Tape};
 

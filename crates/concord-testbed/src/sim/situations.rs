@@ -1,4 +1,4 @@
-//! Counts of the situations that a campaign has brought about besides faults.
+//! Coverage counters for the rare situations that a campaign reaches.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -6,13 +6,13 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// How often each situation came about.
+/// How often each situation occurred.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(transparent)]
 pub struct Situations(BTreeMap<Cow<'static, str>, u64>);
 
 impl Situations {
-    /// One situation, if it came about.
+    /// The counters with one situation, if it occurred.
     pub fn of(name: &'static str, count: u64) -> Self {
         let mut situations = Self::default();
         situations.add(name, count);

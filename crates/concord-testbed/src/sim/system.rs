@@ -1,4 +1,5 @@
-//! The interface between a protocol and the campaigns: process, clients, invariants and promise.
+//! The `System` trait, which adapts a protocol to the simulator: process, workload, invariants and
+//! verdict.
 
 use std::fmt;
 use std::time::Duration;
@@ -21,8 +22,8 @@ use crate::error::TestbedError;
 
 /// The core protocols together end within half a minute on two slow cores.
 const SEEDS_DEFAULT: u64 = 3_000;
-/// How long the cluster may take to answer everything once faults have ended, for each 25 clients: a
-/// node that takes three requests at a time refuses most requests of a crowd.
+/// How long the cluster may take to complete all requests after the last fault, per 25 clients. A
+/// node that admits three requests at a time rejects most requests of many clients.
 const PROGRESS: Duration = Duration::from_secs(30);
 /// A run that takes more events than this is given up as unknown.
 const EVENTS_MAX: u64 = 20_000_000;
@@ -33,24 +34,24 @@ pub(crate) trait System {
     type Process: Simulated
         + Words
         + Process<Message: DeserializeOwned + Serialize, Record: DeserializeOwned + Serialize>;
-    /// The limits of the nodes. A seed draws them, small ones too, because code at a limit
-    /// never runs far below it.
+    /// The limits of the nodes. A seed also draws small ones, because otherwise the code that
+    /// handles a limit never runs.
     type Limits: DeserializeOwned + Serialize;
     /// The clients.
     type Clients: Workload<Self::Process>;
     /// The observer that checks the invariants after every step.
     type Invariants: Observer<Self::Process>;
 
-    /// For the command line, and for people.
+    /// The name and the description.
     const ABOUT: About;
 
     /// How long faults happen, in virtual time.
     const CHAOS: Duration = Duration::from_secs(4);
 
-    /// The seeds of a campaign that names no number.
+    /// The default number of seeds.
     const SEEDS: u64 = SEEDS_DEFAULT;
 
-    /// The situations that a campaign of that size has to bring about.
+    /// The situations that a campaign of that size must cover.
     const SITUATIONS: &[&str] = &[];
 
     /// Adapts a run to its limits.
@@ -58,8 +59,8 @@ pub(crate) trait System {
         Environment::new()
     }
 
-    /// The faults under which the promise holds. One that is left out needs its reason in
-    /// [`About::assumes`].
+    /// The faults that the protocol tolerates. [`About::assumes`] must explain any that are
+    /// excluded.
     fn faults() -> FaultSet {
         FaultSet::all()
     }
@@ -89,30 +90,30 @@ pub(crate) fn faults_and_lost_disks() -> FaultSet {
     faults
 }
 
-/// A protocol in words.
+/// The description of a protocol, for `concord sim --list`.
 #[derive(Clone, Copy, Debug)]
 pub struct About {
-    /// On the command line.
+    /// The name on the command line.
     pub name: &'static str,
-    /// One phrase.
+    /// A one-line summary.
     pub what: &'static str,
     /// Its guarantees.
     pub promise: &'static str,
-    /// How a campaign checks that.
+    /// How a campaign checks them.
     pub checked: &'static str,
-    /// The crates it lives in.
+    /// The crates that implement it.
     pub crates: &'static [&'static str],
-    /// The faults that must not happen, and why. Empty: all may.
+    /// The excluded faults, and why. Empty if there are none.
     pub assumes: &'static str,
-    /// The model that it does not keep, by design; a campaign shows a history.
+    /// The consistency model that it gives up by design. A campaign prints a counterexample.
     pub gives_up: Option<Consistency>,
 }
 
 impl About {
-    /// Why a fault is left out.
+    /// Why a fault is excluded.
     pub const fn why_without(&self, fault: Fault) -> &'static str {
         match fault {
-            Fault::LostDisk => "a node of it does not return without its disk",
+            Fault::LostDisk => "its nodes cannot recover without their disks",
             _ => self.assumes,
         }
     }
@@ -120,19 +121,19 @@ impl About {
 
 /// The result of one run.
 pub struct SeedRun {
-    /// With the violation of the clients' history, if nothing was violated before.
+    /// The simulator's outcome, including any violation in the client history.
     pub outcome: Outcome,
     /// The outcomes of the clients' operations.
     pub tally: Tally,
-    /// What happened besides faults.
+    /// Coverage counters.
     pub situations: Situations,
-    /// The operations behind a violation, in words.
+    /// The operations behind a violation, as text.
     pub evidence: Vec<String>,
-    /// The history of the clients, for `concord check`; made only on request.
+    /// Builds the client history for `concord check`, if the protocol has one.
     pub history: Option<WriteHistory>,
-    /// The operations which show that the model that the protocol gives up was not kept, in words.
+    /// The operations that violate the model which the protocol gives up by design, as text.
     pub given_up: Option<Vec<String>>,
-    /// The run as a diagram, if it was to be drawn.
+    /// The space-time diagram, if one was requested.
     pub diagram: Option<SpaceTime>,
 }
 
@@ -142,10 +143,10 @@ impl fmt::Debug for SeedRun {
     }
 }
 
-/// Makes a written history.
+/// Builds a history on demand.
 pub type WriteHistory = Box<dyn FnOnce() -> Result<History, consistency::Error>>;
 
-/// A system without its types, for the rest of the program.
+/// A type-erased system under test.
 #[derive(Clone, Copy, Debug)]
 pub struct Entry {
     /// The description for users.

@@ -1,4 +1,4 @@
-//! The protocols that can be simulated: a file each, and the list of them.
+//! Registry of the simulated protocols, with one module for each.
 
 mod eventual;
 mod paxos;
@@ -21,11 +21,11 @@ pub(crate) use raft::planted;
 pub enum Protocol {
     /// A key-value store on Raft: linearizable.
     Raft,
-    /// One decision, for ever.
+    /// Single-decree Paxos.
     Paxos,
     /// A register store on quorums: linearizable without consensus.
     Strong,
-    /// A store that always answers locally: eventually consistent.
+    /// An eventually consistent store that always responds locally.
     Eventual,
     /// Global snapshots, consistent cuts of a running system.
     Snapshot,
@@ -51,7 +51,7 @@ static ENTRIES: [Entry; Protocol::ALL.len()] = [
 ];
 
 impl Protocol {
-    /// In the order of a campaign.
+    /// All protocols, in the order of a campaign.
     pub const ALL: [Self; 8] = [
         Self::Raft,
         Self::Paxos,
@@ -63,15 +63,15 @@ impl Protocol {
         Self::Causal,
     ];
 
-    /// Those of the core crates.
+    /// The protocols of `--protocol core`.
     pub const CORE: [Self; 5] =
         [Self::Raft, Self::Paxos, Self::Strong, Self::Eventual, Self::Snapshot];
 
-    /// Those of a campaign that names none. The others are further workloads of the eventual store.
+    /// The protocols of a default campaign. The others are further workloads of the eventual store.
     pub const DEFAULT: [Self; 6] =
         [Self::Raft, Self::Paxos, Self::Strong, Self::Eventual, Self::Snapshot, Self::Redis];
 
-    /// The system without its types.
+    /// The protocol's description and campaign defaults.
     pub fn entry(self) -> &'static Entry {
         &ENTRIES[self as usize]
     }

@@ -1,15 +1,15 @@
-//! How the clients' operations ended.
+//! Counts of client operations by outcome.
 
 use serde::{Deserialize, Serialize};
 
-/// A count for each ending.
+/// The number of operations with each outcome.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Tally {
-    /// Answered.
+    /// Completed with a response.
     pub ok: u64,
     /// Certainly not executed.
     pub failed: u64,
-    /// Perhaps executed, now or later.
+    /// May have been executed, or may still be.
     pub unknown: u64,
 }
 

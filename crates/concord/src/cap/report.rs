@@ -1,4 +1,4 @@
-//! The result of a trial, as text and as JSON.
+//! Verdict of `concord cap` on one protocol, as text and as JSON.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,14 +11,14 @@ use crate::exit::{Ending, name_of};
 use crate::paint::{Tone, paint};
 use crate::say::say;
 
-/// One protocol, on trial.
+/// The results of one protocol.
 pub(super) struct Report {
     pub(super) name: &'static str,
     pub(super) nodes: u32,
     pub(super) results: Results,
 }
 
-/// How the cases ended.
+/// Counts of the cases by result.
 #[derive(Default)]
 struct Tally {
     splits_refuted: usize,
@@ -31,7 +31,7 @@ struct Tally {
 }
 
 impl Tally {
-    /// How the placements were refuted, each kind that occurred in words.
+    /// One line for each kind of witness that occurred.
     fn reasons(&self, operations: [&str; 2]) -> Vec<String> {
         let unavailable = [self.updates_unavailable, self.observes_unavailable];
         let unanswered = operations.iter().zip(unavailable);
@@ -58,7 +58,8 @@ impl Tally {
 }
 
 impl Report {
-    /// The theorem: every split refuted, no control. Anything else would refute the adversary.
+    /// The theorem predicts a witness for every split and for no control. Any other result means a
+    /// bug in the adversary.
     pub(super) fn ending(&self) -> Ending {
         let tally = self.tally();
         let refuted_controls = self.results.controls.iter().any(|row| row.found.is_witness());
@@ -99,7 +100,7 @@ impl Report {
         tally
     }
 
-    /// The protocol's word for an operation.
+    /// The protocol's name for an operation.
     pub(super) fn word(&self, operation: Operation) -> &'static str {
         let [update, observe] = self.results.operations;
         match operation {
@@ -148,7 +149,7 @@ impl Report {
         object
     }
 
-    /// Prints the result of the adversary, and its consequences, in sentences.
+    /// Prints the verdict, the counts of witnesses, and the PACELC classes.
     pub(super) fn print_verdict(&self) {
         let tally = self.tally();
         say!("\n{}: {}", self.name, self.verdict());
@@ -226,7 +227,7 @@ impl Report {
         kinds.collect::<Vec<_>>().join(", ")
     }
 
-    /// Abadi's question, of one operation: what is given up in a partition, and what otherwise?
+    /// The PACELC class of one operation (Abadi 2012): its trade-offs with and without a partition.
     fn pacelc(&self, operation: Operation) -> String {
         let cells = || {
             let rows = self.results.cells.iter();
@@ -236,7 +237,7 @@ impl Report {
         let is_none = |row: &CellRow| row.cell.availability == Availability::None;
         let is_stale = |row: &CellRow| row.cell.consistency == Some(Consistency::Stale);
         let partition = if splits().next().is_none() {
-            "no split to suffer from"
+            "no split is possible"
         } else if splits().any(is_none) {
             "unanswered on some side of a split (PC)"
         } else if splits().any(is_stale) {
@@ -255,7 +256,7 @@ impl Report {
     }
 }
 
-/// Without the nodes that it names.
+/// The name of an availability class, without its nodes.
 pub(super) const fn availability_name(availability: Availability) -> &'static str {
     match availability {
         Availability::None => "none",

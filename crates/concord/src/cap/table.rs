@@ -8,7 +8,7 @@ use concord_testbed::cap::Family;
 use super::report::{Report, availability_name};
 use crate::say::say;
 
-/// Rows of the table that say the same are one row.
+/// Cells with equal keys share a row.
 #[derive(Eq, Ord, PartialEq, PartialOrd)]
 struct RowKey {
     operation: Operation,
@@ -18,7 +18,7 @@ struct RowKey {
     consistency: Option<Consistency>,
 }
 
-/// Explains the words of the last column.
+/// The legend of the last column.
 const LEGEND: &str = "sees -: no update and observation were both answered\n\
                       lagging: updates are seen late\n\
                       stale: they are missed for as long as the partition lasts";
@@ -50,7 +50,7 @@ pub(super) fn print_table(reports: &[Report], nodes: u32) {
     say!("\n{LEGEND}");
 }
 
-/// 80 columns, the width of a new terminal.
+/// Prints a row within 80 columns.
 fn print_row([protocol, operation, shape, clients, availability, latency, sees]: [&str; 7]) {
     say!(
         "{protocol:<8} {operation:<9} {shape:<10} {clients:<7} {availability:<12} {latency:<16} {sees}"

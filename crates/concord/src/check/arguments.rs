@@ -9,42 +9,42 @@ use super::models::ModelName;
 use super::options::{Options, Promise};
 use crate::share::Share;
 
-/// Checks whether recorded histories keep a consistency model.
+/// Checks recorded histories against consistency models.
 #[derive(clap::Args, Debug)]
 #[command(long_about = "\
-Checks whether recorded histories keep a consistency model.
+Checks recorded histories against consistency models.
 
-  concord check run.jsonl                             of one object
-  concord check txns.edn --consistency all            of transactions
-  concord check run.jsonl --report why.html           and draws the reason
+  concord check run.jsonl                             single operations
+  concord check txns.edn --consistency all            transactions
+  concord check run.jsonl --report why.html           with an HTML report
 
-A history has two lines for each call, in the order in which they happened:
+A history has two lines for each operation, in real-time order:
 
   {\"process\":0,\"type\":\"invoke\",\"f\":\"put\",\"key\":\"x\",\"value\":3}
   {\"process\":1,\"type\":\"invoke\",\"f\":\"get\",\"key\":\"x\"}
   {\"process\":0,\"type\":\"ok\",\"f\":\"put\",\"key\":\"x\",\"value\":3}
   {\"process\":1,\"type\":\"ok\",\"f\":\"get\",\"key\":\"x\",\"value\":3}
 
-  invoke  a client called the operation
-  ok      it returned; value is the answer of a read, and false means that a
+  invoke  a client invoked the operation
+  ok      it returned; value is the result of a read, and false means that a
           compare-and-set, a lock or a transfer had no effect. Without the field
-          value the answer is not known; null is an answer
+          value, the result is unknown; null is a result
   fail    it certainly had no effect
   info    its outcome is unknown: a timeout, a lost connection. It may still
-          happen later. The client goes on as another process, or as the same
+          take effect. The client may continue as the same or a new process
 
-A call of a transaction has its reads and writes as value; the last line of it
-has the values that it read:
+The value of a transaction lists its reads and writes. Its completion has the
+values that it read:
 
   {\"process\":0,\"type\":\"ok\",\"f\":\"txn\",\"value\":[[\"r\",\"x\",3],[\"w\",\"y\",4]]}
 
-One line for a whole call will do, with \"start\" and \"end\" in place of the type.
-examples/record.py of this project records such a history of a Redis server.
+An operation can also be one line, with \"start\" and \"end\" in place of the type.
+examples/record.py in the sources records a history of a Redis server.
 
 Each file gets a verdict: holds, violated or unknown. Unknown means that time or
 memory ran out, that the model is not defined for such a history, or that every
-write failed. A violation comes with a smallest set of operations that no order
-explains. Separate code replays the order behind each holds.")]
+write failed. A violation comes with a minimal set of operations that no order
+explains. For holds, separate code verifies the order that was found.")]
 #[command(after_help = "\
 Examples:
   concord check store/ --consistency all --timeout 60
@@ -57,22 +57,22 @@ Examples:
   concord check big.jsonl --model kv --shard 3/40 --json > shard-3.json
   concord merge shard-*.json
 
-A directory stands for its files in the order of their names, without hidden ones;
-a run of Jepsen, and the directories above it, for its history: history.edn, or
-history.txt if that has results which the former lacks. - is standard input.
+A directory stands for its visible files, sorted by name. A Jepsen run in it or
+below it stands for its history.edn, or for its history.txt if that has results
+which the former lacks. - is standard input.
 
 Consistency models of single operations (--consistency), strongest first:
-  linearizable         one order of all, within real time (default)
-  sequential           one order that keeps that of each process
+  linearizable         one total order that respects real time (default)
+  sequential           one total order that respects each process's order
   causal-memory        each process explains its reads by one causal order
-  causal-convergence   one order decides between concurrent writes
+  causal-convergence   all processes order concurrent writes alike
   causal               each read is explained by its causal past
   pram                 the writes of a process are seen in their order
   read-your-writes     a process sees its own writes
   monotonic-reads      a process never goes back to an older version
   monotonic-writes     a write is seen after the earlier ones of its process
   writes-follow-reads  a write is seen after the versions its process had read
-Questions of their own:
+Other properties:
   convergence          the replicas agree in the end: after the last write, all
                        processes read one value of each key. If each process
                        reads at one replica, the answer names those that differ
@@ -80,10 +80,10 @@ Questions of their own:
                        latest writes; violated if no k suffices
 
 Consistency models of transactions:
-  strict-serializable          one order of all, within real time (default)
-  strong-session-serializable  one that keeps sessions (default without times)
-  serializable                 one order of all
-  repeatable-read              the same, but for reads of predicates
+  strict-serializable          a serial order within real time (default)
+  strong-session-serializable  one with session order (default without times)
+  serializable                 a serial order
+  repeatable-read              the same, except for predicate reads
   snapshot-isolation           each reads a snapshot, and no update is lost
   prefix                       each reads a prefix of one order
   parallel-snapshot-isolation  snapshots may differ in independent writes
@@ -91,10 +91,10 @@ Consistency models of transactions:
   causal-transactions          a transaction sees what those it sees had seen
   read-atomic                  the writes of a transaction are seen together
   monotonic-atomic-view        once one of them was seen, none is missed
-  read-committed               nothing aborted or half done is read
+  read-committed               no aborted or intermediate value is read
   read-uncommitted             writes of transactions do not interleave
-strong-session-NAME also keeps the order of each session, from serializable to
-read-committed. strong-snapshot-isolation and strong-read-committed also keep
+strong-session-NAME also respects session order, from serializable to
+read-committed. strong-snapshot-isolation and strong-read-committed also respect
 real time.
 
 Formats (detected unless --format names one):
@@ -113,80 +113,82 @@ JSON, one object per line:
   headline     if violated: the model and the anomaly
   evidence     if violated: the operations, one line each
   order        if it holds: for each key the lines of its operations, in an
-               order that explains every answer
+               order that explains every result
   hint         if violated: the option with which it would hold
-  assumed      how an open notation was read, if it was
-  notes        what else a reader of the verdict should know
-  minimal      if violated: whether any fewer operations hold
+  assumed      the assumptions made about ambiguous notation
+  notes        further remarks on the verdict
+  minimal      if violated: whether the evidence is minimal
   reason       if unknown: the cause
   models       with --consistency all: {\"causal\": \"holds\"}, or violated,
                unknown, not checkable
   strongest    with --consistency all: the strongest models that hold, apart
                from strong-snapshot-isolation and strong-read-committed
   staleness    with --consistency staleness, k: {\"lower\": 3, \"upper\": 3}
-  methods      keys by the way they were decided: {\"search\": 3}
+  methods      the number of keys per algorithm: {\"search\": 3}
   explanation  with --explain: the text
   shard        with --shard: the part of the result that concord merge needs
   visible_after_ms  with --model set-full: the time until an element is in
                every read: {\"p50\":2.5,\"p95\":9.0,\"p99\":12.1,\"max\":12.1}
-  faults       with a model of a workload: {\"lost-write\": 2, \"unseen\": 3}
+  faults       anomalies of a workload: {\"lost-write\": 2, \"unseen\": 3}
 
 With --consistency all, a file holds if some model holds and every model is
-decided. Cheap questions come first, and each model has a share of --timeout.
+decided. Cheap models come first, and each model has a share of --timeout.
 
 Exit codes: 0 all hold, 1 some file is violated, 2 bad usage or input,
 3 some file is unknown and none is violated.")]
 pub(crate) struct Check {
-    /// Histories to check: files, or folders of files.
+    /// Histories to check: files or directories.
     #[arg(required = true, value_name = "FILE")]
     pub(super) files: Vec<PathBuf>,
-    /// The model of the object, for a history of single operations. Default: the one that fits its functions and values.
+    /// Object model, for a history of single operations. Default: detected from the functions and
+    /// values.
     #[arg(long, value_enum)]
     model: Option<ModelName>,
     /// The consistency model to check; `all` finds the strongest that holds. Default: the strongest.
     #[arg(long, value_name = "LEVEL", value_parser = promise_named)]
     consistency: Option<Promise>,
-    /// The format of the files. Default: detected from their content.
+    /// Format of the files. Default: detected from their content.
     #[arg(long, value_name = "FORMAT", value_parser = format_named)]
     format: Option<Format>,
-    /// The value before the first write: nil, a number, or text; for a bank its balances, a=10,b=10. Default: nil; for a
-    /// key-value log the empty text; for a counter 0. With unknown, each key began with a value that explains its reads, as at
-    /// the second run on one server.
+    /// Value before the first write: nil, a number or text; for a bank, its balances as a=10,b=10.
+    /// With `unknown`, each key may start with any value that explains its reads, as on a server
+    /// that was used before. Default: nil; empty text for a key-value log; 0 for a counter.
     #[arg(long, value_name = "VALUE", allow_negative_numbers = true)]
     initial: Option<String>,
-    /// Accounts of a bank may fall below zero.
+    /// Allow negative balances in a bank.
     #[arg(long)]
     overdraft: bool,
-    /// Where an event names its object: in the field `key`, or in its value, which is then [key value], as the independent
-    /// workloads of Jepsen write it.
+    /// Where an event has its key: in the field `key`, or in a value of the form [key value], as in
+    /// Jepsen's independent workloads.
     #[arg(long, value_name = "PLACE", value_enum, default_value_t = Keys::Auto)]
     keys: Keys,
-    /// Order events by their lines, and by their times where these fall (auto); or by the lines alone, for clients
-    /// whose clocks differ.
+    /// How to order events: by line, unless timestamps decrease (auto); or always by line, for
+    /// clients with unsynchronized clocks (lines).
     #[arg(long, value_name = "ORDER", value_enum, default_value_t = Order::Auto)]
     order: Order,
-    /// A read that answered nil found nothing (value), or its answer is not known (unknown).
+    /// Whether a read that returned nil found no value (value) or has no known result (unknown).
     #[arg(long, value_name = "MEANING", value_enum, default_value_t = NilReads::Value)]
     nil_reads: NilReads,
-    /// Stop the check of a file after this many seconds; its verdict is then unknown.
+    /// Time limit for each file. When it is exceeded, the verdict is unknown.
     #[arg(long, value_name = "SECONDS", default_value_t = 300.0, value_parser = positive_seconds)]
     timeout: f64,
-    /// Memory for the history and its check together; beyond it the verdict is unknown. Default: three quarters of the free
-    /// memory, and at most 1024 for the check.
+    /// Memory limit for a history and its check. When it is exceeded, the verdict is unknown.
+    /// Default: three quarters of the free memory, of which the search uses at most 1024.
     #[arg(long, value_name = "MB", value_parser = clap::value_parser!(u32).range(1..))]
     memory: Option<u32>,
-    /// How many keys to check in parallel. Default: one for each core.
+    /// Number of keys to check in parallel. Default: the number of cores.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
-    /// Check one part of the keys, and leave the others to other machines: `concord merge` puts the results together. For
-    /// one file of single operations, and for linearizable alone.
+    /// Check only shard I of N of the keys; `concord merge` combines the results. Supports only
+    /// linearizability, and one file of single operations.
     #[arg(long, value_name = "I/N")]
     shard: Option<Share>,
-    /// Print the reason: the rule, the operations that break it and the longest valid order; or an order of all operations.
+    /// Print the violated rule, the operations that violate it and the longest valid order; or, if
+    /// the history holds, an order of all operations.
     #[arg(long)]
     explain: bool,
-    /// Write a page with a picture of the history. Of several files it shows the first violated one, else the first
-    /// unknown one, else the first.
+    /// Write an HTML report with a diagram of the history. With several files, it shows the first
+    /// violated one, or else the first unknown one, or else the first.
     #[arg(long, value_name = "FILE.html")]
     pub(super) report: Option<PathBuf>,
     /// Print one JSON object per file.
@@ -239,7 +241,7 @@ fn format_named(name: &str) -> Result<Format, String> {
 
 pub(crate) fn positive_seconds(text: &str) -> Result<f64, String> {
     let seconds: f64 = text.parse().map_err(|_| "a number of seconds".to_owned())?;
-    // Some 30 years: more than any wait, and well within what a duration holds.
+    // About 30 years: longer than any check, and well within the range of `Duration`.
     if seconds > 0.0 && seconds <= 1e9 {
         Ok(seconds)
     } else {

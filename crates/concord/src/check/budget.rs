@@ -1,4 +1,4 @@
-//! Time, memory and threads of a check. All workers share them.
+//! Resource limits of a check: time, memory and threads, shared by all workers.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -13,21 +13,22 @@ use rayon::prelude::*;
 use super::memory::Memory;
 use crate::exit::BadInput;
 
-/// The questions of a key in the first turn: some 250,000 steps of a search.
+/// A key's budget in the first round, in calls of the search's progress callback: about 250,000
+/// steps.
 const FIRST_TURN: u64 = 1 << 12;
 
-/// How much more a key has in the next turn.
+/// The factor by which that budget grows in each round.
 const TURN_GROWTH: u64 = 8;
 
-/// How often what is shown on a terminal moves.
+/// The refresh interval of progress bars.
 const TICK: Duration = Duration::from_millis(100);
 
-/// After all turns.
+/// The round in which a key runs alone, after all others.
 const TURN_ALONE: u8 = u8::MAX;
 
 /// The last check of a key.
 pub(super) struct Tried {
-    /// The turn that it was in. Until then it was not decided.
+    /// The round of that check. Earlier rounds did not decide the key.
     pub(super) turn: u8,
     pub(super) checked: Checked<Option<Value>>,
 }
@@ -49,7 +50,7 @@ pub(super) struct Budget {
 }
 
 impl Budget {
-    /// Its time begins now. The history takes `history_bytes` of the memory.
+    /// Starts the clock. The history already uses `history_bytes` of the memory.
     pub(super) fn new(
         seconds: f64,
         memory: Memory,
@@ -69,7 +70,7 @@ impl Budget {
         })
     }
 
-    /// The same memory and threads with this time, which begins now.
+    /// A budget with the same memory and threads, and a new time limit.
     pub(super) fn again(&self, seconds: f64) -> Self {
         Self {
             deadline: Instant::now() + Duration::from_secs_f64(seconds),
@@ -91,7 +92,7 @@ impl Budget {
         Instant::now() < self.deadline
     }
 
-    /// A reason in the words of whoever set the bounds.
+    /// Describes the limit that was reached in terms of the command line.
     pub(super) fn reason(&self, reason: UnknownReason) -> String {
         match reason {
             UnknownReason::Interrupted => format!("timed out after {} s", self.seconds),
@@ -100,7 +101,7 @@ impl Budget {
         }
     }
 
-    /// Runs a check that takes one core.
+    /// Runs a single-threaded check.
     pub(super) fn alone<T>(&self, check: impl FnOnce(&Limits, &mut dyn FnMut() -> bool) -> T) -> T {
         let spinner = ProgressBar::new_spinner().with_message("checking");
         spinner.enable_steady_tick(TICK);
@@ -110,7 +111,7 @@ impl Budget {
         result
     }
 
-    /// Runs checks that take one core, and share the time.
+    /// Runs single-threaded checks that share the time limit.
     pub(super) fn shared<T>(&self, checks: impl FnOnce(&Limits, &mut dyn Timeout) -> T) -> T {
         let mut shares = Shares { deadline: self.deadline, end_of_share: self.deadline };
         self.alone(|limits, _| checks(limits, &mut shares))
@@ -125,15 +126,17 @@ impl Budget {
         }
     }
 
-    /// Linearizability, keys side by side and in turns: each key has a few questions, then the undecided ones have more. So
-    /// a violated key refutes the history however hard the others are.
+    /// Checks linearizability key by key, in parallel and in rounds. Each key gets a small budget,
+    /// then undecided keys get a larger one. So a violation is found even if other keys are
+    /// intractable.
     ///
-    /// The answer is that of one core: the first violated key of the first turn that has one, else the first that is not
-    /// decided. Each worker has its share of the memory; a key for which that was too little is tried again alone, with
-    /// all of it. [`Checked::combine`] makes one verdict of the keys.
+    /// The result does not depend on the number of cores: it is the first violated key of the
+    /// earliest round that has one, or else the first undecided key. Each worker has a share of the
+    /// memory; a key that exceeds it is retried alone, with all of it. [`Checked::combine`] merges
+    /// the verdicts.
     ///
-    /// The only key of a history needs no turns. The only key of a shard has them all the same, because its turn is compared
-    /// with those of other shards.
+    /// A history with one key needs no rounds. A shard with one key does, because its round is
+    /// compared with those of other shards.
     pub(super) fn linearizable(&self, keys: &HistoryKeys<'_>, is_shard: bool) -> Vec<Tried> {
         let bar = progress(keys.len());
         let share = Limits {
@@ -164,7 +167,7 @@ impl Budget {
         let all = Limits { bytes_max: self.bytes, ..share };
         let alone = |index| keys.check(index, &all, &mut || self.has_time());
         match refuted {
-            // The turn may have ended while its evidence was made smaller.
+            // The round may have ended while the evidence was being minimized.
             Some(index) if !is_minimal(&results[index].checked.verdict) => {
                 let again = alone(index);
                 if is_violated(&again.verdict) {
@@ -190,7 +193,7 @@ impl Budget {
         results
     }
 
-    /// Checks these keys with this many questions each. Behind the first violated one nothing needs an answer.
+    /// Runs one round on these keys. Keys after the first violated one need no result.
     fn turn(
         &self,
         keys: &HistoryKeys<'_>,
@@ -249,7 +252,7 @@ const fn is_short_of_memory<K>(verdict: &Verdict<K>) -> bool {
     matches!(verdict, Verdict::Unknown { reason: UnknownReason::MemoryBound, .. })
 }
 
-/// A bar over the keys; drawn only on a terminal.
+/// A progress bar over the keys, shown only on a terminal.
 fn progress(keys: usize) -> ProgressBar {
     let bar = ProgressBar::new(keys as u64);
     if let Ok(style) =

@@ -1,41 +1,41 @@
-//! The options for what the notation of a history leaves open.
+//! Options that resolve ambiguous notation in a history.
 
 use clap::ValueEnum;
 use consistency::KeyPlace;
 
 use super::models::ModelName;
 
-/// The part of an event that names its object.
+/// Where an event has its key.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(super) enum Keys {
-    /// Found out from the calls.
+    /// Detect it from the invocations.
     Auto,
     /// The field `key`.
     Field,
-    /// The first half of the value: [key value].
+    /// The first element of the value: [key value].
     Value,
 }
 
-/// The meaning of a read that answered nil.
+/// The meaning of a read that returned nil.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(super) enum NilReads {
-    /// The read found nothing.
+    /// The read found no value.
     Value,
-    /// Its answer is not known, as for knossos.
+    /// The result is unknown, as in Knossos.
     Unknown,
 }
 
-/// The part of a file that tells in which order events happened.
+/// What determines the order of events.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(super) enum Order {
-    /// The lines, and the times where these fall from line to line.
+    /// The lines; the timestamps if they decrease from one line to the next.
     Auto,
-    /// The lines: the clocks of the clients differ.
+    /// The lines, because the clients' clocks are not synchronized.
     Lines,
 }
 
 impl Keys {
-    /// Whether the values name the object. `place` is what the calls show.
+    /// Whether the values contain the key. `place` detects that from the invocations.
     pub(super) fn are_in_values(self, model: ModelName, place: impl FnOnce() -> KeyPlace) -> bool {
         match self {
             Self::Field => false,

@@ -1,8 +1,8 @@
-//! Checks whether replicas agree in the end: `--consistency convergence`.
+//! Convergence check: whether all replicas agree after the last write.
 //!
-//! Each process stands for the replica that it asks. Its last answers count, among the reads that were called after every write
-//! had returned. Replicas need time to exchange their writes, and a history does not show how much, so earlier answers may
-//! differ.
+//! Each process represents the replica that it reads from. Only its last reads count, among those
+//! invoked after every write had returned. Earlier reads may differ, because a history does not
+//! show how long replication takes.
 
 use std::time::Instant;
 
@@ -18,7 +18,7 @@ use super::finding::Finding;
 use super::options::Promise;
 use crate::exit::Ending;
 
-/// Judges these operations, which `flat` has as reads and writes.
+/// Checks these operations. `flat` is their translation into reads and writes.
 pub(super) fn decide(
     title: &str,
     model: &Object,
@@ -67,7 +67,7 @@ pub(super) fn decide(
     finding
 }
 
-/// The position from which all processes agree, if their last answers do.
+/// The position from which all processes agree, if their last reads do.
 fn agreed_from(
     answers: &[FinalAnswer],
     operations: &[Operation<ObjectInput, ObjectOutput>],

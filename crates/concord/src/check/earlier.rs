@@ -1,7 +1,8 @@
-//! Objects that were in use before their history: `--initial unknown`.
+//! Unknown initial state (`--initial unknown`), for objects that were used before the history.
 //!
-//! The reads of a register may leave open how it began. A violation counts only if the history violates the promise however the
-//! registers of the evidence began. Otherwise the verdict is that of another beginning.
+//! The reads of a register may not determine its initial value. A violation is reported only if it
+//! exists for every initial state of the registers in the evidence. Otherwise another initial state
+//! gives the verdict.
 
 use consistency::{Consistency, History, Object, Source};
 
@@ -14,13 +15,13 @@ use super::options::Promise;
 use super::reading::UNKNOWN;
 use crate::exit::{BadInput, Ending};
 
-/// The most beginnings of the whole history that are checked.
+/// The maximum number of initial states for which the whole history is checked.
 const BEGINNINGS_MAX: usize = 64;
 
-/// How often all models are checked again, with a beginning that explains more of them.
+/// How often all models are rechecked with an initial state that satisfies more of them.
 const TURNS_MAX: usize = 2;
 
-/// The object as it may have begun, and its history without earlier values.
+/// The object in a plausible initial state, and its history without preexisting values.
 pub(super) fn begun(
     name: ModelName,
     model: Object,
@@ -29,13 +30,15 @@ pub(super) fn begun(
     let found = model.in_use_before(history).map_err(BadInput::new)?;
     found.ok_or_else(|| {
         let name = name.name();
-        let message = format!("the reads of a {name} do not show how it began; name its value");
+        let message =
+            format!("the reads of a {name} do not determine its initial state; give its value");
         BadInput::at(format_args!("--initial {UNKNOWN}"), message)
     })
 }
 
-/// Judges the history of an object that may have begun otherwise than `model`. Returns the object of the verdict too.
-/// `whole` is the history with the values from before it, where `job` has it without.
+/// Checks the history of an object whose initial state may differ from `model`. Also returns the
+/// object to which the verdict applies. `whole` is the history with the preexisting values, which
+/// `job` lacks.
 pub(super) fn decide(
     job: Job<'_>,
     model: Object,
@@ -69,7 +72,7 @@ fn decide_one(
         let Some(others) = others.map_err(BadInput::new)? else {
             return Ok((refuted, unclear(finding)));
         };
-        // This evidence is a violation however the object began.
+        // This evidence is a violation for every initial state.
         if others.is_empty() {
             return Ok((refuted, finding));
         }
@@ -95,8 +98,8 @@ fn decide_one(
     }
 }
 
-/// Judges all models with one beginning: that of the strongest model that holds. A violation that another beginning may
-/// explain is left open.
+/// Checks all models with one initial state: that of the strongest model that holds. A violation
+/// that another initial state may explain becomes unknown.
 fn decide_all(job: Job<'_>, model: Object) -> Result<(Object, Finding), BadInput> {
     let one = |level| Job { promise: Promise::One(level), ..job };
     let (mut model, found) =
@@ -132,8 +135,9 @@ fn decide_all(job: Job<'_>, model: Object) -> Result<(Object, Finding), BadInput
     }
 }
 
-/// Judges a queue or a stack twice. Without the values that were certainly there before, it is quick, and takes a value that was
-/// put in for a new one. So its violations count only if they are some of `in_use` too, which assumes nothing.
+/// Checks a queue or a stack twice. The fast check drops the values that certainly preexisted, and
+/// assumes that each inserted value is new. So its violations count only if `in_use`, which assumes
+/// nothing, confirms them.
 fn decide_queue(
     job: Job<'_>,
     model: Object,
@@ -167,7 +171,7 @@ fn decide_queue(
     if finding.verdict == Ending::Violated {
         let reason = "It holds only if a value that was put in had been there before too, and no answer shows whether it had. Put in \
                       new values, or begin with an empty object.";
-        finding.becomes_unknown(reason, "How it began");
+        finding.becomes_unknown(reason, "Initial state");
     }
     Ok((model, finding))
 }
@@ -175,6 +179,6 @@ fn decide_queue(
 fn unclear(mut finding: Finding) -> Finding {
     let reason = "The reads do not show how the objects began, and they may have begun in too many ways to try. Name the value \
                   with --initial.";
-    finding.becomes_unknown(reason, "How it began");
+    finding.becomes_unknown(reason, "Initial state");
     finding
 }

@@ -1,4 +1,4 @@
-//! Files in other encodings than UTF-8, decoded while they are read.
+//! Streaming conversion of UTF-16 text and of bare carriage returns.
 //!
 //! Windows PowerShell and some editors save text as UTF-16. A file whose lines end in a carriage return alone comes from old
 //! spreadsheets and terminals.
@@ -8,7 +8,7 @@ use std::io::{Cursor, Error, ErrorKind, Read};
 /// How much is decoded at once, in bytes.
 const PIECE_BYTES: usize = 1 << 16;
 
-/// The order of the bytes of UTF-16.
+/// The byte order of UTF-16.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Utf16 {
     Little,
@@ -16,14 +16,14 @@ pub(super) enum Utf16 {
 }
 
 impl Utf16 {
-    /// The encoding of a file that begins so; `None` for UTF-8.
+    /// Detects the encoding from the first bytes of a file. `None` means UTF-8.
     pub(super) fn of(head: &[u8]) -> Option<Self> {
         match head {
             [0xff, 0xfe, ..] => return Some(Self::Little),
             [0xfe, 0xff, ..] => return Some(Self::Big),
             _ => {}
         }
-        // Of the ASCII characters of a history every other byte is zero.
+        // In UTF-16, every other byte of ASCII text is zero.
         let pairs = head.get(..64).unwrap_or(head).chunks_exact(2);
         let are_all = |is: fn(&[u8]) -> bool| pairs.len() > 0 && pairs.clone().all(is);
         if are_all(|pair| pair[0] != 0 && pair[1] == 0) {
@@ -57,7 +57,7 @@ impl<R: Read> Decoded<R> {
         Self { source, order, rest: Vec::new(), text: Cursor::new(Vec::new()) }
     }
 
-    /// Decodes the next piece; an empty one at the end.
+    /// Decodes the next chunk, which is empty at the end of the input.
     fn advance(&mut self) -> std::io::Result<()> {
         let mut piece = std::mem::take(&mut self.rest);
         let limit = (PIECE_BYTES - piece.len()) as u64;
@@ -99,7 +99,7 @@ pub(super) fn has_bare_returns(head: &[u8]) -> bool {
     head.contains(&b'\r') && !head.contains(&b'\n')
 }
 
-/// Ends these lines in line feeds.
+/// Replaces bare carriage returns with line feeds.
 pub(super) fn end_lines(piece: &mut [u8]) {
     for byte in piece.iter_mut().filter(|byte| **byte == b'\r') {
         *byte = b'\n';

@@ -1,4 +1,4 @@
-//! Checks one file.
+//! The check of one file: selects the checker for its content and the options.
 
 use std::time::Instant;
 
@@ -32,7 +32,8 @@ struct Context<'a> {
     part: Option<&'a Part>,
 }
 
-/// Judges the content of a file; `None` took more than the memory. `title` names it to people.
+/// Checks the content of a file. `input` is `None` if reading exceeded the memory limit. `title`
+/// names the file in messages.
 pub(super) fn decide(
     options: &Options,
     title: &str,
@@ -97,7 +98,7 @@ fn decide_content(
             }
             of_all_transactions(context, history)
         }
-        _ => Err(BadInput::new("a kind of history that is not checked here")),
+        _ => Err(BadInput::new("this kind of history is not supported")),
     }
 }
 
@@ -141,7 +142,7 @@ fn of_all_transactions(
             return Err(BadInput::new(format!("{} {message}", question.name())));
         }
         Promise::One(level) => {
-            let message = "is a promise of single operations, and these are transactions";
+            let message = "applies to single operations, and these are transactions";
             return Err(BadInput::new(format!("{level} {message}")));
         }
     };
@@ -166,7 +167,7 @@ fn of_operations(context: Context<'_>, mut history: History) -> Result<Finding, 
     let promise = options.consistency.unwrap_or(promise);
     let mut suggested = None;
     if matches!(promise, Promise::One(level) if level.is_transactional()) {
-        let message = "is a promise of transactions, and these are single operations";
+        let message = "applies to transactions, and these are single operations";
         return Err(BadInput::new(format!("{} {message}", promise.name())));
     }
     let name = match options.model {
@@ -206,7 +207,7 @@ fn of_object(
     }
     if name == ModelName::SetFull {
         if options.consistency.is_some() {
-            let message = "it may be late and must lose nothing, and has no other --consistency";
+            let message = "it checks an eventually consistent set, and takes no --consistency";
             return Err(BadInput::at("--model set-full", message));
         }
         let (history, assumed) = reading::settle(options, name, history, None)?;
@@ -281,7 +282,7 @@ fn hint(
         .then(|| "an element is late, and none is lost: it holds with --model set-full".to_owned())
 }
 
-/// The strongest promise that a history in this format can show: some formats tell no time.
+/// The strongest model that can be checked in this format: some formats have no timestamps.
 const fn strongest(format: Format) -> Consistency {
     if format.has_times() {
         Consistency::StrictSerializable
@@ -332,7 +333,7 @@ fn all_of_transactions(
     let mut map = budget
         .shared(|limits, timeout| check_all_transactions_within(history, more, limits, timeout));
     if !format.has_times() {
-        // Without times, strict says no more than the order of sessions does.
+        // Without timestamps, strict serializability adds nothing to session order.
         map.rows.retain(|row| row.level != Consistency::StrictSerializable);
     }
     let seconds = start.elapsed().as_secs_f64();

@@ -1,4 +1,4 @@
-//! The verdict on one file.
+//! The result of checking one file.
 
 use std::collections::BTreeMap;
 
@@ -12,20 +12,20 @@ use crate::exit::Ending;
 /// The verdict on one file, and what is printed of it.
 pub(super) struct Finding {
     pub(super) verdict: Ending,
-    /// The first word of its line, if that is not the verdict: the strongest promise kept.
+    /// The first word of the output, if it is not the verdict: the strongest model that holds.
     pub(super) word: Option<String>,
     /// `None` for transactions.
     pub(super) model: Option<String>,
     pub(super) consistency: &'static str,
-    /// The question in the text, if `consistency` would read as a verdict.
+    /// Replaces `consistency` in the text output, where that would read as a verdict.
     pub(super) question: Option<&'static str>,
     pub(super) operations: usize,
     pub(super) seconds: f64,
-    /// What the notation left open, and how it was read.
+    /// The assumptions made about ambiguous notation.
     pub(super) assumed: Vec<String>,
-    /// The evidence that its operations can give.
+    /// Which kinds of operations succeeded.
     pub(super) shown: Shown,
-    /// Of a shard: the outcomes of its functions.
+    /// For a shard: the outcomes of each function.
     pub(super) functions: Option<Functions>,
     /// The lower and the upper bound of k-atomicity.
     pub(super) staleness: Option<[usize; 2]>,
@@ -37,24 +37,24 @@ pub(super) struct Finding {
     pub(super) order: Vec<Vec<Option<u64>>>,
     /// The flag under which the history would hold.
     pub(super) hint: Option<String>,
-    /// Of a violation: whether fewer operations hold.
+    /// For a violation: whether the evidence is minimal.
     pub(super) is_minimal: bool,
     /// Why nothing was decided.
     pub(super) reason: Option<String>,
     /// How many keys were decided in which way.
     pub(super) methods: BTreeMap<String, usize>,
-    /// Of a shard: the outcome of each key.
+    /// For a shard: the outcome of each key.
     pub(super) keys: Vec<KeyOutcome>,
-    /// Of all models at once.
+    /// For `--consistency all`: the verdict of each model.
     pub(super) answers: Option<Answers>,
-    /// Of a set that may be late: the time until an element is visible to all, by percentile.
+    /// For `set-full`: percentiles of the time until an element is visible to all reads.
     pub(super) delays_ms: BTreeMap<&'static str, f64>,
-    /// Of a workload with rules of its own: how many faults of each name it has.
+    /// For a workload checker: the number of anomalies of each kind.
     pub(super) faults: BTreeMap<&'static str, usize>,
     pub(super) report: Report,
 }
 
-/// A key, the turn of its last check, and the method that decided it, if one did.
+/// A key, the round of its last check, and the method that decided it, if any.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub(super) struct KeyOutcome(pub(super) Option<Value>, pub(super) u8, pub(super) Option<Method>);
 
@@ -105,7 +105,7 @@ impl Finding {
         }
     }
 
-    /// Makes the verdict unknown: the history holds, and shows nothing.
+    /// Makes the verdict unknown, because the history holds vacuously.
     pub(super) fn shows_nothing(&mut self, reason: &str) {
         self.becomes_unknown(reason, "Nothing to check");
     }
@@ -126,14 +126,14 @@ impl Finding {
     }
 }
 
-/// The answers of the map, without the proofs of the models.
+/// The verdicts of all models, without their certificates.
 pub(super) struct Answers {
     pub(super) table: Vec<String>,
     pub(super) strongest: Vec<&'static str>,
     pub(super) models: BTreeMap<&'static str, &'static str>,
 }
 
-/// A witness that does not replay is a fault of the checker: nothing was decided.
+/// A witness that fails verification means a bug in the checker, so nothing was decided.
 pub(super) fn witness_fault(error: &consistency::Error) -> String {
     format!("the checker's witness does not replay: {error}")
 }

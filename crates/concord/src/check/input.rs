@@ -1,4 +1,4 @@
-//! Reads files, standard input, and the files of folders.
+//! Input of histories from files, directories and standard input, with format detection.
 
 use std::fs::File;
 use std::io::{Cursor, ErrorKind, IsTerminal as _, Read};
@@ -19,7 +19,7 @@ const HEAD_BYTES: usize = 1 << 20;
 /// How much of a file is in memory as text. Most processors have a fast cache of this size.
 const PIECE_BYTES: usize = 1 << 18;
 
-/// How many folders deep a run of Jepsen is looked for: below `store` stand the test and the time.
+/// How deep to search for Jepsen runs, whose layout is `store/TEST/TIME`.
 const DEPTH_MAX: usize = 3;
 
 /// The histories that a run of Jepsen writes, the best first.
@@ -38,18 +38,18 @@ pub(super) struct Candidate {
 /// The content of a file.
 pub(super) struct Input {
     pub(super) recorded: Recorded,
-    /// Its memory.
+    /// The memory that it uses.
     pub(super) bytes: usize,
     pub(super) format: Format,
-    /// Fields that the events have and the formats do not.
+    /// Fields of the events that the format does not define.
     pub(super) other_fields: Vec<String>,
-    /// How the file was read, where its notation left that open.
+    /// The assumptions made about ambiguous notation.
     pub(super) assumed: Vec<String>,
     /// Whether each line is an operation, so that the order of the lines says nothing.
     pub(super) has_whole_operations: bool,
 }
 
-/// The files named, each folder replaced by its files.
+/// The files to check, with each directory replaced by its files.
 pub(super) fn candidates(files: &[PathBuf]) -> Result<Vec<Candidate>, BadInput> {
     let mut candidates = Vec::new();
     for path in files {
@@ -63,8 +63,8 @@ pub(super) fn candidates(files: &[PathBuf]) -> Result<Vec<Candidate>, BadInput> 
     Ok(candidates)
 }
 
-/// A run of Jepsen is its history, and the other files there are left out. Any other folder is its files, and the runs in
-/// the folders below.
+/// The directory of a Jepsen run yields only its history. Any other directory yields its files and
+/// the runs below it.
 fn of_folder(folder: &Path) -> Result<Vec<Candidate>, BadInput> {
     let mut paths = Vec::new();
     if let Some(history) = history_of_run(folder) {
@@ -72,7 +72,7 @@ fn of_folder(folder: &Path) -> Result<Vec<Candidate>, BadInput> {
     } else {
         let failed = |error: std::io::Error| BadInput::at(folder.display(), error);
         runs_below(folder, 1, &mut paths).map_err(failed)?;
-        // Beside runs, a file is no history of its own.
+        // Files next to runs are not histories.
         if paths.is_empty() {
             for entry in std::fs::read_dir(folder).map_err(failed)? {
                 let entry = entry.map_err(failed)?;
@@ -84,7 +84,7 @@ fn of_folder(folder: &Path) -> Result<Vec<Candidate>, BadInput> {
         }
     }
     if paths.is_empty() {
-        return Err(BadInput::at(folder.display(), "the folder holds no file"));
+        return Err(BadInput::at(folder.display(), "the directory contains no file"));
     }
     paths.sort();
     let candidate = |path: PathBuf| {
@@ -147,7 +147,7 @@ fn history_of_run(folder: &Path) -> Option<PathBuf> {
     histories.into_iter().find(|path| path.is_file())
 }
 
-/// Adds the runs in the folders below this one. Links such as `latest` repeat a run and are left out.
+/// Adds the runs in the subdirectories. Links such as `latest` duplicate a run and are skipped.
 fn runs_below(folder: &Path, depth: usize, runs: &mut Vec<PathBuf>) -> std::io::Result<()> {
     for entry in std::fs::read_dir(folder)? {
         let entry = entry?;
@@ -163,11 +163,11 @@ fn runs_below(folder: &Path, depth: usize, runs: &mut Vec<PathBuf>) -> std::io::
     Ok(())
 }
 
-/// The bytes of a file, with those in front that were read to learn what they are.
+/// The bytes of a file, including those already read to detect its format.
 type Source = Box<dyn Read>;
 
-/// Reads a file in pieces. Its format is found out unless it is given. `None` if the history takes more memory than
-/// `bytes_max`. Of a part, only its operations are kept.
+/// Reads a file in chunks, detecting its format unless it is given. Returns `None` if the history
+/// exceeds `bytes_max`. For a shard, keeps only its operations.
 pub(super) fn read(
     path: &Path,
     format: Option<Format>,
@@ -233,7 +233,7 @@ pub(super) fn read(
     bar.finish_and_clear();
     if order == Order::Lines && reader.has_whole_operations() {
         let message =
-            "each line is a whole operation, and only its times tell what happened side by side";
+            "each line is a whole operation, and only its timestamps show which were concurrent";
         return Err(BadInput::at(format_args!("--order lines: {place}"), message));
     }
     let assumed = clients(reader.clients());
@@ -287,7 +287,7 @@ fn open(path: &Path) -> std::io::Result<(Source, u64)> {
     }
 }
 
-/// Fills the piece, unless the source ends before; how much of it is filled.
+/// Fills the buffer, or reads to the end of the source. Returns the number of bytes read.
 fn fill(source: &mut impl Read, piece: &mut [u8]) -> std::io::Result<usize> {
     let mut filled = 0;
     while filled < piece.len() {
@@ -353,7 +353,7 @@ fn is_table(head: &[u8]) -> bool {
     })
 }
 
-/// A bar over the bytes; drawn only on a terminal.
+/// A progress bar over the bytes, shown only on a terminal.
 fn progress(bytes: u64) -> ProgressBar {
     let bar = ProgressBar::new(bytes);
     if let Ok(style) = ProgressStyle::with_template("reading {wide_bar} {bytes}/{total_bytes}") {

@@ -6,7 +6,7 @@ use super::budget::Budget;
 use super::options::Promise;
 use super::part::Part;
 
-/// A history to be held to a promise.
+/// A history, and the property to check.
 #[derive(Clone, Copy)]
 pub(super) struct Job<'a> {
     pub(super) title: &'a str,
@@ -15,6 +15,6 @@ pub(super) struct Job<'a> {
     pub(super) budget: &'a Budget,
     /// Whether the finding has the order of a history that holds.
     pub(super) is_order_wanted: bool,
-    /// The part of a history that this is.
+    /// The shard, if this is part of a history.
     pub(super) part: Option<&'a Part>,
 }

@@ -1,4 +1,4 @@
-//! Checks a history against every consistency model and reports the strongest that holds.
+//! `--consistency all`: checks every consistency model, and reports the strongest that hold.
 
 use consistency::report::{Finding as Verdict, Report};
 use consistency::{
@@ -8,8 +8,8 @@ use consistency::{
 
 use super::finding::{Answers, Finding};
 
-/// The finding of a map. Its report shows what `explain` makes of the most telling row: the weakest model that is
-/// violated, since that refutes all stronger ones, or else the strongest that holds.
+/// The finding for all models. Its report explains the most informative one: the weakest violated
+/// model, which refutes all stronger ones, or else the strongest that holds.
 pub(super) fn finding(
     map: &ModelMap,
     model: Option<&str>,
@@ -22,15 +22,15 @@ pub(super) fn finding(
     let undecided = map.rows.iter().filter(|row| answer(row) == UNKNOWN);
     let undecided = undecided.count() + map.rows.iter().filter(|row| answer(row) == OPEN).count();
     let (said, headline) = match (strongest.as_slice(), undecided) {
-        ([], 0) => (Verdict::Violated, "It keeps none of these models.".to_owned()),
+        ([], 0) => (Verdict::Violated, "It satisfies none of these models.".to_owned()),
         ([], _) => (
             Verdict::Unknown,
             "No model was shown to hold, and not every one was decided.".to_owned(),
         ),
-        (names, 0) => (Verdict::Holds, format!("The strongest it keeps: {}.", names.join(", "))),
+        (names, 0) => (Verdict::Holds, format!("The strongest that hold: {}.", names.join(", "))),
         (names, count) => (
             Verdict::Unknown,
-            format!("It keeps {}; {count} models are not decided.", names.join(", ")),
+            format!("It satisfies {}; {count} models are not decided.", names.join(", ")),
         ),
     };
     let table: Vec<String> = map.with_lines(line).lines().map(str::to_owned).collect();
@@ -59,7 +59,8 @@ pub(super) fn finding(
     }
 }
 
-/// Makes each violation unknown that `is_open`, because the object may have begun otherwise. The weakest models come first.
+/// Makes each violation unknown that another initial state may explain (`is_open`). The weakest
+/// models come first.
 pub(super) fn leave_open(map: &mut ModelMap, mut is_open: impl FnMut(&MapRow) -> bool) {
     let mut left = Vec::new();
     for row in map.rows.iter_mut().rev() {
@@ -94,7 +95,7 @@ fn telling(map: &ModelMap) -> Option<&MapRow> {
     violated.or_else(|| checked().find(|row| row.judgement.holds())).or_else(|| map.rows.first())
 }
 
-/// The one order that explains every answer, where there is one.
+/// The total order that explains every response, if the model has one.
 fn order_of(proof: Proof) -> Vec<OperationId> {
     match proof {
         Proof::Order(order) | Proof::Causal(Certificate::Order(order)) => order,

@@ -1,4 +1,4 @@
-//! The memory for reading and checking one file.
+//! Memory limit for reading and checking one file.
 
 /// The part of the free memory that is used unless `--memory` says otherwise.
 const FREE_PARTS: (u64, u64) = (3, 4);
@@ -29,20 +29,21 @@ impl Memory {
         }
     }
 
-    /// For a search beside a history of this size.
+    /// The memory left for a search, given the size of the history.
     pub(super) fn beside(self, history_bytes: usize) -> usize {
         let left = self.bytes_max.saturating_sub(history_bytes);
         left.min(self.search_bytes_max)
     }
 
-    /// The reason for an end at this bound.
+    /// The message for reaching this limit.
     pub(super) fn reason(self) -> String {
         let megabytes = self.bytes_max >> 20;
         format!("memory bound reached ({megabytes} MB, --memory)")
     }
 }
 
-/// The memory that this process may still take: what the machine has free, or what its user or container may have.
+/// The memory available to this process: the machine's free memory, or the limit of its user or
+/// container.
 fn free_bytes() -> Option<u64> {
     let limits = [free_of_machine(), limit_of_container(), limit_of_process()];
     limits.into_iter().flatten().min()

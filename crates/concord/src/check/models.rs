@@ -1,4 +1,4 @@
-//! The models by their names on the command line.
+//! Object models: their names on the command line, and their detection from a history.
 
 use std::collections::BTreeSet;
 
@@ -7,26 +7,26 @@ use consistency::{EventKind, Function, History, KeyPlace, Object, Value, Workloa
 
 use crate::exit::BadInput;
 
-/// An object that a history of single operations can be about.
+/// The object model of a history of single operations.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(crate) enum ModelName {
     /// read, write.
     Register,
     /// read, write, compare-and-set.
     CasRegister,
-    /// txn of several reads and writes at one moment.
+    /// txn: several reads and writes, atomically.
     MultiRegister,
     /// get, put, append, cas, delete.
     Kv,
-    /// get, put, remove, cas: a put and a remove answer with the value that they replaced.
+    /// get, put, remove, cas: put and remove return the previous value.
     Map,
     /// add, remove, contains, read.
     Set,
-    /// add, read: a set that may be late but loses nothing.
+    /// add, read: an eventually consistent set that loses no element.
     SetFull,
     /// enqueue, dequeue: first in, first out.
     Queue,
-    /// enqueue, dequeue: in any order, but nothing lost and nothing twice.
+    /// enqueue, dequeue: in any order, without loss or duplication.
     UnorderedQueue,
     /// push, pop: last in, first out.
     Stack,
@@ -38,31 +38,32 @@ pub(crate) enum ModelName {
     Mutex,
     /// acquire, release, by the holder only.
     OwnedMutex,
-    /// transfer, read; --initial a=10,b=10 says what is in the accounts.
+    /// transfer, read; --initial a=10,b=10 sets the balances.
     Bank,
-    /// generate: no identifier twice.
+    /// generate: all identifiers are unique.
     UniqueIds,
-    /// add, read: late, but the last read of each process has all adds (g-counter).
+    /// add, read: an eventually consistent counter; each process's last read includes all adds
+    /// (g-counter).
     #[value(alias = "g-counter")]
     PnCounter,
-    /// add, read: between the adds that returned and those that were called.
+    /// add, read: a read is between the sums of the completed and of the invoked adds.
     CounterBounds,
-    /// write, read of all values: with a write, a read has those that had returned before it.
+    /// write, read all: a read that sees a write sees all writes that completed before it.
     CausalReverse,
-    /// send, poll, assign: logs of messages; nothing lost, reordered or skipped.
+    /// send, poll, assign: message logs; nothing is lost, reordered or skipped.
     Kafka,
-    /// echo: each message is answered with itself.
+    /// echo: each reply repeats its request.
     Echo,
 }
 
 impl ModelName {
-    /// On the command line and in JSON.
+    /// The name on the command line and in JSON.
     pub(super) fn name(self) -> String {
         let value = self.to_possible_value();
         value.map_or_else(String::new, |value| value.get_name().to_owned())
     }
 
-    /// The workload, for a model with rules of its own.
+    /// The workload checker, for a model that has one.
     pub(super) const fn workload(self) -> Option<Workload> {
         match self {
             Self::PnCounter => Some(Workload::PnCounter),
@@ -74,7 +75,7 @@ impl ModelName {
         }
     }
 
-    /// The object, in its initial state; `None`: that of the model.
+    /// The object in this initial state, or in its default state for `None`.
     pub(super) fn beginning_with(
         self,
         initial: Option<Value>,
@@ -126,7 +127,8 @@ impl ModelName {
             }
             Self::Mutex | Self::OwnedMutex => &[Function::Acquire, Function::Release],
             Self::Bank => &[Function::Transfer, Function::Read],
-            // These have to be named: their answers mean something else than those of a register or a store.
+            // These are never detected: their results differ in meaning from those of a register or
+            // store.
             Self::Map | Self::CausalReverse | Self::UniqueIds | Self::Kafka | Self::Echo => &[],
         }
     }
@@ -154,7 +156,7 @@ impl ModelName {
     }
 }
 
-/// The one model that fits the functions and values of a history, and the sentence that says so.
+/// Detects the model from the functions and values of a history. Also returns a note that says so.
 ///
 /// # Errors
 ///
@@ -237,7 +239,8 @@ pub(super) fn suggested(history: &History) -> Result<(ModelName, String), BadInp
     }
 }
 
-/// How deep the lists in a value go. A read of a register answers with what was written, and no list of it.
+/// The nesting depth of lists in a value. A read of a register returns a written value, not a list
+/// of them.
 fn depth(value: &Value) -> usize {
     match value {
         Value::List(values) => 1 + values.iter().map(depth).max().unwrap_or(0),
@@ -245,7 +248,7 @@ fn depth(value: &Value) -> usize {
     }
 }
 
-/// The model that has these functions by other names.
+/// A hint that names the model with equivalent functions.
 fn meant(used: &BTreeSet<Function>) -> Option<String> {
     let name = |function: &Function| {
         let called = function.name().to_lowercase().replace('_', "-");
@@ -268,7 +271,7 @@ fn meant(used: &BTreeSet<Function>) -> Option<String> {
     Some(format!("; a {} has {}", model.name(), names.join(", ")))
 }
 
-/// `nil`, a whole number, text, or a list of these: `[1 2]`.
+/// Parses `nil`, an integer, text, or a list of these: `[1 2]`.
 pub(super) fn value_of(text: &str) -> Value {
     let list = text.strip_prefix('[').and_then(|text| text.strip_suffix(']'));
     if let Some(list) = list {
@@ -290,14 +293,14 @@ fn simple_value_of(text: &str) -> Value {
     }
 }
 
-/// The number with which a counter begins: 0 unless given.
+/// The initial value of a counter, 0 by default.
 fn number_of(initial: Option<Value>) -> Result<Value, BadInput> {
     match initial {
         None => Ok(0.into()),
         Some(number @ Value::Int(_)) => Ok(number),
         Some(other) => Err(BadInput::at(
             "--initial",
-            format!("a whole number, for a counter, and not {other}"),
+            format!("expected an integer for a counter, found {other}"),
         )),
     }
 }
@@ -305,7 +308,8 @@ fn number_of(initial: Option<Value>) -> Result<Value, BadInput> {
 /// The balances of a bank, given as `a=10,b=10`.
 fn balances_of(initial: Option<Value>) -> Result<Value, BadInput> {
     let expected = || {
-        let message = "the accounts of a bank and what is in them, such as --initial a=10,b=10";
+        let message =
+            "expected the accounts of a bank and their balances, such as --initial a=10,b=10";
         BadInput::at("--initial", message)
     };
     let Some(Value::Text(text)) = initial else {

@@ -1,4 +1,4 @@
-//! Checks a history of single operations.
+//! Consistency checks for a history of single operations on one object model.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -18,7 +18,7 @@ use super::{convergence, map, shard, staleness};
 use crate::exit::BadInput;
 
 impl Job<'_> {
-    /// As the history of this object.
+    /// Checks the history against this object model.
     pub(super) fn decide(&self, model: &Object) -> Result<Finding, BadInput> {
         if self.promise == Promise::One(Consistency::Linearizable) {
             let keys = model.split(self.history).map_err(BadInput::new)?;
@@ -36,7 +36,7 @@ impl Job<'_> {
                 Ok(self.weaker(model, &operations, level, &judgement, fault, start))
             }
             Promise::One(level) => {
-                let message = "speaks of reads and writes; this object can be held to linearizable, sequential, or all";
+                let message = "applies to reads and writes; this object supports linearizable, sequential, or all";
                 Err(BadInput::new(format!("{level} {message}")))
             }
             Promise::All => Ok(self.all(model, &operations, |_| {})),
@@ -44,11 +44,11 @@ impl Job<'_> {
                 Ok(staleness::decide(self, model, &operations, model.reads_and_writes(&operations)))
             }
             Promise::Staleness => Err(BadInput::new(
-                "staleness is about reads and writes; of a set that may be late, ask --model set-full",
+                "staleness is about reads and writes; for an eventually consistent set, use --model set-full",
             )),
             Promise::Convergence => {
                 let flat = model.reads_and_writes(&operations).map_err(|_| {
-                    BadInput::new("convergence is about reads and writes; of a set that may be late, ask --model set-full")
+                    BadInput::new("convergence is about reads and writes; for an eventually consistent set, use --model set-full")
                 })?;
                 let lines = |position| self.history.line(position);
                 Ok(convergence::decide(self.title, model, &operations, &flat, self.budget, &lines))
@@ -73,7 +73,7 @@ impl Job<'_> {
         (judgement.map(order_of), None)
     }
 
-    /// All models at once. `settle` has the last word on them.
+    /// Checks all models. `settle` may revise their verdicts.
     pub(super) fn all(
         &self,
         model: &Object,
@@ -190,7 +190,7 @@ impl Job<'_> {
     }
 }
 
-/// The one order that explains every answer, where there is one.
+/// The total order that explains every response, if the model has one.
 fn order_of(certificate: Certificate) -> Vec<OperationId> {
     match certificate {
         Certificate::Order(order) => order,

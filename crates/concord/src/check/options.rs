@@ -31,9 +31,9 @@ pub(super) struct Options {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Promise {
     One(Consistency),
-    /// Whether replicas agree in the end.
+    /// Whether all replicas agree after the last write.
     Convergence,
-    /// How many versions the reads are behind.
+    /// By how many versions reads lag (k-atomicity).
     Staleness,
     All,
 }

@@ -1,6 +1,6 @@
-//! The keys of one shard, chosen while the file is read.
+//! Key sharding: selects the operations of one shard while the file is read.
 //!
-//! The hash of a key is that of its JSON text, so every machine gives it to the same shard.
+//! A key is hashed by its JSON text, so every machine assigns it to the same shard.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -22,7 +22,7 @@ pub(super) struct Part {
     pub(super) share: Share,
     model: ModelName,
     keys: Keys,
-    /// Whether the first half of a value is taken for a key. The first call decides.
+    /// Whether the first element of a value is treated as the key. The first invocation decides.
     is_keyed: Option<bool>,
     place: KeyPlace,
     seen: Seen,
@@ -93,7 +93,7 @@ impl Part {
         self.seen.operations
     }
 
-    /// The part of the events of the whole file that names their object.
+    /// Where the events of the whole file have their key.
     pub(super) const fn key_place(&self) -> KeyPlace {
         if self.seen.operations == 0 {
             return KeyPlace::Field;
@@ -154,8 +154,8 @@ impl Part {
         recorded.map_err(refusal)
     }
 
-    /// Whether the file has to be read again, because later calls showed that their keys are at another place than the
-    /// first call made believe.
+    /// Whether the file must be read again, because later invocations contradict the key position
+    /// that the first one suggested.
     pub(super) fn begin_again(&mut self, path: &Path) -> Result<bool, BadInput> {
         let is_keyed = self.keys.are_in_values(self.model, || self.key_place());
         if self.is_keyed.is_none_or(|believed| believed == is_keyed) {
@@ -172,7 +172,7 @@ impl Part {
         Ok(true)
     }
 
-    /// Counts this call. Whether it is of this part.
+    /// Counts this invocation, and returns whether it belongs to this shard.
     fn takes(&mut self, call: &Event) -> bool {
         self.seen.operations += 1;
         self.seen.has_drains |=

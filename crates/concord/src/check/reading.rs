@@ -1,4 +1,4 @@
-//! The reading of a history where its notation leaves something open, and what is said about it.
+//! Interpretation of ambiguous notation in a history, and hints about alternative interpretations.
 
 use std::collections::BTreeSet;
 
@@ -9,8 +9,8 @@ use super::models::ModelName;
 use super::options::Options;
 use crate::exit::BadInput;
 
-/// The history as its model will see it, and the assumptions behind that. Of a part of a history, `place` is that of the
-/// whole.
+/// Normalizes the history for its model, and returns the assumptions made. For a shard, `place` is
+/// the key position in the whole history.
 pub(super) fn settle(
     options: &Options,
     model: ModelName,
@@ -45,16 +45,16 @@ pub(super) fn settle(
     Ok((history, assumed))
 }
 
-/// Said of a file whose times fall.
-pub(super) const SORTED: &str = "the times fall, so the events of several clients were sorted by time (--order lines: the lines are \
+/// The note on a file whose timestamps decrease.
+pub(super) const SORTED: &str = "the timestamps decrease, so the events of several clients were sorted by time (--order lines: the lines are \
                                  in order)";
 
 /// The word for `--initial` if the object was in use before.
 pub(super) const UNKNOWN: &str = "unknown";
 
-/// Another reading of a violated history.
+/// An alternative interpretation of a violated history.
 pub(super) struct Other {
-    /// The flag that asks for it.
+    /// The flag that selects it.
     pub(super) flag: String,
     /// Why the violation may rest on this.
     pub(super) because: &'static str,
@@ -74,7 +74,7 @@ impl Other {
         Self { flag: flag.into(), because, readings: vec![reading] }
     }
 
-    /// The object and the history by this reading; `None` if they have no such reading.
+    /// The object and the history under this interpretation, if it applies to them.
     pub(super) fn apply(
         &self,
         name: ModelName,
@@ -96,8 +96,8 @@ impl Other {
     }
 }
 
-/// The readings under which the evidence may vanish: clocks that differ, reads that answered nil, and values that nobody wrote,
-/// with which the object may have begun.
+/// The interpretations that may remove the violation: unsynchronized clocks, nil as an unknown
+/// result, and never-written values as the initial state.
 pub(super) fn others(
     options: &Options,
     name: ModelName,
@@ -110,7 +110,7 @@ pub(super) fn others(
         others.push(Other::new("--order lines", because, Reading::Lines));
     }
     let answers = answers(name, history, core);
-    // Behind a delete, nil is an answer.
+    // After a delete, nil is a real result.
     let has_nil = answers.iter().any(|(_, value)| *value == Value::Nil);
     let has_nil = has_nil && !history.has_success(|it| *it == Function::Delete);
     if has_nil {
@@ -159,7 +159,7 @@ fn answers(
     answers
 }
 
-/// One of these values that no operation put there.
+/// One of these values that no operation wrote.
 fn foreign_value(
     history: &History,
     mut answers: BTreeSet<(Option<Value>, Value)>,
@@ -182,7 +182,7 @@ fn foreign_value(
     answers.into_iter().next().map(|(_, value)| value)
 }
 
-/// Whether this function answers with a value.
+/// Whether this function returns a value.
 const fn asks(function: &Function) -> bool {
     matches!(
         function,

@@ -1,4 +1,5 @@
-//! Hints for transaction histories: rows that were there before, and levels that other tools name differently.
+//! Hints for transaction histories: preexisting rows, and isolation levels that other tools name
+//! differently.
 
 use consistency::transactions::{Ending as End, MicroOperation, Transactions, check};
 use consistency::{Consistency, Format, ModelMap, OperationId, Value};
@@ -8,7 +9,7 @@ use super::finding::Finding;
 use super::reading::{UNKNOWN, on_command_line};
 use crate::exit::Ending;
 
-/// The time for a second check beside the first one, which took `finding.seconds`.
+/// The time limit of an additional check, based on the duration of the first.
 fn beside(budget: &Budget, finding: &Finding) -> Budget {
     budget.again((2.0 * finding.seconds).clamp(0.5, 5.0))
 }
@@ -119,7 +120,8 @@ fn foreign_value(history: &Transactions, core: &[OperationId]) -> Option<Foreign
     })
 }
 
-/// What the tools of these formats mean by the name of this level: they keep the order of sessions.
+/// A note on the session variant of this level, which the tools that write these formats mean by
+/// its name.
 pub(super) fn sessions(
     history: &Transactions,
     level: Consistency,
@@ -146,7 +148,7 @@ pub(super) fn sessions(
     ))
 }
 
-/// Said where snapshot isolation holds and repeatable read does not.
+/// The note for a history that has snapshot isolation but not repeatable read.
 const POSTGRESQL: &str = "snapshot-isolation holds, and that is what PostgreSQL means by REPEATABLE READ; repeatable-read here is Adya's";
 
 /// The longest time for the check behind that note, in seconds, unless the verdict took longer.

@@ -1,4 +1,4 @@
-//! Checks a set that may be late but loses nothing.
+//! Checker for eventually consistent sets (Jepsen's `set-full`).
 
 use std::time::Instant;
 
@@ -9,7 +9,7 @@ use super::finding::Finding;
 use super::models::ModelName;
 use crate::exit::BadInput;
 
-/// The promise that this model has instead of a consistency model.
+/// The property that is reported in place of a consistency model.
 const PROMISE: &str = "nothing lost";
 
 pub(super) fn decide(title: &str, history: &History) -> Result<Finding, BadInput> {

@@ -1,4 +1,4 @@
-//! The shards of one history, put together.
+//! Merging of the results of `concord check --shard`.
 //!
 //! A history is linearizable if and only if its part on each key is (Herlihy and Wing 1990, theorem 1). The field `shard`
 //! of the JSON object has the outcome of each key, so that the result names the key, the methods and the order that one
@@ -22,8 +22,8 @@ use crate::share::{self, Share};
 /// The format of the field `shard`, and the assignment of keys to shards.
 const VERSION: u32 = 1;
 
-/// The outcomes of the keys, ascending. Behind a violated key they depend on the speed of the threads, and are left out:
-/// the violated key is the last one of the last turn.
+/// The outcomes in key order. Those after a violated key depend on thread timing and are omitted,
+/// so the violated key is the last one of the last round.
 pub(super) fn outcomes(tried: &[Tried]) -> Vec<KeyOutcome> {
     let places = || tried.iter().zip(0_usize..);
     let violated = places().filter(|(tried, _)| is_violated(&tried.checked.verdict));
@@ -97,7 +97,8 @@ fn ending_named<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Ending, D::
 }
 
 impl Shard {
-    /// The place of the key that decides, among those of other shards: a violated one, or the first undecided one.
+    /// The rank of this shard's deciding key among all shards: its violated key, or its first
+    /// undecided one.
     fn deciding(&self) -> Option<(u8, &Option<Value>)> {
         let keys = self.shard.keys.iter();
         match self.verdict {
@@ -148,7 +149,7 @@ impl Shards {
     ///
     /// # Errors
     ///
-    /// It is of another history, or was checked otherwise.
+    /// The shard belongs to another history, or was checked with other options.
     pub(crate) fn add(&mut self, shard: Shard) -> Result<(), String> {
         let (field, first) = (&shard.shard, &self.first);
         if field.version != VERSION {
@@ -159,7 +160,7 @@ impl Shards {
         }
         if (field.bytes, field.crc32) != (first.bytes, first.crc32) {
             return Err(format!(
-                "it is of another file than the shards before it: {} bytes with CRC-32 {:08x}, and not {} with {:08x}",
+                "it is from a different file than the earlier shards: {} bytes with CRC-32 {:08x}, and not {} with {:08x}",
                 field.bytes, field.crc32, first.bytes, first.crc32
             ));
         }
@@ -225,7 +226,8 @@ impl Shards {
         Whole { ending, object, missing, decided_by: last.map(|part| part.shard.share) }
     }
 
-    /// The ending in view of what succeeded in all shards. Adds the reason and the notes to `object`.
+    /// Makes a vacuous verdict unknown, given what succeeded in all shards. Adds the reason and the
+    /// notes to `object`.
     fn qualify(
         &self,
         mut ending: Ending,
@@ -276,8 +278,8 @@ impl Shards {
         orders.into_iter().map(|(_, order)| order).collect()
     }
 
-    /// Whether the whole history is known to hold with the option of this hint. Each violated shard has to say so. One that
-    /// holds does not say whether it would with another initial value.
+    /// Whether the whole history is known to hold with the hinted option. Every violated shard must
+    /// give that hint. A shard that holds might not hold with another initial value.
     fn hint_counts(&self, others: &Map<String, serde_json::Value>) -> bool {
         let Some(hint) = others.get("hint") else {
             return false;

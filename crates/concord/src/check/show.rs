@@ -1,4 +1,4 @@
-//! Prints findings as text and as JSON.
+//! Text and JSON output of `concord check`.
 
 use serde_json::json;
 
@@ -76,7 +76,7 @@ pub(super) fn finding(
     }
 }
 
-/// The result of shards that were put together.
+/// Prints the merged result of shards.
 pub(crate) fn merged(whole: &Whole) {
     let object = &whole.object;
     let text = |name: &str| object[name].as_str().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Measures how many versions the reads are behind: `--consistency staleness`.
+//! Staleness check (k-atomicity): by how many versions reads lag.
 //!
 //! The verdict is *holds* with the smallest k for which the history is k-atomic, and *violated* if no k suffices.
 
@@ -15,7 +15,7 @@ use super::finding::{Finding, witness_fault};
 use super::job::Job;
 use super::options::Promise;
 
-/// Checks these operations, which `flat` has as reads and writes.
+/// Checks these operations. `flat` is their translation into reads and writes.
 pub(super) fn decide(
     job: &Job<'_>,
     model: &Object,

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::exit::Ending;
 
-/// Said of a history in which every answer is an acknowledgement.
+/// The note on a history in which only writes succeeded.
 pub(super) const NO_READ: &str = "no read succeeded, so this says little";
 
 /// The functions that change an object, or begin to.
@@ -83,7 +83,7 @@ pub(super) fn unrecorded(name: &str, count: u64, first_line: Option<u64>) -> Opt
     })
 }
 
-/// What the operations of a history can show.
+/// Which kinds of operations succeeded in a history.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Shown {
@@ -115,7 +115,7 @@ impl Shown {
     }
 }
 
-/// Whether the `ok` of this function says more than that it was done.
+/// Whether the `ok` of this function carries a result beyond an acknowledgement.
 fn tells(function: &Function) -> bool {
     !matches!(
         function,

@@ -1,4 +1,4 @@
-//! Checks workloads that have rules of their own.
+//! Checks for Jepsen and Maelstrom workloads that have checkers of their own.
 
 use std::time::Instant;
 
@@ -12,7 +12,7 @@ use super::options::Options;
 use super::reading;
 use crate::exit::BadInput;
 
-/// The promise that these models have instead of a consistency model.
+/// The property that is reported in place of a consistency model.
 const PROMISE: &str = "no fault";
 
 pub(super) fn of_operations(
@@ -68,7 +68,7 @@ pub(super) fn of_operations(
     })
 }
 
-/// The weaker promise that a counter keeps which is not linearizable.
+/// A hint that names a weaker model which a non-linearizable counter satisfies.
 pub(super) fn hint_for_counter(history: &History) -> Option<String> {
     let weaker = [
         (Workload::CounterBounds, "each read is within its bounds"),

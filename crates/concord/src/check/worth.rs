@@ -1,4 +1,5 @@
-//! Vacuous verdicts: a history that holds shows nothing if no operation succeeded or every write failed, and little if no read succeeded.
+//! Vacuity checks: *holds* means nothing if no operation succeeded or every write failed, and
+//! little if no read succeeded.
 //!
 //! A write that timed out has not failed: it may have taken effect.
 
@@ -30,7 +31,7 @@ pub(super) fn of_operations(finding: &mut Finding, history: &History, nil_reads:
         return;
     }
     finding.shown = match Shown::by(history) {
-        // Its reads succeeded, and the user knows better than to believe their answers.
+        // The reads succeeded, although the user chose to ignore their results.
         Shown::Nothing if nil_reads == NilReads::Unknown => Shown::Updates,
         shown => shown,
     };

@@ -4,34 +4,34 @@ use concord_testbed::explore::{Bounds, Run, System};
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq, clap::ValueEnum)]
 enum Disks {
-    /// Records are durable at once.
+    /// Writes are durable at once.
     Fast,
-    /// Records are durable at any later time, and a crash can lose them.
+    /// Writes become durable at any later time, so a crash can lose them.
     Slow,
 }
 
-/// The size of the cluster, and the faults on one way.
+/// The cluster size, and the maximum number of faults in one trace.
 #[derive(clap::Args, Clone, Copy, Debug)]
 pub(super) struct Asked {
-    /// How many nodes the cluster has. Default: 3.
+    /// Cluster size. Default: 3.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=5))]
     nodes: Option<u32>,
-    /// How many timers run out on a way. Default: 2 for raft, 0 for the others.
+    /// Maximum number of timeouts in a trace. Default: 2 for raft, 0 for the others.
     #[arg(long, value_name = "K")]
     wakes: Option<u8>,
-    /// How often much time passes at a node before its next step. Default: 0.
+    /// Maximum number of long pauses of a node in a trace. Default: 0.
     #[arg(long, value_name = "K")]
     pauses: Option<u8>,
-    /// How many messages are lost on a way. Default: 0.
+    /// Maximum number of lost messages in a trace. Default: 0.
     #[arg(long, value_name = "K")]
     losses: Option<u8>,
-    /// How many messages arrive twice. Default: 0.
+    /// Maximum number of duplicated messages in a trace. Default: 0.
     #[arg(long, value_name = "K")]
     repeats: Option<u8>,
-    /// How many nodes crash and recover on a way. Default: 0.
+    /// Maximum number of crashes in a trace, each followed by recovery. Default: 0.
     #[arg(long, value_name = "K")]
     crashes: Option<u8>,
-    /// How soon records are durable. Default: slow if nodes crash.
+    /// When writes become durable. Default: slow if nodes crash.
     #[arg(long, value_enum, value_name = "SPEED")]
     disks: Option<Disks>,
 }
@@ -70,10 +70,10 @@ impl Asked {
     pub(super) fn rules_out(&self, system: System) -> Option<&'static str> {
         let has = |count: Option<u8>| count.is_some_and(|count| count > 0);
         (system == System::Snapshot && (has(self.losses) || has(self.crashes)))
-            .then_some("its banks keep no money in a crash, and its channels must not lose any")
+            .then_some("the algorithm assumes that no node crashes and no message is lost")
     }
 
-    /// The options that change nothing for this protocol.
+    /// Warnings about options that have no effect on this protocol.
     pub(super) fn idle(&self, system: System) -> Vec<&'static str> {
         let has = |count: Option<u8>| count.is_some_and(|count| count > 0);
         let is_ordered = matches!(system, System::Raft | System::Snapshot);

@@ -1,4 +1,4 @@
-//! What ends a search before it has seen every state: a signal, a time, or the memory.
+//! Resource limits and signals that stop a search early.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,24 +8,25 @@ use crate::exit::BadInput;
 
 #[derive(clap::Args, Clone, Copy, Debug)]
 pub(super) struct Limits {
-    /// End a run with `unknown` after this many states. A state takes some 60 bytes.
+    /// Stop a search with the verdict `unknown` after this many states. A state takes about 60
+    /// bytes.
     #[arg(long, value_name = "N", default_value_t = 10_000_000)]
     pub(super) states_max: usize,
-    /// End with `unknown` after this many seconds.
+    /// Stop with the verdict `unknown` after this many seconds.
     #[arg(long, value_name = "S", value_parser = clap::value_parser!(u64).range(1..))]
     seconds: Option<u64>,
-    /// End with `unknown` when the command uses this much memory.
+    /// Stop with the verdict `unknown` when the process uses this much memory.
     #[arg(long, value_name = "MB", value_parser = clap::value_parser!(u64).range(16..))]
     memory: Option<u64>,
 }
 
-/// Asked again and again during a search.
+/// Monitors the limits. The search polls it.
 #[derive(Debug)]
 pub(super) struct Watch {
     limits: Limits,
     begun: Instant,
     is_interrupted: Arc<AtomicBool>,
-    /// Why the command ends, if it has to.
+    /// Why the command must stop, if it must.
     pub(super) reason: Option<String>,
 }
 
@@ -41,7 +42,7 @@ impl Watch {
         Ok(Self { limits, begun: Instant::now(), is_interrupted, reason: None })
     }
 
-    /// Whether the search may go on.
+    /// Whether the search may continue.
     pub(super) fn goes_on(&mut self) -> bool {
         let Limits { seconds, memory, .. } = self.limits;
         if self.reason.is_none() {
@@ -63,7 +64,7 @@ impl Watch {
     }
 }
 
-/// The memory of this process, where the system tells it.
+/// The resident memory of this process, if the system reports it.
 fn resident_megabytes() -> Option<u64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;

@@ -1,4 +1,4 @@
-//! `--report`: one run as a page.
+//! HTML report of `concord explore`, with one trace.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use crate::exit::{BadInput, Ending};
 use crate::report_file::ReportFile;
 use crate::say::log;
 
-/// The page, and the run that it will show.
+/// The report file, and the trace that it will show.
 #[derive(Debug)]
 pub(super) struct Page {
     file: ReportFile,
@@ -22,7 +22,7 @@ impl Page {
         Ok(Self { file: ReportFile::prepare(path, [])?, shown: None })
     }
 
-    /// Takes this run if it is the first one, or the first that breaks a promise.
+    /// Keeps this trace if it is the first one, or the first counterexample.
     pub(super) fn offer(&mut self, system: System, run: &Run, found: &Found) {
         let is_better = self.shown.as_ref().is_none_or(|(ending, _)| {
             ending_of(found) == Ending::Violated && *ending != Ending::Violated
@@ -30,7 +30,7 @@ impl Page {
         if is_better {
             let mut diagram = found.diagram.clone();
             diagram.call(format!("{}, {}: {}", system.name(), run.requests, run.faults()));
-            diagram.about(format!("The promise: {}.", system.promise()));
+            diagram.about(format!("Invariants: {}.", system.promise()));
             self.shown = Some((ending_of(found), diagram));
         }
     }
@@ -46,7 +46,7 @@ impl Page {
         match self.shown {
             Some((_, diagram)) => self.file.write(&diagram.html()),
             None => {
-                log!("there is no run to show, so no page was written");
+                log!("there is no run to show, so no report was written");
                 Ok(())
             }
         }

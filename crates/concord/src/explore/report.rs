@@ -1,4 +1,4 @@
-//! What was explored, what it reached, and what came of it: as lines and as JSON.
+//! Text and JSON output of `concord explore`.
 
 use concord_testbed::explore::{Found, Run, System, Verdict, wrap};
 use serde_json::{Value, json};
@@ -80,7 +80,7 @@ fn run_json(run: &Run, found: &Found) -> Value {
     })
 }
 
-/// Prints a run, after the promise of the protocol if it is the first one.
+/// Prints the result of a search, preceded by the protocol's invariants if it is the first one.
 pub(super) fn print(report: &mut Report, run: &Run, found: &Found) {
     if report.is_empty() {
         let promise = format!("{}: {}", report.system.name(), report.system.promise());

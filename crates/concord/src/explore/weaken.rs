@@ -1,4 +1,4 @@
-//! `--weaken`: the disaster that a guard prevents, and the guards whose absence the runs notice.
+//! Bug injection (`--weaken`): disables a safety check, and searches for the resulting violation.
 
 use concord_testbed::explore::weaknesses::{self, Weakness};
 use concord_testbed::explore::{Found, Run, System, wrap};
@@ -12,7 +12,7 @@ use super::search::Search;
 use crate::exit::{BadInput, Ending};
 use crate::say::{log, say};
 
-/// The first run that notices the absence of a guard.
+/// The first configuration that detects an injected bug.
 struct Noticed {
     run: Run,
     found: Found,
@@ -28,7 +28,7 @@ pub(super) fn run(
         (Some(name), page) => one(search, name, page, watch),
         (None, None) => all(search, watch),
         (None, Some(_)) => {
-            let message = "the page shows what one guard prevents: name it after --weaken";
+            let message = "the report shows one injected bug: name it after --weaken";
             Err(BadInput::at("--report", message))
         }
     }
@@ -43,7 +43,7 @@ fn one(
     let unknown = || {
         BadInput::at(
             "--weaken",
-            format!("no guard is called `{name}`: see `concord explore --weaken`"),
+            format!("no injected bug is called `{name}`: see `concord explore --weaken`"),
         )
     };
     let (system, weakness) = weaknesses::find(name).ok_or_else(unknown)?;
@@ -57,7 +57,7 @@ fn one(
     if let Some(mut page) = page {
         if let Some(Noticed { run, found }) = &noticed {
             page.offer(system, run, found);
-            page.about(format!("Without the guard: {}.", weakness.guard));
+            page.about(format!("Disabled safety check: {}.", weakness.guard));
         }
         page.write()?;
     }
@@ -65,7 +65,7 @@ fn one(
         say!("{}", row_json(system, weakness, noticed.as_ref()));
         return Ok(ending(noticed.as_ref(), watch));
     }
-    say!("without the guard: {}", weakness.guard);
+    say!("disabled safety check: {}", weakness.guard);
     match &noticed {
         Some(Noticed { run, found }) => print(&mut Report::new(system), run, found),
         None => say!("{}", words(weakness, None)),
@@ -81,11 +81,12 @@ const fn ending(noticed: Option<&Noticed>, watch: &Watch) -> Ending {
     }
 }
 
-/// The table. It is no verdict about a protocol, so it ends well unless it is incomplete.
+/// Prints the table of all bugs. It is not a verdict on a protocol, so it succeeds unless it is
+/// incomplete.
 fn all(search: &Search, watch: &mut Watch) -> Result<Ending, BadInput> {
     for system in search.systems()? {
         if !search.json {
-            say!("{}, without one guard at a time:", system.name());
+            say!("{}, with one injected bug at a time:", system.name());
         }
         for weakness in weaknesses::of(system) {
             let noticed = notice(search, system, weakness, watch)?;
@@ -111,10 +112,12 @@ fn words(weakness: &Weakness, noticed: Option<&Noticed>) -> String {
             let (steps, states) = (found.steps_held + 1, found.counts.states);
             let own = if weakness.own_run.is_some() { "a run of its own, " } else { "" };
             let (requests, faults) = (run.requests, run.faults());
-            format!("broken after {steps} steps, in {states} states, by {own}{requests}: {faults}")
+            format!(
+                "violated after {steps} steps, in {states} states, by {own}{requests}: {faults}"
+            )
         }
-        (None, Some(reason)) => format!("not noticed: it {reason}"),
-        (None, None) => "not noticed within these bounds".to_owned(),
+        (None, Some(reason)) => format!("not detected: it {reason}"),
+        (None, None) => "not detected within these bounds".to_owned(),
     }
 }
 
@@ -132,8 +135,8 @@ fn row_json(system: System, weakness: &Weakness, noticed: Option<&Noticed>) -> s
     })
 }
 
-/// Explores the protocol without this guard, run by run, until a promise is broken. If no default run would notice, one that was
-/// made for this guard does.
+/// Model-checks the protocol with this bug, until a configuration violates an invariant. A bug that
+/// no default configuration detects has one of its own.
 fn notice(
     search: &Search,
     system: System,

@@ -29,13 +29,13 @@ pub(super) fn show(outcomes: &[Outcome], simulated: &[Option<Simulated>]) {
     }
 }
 
-/// The runs in sentences: what is held to what, and which delays and timers are not the plan's.
+/// Describes the simulations, including the delays and timers that differ from the plan's.
 fn what_was_run(simulated: &[Option<Simulated>]) -> Vec<String> {
     let all = || simulated.iter().flatten();
     let mut told = Vec::new();
     if all().any(|one| one.partitions.is_some()) {
         told.push(
-            "Each state of the links is one run; where nobody is answered, there is no model to keep."
+            "Each link state is one run. If no operation completes, no consistency model is checked."
                 .to_owned(),
         );
     }

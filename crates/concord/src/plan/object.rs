@@ -1,10 +1,11 @@
-//! The object of a candidate in `--json` and in the page: its outcome, and its simulation if there was one.
+//! JSON object of a candidate, for `--json` and the HTML report.
 
 use concord_testbed::plan::Simulated;
 use planner::Outcome;
 use serde::Serialize;
 
-/// The answers are those that the terminal prints, for the page. The simulation stands before `unknown` and `notes`, which are taken out of the outcome.
+/// A candidate's outcome and simulation. `answers` is the terminal's summary, for the report.
+/// `unknown` and `notes` are moved out of the outcome so that they come last.
 #[derive(Debug, Serialize)]
 pub(super) struct Object<'a> {
     #[serde(flatten)]

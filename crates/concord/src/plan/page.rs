@@ -1,4 +1,4 @@
-//! The page of `--report`: charts that compare the candidates.
+//! HTML report of `concord plan`, with charts that compare the candidates.
 
 mod html;
 
@@ -8,16 +8,16 @@ use super::object::Object;
 use crate::exit::BadInput;
 use crate::report_file::ReportFile;
 
-/// The page to be written.
+/// The report file.
 pub(super) struct Page(ReportFile);
 
 impl Page {
-    /// Finds out before anything is computed whether the file can be written, and leaves what is there alone.
+    /// Checks before any computation that the file can be written, without changing it.
     pub(super) fn prepare(path: &Path, plan: Option<&Path>) -> Result<Self, BadInput> {
         ReportFile::prepare(path, plan).map(Self)
     }
 
-    /// Writes it: a title, a sentence about the plan, and all that is known of each candidate.
+    /// Writes the report: a title, a description of the plan, and the results of each candidate.
     pub(super) fn write(
         &self,
         title: &str,

@@ -1,4 +1,4 @@
-//! Evaluates all candidates, several at a time, and keeps the order of the file.
+//! Parallel evaluation of a plan's candidates, in the order of the file.
 
 use std::time::{Duration, Instant};
 
@@ -9,10 +9,10 @@ use rayon::prelude::*;
 
 use crate::exit::BadInput;
 
-/// How often the bar moves.
+/// The refresh interval of the progress bar.
 const TICK: Duration = Duration::from_millis(100);
 
-/// An outcome for each candidate. The answers do not depend on how many cores there are.
+/// Evaluates each candidate. The results do not depend on the number of cores.
 pub(super) fn run(
     plan: &mut Plan,
     is_measured: bool,
@@ -40,7 +40,7 @@ pub(super) fn run(
     Ok(plan.compare(outcomes)?)
 }
 
-/// A bar over the candidates; drawn only on a terminal.
+/// A progress bar over the candidates, shown only on a terminal.
 fn progress(candidates: usize) -> ProgressBar {
     let bar = ProgressBar::new(candidates as u64);
     if let Ok(style) =

@@ -1,4 +1,4 @@
-//! Prints the candidates: the answers about each, and on demand tables, partitions and reasons.
+//! Text output of `concord plan`: summaries, and on request tables, partitions and reasons.
 
 mod answers;
 
@@ -17,10 +17,10 @@ use planner::Given;
 use planner::outcome::{Outcome, Quorums, Timing};
 use planner::text::{cut, rounded};
 
-/// So many quorums of a strategy are shown.
+/// The maximum number of quorums shown for a strategy.
 const QUORUMS_MAX: usize = 24;
 
-/// The widest line of an answer.
+/// The maximum width of a summary line.
 const ANSWER_MAX: usize = 80;
 
 /// How much is printed of each candidate.
@@ -28,11 +28,11 @@ const ANSWER_MAX: usize = 80;
 pub(super) enum Depth {
     /// The failures that each survives, in one table.
     Table,
-    /// All tables, and what could not be kept or found out.
+    /// All tables, unmet limits and unknown results.
     Brief,
-    /// The answers.
+    /// The summaries.
     Usual,
-    /// Tables, answers, every partition and every note.
+    /// Tables, summaries, all partitions and all notes.
     All,
     /// Strategies and reasons too.
     Explained,
@@ -165,9 +165,9 @@ fn details(outcome: &Outcome, explain: bool) {
     }
 }
 
-/// When, and how likely; empty if quorums that meet make it certain.
+/// The probability that a read sees a write, over time. Empty if intersecting quorums guarantee it.
 fn seen(timing: &Timing) -> String {
-    // Without quorums that meet, a read that missed nothing was lucky.
+    // Without intersecting quorums, a sample without stale reads guarantees nothing.
     let is_sure = timing.consistent_within_versions.is_empty();
     let mut at: Vec<(f64, f64)> =
         timing.consistent_at.iter().map(|(t, p)| (t.parse().unwrap_or(0.0), *p)).collect();
@@ -202,7 +202,7 @@ fn quorums(outcome: &Outcome) {
         }
     }
     if reads.is_empty() && writes.is_empty() {
-        return say!("  whom an operation contacts is fixed: there is no strategy to choose");
+        return say!("  the contacted nodes are fixed: there is no strategy to choose");
     }
     let gap = &cost.certificate;
     say!(

@@ -1,4 +1,4 @@
-//! Builds a plan of one candidate from flags.
+//! Plans given by command-line flags instead of a file.
 
 use clap::ValueEnum;
 use planner::{Candidate, Node, Plan};
@@ -20,22 +20,24 @@ pub(super) struct Small {
     /// The write quorums. Default: the dual of --expr, which intersects every read quorum.
     #[arg(long, value_name = "EXPRESSION", requires = "expr")]
     writes: Option<String>,
-    /// How many replicas there are; several numbers, as in 3,4,5, give a table. Alone it means majorities.
+    /// Number of replicas. A list such as 3,4,5 gives a table. Without --r and --w, quorums are
+    /// majorities.
     #[arg(long = "n", allow_negative_numbers = true, value_name = "N", conflicts_with = "file", value_delimiter = ',', value_parser = clap::value_parser!(u32).range(1..=64))]
     replicas: Vec<u32>,
-    /// How many replicas answer a read.
+    /// Number of replicas that must respond to a read.
     #[arg(long = "r", allow_negative_numbers = true, value_name = "R", requires = "replicas")]
     read: Option<u32>,
-    /// How many replicas acknowledge a write.
+    /// Number of replicas that must acknowledge a write.
     #[arg(long = "w", allow_negative_numbers = true, value_name = "W", requires = "replicas")]
     write: Option<u32>,
-    /// How many servers the cluster has, if more than the replicas of a range: adds the ranges that failures stop.
+    /// Number of servers, if the replicas of many ranges are spread over them. Adds the share of
+    /// ranges that failures make unavailable.
     #[arg(long, value_name = "N", requires = "replicas")]
     servers: Option<u32>,
-    /// How many ranges, shards or partitions are on these servers.
+    /// Number of ranges (shards, partitions) on these servers.
     #[arg(long, value_name = "N", requires = "servers")]
     ranges: Option<u64>,
-    /// How many servers are down. Default: the fewest that can stop a range.
+    /// Number of failed servers. Default: the fewest that can make a range unavailable.
     #[arg(long, value_name = "N", requires = "servers")]
     down: Option<u32>,
     /// Message delays as published for a real store: lnkd-ssd, lnkd-disk, ymmr or wan.
@@ -47,16 +49,16 @@ pub(super) struct Small {
     /// The share of reads among all operations.
     #[arg(long = "fr", allow_negative_numbers = true, value_name = "SHARE", conflicts_with = "file", value_parser = probability)]
     read_fraction: Option<f64>,
-    /// How many reads a second each node can take. Default: 1.
+    /// Reads per second that each node can serve. Default: 1.
     #[arg(long, value_name = "C", conflicts_with = "file", value_parser = capacity)]
     read_capacity: Option<f64>,
-    /// How many writes a second each node can take. Default: 1.
+    /// Writes per second that each node can serve. Default: 1.
     #[arg(long, value_name = "C", conflicts_with = "file", value_parser = capacity)]
     write_capacity: Option<f64>,
     /// The figure that the strategy minimizes. Default: load.
     #[arg(long, value_enum, conflicts_with = "file")]
     optimize: Option<Optimize>,
-    /// How many of the contacted nodes may fail without asking another one.
+    /// Number of contacted nodes that may fail without requiring another request.
     #[arg(long = "f", allow_negative_numbers = true, value_name = "F", conflicts_with = "file")]
     failures: Option<u16>,
 }
@@ -65,7 +67,7 @@ pub(super) struct Small {
 enum Optimize {
     Load,
     Network,
-    /// Refused, with the reason.
+    /// Always rejected, with an explanation.
     #[value(hide = true)]
     Latency,
 }
@@ -158,7 +160,8 @@ impl Small {
         self.plan_of(nodes, vec![candidate])
     }
 
-    /// Quorums of the given sizes; of one alone, the other is the least that meets it.
+    /// Quorums of the given sizes. If only one is given, the other is the smallest that intersects
+    /// it.
     fn of_counts(&self, replicas: u32) -> Result<Candidate, BadInput> {
         let majority = replicas / 2 + 1;
         let other = |count: u32| (replicas + 1).saturating_sub(count).max(1);

@@ -1,4 +1,4 @@
-//! Columns on a terminal. A column that is empty in every row is left out.
+//! Table layout for terminals. A column that is empty in every row is omitted.
 //!
 //! Widths are those on the screen: a Chinese character takes two columns, a combining accent none.
 
@@ -14,7 +14,7 @@ pub(super) const WIDTH_MAX: usize = 100;
 /// Blanks between columns; one where a line is too wide with two, and not with one.
 const GAP: usize = 2;
 
-/// A column: its head, and what stands below.
+/// A column with its heading and its cells.
 pub(super) struct Column {
     head: &'static str,
     cells: Vec<String>,
@@ -40,8 +40,8 @@ impl Column {
 /// The least width of the first and the last column when a line is too wide.
 const KEPT_MIN: usize = 8;
 
-/// The width of each column, with the blanks after it. If all are too wide together, first the blanks give way;
-/// if that is not enough, the first and the last column do instead.
+/// The width of each column, and the gap between columns. A table that is too wide first loses gap
+/// width, then width in its first and last columns.
 fn widths(columns: &[&Column]) -> (Vec<usize>, usize) {
     let mut widths: Vec<usize> = columns.iter().map(|column| column.width()).collect();
     let sum: usize = widths.iter().sum();
@@ -112,7 +112,7 @@ pub(super) fn wrapped_at(text: &str, indent: usize, width_max: usize) -> String 
     lines.join("\n")
 }
 
-/// Prints a table, its head in a quiet colour.
+/// Prints a table with a dimmed heading.
 pub(super) fn print(lines: &[String]) {
     for (place, line) in lines.iter().enumerate() {
         let line = if place == 0 { paint(Tone::Quiet, line) } else { line.clone() };

@@ -1,4 +1,5 @@
-//! A campaign: many seeds of one scenario, on all cores. The number of cores does not change the results.
+//! Simulation campaigns: many seeds of one scenario, in parallel. Results do not depend on the
+//! number of cores.
 
 use std::fmt;
 use std::ops::Range;
@@ -14,13 +15,13 @@ use simulator::{Fault, FaultCounts, FaultSet, Tape, Violation};
 
 use crate::exit::BadInput;
 
-/// Seeds in which a swarm meets every fault.
+/// The number of seeds after which swarm testing should have injected every fault.
 const SEEDS_OF_A_SWARM: u64 = 40;
 
 /// Seeds whose results are in memory at once.
 const SEEDS_AT_ONCE: u64 = 4_096;
 
-/// Failing and unknown seeds that are listed; the others are counted.
+/// The maximum number of failing or unknown seeds that are listed. The rest are counted.
 const LISTED_MAX: usize = 1_000;
 
 /// The result of one seed.
@@ -30,7 +31,7 @@ struct Seed {
     virtual_ns: u64,
     hash: u64,
     faults: FaultCounts,
-    /// The faults its plan had on.
+    /// The faults that its plan enabled.
     planned: FaultSet,
     tally: Tally,
     situations: Situations,
@@ -51,21 +52,21 @@ pub(crate) struct Campaign {
     pub(crate) faults: FaultCounts,
     #[serde(with = "super::shard::as_text")]
     pub(crate) planned: FaultSet,
-    /// What happened besides faults.
+    /// Coverage counters.
     pub(crate) situations: Situations,
-    /// Of all seeds' hashes, in order. None: the seeds were run in parts.
+    /// The hash of all trace hashes, in order. `None` for merged shards.
     pub(crate) hash: Option<u64>,
-    /// The same in any order: a sum of one number for each seed and its hash.
+    /// An order-independent hash of all seeds and their trace hashes.
     pub(crate) sum: u64,
-    /// By seed, rising; the first ones.
+    /// The first failing seeds, in ascending order.
     pub(crate) violations: Vec<(u64, Violation)>,
     pub(crate) unknowns: Vec<(u64, String)>,
     /// How many more there were.
     pub(crate) violations_more: u64,
     pub(crate) unknowns_more: u64,
-    /// Seeds with a history that the protocol's design admits and a stronger model does not.
+    /// The number of seeds whose history violates the model that the protocol gives up by design.
     pub(crate) seeds_given_up: u64,
-    /// The first of them, and its operations in words.
+    /// The first such seed, with the operations that show it.
     pub(crate) given_up: Option<(u64, Vec<String>)>,
 }
 
@@ -161,8 +162,8 @@ impl Campaign {
         self.given_up = first.min_by_key(|&(seed, _)| seed);
     }
 
-    /// The faults that were on and never happened: the campaign did not test them. With swarm
-    /// testing a fault is on in some seeds only, often weakly, so a few seeds say nothing.
+    /// The faults that were enabled but never injected. Swarm testing enables a fault in only some
+    /// seeds, often at a low rate, so small campaigns are exempt.
     pub(crate) fn silent_faults(&self, scenario: &Scenario) -> Vec<Fault> {
         if scenario.faults == Faults::Swarm && self.seeds < SEEDS_OF_A_SWARM {
             return Vec::new();
@@ -170,7 +171,8 @@ impl Campaign {
         self.faults.silent(self.planned)
     }
 
-    /// The situations that never came about, although the campaign was large enough and had all faults and a majority that can change.
+    /// The required situations that never occurred. Applies only to a full-size campaign with all
+    /// faults and at least three nodes.
     pub(crate) fn missed_situations(&self, scenario: &Scenario) -> Vec<&'static str> {
         let system = scenario.protocol.entry();
         let is_due =
@@ -213,7 +215,7 @@ pub(crate) fn write_history(scenario: &Scenario, seed: u64, file: &Path) -> Resu
         .map_err(|error| BadInput::at(file.display(), error))
 }
 
-/// A bar on standard error. It stays invisible where that is no terminal.
+/// A progress bar on standard error, shown only on a terminal.
 fn progress_bar(scenario: &Scenario, seeds: u64) -> ProgressBar {
     let bar = ProgressBar::new(seeds);
     let template = "{prefix} {wide_bar} {pos}/{len} seeds{pace}";
@@ -229,7 +231,7 @@ fn progress_bar(scenario: &Scenario, seeds: u64) -> ProgressBar {
 fn write_pace(state: &ProgressState, line: &mut dyn fmt::Write) {
     if state.pos() > 0 {
         let (rate, left) = (state.per_sec(), state.eta().as_secs());
-        // The bar is for people: a line that cannot be written is no error.
+        // A failure to draw the progress bar is not an error.
         let _ = write!(line, ", {rate:.0} a second, {left} s left");
     }
 }

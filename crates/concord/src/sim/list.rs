@@ -9,12 +9,12 @@ pub(super) fn print() {
     for protocol in Protocol::ALL {
         let about = protocol.entry().about;
         say!("{}: {}", about.name, about.what);
-        say!("  promises: {}", about.promise);
-        say!("  checked:  {}", about.checked);
+        say!("  guarantees: {}", about.promise);
+        say!("  checked:    {}", about.checked);
         if !about.assumes.is_empty() {
-            say!("  assumes:  {}", about.assumes);
+            say!("  assumes:    {}", about.assumes);
         }
-        say!("  crates:   {}", about.crates.join(", "));
+        say!("  crates:     {}", about.crates.join(", "));
     }
 }
 
@@ -22,7 +22,7 @@ pub(super) fn print() {
 mod tests {
     use super::*;
 
-    /// The table of the protocols: a header, and a row for each, as in the README.
+    /// The table of protocols, as `docs/simulate.md` must show it.
     fn table() -> Vec<String> {
         let mut rows = vec![
             "| protocol | what it is | what it promises | how that is checked | crates |"

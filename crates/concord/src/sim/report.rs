@@ -1,4 +1,4 @@
-//! The output of a campaign: a row of a table with its details, or a JSON object.
+//! Text and JSON output of a simulation campaign.
 
 use std::path::{Path, PathBuf};
 
@@ -15,14 +15,14 @@ use crate::paint::{Tone, paint};
 use crate::say::{log, say};
 use crate::share::Share;
 
-/// A campaign, and the artefact of its first failure.
+/// A campaign, and the replay file of its first failure.
 pub(crate) struct Report {
     scenario: Scenario,
     /// The faults that the command line named.
     asked: FaultSet,
     campaign: Campaign,
     artefact: Option<(PathBuf, Artefact)>,
-    /// The share of the seeds that it is of, and the other options.
+    /// For a shard: its number and the campaign's options.
     part: Option<(Share, Options)>,
 }
 
@@ -31,7 +31,7 @@ impl Report {
         Self { scenario, asked, campaign, artefact: None, part: None }
     }
 
-    /// The JSON object will have what `concord merge` needs.
+    /// Adds the data that `concord merge` needs to the JSON object.
     pub(crate) fn mark_as_shard(&mut self, share: Share, seeds: u64) -> Result<(), BadInput> {
         let options = Options::new(seeds, &self.scenario, self.asked)?;
         self.part = Some((share, options));
@@ -44,14 +44,14 @@ impl Report {
             return Ok(());
         };
         let (name, rule) = (self.scenario.protocol.name(), &violation.rule);
-        log!("{name} seed {seed} violated {rule}: making it small");
+        log!("{name} seed {seed} violated {rule}: minimizing the run");
         if let Some(found) = Artefact::of_seed(&self.scenario, *seed)? {
             let own = || PathBuf::from(format!("concord-{name}-{seed}.json"));
             let file = file.map_or_else(own, Path::to_path_buf);
             match found.write(&file) {
                 Ok(()) => self.artefact = Some((file, found)),
                 // The violation matters more, and is still reported.
-                Err(error) => log!("warning: the failing run is not written down: {error}"),
+                Err(error) => log!("warning: the replay file was not written: {error}"),
             }
         }
         Ok(())
@@ -63,7 +63,7 @@ impl Report {
 
     pub(crate) fn ending(&self) -> Ending {
         let campaign = &self.campaign;
-        // A fault that was on and never happened means that the campaign did not test it.
+        // A fault that was enabled but never injected was not tested.
         let silent = campaign.silent_faults(&self.scenario);
         let is_covered = silent.is_empty() && campaign.missed_situations(&self.scenario).is_empty();
         if !campaign.violations.is_empty() {
@@ -141,7 +141,7 @@ impl Report {
         self.campaign.virtual_ns as f64 / 1e9
     }
 
-    /// Whether faults were asked for, and the protocol assumes that none of them happens.
+    /// Whether the protocol excludes all of the requested faults.
     fn is_idle(&self) -> bool {
         let admitted = (self.scenario.protocol.entry().faults)();
         !self.asked.is_empty() && !self.asked.iter().any(|fault| admitted.contains(fault))
@@ -154,7 +154,7 @@ impl Report {
         all.iter().filter(|&fault| !admitted.contains(fault)).collect()
     }
 
-    /// The model that the protocol does not keep, by design.
+    /// The consistency model that the protocol gives up by design.
     fn gives_up(&self) -> Option<Consistency> {
         self.scenario.protocol.entry().about.gives_up
     }
@@ -205,7 +205,7 @@ impl Report {
         print_seeds(Tone::Doubtful, "unknown", unknowns, campaign.unknowns_more);
         if let Some((file, artefact)) = &self.artefact {
             say!(
-                "\nA simpler run that breaks the same rule as seed {}, {}",
+                "\nA simpler run that violates the same rule as seed {}, {}",
                 artefact.seed,
                 artefact.shrinking()
             );
@@ -239,12 +239,12 @@ impl Report {
             say!("  left out: {fault}: {why}");
         }
         if self.is_idle() {
-            let text =
-                "none of the faults asked for can happen to it: this campaign tested nothing";
+            let text = "the protocol excludes all requested faults: this campaign tested nothing";
             say!("  {}", paint(Tone::Doubtful, text));
         }
         for fault in campaign.silent_faults(&self.scenario) {
-            let text = format!("{fault} was on and never happened: this campaign did not test it");
+            let text =
+                format!("{fault} was enabled but never happened: this campaign did not test it");
             say!("  {}", paint(Tone::Doubtful, &text));
         }
         for situation in campaign.missed_situations(&self.scenario) {
@@ -253,7 +253,7 @@ impl Report {
         }
     }
 
-    /// The model that is not kept, by design, and a history that shows it.
+    /// Prints the model that the protocol gives up by design, and a history that violates it.
     fn print_given_up(&self) {
         let (campaign, name) = (&self.campaign, self.scenario.protocol.name());
         let Some(model) = self.gives_up() else {
@@ -262,10 +262,12 @@ impl Report {
         match &campaign.given_up {
             Some((seed, operations)) => {
                 let seeds = campaign.seeds_given_up;
-                say!("{name}: not {model}, by design, in {seeds} seeds; so it was in seed {seed}:");
+                say!(
+                    "{name}: not {model}, by design, in {seeds} seeds; for example in seed {seed}:"
+                );
                 operations.iter().for_each(|line| say!("  {line}"));
             }
-            None => say!("{name}: not {model}, by design; no seed of these shows it"),
+            None => say!("{name}: not {model}, by design; none of these seeds shows it"),
         }
     }
 }

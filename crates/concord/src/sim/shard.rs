@@ -1,7 +1,8 @@
-//! Shards: a campaign in parts, on any number of machines.
+//! Sharding and merging of simulation campaigns.
 //!
-//! Shard `i/n` runs the seeds from `(i-1)·K/n` to `i·K/n` of `K`. Its JSON object has all that is needed to put the parts
-//! together in the field `shard`. A set of shards has one result, whatever their order, and however often each is in it.
+//! Shard `i/n` runs the seeds from `(i-1)·K/n` to `i·K/n` of `K`. The field `shard` of its JSON
+//! object has all that merging needs. The merged result does not depend on the order of the shards,
+//! or on duplicates.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,7 @@ use super::campaign::Campaign;
 use crate::exit::BadInput;
 use crate::share::{self, Share};
 
-/// Two builds that run these seeds alike are taken for the same.
+/// Two builds count as equal if they give the same trace hashes for this many seeds.
 const PROBES: u64 = 3;
 
 /// The field `shard` of the JSON object.
@@ -34,7 +35,7 @@ pub(crate) struct Options {
     pub(crate) scenario: Scenario,
     #[serde(with = "as_text")]
     pub(crate) asked: FaultSet,
-    /// The hash of a few runs, which tells builds apart.
+    /// The hash of a few runs, which identifies the build.
     probe: String,
 }
 
@@ -77,11 +78,13 @@ impl Shards {
     ///
     /// # Errors
     ///
-    /// It belongs to another campaign, or was run by a build that runs otherwise.
+    /// The shard belongs to another campaign, or comes from a build with different behaviour.
     pub(crate) fn add(&mut self, shard: Shard) -> Result<(), String> {
         let Shard { share, options, campaign } = shard;
         if options.probe != self.options.probe && options.scenario == self.options.scenario {
-            return Err("another build wrote it, which runs the same seeds otherwise".to_owned());
+            return Err(
+                "another build wrote it, which gives different runs for the same seeds".to_owned()
+            );
         }
         if options != self.options || share.count != self.count {
             return Err("it belongs to another campaign than the shards before it".to_owned());

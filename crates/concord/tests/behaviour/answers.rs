@@ -1,4 +1,4 @@
-//! `concord check` on the answers that clients record: "no", errors, and nothing at all.
+//! `concord check` on negative, erroneous and missing results.
 
 use crate::common::{Ran, concord, folder};
 

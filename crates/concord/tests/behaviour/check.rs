@@ -197,7 +197,7 @@ fn weaker_promises_are_judged_by_name() {
         assert_eq!(ran.json()[0]["consistency"], level);
     }
     for (level, hint) in
-        [("serializable", "promise of transactions"), ("linearisable", "linearizable")]
+        [("serializable", "applies to transactions"), ("linearisable", "linearizable")]
     {
         let ran = check(&here, "h.edn", STALE, &["--model", "register", "--consistency", level]);
         assert_eq!(ran.code, 2, "{ran:?}");
@@ -227,7 +227,7 @@ fn transactions_need_no_model_and_a_cycle_is_told_edge_by_edge() {
     assert_eq!((ran.code, &ran.json()[0]["model"]), (0, &serde_json::Value::Null), "{ran:?}");
     let ran = check(&here, "h.edn", SKEW, &["--consistency", "causal"]);
     assert_eq!(ran.code, 2);
-    assert!(ran.err.contains("promise of single operations"), "{}", ran.err);
+    assert!(ran.err.contains("applies to single operations"), "{}", ran.err);
 }
 
 #[test]
@@ -271,7 +271,7 @@ fn a_folder_is_its_files_in_the_order_of_their_names_with_a_summary() {
     assert_eq!(ran.code, 2, "{ran:?}");
     std::fs::create_dir(here.join("empty")).expect("a folder");
     let ran = concord(&here, &["check", "empty", "--model", "register"]);
-    assert!(ran.code == 2 && ran.err.contains("holds no file"), "{ran:?}");
+    assert!(ran.code == 2 && ran.err.contains("contains no file"), "{ran:?}");
     let ran = check(&here, "nothing.edn", "", &["--model", "register"]);
     assert!(ran.code == 2 && ran.err.contains("the file is empty"), "{ran:?}");
 }
@@ -404,7 +404,7 @@ fn all_models_at_once_tell_the_strongest_that_a_history_keeps() {
     assert_eq!(object["models"]["causal"], "holds");
     let explain = [&flags[..], &["--explain", "--report", "page.html"]].concat();
     let ran = check(&here, "h.edn", STALE, &explain);
-    assert!(ran.out.contains("The strongest it keeps: sequential."), "{}", ran.out);
+    assert!(ran.out.contains("The strongest that hold: sequential."), "{}", ran.out);
     assert!(ran.out.contains("why linearizable is violated"), "{}", ran.out);
     let ran = check(&here, "h.edn", STALE, &flags);
     assert!(ran.out.contains("strongest: sequential"), "{}", ran.out);

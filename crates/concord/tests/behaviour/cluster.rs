@@ -19,7 +19,7 @@ fn run(here: &Path, programs: &Path, command: &mut Command) -> Output {
     command.env("PATH", path).current_dir(here).output().expect("a shell")
 }
 
-/// The folder of the real `concord`.
+/// The directory of the `concord` binary.
 fn own() -> &'static Path {
     Path::new(env!("CARGO_BIN_EXE_concord")).parent().expect("a folder")
 }

@@ -100,7 +100,8 @@ fn a_page_shows_the_broken_promise_or_else_a_long_run() {
     assert!(held.contains("{\"others\":["), "what else could have happened");
     let broken = page(&["--weaken", "half-the-voters-elect"], 1);
     assert!(
-        broken.contains("<title>violated: raft, a command") && broken.contains("Without the guard")
+        broken.contains("<title>violated: raft, a command")
+            && broken.contains("Disabled safety check")
     );
     let ran = explore(&["--weaken", "--report", "run.html"]);
     assert!(ran.code == 2 && ran.err.contains("--report"), "{ran:?}");

@@ -1,4 +1,4 @@
-//! The command line as its users meet it: a module for each command, in one program that is linked once.
+//! Tests of the command line: one module per command, in one test binary.
 
 mod answers;
 mod check;

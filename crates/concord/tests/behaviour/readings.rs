@@ -1,4 +1,4 @@
-//! `concord check` on files as people have them: their notation, their encoding, and what the program says it assumed.
+//! `concord check` on ambiguous notation and other encodings, and the assumptions that it prints.
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};

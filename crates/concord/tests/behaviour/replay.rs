@@ -1,4 +1,4 @@
-//! `concord replay`: recorded files open in every later version, and other files are refused.
+//! `concord replay`: replay files of earlier releases stay readable, and other files are rejected.
 //!
 //! Two other tests cover the reproduction of a failure: the unit tests of `artefact`, with a planted rule, and
 //! `cargo xtask mutants --simulator`, with planted bugs.

@@ -200,7 +200,7 @@ fn a_missing_shard_is_named_and_shards_of_another_history_are_refused() {
     let first = std::fs::read_to_string(here.join(&files[0])).expect("a shard");
     let other_format = first.replace("\"version\":1", "\"version\":2");
     for (text, why) in [
-        (run(&here, "check other --model kv --json --shard 2/5").out, "of another file"),
+        (run(&here, "check other --model kv --json --shard 2/5").out, "from a different file"),
         (run(&here, "check h --model kv --json --shard 2/5 --initial 3").out, "with other options"),
         (run(&here, "check h --model kv --json --shard 2/6").out, "does not belong to 5 shards"),
         (run(&here, "check h --model kv --json").out, "missing field `shard`"),

@@ -1,4 +1,4 @@
-//! The Raft key-value store, snapshotted while it runs, in the simulator, under every fault.
+//! Chandy–Lamport snapshots of the Raft key-value store, simulated with fault injection.
 //!
 //! A store is recorded by what an auditor needs, not by a clone: its term, how far its log and its
 //! commit reach, and one value, which is shared. On a consistent cut an entry that one node knows

@@ -1,4 +1,4 @@
-//! `concord sim --protocol eventual`: it holds under everything, and its runs repeat.
+//! `concord sim --protocol eventual`: it holds with all faults, and is deterministic.
 
 use crate::common::{concord, folder};
 
@@ -31,7 +31,7 @@ fn the_eventual_store_holds_on_clusters_of_every_small_size() {
     }
 }
 
-// Nothing may be left open or refused for lack of a node when nothing goes wrong.
+// Without faults, no operation may time out or be rejected for lack of a node.
 #[test]
 fn without_faults_the_eventual_store_answers_everything() {
     let here = folder("eventual-calm");

@@ -1,4 +1,5 @@
-//! `concord explore` without bounds, which takes too long without optimisation, and its page in a real browser.
+//! `concord explore` with its default configurations, which need an optimised build, and its HTML
+//! report in a browser.
 
 use std::collections::BTreeSet;
 

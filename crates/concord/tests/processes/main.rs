@@ -1,4 +1,4 @@
-//! Servers, their clients and operators, pages in a browser, and campaigns: `concord` as it is released.
+//! End-to-end tests of the release binary: servers, clients, operators, HTML reports and campaigns.
 
 #[path = "../behaviour/common/mod.rs"]
 mod common;

@@ -1,5 +1,5 @@
-//! `concord sim --protocol paxos`: it holds under everything, on clusters of every size, and the
-//! history of its one decision is one that `concord check` can judge.
+//! `concord sim --protocol paxos`: it holds with all faults and cluster sizes, and `concord check`
+//! accepts its history.
 
 use crate::common::{concord, folder};
 

@@ -1,4 +1,4 @@
-//! `concord plan`: figures, errors that name their place, and examples that are what the reference says.
+//! `concord plan`: results, error positions, and the examples of the reference.
 
 mod answers;
 mod errors;

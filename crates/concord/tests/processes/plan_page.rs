@@ -1,6 +1,7 @@
-//! The page of `concord plan --report`, opened in a real browser without a window.
+//! The HTML report of `concord plan`, in a headless browser.
 //!
-//! The page is what the binary wrote; where more is needed than a small plan tells, its data are replaced by made-up ones.
+//! Tests that need more data than a small plan gives replace the report's data with synthetic
+//! values.
 
 use std::path::Path;
 

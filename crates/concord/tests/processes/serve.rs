@@ -253,8 +253,8 @@ fn clients_lose_nothing_while_nodes_are_killed() {
         let client = || scope.spawn(|| push_and_read(port, &next, &stop));
         let clients: Vec<_> = std::iter::repeat_with(client).take(6).collect();
         for at in 0..3 {
-            // A leader that stands still for longer than the election timeout must not answer from the past
-            // (etcd#20418).
+            // A leader that is paused for longer than the election timeout must not serve stale
+            // reads when it resumes.
             std::thread::sleep(Duration::from_millis(300));
             signal("-STOP", &processes[(at + 1) % 3]);
             std::thread::sleep(Duration::from_millis(1_200));
@@ -388,7 +388,7 @@ fn nodes_join_and_leave_and_a_backup_restores_the_keys() {
     let mut two = Served::start(&folder, &join);
     two.line("node 2 is a member");
 
-    // The second start needs the folder alone.
+    // The second start needs only the data directory.
     assert_eq!(two.terminate(), Some(0));
     let (text, code) = ctl(port, &["status"]);
     assert!(text.contains("does not answer") && code == 1, "{text}");
@@ -401,7 +401,7 @@ fn nodes_join_and_leave_and_a_backup_restores_the_keys() {
     assert_eq!(ctl(port, &["backup", backup]).1, 0);
 
     let (text, code) = ctl(port, &["remove", "1"]);
-    assert!(text.contains("no member any more") && code == 0, "{text}");
+    assert!(text.contains("was removed") && code == 0, "{text}");
     assert_eq!(one.terminate(), Some(0));
     let mut client = Client::connect(port + 1).expect("a server");
     let list = client.ask(&["LRANGE", "list", "0", "-1"]).expect("a reply");

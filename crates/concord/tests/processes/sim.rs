@@ -1,4 +1,4 @@
-//! `concord sim`: its output and files, and that a seed is a run.
+//! `concord sim`: its output, its files and its determinism.
 
 use std::io::{BufRead, BufReader};
 
@@ -90,7 +90,7 @@ fn the_list_tells_what_each_protocol_promises_and_how_that_is_checked() {
     for protocol in &protocols {
         assert!(ran.out.contains(&format!("{protocol}: ")), "{}", ran.out);
     }
-    assert_eq!(ran.out.matches("promises: ").count(), protocols.len());
+    assert_eq!(ran.out.matches("guarantees: ").count(), protocols.len());
     assert_eq!(ran.out.matches("checked:  ").count(), protocols.len());
 }
 

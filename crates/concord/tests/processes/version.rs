@@ -1,4 +1,4 @@
-//! `concord --version` names the build, so that a report of a fault can.
+//! `concord --version` names the commit, for bug reports.
 
 use std::process::Command;
 

@@ -1,4 +1,4 @@
-//! One type for all subjects: the adversary is compiled once, not once for each protocol.
+//! Type erasure for systems under test, so that the adversary is compiled only once.
 
 use std::any::Any;
 use std::fmt::{self, Debug};
@@ -12,7 +12,7 @@ use super::object::{AnyInput, AnyObject, AnyOutput, AsAnyObject};
 /// A subject of any protocol.
 pub(crate) type AnySubject = Box<dyn Subject<Process = AnyNode, Model = AnyObject> + Send + Sync>;
 
-/// Puts a subject behind the one type.
+/// Erases the type of a subject.
 pub(crate) fn any<S>(subject: S) -> AnySubject
 where
     S: Subject<Process: Node, Model: AsAnyObject> + Send + Sync + 'static,
@@ -133,7 +133,7 @@ impl<P: Node> Machine for P {
     }
 }
 
-/// A subject, seen as one of the one type.
+/// A subject with its types erased.
 struct Wrapped<S>(S);
 
 impl<S: Subject<Process: Node, Model: AsAnyObject>> Subject for Wrapped<S> {

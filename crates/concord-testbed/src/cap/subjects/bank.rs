@@ -1,6 +1,7 @@
-//! Accounts with global snapshots: a transfer, and a snapshot that must show it.
+//! Adapter for bank accounts with global snapshots: a transfer, and a snapshot that must include
+//! it.
 //!
-//! All nodes take part in a snapshot, so no side but the whole cluster is promised one.
+//! All nodes take part in a snapshot, so it is guaranteed only without a partition.
 
 use cap_model::{Ask, Heard, Operation, Side, Subject};
 use consistency::Model;
@@ -87,7 +88,7 @@ impl BankSnapshots {
         let sent = balances.map(|balance| BALANCE.saturating_sub(balance)).sum();
         BankAnswer::Cut {
             sent,
-            // A single account sends abroad, where nobody counts.
+            // A lone account transfers to an external one, which is not counted.
             is_conserved: self.0.len() == 1 || held + moving == there_is,
         }
     }
@@ -153,7 +154,7 @@ impl Subject for BankSnapshots {
         side.len() == self.nodes()
     }
 
-    /// A second transfer is another transfer.
+    /// Transfers are not idempotent.
     fn is_repeatable(&self, operation: Operation) -> bool {
         operation != Operation::Update
     }

@@ -1,4 +1,4 @@
-//! Helpers of all subjects: the key, majorities, and nodes before their start.
+//! Helpers that all adapters share: the key, majority quorums, and node construction.
 
 use std::time::Duration;
 
@@ -9,8 +9,8 @@ use transport::NodeId;
 
 use crate::error::TestbedError;
 
-/// A protocol that waits for a quorum gives up after this: sooner than its clients, so that they
-/// hear why.
+/// The timeout of quorum operations. It is shorter than that of the clients, so that they learn the
+/// reason.
 pub(super) const PATIENCE: Duration = Duration::from_secs(2);
 
 /// The one key, or account, that everything is about.

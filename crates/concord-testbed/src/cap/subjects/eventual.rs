@@ -1,4 +1,5 @@
-//! The eventual store: a write and a read of one key, at any node, checked against a register.
+//! Adapter for the eventually consistent store: a write and a read of one key, checked as a
+//! register.
 
 use cap_model::{Ask, Heard, Operation, Side, Subject};
 use consistency::eventual::{
@@ -64,13 +65,13 @@ impl Subject for EventualSubject {
         Some((event.ends()?, heard))
     }
 
-    /// Every node answers by itself.
+    /// Every node responds without contacting others.
     fn serves(&self, side: Side) -> bool {
         !side.is_empty()
     }
 }
 
-/// One sibling is the value, none is absence, and several are several.
+/// Converts the siblings of a key into a register value.
 fn value_of(versions: &Versions) -> Value {
     let mut values: Vec<Value> = versions.values().map(|bytes| Value::from_bytes(bytes)).collect();
     match values.len() {

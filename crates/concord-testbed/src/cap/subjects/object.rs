@@ -1,4 +1,4 @@
-//! One model for all subjects: the linearizability search is compiled once.
+//! Type erasure for object models, so that the linearizability search is compiled only once.
 
 use std::fmt::{self, Debug};
 

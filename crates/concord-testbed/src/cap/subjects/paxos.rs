@@ -1,4 +1,5 @@
-//! Single-decree Paxos: propose and learn, checked against an object that keeps the first proposal.
+//! Adapter for single-decree Paxos: propose and learn, checked as an object that keeps the first
+//! proposal.
 
 use cap_model::{Ask, Heard, Operation, Subject};
 use consistency::Model;
@@ -94,7 +95,7 @@ impl Subject for PaxosSubject {
             Event::Learned { .. } | Event::RecordsLost { .. } => return None,
             Event::Decided { value, .. } => Heard::Answered(Some(*value)),
             Event::Undecided { .. } => Heard::Answered(None),
-            Event::Unknown { .. } => Heard::Unknown("offered, and its fate stayed open".to_owned()),
+            Event::Unknown { .. } => Heard::Unknown("proposed, with an unknown outcome".to_owned()),
             Event::Refused { refusal, .. } => Heard::Refused(refusal.to_string()),
         };
         Some((event.ends()?, heard))

@@ -1,6 +1,6 @@
-//! The key-value store on Raft: a write and a read of one key.
+//! Adapter for the key-value store on Raft: a write and a read of one key.
 //!
-//! Only the leader answers. Clients open a session before the partition.
+//! Only the leader responds. Clients open a session before the partition.
 
 use cap_model::{Ask, Heard, Operation, Side, Subject};
 use consistency::{Register, RegisterInput, RegisterOutput, Value};
@@ -99,7 +99,7 @@ impl Subject for RaftSubject {
         true
     }
 
-    /// One leader, whom all know, and everything committed everywhere.
+    /// All nodes know the same leader, and have committed all entries.
     fn is_steady(&self, nodes: &[&Kv]) -> bool {
         let leads = |node: &&&Kv| node.raft().role() == Role::Leader;
         let mut leaders = nodes.iter().filter(leads);

@@ -1,4 +1,4 @@
-//! The strong and the partial store: a write and a read of one register, at any node, checked against a register.
+//! Adapters for the strong and the partial quorum store: a write and a read of one register.
 
 use std::fmt::Debug;
 
@@ -50,13 +50,13 @@ impl PartialSubject {
         Self::on(nodes, 1, nodes / 2 + 1)
     }
 
-    /// Reads hear so many, and writes are stored by so many.
+    /// With read quorums of `read` nodes and write quorums of `write` nodes.
     pub(crate) fn on(nodes: u32, read: u32, write: u32) -> Result<Self, TestbedError> {
         let config = |id| partial::Config::new(id, members(nodes), read as usize, write as usize);
         Self::of(nodes, config, move |side| side.len() >= read.max(write))
     }
 
-    /// Reads hear a read quorum, and writes are stored by a write quorum, of the nodes 0 to `nodes` - 1.
+    /// With these quorums over the nodes `0..nodes`.
     pub(crate) fn on_quorums(
         quorums: QuorumSystem<NodeId>,
         nodes: u32,

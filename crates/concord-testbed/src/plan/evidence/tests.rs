@@ -1,4 +1,4 @@
-//! Each state machine against its paper, and each row of the matrix against its state machine.
+//! Tests that each state machine has the classes of its paper, and matches the partition matrix.
 
 use cap_model::partition::{Leadership, Row, rows};
 use cap_model::{Availability, Operation, Side, link_states};
@@ -38,17 +38,17 @@ fn machines() -> [(Protocol, [&'static str; 2]); 12] {
     let replicas = Side::all(3).expect("three nodes");
     let local = Protocol::Local { replicas, is_causal: false };
     [
-        // One round trip to quorums that meet.
+        // One round trip to intersecting quorums.
         (Protocol::Quorum(majority(3)), ["write PC/EC", "read PC/EC"]),
         (Protocol::Quorum(flexible(3, 1)), ["write PA/EL", "read PC/EC"]),
         // Attiya, Bar-Noy and Dolev: both wait for quorums.
         (Protocol::Register(majority(3)), ["write PC/EC", "read PC/EC"]),
-        // A read from one still leaves what it returns at all.
+        // Even a read from one node writes its result back to all.
         (Protocol::Register(flexible(1, 3)), ["write PC/EC", "read PC/EC"]),
         (Protocol::Register(flexible(3, 1)), ["write PC/EC", "read PC/EC"]),
         (led(majority(3), 0), ["write PC/EC", "read PC/EC"]),
         (led(flexible(3, 2), 2), ["write PC/EC", "read PC/EC"]),
-        // Dynamo's store, and its children.
+        // Dynamo and its successors.
         (local, ["write PA/EL", "read PA/EL"]),
         (partial(1, 1), ["write PA/EL", "read PA/EL"]),
         (partial(1, 2), ["write PC/EC", "read PA/EL"]),

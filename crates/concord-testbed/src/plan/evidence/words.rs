@@ -1,4 +1,4 @@
-//! Describes witnesses with the node names of the plan.
+//! Descriptions of witnesses, with the plan's node names.
 
 use cap_model::pacelc::{Broken, Claim, Early};
 use cap_model::{Answered, Availability, Cell, Measurement, Operation, Subject};
@@ -118,7 +118,7 @@ impl Words<'_> {
     }
 }
 
-/// The text of an operation, with the subject's word for it.
+/// The text of an operation, with the protocol's name for it.
 fn named(subject: &AnySubject, operation: Operation, text: &impl std::fmt::Display) -> String {
     let text = text.to_string();
     match text.strip_prefix(&operation.to_string()) {

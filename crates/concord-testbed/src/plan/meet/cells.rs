@@ -1,10 +1,11 @@
-//! Compares the partition matrix with the state machines, in every state of the links.
+//! Validation of the partition matrix, in every state of the directed links.
 //!
-//! A *cell* is a state of the directed links, a node and an operation: whether a client that keeps to that node gets an
-//! answer. Each state is one run of the simulator ([`clients`](super::clients)). Where several nodes may lead, the
-//! model is met if one of them does.
+//! A *cell* says whether a client of one node completes one operation in one link state. Each link
+//! state is one simulation ([`clients`](super::clients)). If several nodes could lead, the model
+//! matches if any of them does.
 //!
-//! Each row claims a consistency model. The history of the run, with the reads after the heal, must keep it.
+//! Each row claims a consistency model. The run's history, including the reads after the partition
+//! heals, must satisfy it.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +22,7 @@ use super::clients::Clients;
 use super::probe::{Probe, partial, partial_on, raft, strong};
 use crate::error::TestbedError;
 
-/// So long may a run be under way with its links cut; it heals itself sooner.
+/// An upper bound on the duration of the partition. The workload heals it sooner.
 const CHAOS_NS: u64 = 60_000_000_000;
 
 /// The compared cells, and the differences between model and state machine.
@@ -31,22 +32,22 @@ pub struct Cells {
     pub states: u64,
     /// The number of cells: one for each link state, node and operation.
     pub cells: u64,
-    /// How many of them were answered.
+    /// The number of cells in which the operation completed.
     pub answered: u64,
-    /// How many cells differ.
+    /// The number of cells that differ from the model.
     pub differing: u64,
-    /// In words, a state each.
+    /// A description of each link state that differs.
     pub differences: Vec<String>,
-    /// Runs whose claimed model the checkers examined.
+    /// The number of histories that were checked against their claimed model.
     pub checked: u64,
-    /// Those that did not keep it, in words.
+    /// A description of each history that violated it.
     pub broken: Vec<String>,
-    /// Runs that were linearizable, claimed or not.
+    /// The number of linearizable histories, whatever their claim.
     pub linearizable: u64,
 }
 
 impl Cells {
-    /// Whether the model is met everywhere.
+    /// Whether the simulation matches the model everywhere.
     pub const fn is_met(&self) -> bool {
         self.differing == 0 && self.broken.is_empty()
     }

@@ -1,16 +1,17 @@
-//! The clients of a run in one state of the links.
+//! Workload for one link state: a write and a read at every node.
 //!
 //! | when | event |
 //! |---|---|
-//! | 1 s | each client prepares: it asks every node |
-//! | 1.5 s | one more client writes, because some stores treat a key without any write as a special case |
+//! | 1 s | each client prepares, by contacting every node |
+//! | 1.5 s | an extra client writes, because some stores treat a never-written key specially |
 //! | 2 s | the links are cut |
-//! | 6 s | each node's client writes its own value, then reads; it repeats refused requests |
-//! | 2.5 s after the start of an operation | its client gives it up |
+//! | 6 s | each node's client writes its own value, then reads; it retries rejected requests |
+//! | 2.5 s after the start of an operation | its client gives up |
 //! | after the last operation | the links heal |
-//! | 2 s later | each node's client reads again, until it gets an answer |
+//! | 2 s later | each node's client reads again, until it gets a response |
 //!
-//! Each client keeps to its node. After it gives up an operation it continues as another process.
+//! Each client uses only its own node. After a timeout, it continues as a new process of the
+//! history.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -32,7 +33,7 @@ const CUT: (u64, Duration) = (1, Duration::from_secs(2));
 const ASK: (u64, Duration) = (2, Duration::from_secs(6));
 const TICK: (u64, Duration) = (3, Duration::from_millis(100));
 const FINAL: (u64, Duration) = (4, Duration::from_secs(2));
-/// Two patiences and some.
+/// More than twice the timeout of the stores.
 const GIVE_UP_NS: u64 = 2_500_000_000;
 
 type EventOf<S> = <<S as Probe>::Process as Process>::Event;
@@ -137,7 +138,7 @@ impl<'a, S: Probe> Clients<'a, S> {
         }
     }
 
-    /// Asks what the client's step is, again if it was refused; gives up what took too long.
+    /// Sends or retries the client's current request, or gives up after the timeout.
     fn go_on(&mut self, client: usize, cx: &mut Cx<'_, S>) {
         let now_ns = cx.now().as_nanos();
         let state = &self.clients[client];
@@ -270,7 +271,7 @@ impl<S: Probe> Workload<S::Process> for Clients<'_, S> {
             Heard::Written => self.answered(client, KvOutput::Done, cx),
             Heard::Read(value) => self.answered(client, KvOutput::Value(value), cx),
             Heard::Refused => self.clients[client].request = None,
-            // Its fate is open, and stays so: asked again it could happen twice.
+            // The outcome is unknown. A retry could execute the operation twice.
             Heard::Unknown => {}
         }
     }

@@ -1,20 +1,21 @@
-//! The staleness curve of the model against that of the partial store in the simulator.
+//! Validation of the staleness model (PBS) against the simulated partial-quorum store.
 //!
 //! # The two sides
 //!
-//! - *The store*: three replicas. The client of the first writes a new key. When that write has ended, and at each age
-//!   after that, the client of the second reads the key. Each trial has its own key and begins when the previous one
-//!   has come to rest, so trials are independent.
-//! - *The model*: the sampler, with the same network. A coordinator is a replica too, so the four delays of its own
-//!   link contain only its disk. A version leaves its writer when it is durable there. So every other W is the
-//!   network's and one sync, and every A the network's and one sync more. A read waits for no disk.
+//! - *The store* has three replicas. A client of the first writes a new key. At each of several
+//!   ages after the write completes, a client of the second reads it. Each trial has its own key
+//!   and starts when the cluster is idle, so trials are independent.
+//! - *The model* is the WARS sampler with the same network. A coordinator is a replica too, so the
+//!   four delays of its own link contain only its disk. A version leaves the coordinator once it is
+//!   durable there. So every other W is a network delay plus one fsync, and so is every A. A read
+//!   waits for no disk.
 //!
-//! The model lacks one effect: a read that meets a version before it is durable waits for the rest of that sync. Where
-//! a sync takes no time the two are the same process, and differ by chance only.
+//! The model lacks one effect: a read that finds a version before it is durable waits for the rest
+//! of that fsync. If fsync takes no time, the two differ only by sampling error.
 //!
-//! The difference of the curves is the root of the mean square. For latencies it is the same over the 1st to the 99th
-//! percentile, as a share of their range in the model (Bailis and others 2012, section 5.2: 0.28 % and 0.48 % between
-//! their model and Cassandra).
+//! Curves are compared by their root-mean-square error (RMSE). For latencies it is taken over the
+//! 1st to the 99th percentile, relative to their range in the model. Bailis et al. (2012, section
+//! 5.2) report 0.28 % and 0.48 % between their model and Cassandra.
 
 use std::time::Duration;
 
@@ -32,7 +33,7 @@ use crate::error::TestbedError;
 const NODES: u32 = 3;
 const WRITER: NodeId = NodeId(0);
 const READER: NodeId = NodeId(1);
-/// After the last answer of a trial: whatever is still on its way arrives.
+/// The pause after a trial, in which all remaining messages arrive.
 const REST: Duration = Duration::from_secs(2);
 
 /// A comparison of the model with the simulated store.
@@ -40,20 +41,20 @@ const REST: Duration = Duration::from_secs(2);
 pub(super) struct Experiment {
     /// A name for the delays.
     pub(super) name: &'static str,
-    /// Of every message.
+    /// The delay of every message.
     pub(super) delay: Delay,
-    /// Of every disk.
+    /// The duration of an fsync.
     pub(super) sync_ns: u64,
     pub(super) asks: Asks,
     /// How long after the write's end reads begin.
     pub(super) ages_ns: Vec<u64>,
     pub(super) trials: u64,
-    /// Of the model.
+    /// The number of samples of the model.
     pub(super) samples: u64,
     pub(super) seed: u64,
 }
 
-/// How far model and store are apart, for one pair of quorums.
+/// The difference between the model and the store, for one pair of quorum sizes.
 #[derive(Clone, Debug, Serialize)]
 pub struct Difference {
     /// The experiment's name.
@@ -62,13 +63,15 @@ pub struct Difference {
     pub r: u32,
     /// The write quorum size.
     pub w: u32,
-    /// How many writes, each read at every age.
+    /// The number of writes. Each is read at every age.
     pub trials: u64,
-    /// Age in milliseconds, the model's probability that a read sees the write, and the store's share.
+    /// Points of the curve: the age in milliseconds, and the predicted and measured probabilities
+    /// of a fresh read.
     pub curve: Vec<(f64, f64, f64)>,
-    /// Root of the mean squared difference of the curve.
+    /// The root-mean-square error of the curve.
     pub curve_rmse: f64,
-    /// Of the latency's percentiles, as a share of their range; `None` if all are one.
+    /// The same for the percentiles of read latency, relative to their range. `None` if latency is
+    /// constant.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub read_latency_rmse: Option<f64>,
     /// The same for writes.
@@ -77,11 +80,11 @@ pub struct Difference {
 }
 
 impl Difference {
-    /// Whether the differences are such as chance makes.
+    /// Whether the differences are within sampling error.
     ///
-    /// A share of n trials is off by 0.5 / sqrt(n) at the most, on average. Four times that is never seen, and
-    /// a percent may be the disks, which the model leaves out. Of latencies the percentiles in the tail are rougher:
-    /// twice that again.
+    /// The standard error of a proportion of n trials is at most 0.5 / sqrt(n). The tolerance is
+    /// four times that, plus one percent for the disk effect that the model omits. It is doubled
+    /// for latencies, whose tail percentiles are noisier.
     pub fn is_met(&self) -> bool {
         let bound = 0.01 + 2.0 / (self.trials as f64).sqrt();
         let latencies = [self.read_latency_rmse, self.write_latency_rmse];
@@ -133,7 +136,7 @@ const LNKD_SSD: Delay = Delay::Mixture {
     max_ns: 1_000_000_000,
 };
 
-/// Measures the store at these quorums, and asks the model.
+/// Simulates the store with these quorums, and evaluates the model.
 pub(super) fn compare(
     experiment: &Experiment,
     pairs: &[(u32, u32)],
@@ -203,7 +206,7 @@ fn latency_rmse(
     Ok((range > 1e-6).then(|| (squares / 99.0).sqrt() / range))
 }
 
-/// The store's network in the model's words.
+/// Translates the simulated network into the model's.
 fn network(experiment: &Experiment) -> Result<Network, StalenessError> {
     let sync_ms = experiment.sync_ns as f64 / 1e6;
     let net = distribution(experiment.delay)?;
@@ -224,7 +227,7 @@ fn network(experiment: &Experiment) -> Result<Network, StalenessError> {
     Network::new(vec![home(WRITER, 1.0, 0.0), home(READER, 0.0, 1.0)])
 }
 
-/// A delay of the simulator in the model's words. Cuts far in a tail are left out.
+/// Translates a simulator delay into a distribution, ignoring truncation far in the tail.
 fn distribution(delay: Delay) -> Result<Distribution, StalenessError> {
     let ms = |ns: u64| ns as f64 / 1e6;
     match delay {

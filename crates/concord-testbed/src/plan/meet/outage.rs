@@ -1,11 +1,11 @@
-//! The duration of a leader change: simulated, against the model's distribution.
+//! Validation of the model's distribution of failover time against simulated Raft.
 //!
 //! Three nodes run Raft. All messages take equally long, and disks take no time. At a random moment the leader loses
 //! all its links. The outage ends when another node has committed an entry of its own term. (A write that this node
 //! receives at its election waits two delays more, because the first entry is sent alone.)
 //!
-//! The distance is the greatest between the two distribution functions (Kolmogorov and Smirnov), less the uncertainty
-//! of the model itself.
+//! The distributions are compared by their Kolmogorov–Smirnov distance, less the model's own
+//! uncertainty.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -26,7 +26,7 @@ const ELECTION_MS: [f64; 2] = [150.0, 300.0];
 const HEARTBEAT_MS: f64 = 30.0;
 const DELAY_NS: u64 = 1_000_000;
 
-/// The same in words.
+/// Describes the timers and the link delay of the failover simulation.
 pub fn timers() -> String {
     let [low, high] = ELECTION_MS;
     let delay_ms = DELAY_NS as f64 / 1e6;
@@ -35,21 +35,21 @@ pub fn timers() -> String {
     )
 }
 
-/// Simulated changes against the model's.
+/// Simulated failover times, compared with the model's.
 #[derive(Clone, Debug, Serialize)]
 pub struct Change {
     /// The number of simulated leader changes.
     pub runs: u64,
-    /// The median and the 99th percentile, in milliseconds: seen, and the model's.
+    /// The simulated median and 99th percentile, in milliseconds.
     pub seen_ms: [f64; 2],
     /// The same according to the model.
     pub model_ms: [f64; 2],
-    /// The greatest distance between the distributions.
+    /// The Kolmogorov–Smirnov distance between the distributions.
     pub distance: f64,
 }
 
 impl Change {
-    /// The distance that chance alone exceeds in one of a thousand comparisons: 1.95 / sqrt(n).
+    /// The critical distance at a significance level of 0.001: 1.95 / sqrt(n).
     pub fn chance(&self) -> f64 {
         1.95 / (self.runs as f64).sqrt()
     }
@@ -60,7 +60,7 @@ impl Change {
     }
 }
 
-/// Loses the leader of three nodes so many times.
+/// Simulates this many leader failures in a cluster of three nodes.
 pub(super) fn compare(runs: u64) -> Result<Change, TestbedError> {
     let delay_ms = DELAY_NS as f64 / 1e6;
     let timing =

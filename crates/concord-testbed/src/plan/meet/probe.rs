@@ -1,4 +1,5 @@
-//! The real state machines as clients see them: configurations, requests and answers.
+//! A uniform client interface to the simulated state machines: configurations, requests and
+//! responses.
 
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use transport::{Bytes, Ends, NodeId, Process, Recover, RequestId};
 
 use crate::error::TestbedError;
 
-/// A quorum store gives up after this, so that clients hear why.
+/// The timeout of a quorum store, so that clients learn why an operation failed.
 const PATIENCE: Duration = Duration::from_secs(1);
 
 /// The one key.
@@ -40,7 +41,7 @@ pub(super) trait Probe {
 
     fn read(&self, id: RequestId) -> <Self::Process as Process>::Request;
 
-    /// The request that an event answers for good, and how.
+    /// The request that an event completes, and its result.
     fn hear(
         &self,
         event: &<Self::Process as Process>::Event,
@@ -58,7 +59,7 @@ pub(super) enum Heard<T> {
     Unknown,
 }
 
-/// A store of registers, strong or partial: they are asked the same, and answer the same.
+/// The strong or the partial store. Both have the same requests and responses.
 pub(super) struct Registers<P: Recover>(Vec<P::Config>);
 
 /// The strong store on these quorums.
@@ -136,7 +137,7 @@ where
     }
 }
 
-/// The key-value store on Raft: only the leader answers.
+/// The key-value store on Raft, in which only the leader responds.
 pub(super) struct Raft(Vec<kv::Config>);
 
 /// Raft with these quorums: read quorums elect, write quorums commit.

@@ -1,4 +1,4 @@
-//! The result of a simulation, as `--json` prints it.
+//! Result of `concord plan --simulate` for one candidate, as it appears in JSON.
 
 use serde::Serialize;
 
@@ -12,7 +12,7 @@ pub struct Simulated {
     /// Why nothing was run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub skipped: Option<String>,
-    /// Every state of the links, node and operation.
+    /// The comparison with the partition matrix.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub partitions: Option<Cells>,
     /// A curve for each kind of delay.
@@ -24,7 +24,7 @@ pub struct Simulated {
 }
 
 impl Simulated {
-    /// Whether no state machine contradicts the model: where chance plays, beyond what chance explains.
+    /// Whether the state machine matches the model, within sampling error.
     pub fn is_met(&self) -> bool {
         self.partitions.as_ref().is_none_or(Cells::is_met)
             && self.staleness.iter().all(Difference::is_met)

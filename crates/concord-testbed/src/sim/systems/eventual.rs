@@ -1,4 +1,4 @@
-//! The eventual store: always answers locally, keeps concurrent values, and converges.
+//! Simulated system for the eventually consistent store, which keeps concurrent values as siblings.
 
 mod clients;
 mod history;
@@ -54,8 +54,8 @@ impl System for Eventual {
     const ABOUT: About = About {
         name: "eventual",
         what: "a key-value store that keeps concurrent values as siblings",
-        promise: "answers without any other node; loses no acknowledged write, revives no deleted value; each key is causal at its nodes; converges",
-        checked: "the store's invariants after every step and crash, every answer, its time, equal replicas at the end; what the nodes showed of each key is causal, and not linearizable",
+        promise: "responds locally; loses no acknowledged write, resurrects no deleted value; per-key causal consistency at each node; converges",
+        checked: "the store's invariants after every step and crash, each response and its latency, equal replicas at the end, and each key's history",
         crates: &["stores"],
         assumes: "",
         gives_up: Some(Consistency::Linearizable),
@@ -98,7 +98,7 @@ impl System for Eventual {
         }
     }
 
-    /// Both fill one ledger, with requests, answers and states.
+    /// Clients and observer share one invariant checker.
     fn players(case: &Case, _: &Limits) -> (Clients<Questions>, Invariants) {
         let ledger: Rc<RefCell<Ledger>> = Rc::default();
         let questions = Questions::new(Rc::clone(&ledger));
@@ -112,7 +112,7 @@ impl System for Eventual {
         invariants: Invariants,
     ) -> SeedRun {
         let (tally, questions) = clients.finish();
-        // A node that stands still, or whose disk does, may answer late.
+        // A paused node, or one with a stalled disk, may respond late.
         let stood_still =
             [Fault::Pause, Fault::SlowDisk].iter().any(|&fault| outcome.faults.get(fault) > 0);
         if outcome.violation.is_none() && !stood_still {

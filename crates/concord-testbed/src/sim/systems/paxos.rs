@@ -1,4 +1,4 @@
-//! Paxos: a cluster that agrees on one value.
+//! Simulated system for single-decree Paxos.
 
 mod asker;
 mod clients;
@@ -52,7 +52,7 @@ impl System for Paxos {
     const ABOUT: About = About {
         name: "paxos",
         what: "single-decree Paxos: a cluster that agrees on one value",
-        promise: "linearizable; one proposed value for everybody, for ever",
+        promise: "linearizable; all nodes decide the same proposed value, permanently",
         checked: "its invariants after every step, disks, and the clients' history",
         crates: &["paxos-core"],
         assumes: "",

@@ -1,4 +1,4 @@
-//! Raft: a replicated key-value store, linearizable, whose retried requests apply once.
+//! Simulated system for the linearizable key-value store on Raft.
 
 mod clients;
 mod invariants;
@@ -40,7 +40,7 @@ pub(crate) struct Limits {
     quorums: Quorums,
     #[serde(default = "ordinary_snapshots")]
     snapshot_entries: u64,
-    /// Members change, and leaders hand over.
+    /// Whether an operator changes the membership and transfers leadership.
     #[serde(default)]
     is_operated: bool,
     /// The bound on the drift of the clocks, if leaders serve reads by lease. Followers serve reads too then.
@@ -48,7 +48,7 @@ pub(crate) struct Limits {
     lease_drift_per_mille: Option<u32>,
 }
 
-/// The limit that files without one mean: no run gets that far.
+/// The default for replay files without this limit. No run reaches it.
 const fn ordinary_snapshots() -> u64 {
     65_536
 }

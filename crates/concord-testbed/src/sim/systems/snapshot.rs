@@ -1,4 +1,4 @@
-//! Snapshots: banks that send each other money, and global states recorded meanwhile.
+//! Simulated system for Chandy–Lamport snapshots, taken while banks transfer money.
 
 mod clients;
 mod invariants;
@@ -49,8 +49,8 @@ impl System for Snapshot {
     const ABOUT: About = About {
         name: "snapshot",
         what: "Chandy-Lamport snapshots of banks, over links made FIFO",
-        promise: "every snapshot reported complete is a consistent cut with exact channels; each ends once",
-        checked: "vector clocks, both ends' journals of every channel, all money at every cut, markers counted; after a crash or a full session clocks, journals of the others, and the last cuts by money and markers",
+        promise: "every completed snapshot is a consistent cut with exact channel states; each terminates once",
+        checked: "vector clocks, channel journals, conservation of money, and marker counts; after a crash or message loss, money and markers only in the final snapshots",
         crates: &["snapshot", "clocks"],
         assumes: "torn writes are left out, because its nodes hardly write",
         gives_up: None,

@@ -1,4 +1,4 @@
-//! The strong store: registers on quorums, linearizable without a leader.
+//! Simulated system for the strong store: leaderless linearizable registers on quorums (ABD).
 
 mod clients;
 mod invariants;
@@ -50,7 +50,7 @@ impl System for Strong {
     const ABOUT: About = About {
         name: "strong",
         what: "a register store on quorums (Attiya, Bar-Noy, Dolev), without consensus",
-        promise: "linearizable; whoever reaches a quorum is answered",
+        promise: "linearizable; available at every node that reaches a quorum",
         checked: "its invariants after every step, disks, and the clients' history",
         crates: &["stores"],
         assumes: "",

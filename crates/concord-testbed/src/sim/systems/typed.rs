@@ -1,4 +1,4 @@
-//! The store of CRDTs: counters without sessions, and registers with causal sessions.
+//! Simulated systems for the CRDT store: counters, and registers with causal sessions.
 //!
 //! Both check that the replicas are equal at the end. The workloads have no deletes; the tests of `stores` cover those.
 
@@ -23,7 +23,7 @@ use super::eventual::{Eventual, Limits};
 use crate::error::TestbedError;
 use crate::sim::system::System;
 
-/// Few keys, so that clients meet on them; one more than the small limits allow.
+/// Few keys, so that clients conflict; one more than the small limits allow.
 const KEYS: [&str; 4] = ["k0", "k1", "k2", "k3"];
 /// Replicas become equal after the last write: more than ten times the longest exchange interval.
 const SETTLING: Duration = Duration::from_secs(4);
@@ -65,7 +65,7 @@ where
         cluster: &Cluster<'_, CrdtStore<T>>,
     ) -> Result<(), Violation> {
         if cluster.process(node).is_some_and(|it| it.store().messages_refused() > 0) {
-            let detail = format!("{node} refused a message that a member had sent");
+            let detail = format!("{node} rejected a message that a member had sent");
             return Err(Violation::new("members-agree", detail));
         }
         Ok(())

@@ -1,4 +1,4 @@
-//! The page as one file, with the kit of all report pages.
+//! Assembly of the plan's HTML report as one file, with the assets that all reports share.
 //!
 //! Names from the plan appear twice: as escaped text, and as data. The script inserts them as text, never as markup.
 
@@ -18,7 +18,7 @@ const SCRIPT: &str = concat!(
     include_str!("start.js"),
 );
 
-/// The page of these candidates. Refused is only what is no JSON.
+/// The report for these candidates. Fails only if they cannot be serialized.
 pub(super) fn html(
     title: &str,
     about: &str,

@@ -1,13 +1,14 @@
-//! The answers about one candidate in sentences: freshness, failures, cuts between zones, load and latency.
+//! Summary of one candidate in sentences: freshness, fault tolerance, zone partitions, load and
+//! latency.
 
 use planner::Given;
 use planner::outcome::{Answered, Cost, LostRanges, Outcome, Percentiles, Timing, ZoneCut};
 use planner::text::rounded;
 
-/// Times that are relatively nearer than this are one time to a reader.
+/// Times with a smaller relative difference are shown as one.
 const SAME: f64 = 0.05;
 
-/// At most so many nodes are named that every operation needs.
+/// The maximum number of indispensable nodes that are named.
 const NEEDED_MAX: usize = 4;
 
 /// The sentences, each a line if it is short enough.
@@ -74,7 +75,7 @@ fn seen(outcome: &Outcome) -> String {
     format!("; {share} % see a write {when}{}", late.unwrap_or_default())
 }
 
-/// Percent; a share below one is not shown as all.
+/// Formats a percentage, without rounding an uncertain share up to 100.
 pub(super) fn share_of(share: f64, is_sure: bool) -> String {
     let text = rounded(100.0 * share);
     if text == "100" && !(is_sure && share == 1.0) { "above 99.99".to_owned() } else { text }
@@ -146,7 +147,7 @@ fn lost_ranges(lost: &LostRanges) -> Vec<String> {
     lines
 }
 
-/// The nodes without which an operation is not answered, if they are few.
+/// Names the nodes that an operation cannot do without, if they are few.
 fn needs(nodes: &[String]) -> String {
     match nodes {
         [] => String::new(),
@@ -202,7 +203,8 @@ fn count(count: usize, one: &str) -> String {
     }
 }
 
-/// The sides of a cut that are answered. Zones whose cuts leave the same share a line.
+/// Describes which sides of each zone partition stay available. Zones with equal results share a
+/// line.
 fn cuts(cuts: &[ZoneCut]) -> Vec<String> {
     if let [cut] = cuts {
         let place = |answered: Answered| match (answered.inside, answered.outside) {
@@ -275,7 +277,7 @@ fn load(cost: &Cost, timing: Option<&Timing>, given: Given) -> Option<String> {
 fn latency(timing: &Timing, outcome: &Outcome) -> Vec<String> {
     let is_same = |one: f64, other: f64| (one - other).abs() <= SAME * one.max(other);
     let places = timing.latency_from.as_slice();
-    // The nearest copy may be old, so it is only worth a word where it is quicker.
+    // The nearest copy may be stale, so it is mentioned only if it is faster.
     let stale = |zone: &str, read: &Percentiles| {
         let mut each = outcome.stale_reads_from.iter();
         let stale = each.find(|stale| stale.zone == zone);

@@ -1,4 +1,4 @@
-//! The table of partitions: a line for all sides that are left with the same.
+//! Table of availability under partitions. Sides with equal results share a line.
 
 use crate::paint::{Tone, paint};
 use crate::plan::table::{Column, lines, print, wrapped};
@@ -13,11 +13,11 @@ struct Left<'a> {
     side: &'a [String],
     read: Option<&'a PartitionRow>,
     write: Option<&'a PartitionRow>,
-    /// How many sides are left with the same.
+    /// The number of sides with this result.
     sides: usize,
     /// The fewest and the most nodes that one of them has.
     nodes: (usize, usize),
-    /// In how many of them a leader must change first, and the longest that takes in half of the cases.
+    /// The number of sides that need a leader change, and the longest median outage.
     outages: (usize, f64),
 }
 
@@ -49,7 +49,7 @@ impl Left<'_> {
         }
     }
 
-    /// As long as in the slowest of the sides; at most that, if some need no other leader.
+    /// The outage of the slowest side. It is an upper bound if some sides keep their leader.
     fn outage(&self) -> Option<String> {
         let (sides, slowest) = self.outages;
         match sides {
@@ -67,7 +67,7 @@ fn left_with(row: Option<&PartitionRow>) -> Option<OperationLeft<'_>> {
     row.map(|row| (word(row), row.model.as_deref()))
 }
 
-/// The word, without the names of nodes.
+/// The availability class, without the names of nodes.
 fn word(row: &PartitionRow) -> &str {
     row.availability.split([' ', '{']).next().unwrap_or("")
 }
@@ -101,7 +101,7 @@ fn sides(rows: &[PartitionRow]) -> Vec<Left<'_>> {
     sides
 }
 
-/// A line for each kind of shape and what is left in it. If that is the same in all, one line.
+/// One line for each shape and result, or a single line if all results are equal.
 fn folded(sides: Vec<Left<'_>>) -> Vec<Left<'_>> {
     let mut folded: Vec<Left<'_>> = Vec::new();
     for left in sides {
@@ -207,7 +207,7 @@ pub(super) fn pacelc(claim: &Claim, explain: bool) {
     say!("  {:<5} {}/{otherwise}  {}", claim.operation, claim.in_partition, paint(tone, mark));
     if let Some(word) = &claim.else_of_most_hurt {
         let median = &claim.otherwise;
-        say!("        {median} for the median client, {word} for the most hurt");
+        say!("        {median} for the median client, {word} for the most affected");
     }
     if explain {
         say!("{}", wrapped(&sensitivity(claim), 4));
@@ -215,13 +215,13 @@ pub(super) fn pacelc(claim: &Claim, explain: bool) {
     }
 }
 
-/// How much longer clients wait, and whose clients they are.
+/// Describes how latency depends on message delay, and for which clients.
 fn sensitivity(claim: &Claim) -> String {
     let (median, most) = (claim.delay_sensitivity, claim.delay_sensitivity_max);
     let others = if median == most {
         "and no client more".to_owned()
     } else {
-        format!("and the most hurt client {} ms", rounded(most))
+        format!("and the most affected client {} ms", rounded(most))
     };
     let delay = match claim.delay_order.as_deref() {
         Some("O(d_zone)" | "O(d_wan)") => "delay between zones",

@@ -1,4 +1,4 @@
-//! The tables that compare candidates: answers, costs and times.
+//! Tables that compare candidates by fault tolerance, cost and latency.
 
 use crate::plan::table::{Column, lines};
 use planner::outcome::{Cost, Outcome, Percentiles, Timing};
@@ -120,7 +120,7 @@ pub(super) fn times(outcomes: &[Outcome]) -> Vec<String> {
         let values = [of.p50, of.p99, of.p999].into_iter().enumerate();
         let told = values.map(|(place, value)| {
             let interval = of.intervals.map(|intervals| intervals[place]);
-            // Half of the clients near and half far away have no median: nobody waits for so long.
+            // If half of the clients are near and half are far, no client experiences the median.
             match interval {
                 Some([low, high]) if high > WIDE * low => {
                     format!("{}–{}", rounded(low), rounded(high))
@@ -157,7 +157,7 @@ pub(super) fn times(outcomes: &[Outcome]) -> Vec<String> {
     ])
 }
 
-/// An error, to one digit, upward.
+/// Rounds an error up to one significant digit.
 pub(super) fn rough(error: f64) -> String {
     if error <= 0.0 {
         return "0".to_owned();

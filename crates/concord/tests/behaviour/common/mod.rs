@@ -1,4 +1,4 @@
-//! Runs the binary in a folder of its own, and reads what it printed.
+//! Test helpers that run the binary in a temporary directory and capture its output.
 #![allow(dead_code, reason = "each test program uses its own part")]
 
 pub(crate) mod browser;
@@ -29,8 +29,8 @@ impl Ran {
     }
 }
 
-/// An empty folder that is this call's own: tests run side by side, in threads and in processes,
-/// and one must not empty what another stands in.
+/// A new, empty directory. Tests run concurrently, in threads and in processes, so each call has
+/// its own.
 pub(crate) fn folder(name: &str) -> PathBuf {
     static CALLS: AtomicUsize = AtomicUsize::new(0);
     let (process, call) = (std::process::id(), CALLS.fetch_add(1, Ordering::Relaxed));

@@ -1,6 +1,7 @@
-//! Programs that some tests need, and that are not on every machine.
+//! Detection of optional external tools.
 //!
-//! Other programs have the same names: `parallel` of moreutils, `node` for packet radio. So a tool has to say what it is.
+//! Unrelated programs have the same names (`parallel` of moreutils, `node` for packet radio), so
+//! each tool must identify itself.
 
 use std::process::{Command, Stdio};
 

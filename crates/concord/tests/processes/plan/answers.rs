@@ -254,7 +254,7 @@ fn replicas_in_sync_go_on_reading_after_two_failures() {
     assert!(ran.err.contains("takes no `r`"), "{}", ran.err);
 }
 
-/// The key of Kafka means this protocol, and is refused beside another.
+/// Kafka's setting implies this protocol, and is rejected with any other.
 #[test]
 fn the_fewest_replicas_in_sync_need_no_protocol() {
     let topic = |lines: &str| format!("{THREE}[[candidate]]\nname = 'topic'\n{lines}\n");

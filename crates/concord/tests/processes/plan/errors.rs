@@ -1,8 +1,8 @@
-//! Whatever is wrong with a plan is told with line, column, key and what was expected, and nothing else is.
+//! Errors in a plan: each names the line, the column, the key and what was expected.
 
 use super::plan;
 
-/// The text is refused with a message that begins and goes on like this, and nothing is printed.
+/// Checks that the plan is rejected with this message, and that nothing else is printed.
 #[track_caller]
 fn refused(text: &str, place: &str, parts: &[&str]) {
     let ran = plan(text, &[]);

@@ -1,4 +1,4 @@
-//! The reference page of the format: its examples are run, and print what the page says.
+//! The examples of `docs/plan-format.md` print what that page shows.
 
 use std::path::{Path, PathBuf};
 

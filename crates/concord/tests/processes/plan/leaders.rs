@@ -1,4 +1,4 @@
-//! Leaders in different places: names change nothing, and each claim is confirmed by a machine that ran.
+//! Leader placement: results do not depend on node names, and simulation confirms each claim.
 
 use serde_json::Value;
 

@@ -66,7 +66,7 @@ fn simulate_is_told_in_words_and_only_when_it_is_asked_for() {
         "abd: 384 cells of 64 states of the links, 168 answered: 0 differ",
         "its model kept in 37 of 37 histories; linearizable in 64 of 64",
         "row: not simulated: there is no state machine of the kind chain",
-        "where nobody is answered, there is no model to keep",
+        "If no operation completes, no consistency model is checked",
     ] {
         assert!(ran.out.contains(line), "{line}: {}", ran.out);
     }

@@ -1,4 +1,4 @@
-//! What a terminal shows beside the numbers: notes, words, and how much.
+//! Notes, legends and levels of detail in the text output of `concord plan`.
 
 use super::plan;
 use crate::common::{concord, folder};

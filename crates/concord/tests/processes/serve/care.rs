@@ -1,4 +1,4 @@
-//! A node in the care of an operator: logs that cannot be written, backups at a bad moment, clients that all come back.
+//! Operational edge cases: unwritable logs, backups without a leader, and reconnection storms.
 
 use std::fs::{self, File};
 use std::io::{Read, Write};
@@ -99,7 +99,7 @@ fn a_backup_right_after_a_start_has_all_keys() {
     let (text, code) = ctl(port, &["backup", file]);
     assert_eq!(code, 0, "{text}");
     let (text, _) = ctl(port, &["verify", file]);
-    assert!(text.contains("whole, 3 commands"), "{text}");
+    assert!(text.contains("intact, 3 commands"), "{text}");
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn a_port_in_use_is_the_one_that_was_typed() {
     let ran = start(port);
     assert!(ran.code == 2 && ran.err.contains(&format!("127.0.0.1:{port}: ")), "{ran:?}");
     let ran = start(port + 1);
-    assert!(ran.code == 2 && ran.err.contains("members reach each other here"), "{ran:?}");
+    assert!(ran.code == 2 && ran.err.contains("this is the peer port"), "{ran:?}");
     drop(taken);
 }
 

@@ -190,7 +190,7 @@ impl Clients {
         }
     }
 
-    /// Panics unless the history is linearizable. It is kept in the folder then, for `concord check`.
+    /// Panics unless the history is linearizable. A violating history is kept for `concord check`.
     pub(super) fn judge(self, folder: &Path, seed: u64) {
         let history = self.recorder.into_inner().expect("a history");
         let operations = history.finish();

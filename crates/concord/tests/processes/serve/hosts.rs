@@ -2,7 +2,7 @@
 //!
 //! | fault | how |
 //! |---|---|
-//! | kill | `kill -9`, and a new start from the same folder |
+//! | kill | `kill -9`, and a restart with the same data directory |
 //! | pause | SIGSTOP, and SIGCONT later |
 //! | one-way cut | nothing that a node sends arrives, or nothing reaches it |
 //! | cut | both |

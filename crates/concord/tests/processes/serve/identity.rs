@@ -1,4 +1,5 @@
-//! Nodes that contradict each other, as operators make them: edited lists, old folders, removed members, two rescues.
+//! Cluster identity conflicts: edited member lists, old data directories, removed members, and two
+//! forced recoveries.
 
 use std::fs;
 use std::path::Path;
@@ -209,7 +210,7 @@ fn a_removed_node_ends_and_stays_away() {
     pay(port, "yes");
     let (text, code) = ctl(port, &["remove", "3"]);
     assert_eq!(code, 0, "{text}");
-    let line = served.line("node 3 has ended");
+    let line = served.line("node 3 has exited");
     assert!(line.ends_with("is not started again"), "{line}");
     assert_eq!(served.terminate(), Some(0));
 

@@ -1,4 +1,4 @@
-//! The log of a node, and what its operator learns from errors.
+//! A node's diagnostic log and error messages.
 
 use std::fs::{self, File};
 use std::io::Write;

@@ -1,4 +1,4 @@
-//! The locks of a library that people use, judged by the checker.
+//! Mutual exclusion of a Redis lock library, verified by `concord check`.
 
 use std::fs::File;
 use std::path::Path;

@@ -6,7 +6,7 @@ use std::path::Path;
 use super::{Client, Served, ctl, free_ports};
 use crate::common::{concord, folder};
 
-/// The options of one of three members, whose folder has its number as a name.
+/// The options of one of three members. Its data directory is named after its ID.
 fn member(port: u16, node: u16) -> Vec<String> {
     listed(port, node, &[1, 2, 3])
 }
@@ -54,7 +54,7 @@ fn a_node_that_lost_its_folder_is_refused_and_the_printed_commands_replace_it() 
     let port = free_ports();
     let mut nodes: Vec<Served> = (1..=3).map(|node| start(&here, port, node)).collect();
     assert_eq!(ask(port, &["SET", "colour", "blue"]), ["+OK"]);
-    // A node whose folder is still there comes back.
+    // A node that still has its data directory rejoins.
     assert_eq!(nodes[2].terminate(), Some(0));
     nodes[2] = start(&here, port, 3);
     assert_eq!(ask(port + 2, &["GET", "colour"]), ["$4", "blue"]);
@@ -98,7 +98,7 @@ fn a_local_cluster_goes_on_without_a_node_that_lost_its_folder() {
     fs::remove_dir_all(here.join("concord-data/3")).expect("a folder");
 
     let served = start();
-    let line = served.line("node 3 has ended");
+    let line = served.line("node 3 has exited");
     assert!(line.ends_with("is not started again"), "{line}");
     assert_eq!(ask(port, &["GET", "colour"]), ["$4", "blue"]);
 }

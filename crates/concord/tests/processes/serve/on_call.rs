@@ -1,4 +1,4 @@
-//! The page for the person on call: its unit runs, and it has a row for each line of a log.
+//! The operator guides: the systemd unit works, and the runbook explains every log line.
 
 use std::fs;
 use std::path::Path;

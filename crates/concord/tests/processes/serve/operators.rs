@@ -1,13 +1,14 @@
-//! A campaign of operators: their work and their mistakes, drawn by a seed, while clients go on.
+//! Randomized operator campaign: routine work and mistakes, chosen by a seed, while clients run.
 //!
-//! | promise | checked by |
+//! | guarantee | checked by |
 //! |---|---|
 //! | nothing acknowledged is lost | the history of the clients, and [`leases`] |
-//! | no healthy majority stops | after each story every member acknowledges a write, and `concord ctl status` finds nothing wrong |
-//! | a node that ends names the way out | the operator types the commands that it prints, and has a member again |
+//! | no healthy majority stops | after each procedure, every member acknowledges a write and `ctl status` reports no problem |
+//! | a node that exits prints a remedy | the test runs the printed commands, which restore the member |
 //!
-//! A seed gives the same stories in the same order. `cargo xtask hosts --operators` runs this test for longer, and with small disks
-//! that can be full. `CONCORD_HOSTS_STORIES=rescue,join` leaves the others out.
+//! A seed gives the same procedures in the same order. `cargo xtask hosts --operators` runs this
+//! test for longer, with small disks that can fill. `CONCORD_HOSTS_STORIES=rescue,join` selects
+//! procedures.
 
 mod leases;
 mod silence;
@@ -35,11 +36,11 @@ const PAUSE: Duration = Duration::from_millis(20);
 struct Operator {
     site: Site,
     choices: Choices,
-    /// Stands still until then, for another reason than the story.
+    /// The member that is paused independently of the procedure, and until when.
     absent: Option<(usize, Instant)>,
     /// Former members, with the place of each.
     attic: Vec<(usize, Node)>,
-    /// Names of folders, and numbers that nobody has given.
+    /// A counter for directory names and unused node IDs.
     folders: u32,
     begin: Instant,
 }
@@ -87,7 +88,7 @@ impl Operator {
         members[at]
     }
 
-    /// Lets a member stand still beside the next story.
+    /// Pauses a member during the next procedure.
     fn leave_one_out(&mut self) {
         let place = self.pick();
         let pause = Duration::from_millis(300 + self.choices.below(3_000));

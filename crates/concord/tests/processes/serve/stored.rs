@@ -1,7 +1,8 @@
-//! What users have stored: folders and backups of earlier builds, of stopped nodes, and of restores that were interrupted.
+//! Compatibility of stored data: data directories and backups of earlier releases, offline backups,
+//! and interrupted restores.
 //!
-//! `tests/data/serve-55605d8` was written once by the build of that commit and never changes. Its folder is that of a node that
-//! joined, with a snapshot and entries after it; the backup has the same keys.
+//! `tests/data/serve-55605d8` was written by that commit and never changes. It has the data
+//! directory of a joined node, with a snapshot and later entries, and a backup of the same keys.
 
 use std::fs::{self, File};
 use std::io::Read;
@@ -70,7 +71,7 @@ fn a_folder_and_a_backup_of_an_earlier_build_open_whole() {
     served.line("connect with");
     check_keys(port + 1);
 
-    // The folder of a stopped node gives a backup with the same keys.
+    // The data directory of a stopped node gives a backup with the same keys.
     assert_eq!(served.terminate(), Some(0));
     let backup = concord(&here, &["ctl", "backup", "--folder", "data", "new.resp"]);
     assert!(backup.code == 0 && backup.out.contains("all writes up to entry"), "{backup:?}");

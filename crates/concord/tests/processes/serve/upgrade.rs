@@ -143,7 +143,7 @@ fn write(port: u16, keys: &mut Vec<String>) {
 /// More than the entries after which a node takes a snapshot.
 const BATCH: usize = 120;
 
-/// The rules of the log that have begun, as this node knows. The earliest builds have none and do not name them.
+/// The active cluster version at this node. The earliest releases report none.
 fn rules(port: u16) -> u32 {
     let info = Client::connect(port).and_then(|mut client| client.ask_bulk(&["INFO", "raft"]));
     let info = info.unwrap_or_default();
@@ -186,8 +186,8 @@ fn run_scripts(port: u16, rules: u32) -> u64 {
     if rules >= METERED { 10_000 } else { 0 }
 }
 
-/// In each order, with a snapshot between any two steps. The first node that was upgraded is put back, which its folder
-/// refuses, and upgraded again.
+/// Upgrades in every order, with a snapshot between any two steps. The first upgraded node is
+/// downgraded, which its data directory rejects, and upgraded again.
 #[test]
 #[ignore = "needs the binary of an earlier release: see `cargo xtask compat --binary`"]
 fn upgrades_from_an_earlier_binary_lose_nothing_in_any_order() {

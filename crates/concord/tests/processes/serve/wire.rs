@@ -1,4 +1,4 @@
-//! Wires between members: each carries the messages of one node to another, and can be cut.
+//! TCP proxies between members: each carries one direction of a link, and can be cut.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};

@@ -1,11 +1,13 @@
-//! The operations of the clients of the eventual store: any node, with any context that a node once showed.
+//! Workload for the eventually consistent store: requests to any node, with any causal context seen
+//! before.
 //!
-//! A context is the newest that a node has shown of the key, an older one, none, or rarely one of another key, which
-//! must be refused. Mostly it is from another node than the one that is asked, which may be behind or ahead of it.
-//! No client asks again or elsewhere, because the store promises an answer where it is asked.
+//! A request carries the key's newest context, an older one, none, or rarely that of another key,
+//! which must be rejected. The context usually comes from another node, which may be ahead or
+//! behind. Clients never retry, because the store guarantees a local response.
 //!
-//! Checked on every answer: it fits its request (see `replies`), and a node never shows less of a key than it has
-//! shown before, also after a crash, except deleted writes that a purge dropped. [`Questions::late_answer`] reports the slowest answer at the end.
+//! Each response must match its request (see `replies`). A node's view of a key must never regress,
+//! even after a crash, except for purged tombstones. [`Questions::late_answer`] checks the slowest
+//! response after the run.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -24,10 +26,10 @@ use super::replies::{check_refusal, check_reply};
 use crate::sim::clients::{Answer, Dialogue, Repetition};
 use crate::sim::limits::lengthen;
 
-/// Few keys, so that clients meet on them; one more than a small limit lets a node write.
+/// Few keys, so that clients conflict; one more than a small limit lets a node write.
 const KEYS: u64 = 4;
-/// How long a node that neither pauses nor has a slow disk may take to answer: the sync under way
-/// and the next one, of at most 2 ms each.
+/// The response time limit without pauses or slow disks: the current fsync and the next one, of at
+/// most 2 ms each.
 const ANSWER_MAX: Duration = Duration::from_micros(4_100);
 /// How many lines of evidence a violation shows.
 const EVIDENCE_MAX: usize = 40;
@@ -94,9 +96,8 @@ impl Questions {
         }
     }
 
-    /// The promise to answer without any other node, measured by the clock: a request to a node that
-    /// is up ends within two syncs, in a partition too. Only for a run in which no node paused and no
-    /// disk was slow.
+    /// Checks by latency that the store responds locally: within two fsyncs, even in a partition.
+    /// Applies only to a run without pauses or slow disks.
     pub(super) fn late_answer(&self) -> Option<Violation> {
         let (took, place) = self.slowest?;
         let request = self.log.get(place)?;

@@ -1,20 +1,19 @@
-//! The answers of each node about each key, as histories for the checkers.
+//! Per-key causal consistency checks of the eventually consistent store.
 //!
-//! Clients pass contexts on and ask any node, so they have no read-your-writes guarantee. The guarantees are those of
-//! the nodes: in these histories a node is a session, and its requests in their order are the operations. The store
-//! keeps two models for each key by itself:
+//! Clients share contexts and use any node, so they have no read-your-writes guarantee. The
+//! guarantees apply to nodes: each node is a session, whose operations are its requests in order.
+//! Each key satisfies two models:
 //!
 //! | model | operations | reason |
 //! |---|---|---|
-//! | causal | puts, and gets that showed one value or "never written" | a node that knows a write knows everything that the writer's node knew: versions of a key travel whole |
-//! | causal convergence | the same, until the first delete is asked | a put replaces only earlier writes, so the order of writing explains every get |
+//! | causal | puts, and gets that returned one value or "never written" | versions of a key replicate together, so a node that has a write has all that its writer had |
+//! | causal convergence | the same, until the first delete | a put replaces only earlier writes, so the order of writes explains every get |
 //!
-//! The other operations are left out, which only weakens the check. A get that showed several values has seen
-//! concurrent writes, and a delete writes nothing that a get could name: these models have no operation for either. After a
-//! purge has dropped a key, its absence names nothing either.
+//! Omitting the other operations only weakens the check. These models cannot express a get with
+//! several siblings, a delete, or the absence of a purged key.
 //!
-//! The store is not linearizable. [`Log::stale_read`] finds the history that shows it: a get asked after a put had
-//! returned, at a node that had not heard of that put.
+//! The store is not linearizable. [`Log::stale_read`] finds a counterexample: a get that starts
+//! after a put has returned, at a node that has not received that put.
 
 use clocks::Dot;
 use consistency::causal;

@@ -16,7 +16,7 @@ use transport::NodeId;
 
 use crate::sim::disks::{STEPS_PER_CHECK, recovered};
 
-/// Fills the ledger to which the clients add requests and answers.
+/// Updates the invariant checker, to which the clients add requests and responses.
 pub(crate) struct Invariants {
     ledger: Rc<RefCell<Ledger>>,
     steps: u64,
@@ -52,7 +52,7 @@ impl Observer<EventualStore> for Invariants {
         if let Some(store) = cluster.process(node) {
             self.ledger.borrow_mut().observe(store).map_err(broken)?;
             if store.messages_refused() > 0 {
-                let detail = format!("{node} refused a message that a member had sent");
+                let detail = format!("{node} rejected a message that a member had sent");
                 return Err(Violation::new("members-agree", detail));
             }
         }

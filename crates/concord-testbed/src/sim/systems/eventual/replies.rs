@@ -1,21 +1,22 @@
-//! Whether an answer of the store fits its request.
+//! Checks that each response of the eventually consistent store matches its request.
 
 use clocks::VectorClock;
 use consistency::eventual::{Refusal, Reply, Request};
 use simulator::Violation;
 
-/// A request is refused for its context exactly if that is of another key.
+/// A request must be rejected for its context exactly if that belongs to another key.
 fn check_context(request: &Request, is_done: bool) -> Result<(), Violation> {
     let is_own = request.context().is_none_or(|context| context.is_of(request.key()));
     if is_done == is_own {
         return Ok(());
     }
-    let told = if is_done { "taken" } else { "refused" };
+    let told = if is_done { "accepted" } else { "rejected" };
     let detail = format!("the context of a request was {told}: {request:?}");
     Err(Violation::new("contexts-of-their-key", detail))
 }
 
-/// Clients send only contexts that a node has shown, so a refused one must be of another key.
+/// Clients send only contexts that a node has returned, so a rejected one must belong to another
+/// key.
 pub(super) fn check_refusal(request: &Request, refusal: &Refusal) -> Result<(), Violation> {
     match refusal {
         Refusal::ContextOfAnotherKey => check_context(request, false),

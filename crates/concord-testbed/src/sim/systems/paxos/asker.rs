@@ -1,7 +1,8 @@
-//! A client that asks for the decision in a loop, in half of the runs.
+//! A polling client for Paxos, active in half of the runs, which tests that reads do not starve
+//! proposals.
 //!
-//! It begins with the first operation of the other clients, asks any node again as soon as it is answered, and ends with the
-//! decision. So the cluster must decide while it goes on.
+//! It starts with the other clients, and queries a random node after each response until it learns
+//! the decision.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -23,7 +24,7 @@ const PAUSE: Duration = Duration::from_micros(100);
 
 type Cx<'a> = WorkloadContext<'a, Paxos<u64>>;
 
-/// The clients, and the asker beside them.
+/// The clients, and the polling client.
 pub(crate) struct Asked {
     clients: Clients<Proposals>,
     /// The first decision that any node knows.

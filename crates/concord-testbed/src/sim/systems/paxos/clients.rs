@@ -1,10 +1,10 @@
-//! The operations of the clients of Paxos: proposals, and questions for the decision.
+//! Workload for Paxos: proposals, and queries for the decision.
 //!
-//! Every proposal has a value of its own, which all its attempts propose. A cluster decides once, so the first
-//! operations of all clients fall together, at a random moment: before it, faults have time to begin. Until a node
-//! knows the decision, pauses are short.
+//! Each proposal has a unique value, which its retries repeat. A cluster decides only once, so all
+//! clients start together, at a random time that lets faults begin first. Pauses are short until a
+//! node learns the decision.
 //!
-//! In the history a proposal is a compare-and-set from nothing, and a question is a read.
+//! In the history, a proposal is a compare-and-set from nil, and a query is a read.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -38,7 +38,7 @@ pub(crate) struct Proposals {
     ledger: Rc<RefCell<Ledger<u64>>>,
     chaos_ns: u64,
     next_value: u64,
-    /// The nodes that know the decision in their present life.
+    /// The nodes that have learned the decision since their last restart.
     learned: BTreeSet<NodeId>,
     nodes: usize,
     pub(super) disks: LostDisks,
@@ -152,7 +152,9 @@ impl Dialogue for Proposals {
 
     fn heard(&mut self, node: NodeId, event: &Event<u64>) -> Result<(), Violation> {
         let detail = match event {
-            Event::Learned { .. } if !self.learned.insert(node) => "learned twice in one life",
+            Event::Learned { .. } if !self.learned.insert(node) => {
+                "learned twice without a restart"
+            }
             Event::RecordsLost { .. } => "misses records, though it was told of its lost disk",
             _ => return Ok(()),
         };

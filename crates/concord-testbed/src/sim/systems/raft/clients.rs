@@ -1,8 +1,8 @@
-//! The operations of the clients of the key-value store on Raft, and their sessions.
+//! Workload for the key-value store on Raft, with client sessions.
 //!
-//! A client opens a session before its first change. The store applies each numbered operation of a session once, so
-//! a client may repeat one whose fate is unknown. An operation given up in doubt may still take its number, so the
-//! client leaves the session.
+//! A client opens a session before its first write. The store applies each sequence number of a
+//! session once, so a client may retry after an unknown outcome. A client that abandons such an
+//! operation also abandons the session, because the operation may still use its number.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::sim::case::Case;
 use crate::sim::clients::{Answer, Dialogue, Repetition};
 use crate::sim::linearizable::KvHistory;
 
-/// Few keys, so that clients meet on them.
+/// Few keys, so that clients conflict.
 const KEYS: usize = 4;
 
 /// The sessions of all clients.

@@ -18,12 +18,12 @@ use transport::NodeId;
 use crate::sim::disks::{STEPS_PER_CHECK, recovered};
 use crate::sim::situations::Situations;
 
-/// Fills a ledger with leaders and committed entries, and compares disks and stores.
+/// Feeds leaders and committed entries to the invariant checker, and compares disks and stores.
 pub(crate) struct Invariants {
     ledger: Ledger<Command>,
     /// Where each node's log ended when it was last compared.
     ends: BTreeMap<NodeId, Position>,
-    /// How many snapshots each node has taken and loaded, in its life.
+    /// How many snapshots each node has taken and loaded since its last restart.
     snapshots: BTreeMap<NodeId, (u64, u64)>,
     situations: Situations,
     steps: u64,
@@ -69,7 +69,7 @@ impl Invariants {
             return Ok(());
         }
         if before.is_some() && kv.raft().leader().is_none() {
-            // Only a loan reaches a log that follows nobody.
+            // Without a leader, a log grows only by catch-up from a peer.
             self.situations.add("loan", 1);
         }
         for other in cluster.nodes() {
@@ -135,8 +135,8 @@ impl Observer<Kv> for Invariants {
     }
 }
 
-/// A rule that tests can have broken: how a failure is written down and replayed is tested without a
-/// fault in the protocol.
+/// An artificial invariant, so that tests can record and replay a failure without a bug in the
+/// protocol.
 #[cfg(test)]
 pub(crate) mod planted {
     use std::cell::Cell;

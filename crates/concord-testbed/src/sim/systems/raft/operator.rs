@@ -1,11 +1,12 @@
-//! An operator at work: members leave and join, and the leadership changes hands, while clients and faults go on.
+//! Simulated operator for Raft: membership changes and leadership transfers, concurrent with
+//! clients and faults.
 //!
 //! | phase | action | ends when |
 //! |---|---|---|
-//! | faults happen | now and then a transfer, or new members drawn at random | faults end |
-//! | healed | every node becomes a learner, then a voter | all nodes are the members |
+//! | faults | occasional transfers, and changes to random memberships | faults end |
+//! | healed | every node becomes a learner, then a voter | all nodes are voters |
 //!
-//! In the end all nodes have to hold the same state, so all have to be members.
+//! All nodes must be members at the end, because their states are compared.
 
 use std::time::Duration;
 
@@ -24,7 +25,7 @@ use crate::sim::situations::Situations;
 const TURN: u64 = 1 << 63;
 /// How long an action may take before the next one.
 const PATIENCE: Duration = Duration::from_millis(400);
-/// How long the nodes go on after the last change.
+/// How long the run continues after the last change.
 const SETTLING: Duration = Duration::from_secs(1);
 
 /// The clients, and the operator beside them.
@@ -104,7 +105,8 @@ impl Operator {
         cx.set_timer(Duration::from_nanos(pause), TURN);
     }
 
-    /// Each node votes, learns or leaves. Whoever does not vote yet has to learn first.
+    /// Draws a membership in which each node is a voter, a learner or absent. A new voter must be a
+    /// learner first.
     fn drawn(&self, cx: &mut WorkloadContext<'_, Kv>) -> Option<Members> {
         let (mut voters, mut learners) = (Vec::new(), Vec::new());
         for &node in &self.nodes {

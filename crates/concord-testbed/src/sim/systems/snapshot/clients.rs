@@ -1,4 +1,4 @@
-//! The clients of the banks: they transfer money and take snapshots, of any node, without waiting.
+//! Open-loop workload for the banks: transfers and snapshots at any node.
 //!
 //! | phase | the clients |
 //! |---|---|
@@ -6,10 +6,9 @@
 //! | healed | wait until every earlier snapshot has ended, by timeout at the latest |
 //! | last | take a snapshot at one node after the other, among transfers: each must complete |
 //!
-//! Every reported cut must agree with the vector clocks. It must hold all the money as long as no node has crashed
-//! and no session was full: a bank that restarts has its first balance again, and a full session drops transfers.
-//! After that the sum is unknown until the last phase. Nothing is lost in that phase, so all its cuts hold the same
-//! sum.
+//! Every reported cut must agree with the vector clocks. It must conserve money unless a node has
+//! crashed or a session was full: a restarted bank has its initial balance, and a full session
+//! drops transfers. Nothing is lost in the last phase, so all of its cuts must have the same total.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

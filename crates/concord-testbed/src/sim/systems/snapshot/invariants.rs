@@ -19,7 +19,7 @@ pub(crate) struct Invariants {
     /// Of the nodes that never crashed.
     journals: BTreeMap<NodeId, Vec<JournalEntry<Money>>>,
     markers: Vec<snapshot::SnapshotCounts>,
-    /// How many markers the present life of each node has sent.
+    /// How many markers each node has sent since its last restart.
     sent: BTreeMap<NodeId, u64>,
     /// When how many were sent in one step.
     sendings: Vec<(Time, u64)>,
@@ -62,7 +62,7 @@ impl Invariants {
         let sent: u64 = self.markers.iter().map(|counts| counts.markers_sent).sum();
         let refused: u64 = self.markers.iter().map(|it| it.markers_refused).sum();
         let detail = format!(
-            "{begun} snapshots of {nodes} nodes put {sent} markers on channels, not {expected}; {refused} were refused"
+            "{begun} snapshots of {nodes} nodes put {sent} markers on channels, not {expected}; {refused} were rejected"
         );
         (sent != expected || refused > 0).then(|| Violation::new("marker-count", detail))
     }

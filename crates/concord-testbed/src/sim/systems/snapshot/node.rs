@@ -1,4 +1,4 @@
-//! The node that is simulated, its snapshots, and the limits that clients and observer know.
+//! The simulated bank node, and the constants that its workload and invariants share.
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
-//! The operations of the clients of the strong store: reads and writes of any node.
+//! Workload for the strong store: reads and writes at any node.
 //!
-//! A second attempt of a write is a second write. So a client repeats a write only after a refusal, which certainly
-//! had no effect, and a read always.
+//! Writes are not idempotent, so a client retries one only after a rejection, which had no effect.
+//! It always retries reads.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -20,7 +20,7 @@ use crate::sim::disks::LostDisks;
 use crate::sim::limits::lengthen;
 use crate::sim::linearizable::KvHistory;
 
-/// Few keys, so that clients meet on them.
+/// Few keys, so that clients conflict.
 const KEYS: u64 = 4;
 
 /// The reads and writes of all clients.

@@ -1,4 +1,4 @@
-//! Keys with a time limit: one that lasts a day, and locks of a moment, while clocks are wrong and leaders change.
+//! Expiring keys under clock skew and leader changes: one long-lived key, and short leases.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::Scope;

@@ -1,4 +1,4 @@
-//! A network that drops packets without a word, as a firewall or a switch does.
+//! A network that silently drops packets, as a firewall does.
 
 use std::fs;
 use std::process::Command;

@@ -8,7 +8,7 @@ use super::super::{CONCORD, Client, free_ports, signal};
 
 /// So many machines there are. The place of one says its port.
 pub(super) const PLACES: usize = 5;
-/// The room of a disk: two segments of the log, and those of a folder beside it.
+/// The capacity of a disk: two log segments, and a copy of the data directory.
 const DISK_MIB: u64 = 200;
 /// Takes a wall clock away from a process, where it is installed.
 const FAKETIME: &str = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1";
@@ -24,7 +24,7 @@ pub(super) struct Site {
 /// A node, as its operator starts it.
 pub(super) struct Node {
     pub(super) number: u32,
-    /// Its folder.
+    /// Its data directory.
     pub(super) data: PathBuf,
     pub(super) options: Vec<String>,
     /// How far its wall clock is off, in seconds.
@@ -194,7 +194,7 @@ impl Drop for Node {
     }
 }
 
-/// Copies a folder, perhaps of a running node.
+/// Copies a data directory, possibly that of a running node.
 pub(super) fn copy(source: &Path, target: &Path) {
     fs::create_dir(target).expect("a new folder");
     for entry in fs::read_dir(source).expect("a folder") {

@@ -1,6 +1,7 @@
-//! The stories: each begins and ends with a cluster of three to five healthy members.
+//! Operator procedures. Each starts and ends with three to five healthy members.
 //!
-//! One returns `false` if the cluster has no place for it. Nothing but the seed and the members decides how it goes.
+//! A procedure returns `false` if it does not apply to the cluster. Only the seed and the
+//! membership determine its steps.
 
 use std::fs;
 use std::io::Write;
@@ -129,7 +130,7 @@ impl Operator {
         true
     }
 
-    /// Starts a node that the others will refuse, and types the commands that it prints.
+    /// Starts a node that the others will reject, and runs the commands that it prints.
     fn replace(&mut self, place: usize, mut node: Node) {
         node.start();
         let code = self.until("a node that contradicts the others ends", |_| node.ended());
@@ -144,7 +145,7 @@ impl Operator {
         let mut has_joined = false;
         for words in commands {
             // Some advice is for other cases, and has words to fill in.
-            let is_example = words.iter().any(|word| ["NUMBER", "FOLDER"].contains(&word.as_str()));
+            let is_example = words.iter().any(|word| ["NUMBER", "DIR"].contains(&word.as_str()));
             if is_example {
                 continue;
             }
@@ -198,7 +199,7 @@ impl Operator {
                         return Some(Some(number));
                     }
                     let said = node.said();
-                    let has_failed = node.ended().is_some() || said.contains(" is no member yet");
+                    let has_failed = node.ended().is_some() || said.contains(" has not joined");
                     has_failed.then_some(None)
                 })
                 .or_else(|| {
@@ -474,7 +475,7 @@ impl Operator {
         true
     }
 
-    /// All nodes are lost but for their folders, and one of them goes on. The page for operators says which.
+    /// Only the data directories survive, and the one that the runbook selects is recovered.
     fn rescue(&mut self) -> bool {
         self.say("all nodes end, and one is rescued");
         let mut logs = Vec::new();
