@@ -1,12 +1,12 @@
 //! `serve`: configuration and main loop of a server node.
 
+mod advice;
 mod file;
 mod join;
 mod local;
 mod member;
 mod notices;
 mod peers;
-mod refusal;
 mod tls;
 mod watch;
 
@@ -16,9 +16,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
+use advice::Contacts;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use redis_machine::{Eviction, Member, NodeConfig, Server, ServerConfig};
-use refusal::Contacts;
 use runtime::{Error, Notice, Tls};
 use transport::NodeId;
 

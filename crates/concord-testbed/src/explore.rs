@@ -7,7 +7,7 @@ mod registers;
 mod snapshot;
 
 mod run;
-pub use run::{Bounds, Found, Goes, Run, Scene, Verdict};
+pub use run::{Bounds, Found, KeepGoing, Run, Scene, Verdict};
 
 mod systems;
 pub use systems::System;

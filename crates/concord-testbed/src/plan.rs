@@ -3,9 +3,9 @@
 mod evidence;
 pub use evidence::gather;
 
-mod meet;
-pub use meet::cells::Cells;
-pub use meet::curve::Difference;
-pub use meet::outage::{Change, timers};
-pub use meet::simulate;
-pub use meet::simulated::Simulated;
+mod validation;
+pub use validation::cells::Cells;
+pub use validation::curve::Difference;
+pub use validation::outage::{Change, timers};
+pub use validation::simulate;
+pub use validation::simulated::Simulated;

@@ -13,7 +13,7 @@ use concord_testbed::explore::System;
 
 use crate::exit::{BadInput, Ending};
 use crate::say::log;
-use bounds::Asked;
+use bounds::BoundFlags;
 use limits::{Limits, Watch};
 use page::Page;
 use report::{Report, ending_of, print};
@@ -46,7 +46,7 @@ pub(crate) struct Explore {
     #[arg(long, value_name = "NAME", default_value = "all", value_parser = named)]
     protocol: Chosen,
     #[command(flatten)]
-    asked: Asked,
+    bounds: BoundFlags,
     #[command(flatten)]
     limits: Limits,
     /// Inject a bug by disabling one safety check, and print the resulting violation. Without a
@@ -83,7 +83,7 @@ impl Explore {
         let mut watch = Watch::new(self.limits)?;
         let search = Search {
             protocol: self.protocol.0,
-            asked: self.asked,
+            bounds: self.bounds,
             states_max: self.limits.states_max,
             json: self.json,
         };

@@ -1,12 +1,12 @@
 //! `concord plan`: comparison of replication schemes.
 
-mod meet;
 mod object;
 mod page;
 mod run;
 mod show;
 mod small;
 mod table;
+mod validation;
 
 use std::path::PathBuf;
 
@@ -147,7 +147,7 @@ impl Command {
             let about = plan.about(depth != Depth::Usual);
             show::show(&about, &outcomes, plan.given, depth);
             if self.simulate {
-                meet::show(&outcomes, &simulated);
+                validation::show(&outcomes, &simulated);
             }
         }
         if !simulated.iter().flatten().all(Simulated::is_met) {

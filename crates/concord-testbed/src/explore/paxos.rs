@@ -6,20 +6,24 @@ use paxos_core::{Ballot, Config, Event, Paxos, Proposal, Record, Request};
 use transport::{NodeId, RequestId};
 
 use super::cluster::{configs, majority, names};
-use super::run::{Bounds, CALM, Found, Goes, Reached, Reason, Run, Scene, search};
+use super::run::{Bounds, FAULT_FREE, Found, KeepGoing, Reached, Reason, Run, Scene, search};
 
 pub(super) const PROMISE: &str = "one value is decided, for ever and at all nodes; a ballot has one value (Paxos Made Simple, §2)";
 
-pub(super) const USUAL: Run = Run { scene: Scene::Usual, requests: "two proposals", bounds: CALM };
+pub(super) const USUAL: Run =
+    Run { scene: Scene::Usual, requests: "two proposals", bounds: FAULT_FREE };
 
 pub(super) const RUNS: &[Run] = &[
     USUAL,
     Run { scene: Scene::ThirdBallot, requests: "two proposals after two ballots", ..USUAL },
-    Run { bounds: Bounds { crashes: 1, ..CALM }, ..USUAL },
-    Run { bounds: Bounds { crashes: 1, crashing: Some(2), has_slow_disks: true, ..CALM }, ..USUAL },
+    Run { bounds: Bounds { crashes: 1, ..FAULT_FREE }, ..USUAL },
+    Run {
+        bounds: Bounds { crashes: 1, crashing: Some(2), has_slow_disks: true, ..FAULT_FREE },
+        ..USUAL
+    },
 ];
 
-pub(super) const SECOND_BALLOT: Run = Run { bounds: Bounds { wakes: 1, ..CALM }, ..USUAL };
+pub(super) const SECOND_BALLOT: Run = Run { bounds: Bounds { wakes: 1, ..FAULT_FREE }, ..USUAL };
 
 /// The nodes that have yet to propose their own IDs, and the decision that a client has learned.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -50,7 +54,11 @@ impl Clients<Paxos<u64>> for Callers {
     }
 }
 
-pub(super) fn explore(run: &Run, states_max: usize, goes: Goes<'_>) -> Result<Found, ExploreError> {
+pub(super) fn explore(
+    run: &Run,
+    states_max: usize,
+    keep_going: KeepGoing<'_>,
+) -> Result<Found, ExploreError> {
     let bounds = &run.bounds;
     let quorums = majority(bounds)?;
     let configs = configs(bounds, |id| Config::new(id, quorums.clone()))?;
@@ -76,7 +84,7 @@ pub(super) fn explore(run: &Run, states_max: usize, goes: Goes<'_>) -> Result<Fo
         })
         .always("clients hear of one decision", |view| !view.clients().has_heard_another);
     let explorer = explorer.with_states_max(states_max);
-    search(explorer, bounds, &reached, &reason, goes)
+    search(explorer, bounds, &reached, &reason, keep_going)
 }
 
 /// Node 0 proposed in round 1, and only it accepted. Then a majority accepted node 1's value, and

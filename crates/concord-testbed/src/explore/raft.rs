@@ -6,13 +6,13 @@ use raft_core::{Batch, Config, Event, Index, Outcome, Raft, Record, Request, Rol
 use transport::{NodeId, RequestId};
 
 use super::cluster::{configs, names};
-use super::run::{Bounds, CALM, Found, Goes, Reached, Reason, Run, Scene, search};
+use super::run::{Bounds, FAULT_FREE, Found, KeepGoing, Reached, Reason, Run, Scene, search};
 
 pub(super) const PROMISE: &str = "election safety, log matching, leader completeness and state machine safety (figure 3 of the Raft \
      paper); acknowledged writes are never lost, and later reads see them";
 
 pub(super) const USUAL: Run =
-    Run { scene: Scene::Usual, requests: "a command", bounds: Bounds { wakes: 2, ..CALM } };
+    Run { scene: Scene::Usual, requests: "a command", bounds: Bounds { wakes: 2, ..FAULT_FREE } };
 
 pub(super) const RUNS: &[Run] = &[
     USUAL,
@@ -37,13 +37,13 @@ pub(super) const KNOWN_TERM: Run = Run {
 pub(super) const STALE_TAIL: Run = Run {
     scene: Scene::StaleTail,
     requests: "a read, an old entry at n2 in place of a committed one, n0 can lead",
-    bounds: Bounds { wakes: 1, losses: 1, ..CALM },
+    bounds: Bounds { wakes: 1, losses: 1, ..FAULT_FREE },
 };
 
 pub(super) const SECOND_TRY: Run = Run {
     scene: Scene::SecondTry,
     requests: "no command, n0 and n1 can lead",
-    bounds: Bounds { wakes: 3, ..CALM },
+    bounds: Bounds { wakes: 3, ..FAULT_FREE },
 };
 
 /// The clients, which remember the last acknowledged write.
@@ -89,7 +89,11 @@ impl Clients<Raft<u64>> for Callers {
     }
 }
 
-pub(super) fn explore(run: &Run, states_max: usize, goes: Goes<'_>) -> Result<Found, ExploreError> {
+pub(super) fn explore(
+    run: &Run,
+    states_max: usize,
+    keep_going: KeepGoing<'_>,
+) -> Result<Found, ExploreError> {
     let bounds = &run.bounds;
     let node = |number: u32| NodeId(number % bounds.nodes);
     let (writes, reads) = match run.scene {
@@ -151,7 +155,7 @@ pub(super) fn explore(run: &Run, states_max: usize, goes: Goes<'_>) -> Result<Fo
             !view.clients().has_read_old
         });
     let explorer = explorer.with_states_max(states_max);
-    search(explorer, bounds, &reached, &reason, goes)
+    search(explorer, bounds, &reached, &reason, keep_going)
 }
 
 fn notes() -> Reached {

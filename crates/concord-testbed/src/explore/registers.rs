@@ -12,21 +12,21 @@ use explorer::{Clients, ExploreError, Explorer};
 use transport::{NodeId, RequestId};
 
 use super::cluster::{configs, majority, names};
-use super::run::{Bounds, CALM, Found, Goes, Reached, Reason, Run, Scene, search};
+use super::run::{Bounds, FAULT_FREE, Found, KeepGoing, Reached, Reason, Run, Scene, search};
 
 pub(super) const PROMISE: &str =
     "what the clients of a register see is linearizable (Attiya, Bar-Noy and Dolev 1995)";
 
 pub(super) const USUAL: Run =
-    Run { scene: Scene::Usual, requests: "a write and two reads", bounds: CALM };
+    Run { scene: Scene::Usual, requests: "a write and two reads", bounds: FAULT_FREE };
 
 pub(super) const RUNS: &[Run] = &[
     USUAL,
-    Run { scene: Scene::SecondWrite, requests: "a write, a write, a read", bounds: CALM },
+    Run { scene: Scene::SecondWrite, requests: "a write, a write, a read", bounds: FAULT_FREE },
     Run {
         scene: Scene::Read,
         requests: "a write and a read",
-        bounds: Bounds { crashes: 1, has_slow_disks: true, ..CALM },
+        bounds: Bounds { crashes: 1, has_slow_disks: true, ..FAULT_FREE },
     },
 ];
 
@@ -171,7 +171,11 @@ fn is_linearizable(history: &[Moment], writers: u64) -> bool {
     matches!(verdict, Verdict::Holds(_))
 }
 
-pub(super) fn explore(run: &Run, states_max: usize, goes: Goes<'_>) -> Result<Found, ExploreError> {
+pub(super) fn explore(
+    run: &Run,
+    states_max: usize,
+    keep_going: KeepGoing<'_>,
+) -> Result<Found, ExploreError> {
     let bounds = &run.bounds;
     let quorums = majority(bounds)?;
     let configs = configs(bounds, |id| Config::new(id, quorums.clone()))?;
@@ -196,5 +200,5 @@ pub(super) fn explore(run: &Run, states_max: usize, goes: Goes<'_>) -> Result<Fo
         },
     );
     let explorer = explorer.with_states_max(states_max);
-    search(explorer, bounds, &reached, &Reason::default(), goes)
+    search(explorer, bounds, &reached, &Reason::default(), keep_going)
 }

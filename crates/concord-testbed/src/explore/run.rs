@@ -32,7 +32,7 @@ pub struct Bounds {
 }
 
 /// Three nodes without faults.
-pub(super) const CALM: Bounds = Bounds {
+pub(super) const FAULT_FREE: Bounds = Bounds {
     nodes: 3,
     wakes: 0,
     pauses: 0,
@@ -177,7 +177,7 @@ impl Reason {
 }
 
 /// A progress callback that returns whether the search should continue.
-pub type Goes<'a> = &'a mut dyn FnMut(&Counts) -> bool;
+pub type KeepGoing<'a> = &'a mut dyn FnMut(&Counts) -> bool;
 
 /// Model-checks a cluster within these bounds.
 pub(super) fn search<P, C>(
@@ -185,7 +185,7 @@ pub(super) fn search<P, C>(
     bounds: &Bounds,
     reached: &Reached,
     reason: &Reason,
-    goes: Goes<'_>,
+    keep_going: KeepGoing<'_>,
 ) -> Result<Found, ExploreError>
 where
     P: Explorable + Words<Message: Debug, Request: Debug, Event: Debug>,
@@ -203,7 +203,7 @@ where
     if let Some(node) = bounds.crashing {
         explorer = explorer.with_crashes_only_at([NodeId(node)]);
     }
-    let mut explored = explorer.run_while(goes)?;
+    let mut explored = explorer.run_while(keep_going)?;
     if let (Some(violation), Some(reason)) = (&mut explored.violation, reason.0.take()) {
         violation.rule = reason;
     }

@@ -6,26 +6,30 @@ use snapshot::{SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting};
 use transport::{NodeId, RequestId};
 
 use super::cluster::names;
-use super::run::{CALM, Found, Goes, Reached, Reason, Run, Scene, search};
+use super::run::{FAULT_FREE, Found, KeepGoing, Reached, Reason, Run, Scene, search};
 
 pub(super) const PROMISE: &str =
     "a snapshot has all money, in accounts and on its way (Chandy and Lamport 1985)";
 
 pub(super) const USUAL: Run =
-    Run { scene: Scene::Usual, requests: "two snapshots and a payment", bounds: CALM };
+    Run { scene: Scene::Usual, requests: "two snapshots and a payment", bounds: FAULT_FREE };
 
 pub(super) const RUNS: &[Run] = &[
     USUAL,
     Run {
         scene: Scene::PaidInitiator,
         requests: "a snapshot and a payment to its initiator",
-        bounds: CALM,
+        bounds: FAULT_FREE,
     },
 ];
 
 const BALANCE: u64 = 100;
 
-pub(super) fn explore(run: &Run, states_max: usize, goes: Goes<'_>) -> Result<Found, ExploreError> {
+pub(super) fn explore(
+    run: &Run,
+    states_max: usize,
+    keep_going: KeepGoing<'_>,
+) -> Result<Found, ExploreError> {
     let bounds = &run.bounds;
     let node = |number: u32| NodeId(number % bounds.nodes);
     let pay = |id: u64, from: NodeId, to: NodeId| {
@@ -59,5 +63,5 @@ pub(super) fn explore(run: &Run, states_max: usize, goes: Goes<'_>) -> Result<Fo
             _ => true,
         });
     let explorer = explorer.with_states_max(states_max);
-    search(explorer, bounds, &reached, &Reason::default(), goes)
+    search(explorer, bounds, &reached, &Reason::default(), keep_going)
 }

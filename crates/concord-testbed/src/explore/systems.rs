@@ -2,7 +2,7 @@
 
 use explorer::ExploreError;
 
-use super::run::{Found, Goes, Run};
+use super::run::{Found, KeepGoing, Run};
 use super::{paxos, raft, registers, snapshot};
 
 /// A protocol that can be model-checked.
@@ -72,18 +72,18 @@ impl System {
         }
     }
 
-    /// Model-checks one configuration, until it has `states_max` states or `goes` returns false.
+    /// Model-checks one configuration, until it has `states_max` states or `keep_going` returns false.
     pub fn explore(
         self,
         run: &Run,
         states_max: usize,
-        goes: Goes<'_>,
+        keep_going: KeepGoing<'_>,
     ) -> Result<Found, ExploreError> {
         match self {
-            Self::Raft => raft::explore(run, states_max, goes),
-            Self::Paxos => paxos::explore(run, states_max, goes),
-            Self::Strong => registers::explore(run, states_max, goes),
-            Self::Snapshot => snapshot::explore(run, states_max, goes),
+            Self::Raft => raft::explore(run, states_max, keep_going),
+            Self::Paxos => paxos::explore(run, states_max, keep_going),
+            Self::Strong => registers::explore(run, states_max, keep_going),
+            Self::Snapshot => snapshot::explore(run, states_max, keep_going),
         }
     }
 }

@@ -14,7 +14,7 @@
 #[cfg(test)]
 mod tests;
 
-mod words;
+mod describe;
 
 use cap_model::pacelc::{self, Derivation, ElseChoice, Injection, PartitionChoice, STEPS_NS};
 use cap_model::partition::Protocol;
@@ -29,7 +29,7 @@ use transport::NodeId;
 use crate::cap::subjects::{
     AnyObject, AnySubject, EventualSubject, PartialSubject, RaftSubject, StrongSubject, any,
 };
-use words::Words;
+use describe::Describer;
 
 /// The largest cluster that is run. Each further node doubles the number of splits.
 const NODES_MAX: u32 = 7;
@@ -47,7 +47,7 @@ pub fn gather(experiment: &Experiment<'_>) -> Result<Evidence, String> {
         ));
     }
     let case = Case {
-        words: Words(experiment.names),
+        words: Describer(experiment.names),
         zones: experiment.zones,
         shapes: experiment.shapes,
         settings: Settings::default(),
@@ -109,7 +109,7 @@ fn seed_of(subject: &AnySubject, leader: NodeId) -> Option<u64> {
 
 /// The input of a state machine's run.
 struct Case<'a> {
-    words: Words<'a>,
+    words: Describer<'a>,
     zones: &'a [u32],
     shapes: &'a [Shape],
     settings: Settings,

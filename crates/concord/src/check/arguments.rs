@@ -6,7 +6,7 @@ use consistency::{Consistency, Format};
 
 use super::choices::{Keys, NilReads, Order};
 use super::models::ModelName;
-use super::options::{Options, Promise};
+use super::options::{Options, Property};
 use crate::share::Share;
 
 /// Checks recorded histories against consistency models.
@@ -145,8 +145,8 @@ pub(crate) struct Check {
     #[arg(long, value_enum)]
     model: Option<ModelName>,
     /// The consistency model to check; `all` finds the strongest that holds. Default: the strongest.
-    #[arg(long, value_name = "LEVEL", value_parser = promise_named)]
-    consistency: Option<Promise>,
+    #[arg(long, value_name = "LEVEL", value_parser = property_named)]
+    consistency: Option<Property>,
     /// Format of the files. Default: detected from their content.
     #[arg(long, value_name = "FORMAT", value_parser = format_named)]
     format: Option<Format>,
@@ -217,17 +217,17 @@ impl Check {
     }
 }
 
-fn promise_named(name: &str) -> Result<Promise, String> {
-    for other in [Promise::All, Promise::Convergence, Promise::Staleness] {
+fn property_named(name: &str) -> Result<Property, String> {
+    for other in [Property::All, Property::Convergence, Property::Staleness] {
         if name == other.name() {
             return Ok(other);
         }
     }
-    let level = Consistency::from_name(name).map(Promise::One);
+    let level = Consistency::from_name(name).map(Property::One);
     level.ok_or_else(|| {
         let names = Consistency::every().map(Consistency::name);
         let names: Vec<&str> =
-            names.chain([Promise::Convergence, Promise::Staleness].map(Promise::name)).collect();
+            names.chain([Property::Convergence, Property::Staleness].map(Property::name)).collect();
         format!("the consistency models are all, {}", names.join(", "))
     })
 }

@@ -15,7 +15,7 @@ use consistency::{
 
 use super::budget::Budget;
 use super::finding::Finding;
-use super::options::Promise;
+use super::options::Property;
 use crate::exit::Ending;
 
 /// Checks these operations. `flat` is their translation into reads and writes.
@@ -48,7 +48,7 @@ pub(super) fn decide(
         reason: budget.why_not(&judgement),
         ..Finding::new(
             Some(consistency::Notation::name(model)),
-            Promise::Convergence.name(),
+            Property::Convergence.name(),
             operations.len(),
             seconds,
             report,

@@ -16,10 +16,10 @@ use super::job::Job;
 use super::map;
 use super::memory::Memory;
 use super::models::{self, ModelName};
-use super::options::{Options, Promise};
+use super::options::{Options, Property};
 use super::part::Part;
 use super::successes::{Functions, Shown};
-use super::{earlier, reading, rows, set_full, workload, worth};
+use super::{initial_state, interpretation, isolation_hints, set_full, vacuity, workload};
 use crate::exit::{BadInput, Ending};
 
 /// The file under check, with its options and limits.
@@ -49,7 +49,7 @@ pub(super) fn decide(
     let has_whole_operations = input.has_whole_operations;
     let mut finding = decide_content(options, title, input, memory, part)?;
     if has_whole_operations {
-        finding.assumed.retain(|assumed| assumed != reading::SORTED);
+        finding.assumed.retain(|assumed| assumed != interpretation::SORTED);
     }
     finding.assumed.splice(0..0, assumed);
     // One of them may be a misspelled key, without which all objects look like one.
@@ -93,7 +93,7 @@ fn decide_content(
             if options.model == Some(ModelName::MultiRegister) && input.format.has_times() {
                 let operations = history.as_operations().map_err(BadInput::new)?;
                 let mut finding = of_operations(Context { part: None, ..context }, operations)?;
-                worth::of_steps(&mut finding, &history);
+                vacuity::of_steps(&mut finding, &history);
                 return Ok(finding);
             }
             of_all_transactions(context, history)
@@ -109,7 +109,7 @@ fn of_all_transactions(
     let Context { options, title, format, budget, .. } = context;
     let mut assumed = Vec::new();
     if history.is_sorted_by_time() {
-        assumed.push(reading::SORTED.to_owned());
+        assumed.push(interpretation::SORTED.to_owned());
     }
     if let Some(model) = options.model {
         let model = model.name();
@@ -118,41 +118,43 @@ fn of_all_transactions(
         ));
     }
     match options.initial.as_deref() {
-        Some(reading::UNKNOWN) => history = history.with_initial_unknown(),
+        Some(interpretation::UNKNOWN) => history = history.with_initial_unknown(),
         Some(initial) => {
             let with_initial = history.with_initial(models::value_of(initial));
             history = with_initial.map_err(|error| BadInput::at("--initial", error))?;
         }
         None => {}
     }
-    let promise = Promise::One(strongest(format));
-    let mut finding = match options.consistency.unwrap_or(promise) {
-        Promise::All => all_of_transactions(title, &history, format, budget),
-        Promise::One(level) if level.is_transactional() => {
+    let property = Property::One(strongest(format));
+    let mut finding = match options.consistency.unwrap_or(property) {
+        Property::All => all_of_transactions(title, &history, format, budget),
+        Property::One(level) if level.is_transactional() => {
             let mut finding = of_transactions(title, level, &history, budget);
             if finding.verdict == Ending::Violated && options.initial.is_none() {
-                finding.hint = rows::hint(&history, level, budget, &finding);
+                finding.hint = isolation_hints::hint(&history, level, budget, &finding);
             }
-            finding.notes.extend(rows::postgresql(&history, level, budget, &finding));
-            finding.notes.extend(rows::sessions(&history, level, format, budget, &finding));
+            finding.notes.extend(isolation_hints::postgresql(&history, level, budget, &finding));
+            finding
+                .notes
+                .extend(isolation_hints::sessions(&history, level, format, budget, &finding));
             finding
         }
-        question @ (Promise::Convergence | Promise::Staleness) => {
+        question @ (Property::Convergence | Property::Staleness) => {
             let message = "is about single operations, and these are transactions";
             return Err(BadInput::new(format!("{} {message}", question.name())));
         }
-        Promise::One(level) => {
+        Property::One(level) => {
             let message = "applies to single operations, and these are transactions";
             return Err(BadInput::new(format!("{level} {message}")));
         }
     };
-    worth::of_transactions(&mut finding, &history);
+    vacuity::of_transactions(&mut finding, &history);
     Ok(Finding { assumed, ..finding })
 }
 
 /// The finding on a file that was not checked.
 fn unchecked(options: &Options, title: &str, reason: &str) -> Finding {
-    let consistency = options.consistency.map_or("linearizable", Promise::name);
+    let consistency = options.consistency.map_or("linearizable", Property::name);
     let model = options.model.map(ModelName::name);
     let report = Report::unchecked(title, reason);
     Finding {
@@ -163,12 +165,12 @@ fn unchecked(options: &Options, title: &str, reason: &str) -> Finding {
 
 fn of_operations(context: Context<'_>, mut history: History) -> Result<Finding, BadInput> {
     let Context { options, part, .. } = context;
-    let promise = Promise::One(Consistency::Linearizable);
-    let promise = options.consistency.unwrap_or(promise);
+    let property = Property::One(Consistency::Linearizable);
+    let property = options.consistency.unwrap_or(property);
     let mut suggested = None;
-    if matches!(promise, Promise::One(level) if level.is_transactional()) {
+    if matches!(property, Property::One(level) if level.is_transactional()) {
         let message = "applies to transactions, and these are single operations";
-        return Err(BadInput::new(format!("{} {message}", promise.name())));
+        return Err(BadInput::new(format!("{} {message}", property.name())));
     }
     let name = match options.model {
         Some(name) => name,
@@ -180,7 +182,7 @@ fn of_operations(context: Context<'_>, mut history: History) -> Result<Finding, 
     };
     history.require_results(|function| name == ModelName::Map && *function != Function::Cas);
     let functions = Functions::of(&history);
-    let found = of_object(context, name, promise, history);
+    let found = of_object(context, name, property, history);
     let mut finding = found.map_err(|error| match &suggested {
         Some(suggested) => BadInput::new(format!("{error}; {suggested}")),
         None => error,
@@ -190,7 +192,7 @@ fn of_operations(context: Context<'_>, mut history: History) -> Result<Finding, 
         // Other parts may have succeeded.
         finding.functions = Some(functions);
     } else {
-        worth::of_functions(&mut finding, &functions);
+        vacuity::of_functions(&mut finding, &functions);
     }
     Ok(finding)
 }
@@ -198,7 +200,7 @@ fn of_operations(context: Context<'_>, mut history: History) -> Result<Finding, 
 fn of_object(
     context: Context<'_>,
     name: ModelName,
-    promise: Promise,
+    property: Property,
     history: History,
 ) -> Result<Finding, BadInput> {
     let Context { options, title, format, budget, part } = context;
@@ -210,26 +212,26 @@ fn of_object(
             let message = "it checks an eventually consistent set, and takes no --consistency";
             return Err(BadInput::at("--model set-full", message));
         }
-        let (history, assumed) = reading::settle(options, name, history, None)?;
+        let (history, assumed) = interpretation::settle(options, name, history, None)?;
         let finding = set_full::decide(title, &history)?;
         return Ok(Finding { assumed, ..finding });
     }
-    let is_unknown = options.initial.as_deref() == Some(reading::UNKNOWN);
+    let is_unknown = options.initial.as_deref() == Some(interpretation::UNKNOWN);
     let initial = match &options.initial {
         Some(text) if !is_unknown => Some(models::value_of(text)),
         _ => format.initial_value(),
     };
     let mut model = name.beginning_with(initial, options.overdraft)?;
     let place = part.map(Part::key_place);
-    let (mut history, assumed) = reading::settle(options, name, history, place)?;
+    let (mut history, assumed) = interpretation::settle(options, name, history, place)?;
     let whole = (is_unknown && model.in_use().is_some()).then(|| history.clone());
     if is_unknown {
-        (model, history) = earlier::begun(name, model, history)?;
+        (model, history) = initial_state::begun(name, model, history)?;
     }
     let job =
-        Job { title, promise, history: &history, budget, is_order_wanted: options.json, part };
+        Job { title, property, history: &history, budget, is_order_wanted: options.json, part };
     let mut finding = if is_unknown {
-        let (begun, finding) = earlier::decide(job, model, whole.as_ref())?;
+        let (begun, finding) = initial_state::decide(job, model, whole.as_ref())?;
         model = begun;
         finding
     } else {
@@ -243,7 +245,7 @@ fn of_object(
         // Other parts may have succeeded.
         finding.shown = Shown::by(&history);
     } else {
-        worth::of_operations(&mut finding, &history, options.nil_reads);
+        vacuity::of_operations(&mut finding, &history, options.nil_reads);
     }
     Ok(finding)
 }
@@ -259,7 +261,7 @@ fn hint(
     // The verdict does not wait for the hint.
     let seconds = (2.0 * finding.seconds).clamp(0.5, 5.0).min(options.timeout);
     let budget = &job.budget.again(seconds);
-    for other in reading::others(options, name, job.history, &finding.core) {
+    for other in interpretation::others(options, name, job.history, &finding.core) {
         let Some((model, history)) = other.apply(name, model, job.history) else {
             continue;
         };
@@ -342,6 +344,6 @@ fn all_of_transactions(
         map::finding(&map, None, history.len(), seconds, &line, |level, judgement| {
             Report::transactions(title, history, level, judgement)
         });
-    finding.notes.extend(rows::beside_strongest(&map));
+    finding.notes.extend(isolation_hints::beside_strongest(&map));
     finding
 }

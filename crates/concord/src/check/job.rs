@@ -3,14 +3,14 @@
 use consistency::History;
 
 use super::budget::Budget;
-use super::options::Promise;
+use super::options::Property;
 use super::part::Part;
 
 /// A history, and the property to check.
 #[derive(Clone, Copy)]
 pub(super) struct Job<'a> {
     pub(super) title: &'a str,
-    pub(super) promise: Promise,
+    pub(super) property: Property,
     pub(super) history: &'a History,
     pub(super) budget: &'a Budget,
     /// Whether the finding has the order of a history that holds.

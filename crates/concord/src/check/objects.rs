@@ -13,21 +13,21 @@ use consistency::{
 
 use super::finding::{Finding, witness_fault};
 use super::job::Job;
-use super::options::Promise;
+use super::options::Property;
 use super::{convergence, map, shard, staleness};
 use crate::exit::BadInput;
 
 impl Job<'_> {
     /// Checks the history against this object model.
     pub(super) fn decide(&self, model: &Object) -> Result<Finding, BadInput> {
-        if self.promise == Promise::One(Consistency::Linearizable) {
+        if self.property == Property::One(Consistency::Linearizable) {
             let keys = model.split(self.history).map_err(BadInput::new)?;
             return Ok(self.linearizable(model, &keys));
         }
         let operations = self.history.operations(model).map_err(BadInput::new)?;
-        match self.promise {
-            Promise::One(Consistency::Sequential) => Ok(self.sequential(model, &operations)),
-            Promise::One(level) if model.has_reads_and_writes() => {
+        match self.property {
+            Property::One(Consistency::Sequential) => Ok(self.sequential(model, &operations)),
+            Property::One(level) if model.has_reads_and_writes() => {
                 let start = Instant::now();
                 let (judgement, fault) = match model.reads_and_writes(&operations) {
                     Ok(flat) => self.causal(&flat, level),
@@ -35,18 +35,18 @@ impl Job<'_> {
                 };
                 Ok(self.weaker(model, &operations, level, &judgement, fault, start))
             }
-            Promise::One(level) => {
+            Property::One(level) => {
                 let message = "applies to reads and writes; this object supports linearizable, sequential, or all";
                 Err(BadInput::new(format!("{level} {message}")))
             }
-            Promise::All => Ok(self.all(model, &operations, |_| {})),
-            Promise::Staleness if model.has_reads_and_writes() => {
+            Property::All => Ok(self.all(model, &operations, |_| {})),
+            Property::Staleness if model.has_reads_and_writes() => {
                 Ok(staleness::decide(self, model, &operations, model.reads_and_writes(&operations)))
             }
-            Promise::Staleness => Err(BadInput::new(
+            Property::Staleness => Err(BadInput::new(
                 "staleness is about reads and writes; for an eventually consistent set, use --model set-full",
             )),
-            Promise::Convergence => {
+            Property::Convergence => {
                 let flat = model.reads_and_writes(&operations).map_err(|_| {
                     BadInput::new("convergence is about reads and writes; for an eventually consistent set, use --model set-full")
                 })?;

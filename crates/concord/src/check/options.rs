@@ -10,7 +10,7 @@ use crate::share::Share;
 #[derive(Debug)]
 pub(super) struct Options {
     pub(super) model: Option<ModelName>,
-    pub(super) consistency: Option<Promise>,
+    pub(super) consistency: Option<Property>,
     pub(super) format: Option<Format>,
     pub(super) initial: Option<String>,
     pub(super) overdraft: bool,
@@ -29,7 +29,7 @@ pub(super) struct Options {
 
 /// The consistency models to check.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Promise {
+pub(super) enum Property {
     One(Consistency),
     /// Whether all replicas agree after the last write.
     Convergence,
@@ -38,7 +38,7 @@ pub(super) enum Promise {
     All,
 }
 
-impl Promise {
+impl Property {
     pub(super) const fn name(self) -> &'static str {
         match self {
             Self::One(level) => level.name(),

@@ -13,7 +13,7 @@ use flate2::Crc;
 
 use super::choices::Keys;
 use super::models::ModelName;
-use super::options::{Options, Promise};
+use super::options::{Options, Property};
 use crate::exit::BadInput;
 use crate::share::Share;
 
@@ -54,9 +54,9 @@ pub(super) fn of(options: &Options, files: usize) -> Result<Option<Part>, BadInp
         return refuse("takes one file, since each has shards of its own");
     }
     match options.consistency {
-        None | Some(Promise::One(Consistency::Linearizable)) => {}
-        Some(promise) => {
-            let name = promise.name();
+        None | Some(Property::One(Consistency::Linearizable)) => {}
+        Some(property) => {
+            let name = property.name();
             return refuse(&format!(
                 "{name} orders the operations of different keys, so it needs the whole history; only linearizable can be \
                  checked key by key"

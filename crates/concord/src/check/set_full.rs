@@ -10,7 +10,7 @@ use super::models::ModelName;
 use crate::exit::BadInput;
 
 /// The property that is reported in place of a consistency model.
-const PROMISE: &str = "nothing lost";
+const PROPERTY: &str = "nothing lost";
 
 pub(super) fn decide(title: &str, history: &History) -> Result<Finding, BadInput> {
     let start = Instant::now();
@@ -30,6 +30,6 @@ pub(super) fn decide(title: &str, history: &History) -> Result<Finding, BadInput
         reason,
         question: Some("eventual visibility"),
         delays_ms: delays_ms.unwrap_or_default(),
-        ..Finding::new(Some(&name), PROMISE, operations.len(), seconds, report)
+        ..Finding::new(Some(&name), PROPERTY, operations.len(), seconds, report)
     })
 }

@@ -15,7 +15,7 @@ use super::finding::{Finding, KeyOutcome};
 use super::options::Options;
 use super::part::Part;
 use super::successes::{Functions, Shown};
-use super::worth;
+use super::vacuity;
 use crate::exit::{Ending, name_of};
 use crate::share::{self, Share};
 
@@ -240,8 +240,8 @@ impl Shards {
             .try_fold(Functions::default(), |all, field| Some(all.and(field.functions.as_ref()?)));
         let functions = functions.filter(|_| is_complete).unwrap_or_default();
         let reason = match shown {
-            Some(Shown::Nothing) => Some(worth::NOTHING),
-            Some(_) => functions.have_all_writes_failed().then_some(worth::NO_WRITE),
+            Some(Shown::Nothing) => Some(vacuity::NOTHING),
+            Some(_) => functions.have_all_writes_failed().then_some(vacuity::NO_WRITE),
             None => None,
         };
         if let Some(reason) = reason {

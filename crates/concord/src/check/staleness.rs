@@ -13,7 +13,7 @@ use consistency::{
 
 use super::finding::{Finding, witness_fault};
 use super::job::Job;
-use super::options::Promise;
+use super::options::Property;
 
 /// Checks these operations. `flat` is their translation into reads and writes.
 pub(super) fn decide(
@@ -51,7 +51,7 @@ pub(super) fn decide(
         reason: fault.or_else(|| job.budget.why_not(&judgement)),
         ..Finding::new(
             Some(model.name()),
-            Promise::Staleness.name(),
+            Property::Staleness.name(),
             operations.len(),
             seconds,
             report,

@@ -7,13 +7,13 @@ use consistency::{History, Workload};
 
 use super::choices::Keys;
 use super::finding::Finding;
+use super::interpretation;
 use super::models::ModelName;
 use super::options::Options;
-use super::reading;
 use crate::exit::BadInput;
 
 /// The property that is reported in place of a consistency model.
-const PROMISE: &str = "no fault";
+const PROPERTY: &str = "no fault";
 
 pub(super) fn of_operations(
     options: &Options,
@@ -36,9 +36,9 @@ pub(super) fn of_operations(
     // The values of the other workloads are lists for another reason.
     let is_counter = matches!(workload, Workload::PnCounter | Workload::CounterBounds);
     if is_counter || options.keys == Keys::Value {
-        (history, assumed) = reading::settle(options, name, history, None)?;
+        (history, assumed) = interpretation::settle(options, name, history, None)?;
     } else if history.is_sorted_by_time() {
-        assumed.push(reading::SORTED.to_owned());
+        assumed.push(interpretation::SORTED.to_owned());
     }
     let start = Instant::now();
     let found = workload.check(&history).map_err(BadInput::new)?;
@@ -64,7 +64,7 @@ pub(super) fn of_operations(
         reason,
         question: Some("rules of the workload"),
         faults: found.counts,
-        ..Finding::new(Some(&name.name()), PROMISE, operations, seconds, report)
+        ..Finding::new(Some(&name.name()), PROPERTY, operations, seconds, report)
     })
 }
 

@@ -12,7 +12,7 @@ enum Disks {
 
 /// The cluster size, and the maximum number of faults in one trace.
 #[derive(clap::Args, Clone, Copy, Debug)]
-pub(super) struct Asked {
+pub(super) struct BoundFlags {
     /// Cluster size. Default: 3.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=5))]
     nodes: Option<u32>,
@@ -36,7 +36,7 @@ pub(super) struct Asked {
     disks: Option<Disks>,
 }
 
-impl Asked {
+impl BoundFlags {
     /// Whether any bound is given.
     pub(super) fn is_given(&self) -> bool {
         let Self { nodes, wakes, pauses, losses, repeats, crashes, disks } = self;

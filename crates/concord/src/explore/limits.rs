@@ -43,7 +43,7 @@ impl Watch {
     }
 
     /// Whether the search may continue.
-    pub(super) fn goes_on(&mut self) -> bool {
+    pub(super) fn may_continue(&mut self) -> bool {
         let Limits { seconds, memory, .. } = self.limits;
         if self.reason.is_none() {
             self.reason = if self.is_interrupted.load(Ordering::Relaxed) {

@@ -6,7 +6,7 @@ use concord_testbed::explore::{Found, Run, System};
 use explorer::{Counts, ExploreError};
 use indicatif::ProgressBar;
 
-use super::bounds::Asked;
+use super::bounds::BoundFlags;
 use super::limits::Watch;
 use crate::exit::BadInput;
 use crate::say::log;
@@ -15,7 +15,7 @@ use crate::say::log;
 pub(super) struct Search {
     /// `None` selects all protocols.
     pub(super) protocol: Option<System>,
-    pub(super) asked: Asked,
+    pub(super) bounds: BoundFlags,
     pub(super) states_max: usize,
     pub(super) json: bool,
 }
@@ -24,20 +24,20 @@ impl Search {
     /// The protocols that can be checked within these bounds.
     pub(super) fn systems(&self) -> Result<Vec<System>, BadInput> {
         if let Some(system) = self.protocol
-            && let Some(reason) = self.asked.rules_out(system)
+            && let Some(reason) = self.bounds.rules_out(system)
         {
             return Err(BadInput::at(system.name(), reason));
         }
         let mut systems = self.protocol.map_or(System::ALL.to_vec(), |one| vec![one]);
         systems.retain(|system| {
-            let reason = self.asked.rules_out(*system);
+            let reason = self.bounds.rules_out(*system);
             if let Some(reason) = reason {
                 log!("{} is left out: {reason}", system.name());
             }
             reason.is_none()
         });
         for system in &systems {
-            for option in self.asked.idle(*system) {
+            for option in self.bounds.idle(*system) {
                 log!("{}: {option}", system.name());
             }
         }
@@ -45,7 +45,7 @@ impl Search {
     }
 
     pub(super) fn runs(&self, system: System) -> Vec<Run> {
-        self.asked.run(system).map_or_else(|| system.runs().to_vec(), |run| vec![run])
+        self.bounds.run(system).map_or_else(|| system.runs().to_vec(), |run| vec![run])
     }
 
     /// Shows the number of states on a terminal while the search runs.
@@ -60,7 +60,7 @@ impl Search {
         let found = system.explore(run, self.states_max, &mut |counts| {
             let Counts { states, depth, .. } = counts;
             bar.set_message(format!("{}: {states} states, depth {depth}", system.name()));
-            watch.goes_on()
+            watch.may_continue()
         });
         bar.finish_and_clear();
         let mut found = found.map_err(|error: ExploreError| BadInput::at(system.name(), error))?;

@@ -50,7 +50,7 @@ fn one(
     if search.protocol.is_some_and(|chosen| chosen != system) {
         return Err(BadInput::at("--weaken", format!("`{name}` belongs to {}", system.name())));
     }
-    if let Some(reason) = search.asked.rules_out(system) {
+    if let Some(reason) = search.bounds.rules_out(system) {
         return Err(BadInput::at(system.name(), reason));
     }
     let noticed = notice(search, system, weakness, watch)?;
@@ -144,7 +144,7 @@ fn notice(
     watch: &mut Watch,
 ) -> Result<Option<Noticed>, BadInput> {
     let runs = match weakness.own_run {
-        Some(run) if !search.asked.is_given() => vec![run],
+        Some(run) if !search.bounds.is_given() => vec![run],
         _ => search.runs(system),
     };
     for run in runs {

@@ -1,8 +1,8 @@
 //! Simulated system for single-decree Paxos.
 
-mod asker;
 mod clients;
 mod invariants;
+mod poller;
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -14,9 +14,9 @@ use serde::{Deserialize, Serialize};
 use simulator::{FaultSet, Outcome};
 use transport::{Choose, NodeId};
 
-use self::asker::Asked;
 use self::clients::Proposals;
 use self::invariants::Invariants;
+use self::poller::Asked;
 use crate::error::TestbedError;
 use crate::sim::case::Case;
 use crate::sim::clients::Clients;

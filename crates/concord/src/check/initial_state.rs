@@ -8,11 +8,11 @@ use consistency::{Consistency, History, Object, Source};
 
 use super::budget::Budget;
 use super::finding::Finding;
+use super::interpretation::UNKNOWN;
 use super::job::Job;
 use super::map;
 use super::models::ModelName;
-use super::options::Promise;
-use super::reading::UNKNOWN;
+use super::options::Property;
 use crate::exit::{BadInput, Ending};
 
 /// The maximum number of initial states for which the whole history is checked.
@@ -47,10 +47,10 @@ pub(super) fn decide(
     if let (Some(in_use), Some(history)) = (model.in_use(), whole) {
         return decide_queue(job, model, in_use, history);
     }
-    match job.promise {
-        Promise::One(level) => decide_one(job, level, model),
-        Promise::All if model.has_reads_and_writes() => decide_all(job, model),
-        Promise::All | Promise::Convergence | Promise::Staleness => {
+    match job.property {
+        Property::One(level) => decide_one(job, level, model),
+        Property::All if model.has_reads_and_writes() => decide_all(job, model),
+        Property::All | Property::Convergence | Property::Staleness => {
             let finding = job.decide(&model)?;
             Ok((model, finding))
         }
@@ -101,7 +101,7 @@ fn decide_one(
 /// Checks all models with one initial state: that of the strongest model that holds. A violation
 /// that another initial state may explain becomes unknown.
 fn decide_all(job: Job<'_>, model: Object) -> Result<(Object, Finding), BadInput> {
-    let one = |level| Job { promise: Promise::One(level), ..job };
+    let one = |level| Job { property: Property::One(level), ..job };
     let (mut model, found) =
         decide_one(one(Consistency::Linearizable), Consistency::Linearizable, model)?;
     let mut refuted = Vec::new();
@@ -145,12 +145,12 @@ fn decide_queue(
     history: &History,
 ) -> Result<(Object, Finding), BadInput> {
     let certain =
-        |promise, budget: &Budget| Job { promise, history, budget, ..job }.decide(&in_use);
-    if job.promise == Promise::All {
+        |property, budget: &Budget| Job { property, history, budget, ..job }.decide(&in_use);
+    if job.property == Property::All {
         let operations = job.history.operations(&model).map_err(BadInput::new)?;
         let finding = job.all(&model, &operations, |map| {
             map::leave_open(map, |row| {
-                let found = certain(Promise::One(row.level), job.budget);
+                let found = certain(Property::One(row.level), job.budget);
                 !found.is_ok_and(|found| found.verdict == Ending::Violated)
             });
         });
@@ -158,10 +158,10 @@ fn decide_queue(
     }
     let mut finding = job.decide(&model)?;
     let found = match finding.verdict {
-        Ending::Violated => certain(job.promise, job.budget)?,
+        Ending::Violated => certain(job.property, job.budget)?,
         Ending::Holds => {
             let seconds = (2.0 * finding.seconds).clamp(0.5, 5.0);
-            certain(job.promise, &job.budget.again(seconds))?
+            certain(job.property, &job.budget.again(seconds))?
         }
         _ => return Ok((model, finding)),
     };

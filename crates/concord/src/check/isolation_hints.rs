@@ -6,7 +6,7 @@ use consistency::{Consistency, Format, ModelMap, OperationId, Value};
 
 use super::budget::Budget;
 use super::finding::Finding;
-use super::reading::{UNKNOWN, on_command_line};
+use super::interpretation::{UNKNOWN, on_command_line};
 use crate::exit::Ending;
 
 /// The time limit of an additional check, based on the duration of the first.

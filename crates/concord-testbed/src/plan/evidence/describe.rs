@@ -8,9 +8,9 @@ use crate::cap::subjects::{AnyObject, AnyOutput, AnySubject};
 
 /// Sentences with the names of a candidate's nodes.
 #[derive(Clone, Copy)]
-pub(super) struct Words<'a>(pub(super) Names<'a>);
+pub(super) struct Describer<'a>(pub(super) Names<'a>);
 
-impl Words<'_> {
+impl Describer<'_> {
     /// The property that an operation gives up in a partition, with the evidence.
     pub(super) fn partition(self, subject: &AnySubject, claim: &Claim<AnyObject>) -> String {
         let (answered, asked) = claim.partition.answered_within(u64::MAX);
