@@ -5,7 +5,9 @@
 
 use crate::campaign::Campaign;
 
-pub(crate) const PAGE: &str = "crates/concord/README.md";
+pub(crate) const SIM_PAGE: &str = "crates/concord/docs/simulate.md";
+pub(crate) const CAP_PAGE: &str = "crates/concord/docs/cap.md";
+pub(crate) const EXPLORE_PAGE: &str = "crates/concord/docs/explore.md";
 
 /// The differences between the README and the campaigns of the main job.
 pub(crate) fn differs_from_campaigns(readme: &str, campaigns: &[Campaign]) -> Vec<String> {
@@ -23,7 +25,7 @@ pub(crate) fn differs_from_campaigns(readme: &str, campaigns: &[Campaign]) -> Ve
     let differs = |campaign: &Campaign| {
         let row = campaign.steady_row();
         (shown(campaign).as_ref() != Some(&row))
-            .then(|| format!("{PAGE} should show, with events per second: {}", row.join(" ")))
+            .then(|| format!("{SIM_PAGE} should show, with events per second: {}", row.join(" ")))
     };
     campaigns.iter().filter_map(differs).collect()
 }
@@ -32,24 +34,26 @@ pub(crate) fn differs_from_campaigns(readme: &str, campaigns: &[Campaign]) -> Ve
 pub(crate) fn differs_from_cap(readme: &str, printed: &str) -> Vec<String> {
     let lines = block(readme, "availability");
     if lines.is_empty() {
-        return vec![format!("{PAGE} shows no table of `concord cap`")];
+        return vec![format!("{CAP_PAGE} shows no table of `concord cap`")];
     }
     let absent = lines.into_iter().filter(|line| !printed.lines().any(|real| real == *line));
-    absent.map(|line| format!("{PAGE} shows, and `concord cap` does not: {line}")).collect()
+    absent.map(|line| format!("{CAP_PAGE} shows, and `concord cap` does not: {line}")).collect()
 }
 
 /// The first line of the README's table of explored runs that differs from what `concord explore` printed for Raft.
 pub(crate) fn differs_from_explore(readme: &str, printed: &str) -> Option<String> {
     let shown = block(readme, "states  depth  verdict");
     if shown.is_empty() {
-        return Some(format!("{PAGE} shows no table of `concord explore`"));
+        return Some(format!("{EXPLORE_PAGE} shows no table of `concord explore`"));
     }
     let printed: Vec<&str> = printed.lines().collect();
     let place = (0..shown.len().max(printed.len())).find(|&at| shown.get(at) != printed.get(at))?;
     let (shown, printed) = (shown.get(place), printed.get(place));
     let text = |line: Option<&&str>| line.map_or("nothing", |line| *line).to_owned();
     let (shown, printed) = (text(shown), text(printed));
-    Some(format!("{PAGE} shows\n{shown}\nand `concord explore --protocol raft` prints\n{printed}"))
+    Some(format!(
+        "{EXPLORE_PAGE} shows\n{shown}\nand `concord explore --protocol raft` prints\n{printed}"
+    ))
 }
 
 /// The lines of all text blocks of the README that contain these words.

@@ -1,4 +1,8 @@
-#![doc = include_str!("../README.md")]
+//! The commands `serve` and `ctl`: a Redis-compatible server on Raft, and its administration tool.
+//!
+//! The binaries `concord-server` and `concord` share this library, which has no stable API. The
+//! guides for operators are in `crates/concord-server/docs`.
+
 // These macros panic on a closed pipe or a full disk. The macros of `say` do not.
 #![cfg_attr(not(test), warn(clippy::print_stderr, clippy::print_stdout))]
 

@@ -94,7 +94,7 @@ impl Command {
     /// Reads and evaluates the whole plan before it prints anything.
     pub(crate) fn run(&self) -> Result<Ending, BadInput> {
         if self.format_help {
-            say!("{}", include_str!("plan/format.md").trim_end());
+            say!("{}", include_str!("../docs/plan-format.md").trim_end());
             return Ok(Ending::Holds);
         }
         let mut plan = match (&self.file, self.small.plan()?) {

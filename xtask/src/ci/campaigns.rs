@@ -77,10 +77,12 @@ fn main_job(workspace: &Workspace) -> Result<Findings, String> {
             thousands(campaign.faults_delivered())
         ));
     }
-    let page = read(&workspace.root.join(readme::PAGE))?;
-    findings.failures.extend(readme::differs_from_campaigns(&page, &main));
-    findings.failures.extend(readme::differs_from_cap(&page, &program.cap()?));
-    findings.failures.extend(readme::differs_from_explore(&page, &program.explore()?));
+    let page = |path: &str| read(&workspace.root.join(path));
+    findings.failures.extend(readme::differs_from_campaigns(&page(readme::SIM_PAGE)?, &main));
+    findings.failures.extend(readme::differs_from_cap(&page(readme::CAP_PAGE)?, &program.cap()?));
+    findings
+        .failures
+        .extend(readme::differs_from_explore(&page(readme::EXPLORE_PAGE)?, &program.explore()?));
     Ok(findings)
 }
 

@@ -25,13 +25,12 @@ mod tests {
     /// The table of protocols, as `docs/simulate.md` must show it.
     fn table() -> Vec<String> {
         let mut rows = vec![
-            "| protocol | what it is | what it promises | how that is checked | crates |"
-                .to_owned(),
+            "| protocol | description | guarantees | checks | crates |".to_owned(),
             "|---|---|---|---|---|".to_owned(),
         ];
         rows.extend(Protocol::ALL.iter().map(|protocol| {
             let about = protocol.entry().about;
-            let link = |name: &&str| format!("[`{name}`](../{name})");
+            let link = |name: &&str| format!("[`{name}`](../../{name})");
             let crates: Vec<String> = about.crates.iter().map(link).collect();
             let mut checked = about.checked.to_owned();
             if !about.assumes.is_empty() {
@@ -49,9 +48,12 @@ mod tests {
     }
 
     #[test]
-    fn the_readme_shows_the_table_of_protocols_as_it_is() {
-        let readme = include_str!("../../README.md");
+    fn the_guide_shows_the_table_of_protocols_as_it_is() {
+        let guide = include_str!("../../docs/simulate.md");
         let table = table().join("\n");
-        assert!(readme.contains(&table), "the table of protocols in README.md should be:\n{table}");
+        assert!(
+            guide.contains(&table),
+            "the table of protocols in docs/simulate.md should be:\n{table}"
+        );
     }
 }

@@ -48,8 +48,8 @@ fn the_default_runs_notice_every_missing_guard_but_those_with_a_reason() {
     let noticed = rows.iter().filter(|row| !row["steps"].is_null());
     let noticed: BTreeSet<&str> = noticed.filter_map(|row| row["weakness"].as_str()).collect();
     assert_eq!((rows.len(), noticed.len()), (35, 30), "{noticed:?}");
-    let page = include_str!("../../README.md");
-    assert!(page.contains("switches 35 guards") && page.contains(" 30 are noticed"));
+    let page = include_str!("../../docs/explore.md");
+    assert!(page.contains("injects 35 bugs") && page.contains(" 30 are detected"));
 }
 
 /// Clicks and keys, and the page after each.

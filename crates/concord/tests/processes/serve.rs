@@ -254,7 +254,7 @@ fn clients_lose_nothing_while_nodes_are_killed() {
         let clients: Vec<_> = std::iter::repeat_with(client).take(6).collect();
         for at in 0..3 {
             // A leader that is paused for longer than the election timeout must not serve stale
-            // reads when it resumes.
+            // reads when it resumes (etcd#20418).
             std::thread::sleep(Duration::from_millis(300));
             signal("-STOP", &processes[(at + 1) % 3]);
             std::thread::sleep(Duration::from_millis(1_200));

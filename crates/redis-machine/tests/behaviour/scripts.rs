@@ -271,7 +271,7 @@ fn a_script_that_only_reads_cannot_write() {
 /// The scripts of the page of recipes, in their order.
 #[test]
 fn the_recipes_do_what_their_page_says() {
-    let page = include_str!("../../../concord/recipes.md");
+    let page = include_str!("../../../concord-server/docs/recipes.md");
     let scripts = page.split("```lua\n").skip(1).map(|rest| rest.split("```").next().unwrap());
     let scripts: Vec<&str> = scripts.collect();
     let [take, extend, release, read, change] = scripts[..] else {

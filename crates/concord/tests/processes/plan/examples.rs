@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::concord;
 
-const FORMAT: &str = include_str!("../../../src/plan/format.md");
+const FORMAT: &str = include_str!("../../../docs/plan-format.md");
 
 /// Where the files of the page are.
 fn plans() -> PathBuf {

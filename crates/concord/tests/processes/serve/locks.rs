@@ -56,7 +56,7 @@ fn locks_have_one_holder_while_leaders_are_killed_and_stand_still() {
 
 #[test]
 fn the_fencing_recipe_gives_a_former_holder_no_token() {
-    let page = include_str!("../../../recipes.md");
+    let page = include_str!("../../../../concord-server/docs/recipes.md");
     let (_, recipe) = page.split_once("$ redis-cli EVAL \"").expect("the recipe");
     let (script, _) = recipe.split_once("\" 1 KEY OWNER").expect("its arguments");
     let port = free_ports();

@@ -1,7 +1,6 @@
 //! The operator guides: the systemd unit works, and the runbook explains every log line.
 
 use std::fs;
-use std::path::Path;
 use std::process::Command;
 use std::time::Instant;
 
@@ -12,15 +11,13 @@ use crate::common::tools::SYSTEMD_ANALYZE;
 /// Words of the page that stand for any text.
 const VARIABLES: [&str; 4] = ["ADDRESS", "DIRECTION", "N", "REASON"];
 
-fn page() -> String {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("operators.md");
-    fs::read_to_string(page).expect("the page")
-}
+const DEPLOY: &str = include_str!("../../../../concord-server/docs/deploy.md");
+const OPERATE: &str = include_str!("../../../../concord-server/docs/operate.md");
 
 /// Checks that the first column of a table has each message.
 pub(super) fn has_a_row_for_each(log: &str) {
-    let page = page();
-    let rows = page.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
+    let (_, messages) = OPERATE.split_once("## Log messages").expect("the section");
+    let rows = messages.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
     let patterns: Vec<Vec<String>> = rows
         .map(|row| {
             let words: Vec<&str> = row.split_inclusive(' ').collect();
@@ -42,7 +39,7 @@ pub(super) fn has_a_row_for_each(log: &str) {
     for line in log.lines() {
         let text = line.split(' ').skip(6).collect::<Vec<_>>().join(" ");
         let is_known = patterns.iter().any(|pattern| fits(&text, pattern));
-        assert!(is_known, "operators.md has no row for: {line}");
+        assert!(is_known, "operate.md has no row for: {line}");
     }
 }
 
@@ -50,10 +47,9 @@ pub(super) fn has_a_row_for_each(log: &str) {
 fn the_unit_starts_reloads_and_stops_a_node() {
     let here = folder("serve-unit");
     let port = free_ports();
-    let page = page();
     let block = |kind: &str| {
-        let start = page.find(&format!("```{kind}\n")).expect(kind) + kind.len() + 4;
-        page[start..].split("```").next().expect(kind).to_owned()
+        let start = DEPLOY.find(&format!("```{kind}\n")).expect(kind) + kind.len() + 4;
+        DEPLOY[start..].split("```").next().expect(kind).to_owned()
     };
     fs::write(here.join("secret"), "open sesame").expect("a file");
     let options = block("toml")
@@ -64,7 +60,7 @@ fn the_unit_starts_reloads_and_stops_a_node() {
         .replace("10.0.0.2:6379", &format!("127.0.0.1:{}", port + 1))
         .replace("10.0.0.3:6379", &format!("127.0.0.1:{}", port + 2));
     fs::write(here.join("node.toml"), options).expect("a file");
-    let unit = block("ini").replace("/usr/local/bin/concord", CONCORD);
+    let unit = block("ini").replace("/usr/local/bin/concord-server", CONCORD);
     let file = here.join("concord.service");
     fs::write(&file, &unit).expect("a file");
     if let Some(mut analyze) = SYSTEMD_ANALYZE.command() {

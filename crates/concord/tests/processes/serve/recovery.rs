@@ -8,9 +8,10 @@ use crate::common::{Ran, concord, folder};
 
 /// Runs the commands of the runbook's section on the data directory of node 1.
 fn follow_runbook(here: &Path, index: &str) -> Vec<Ran> {
-    let page = include_str!("../../../operators.md");
+    let page = include_str!("../../../../concord-server/docs/operate.md");
     let (_, section) = page.split_once("## An entry that no node can apply").expect("the section");
-    let commands = section.lines().filter_map(|line| line.trim().strip_prefix("$ concord "));
+    let (section, _) = section.split_once("\n## ").expect("the next section");
+    let commands = section.lines().filter_map(|line| line.trim().strip_prefix("$ concord-server "));
     let run = |command: &str| {
         let command = command.replace("/var/lib/concord", "1").replace("4711", index);
         concord(here, &command.split(' ').collect::<Vec<_>>())
