@@ -45,7 +45,7 @@ pub use plan::{Episodes, FaultPlan};
 #[cfg(feature = "checker")]
 mod proof;
 #[cfg(feature = "checker")]
-pub use proof::{Campaign, Failure, Proof, Specification, Trial, prove};
+pub use proof::{Campaign, Failure, OPERATOR_TIMER, Proof, Specification, Trial, prove};
 
 mod queue;
 

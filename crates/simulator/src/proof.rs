@@ -16,6 +16,10 @@ mod campaign;
 pub use campaign::Campaign;
 
 mod clients;
+
+mod operator;
+pub use operator::OPERATOR_TIMER;
+
 mod replicas;
 
 use std::fmt::{self, Debug};

@@ -7,9 +7,10 @@ use consistency_linearizable::Model;
 use transport::{Choose, Ended, Ends, NodeId, Process, RequestId};
 
 use super::clients::{Clients, Reopen};
+use super::operator::{Operator, WithOperator};
 use super::replicas::{Comparison, Replicas};
 use super::{Proof, Trial};
-use crate::{Environment, FaultPlan, Settings, Simulated, SimulatorError, Tape};
+use crate::{Environment, FaultPlan, Settings, Simulated, SimulatorError, Tape, Workload};
 
 /// [`prove`](crate::prove) with options: it can compare replicas and snapshots, retry requests, open each node anew, and run in an
 /// [`Environment`]. `S` is the state that it compares.
@@ -59,6 +60,7 @@ pub struct Campaign<'a, P: Simulated, S = ()> {
     trial: Trial,
     environment: Environment<P>,
     has_retries: bool,
+    operator: Option<Box<dyn Fn() -> Operator<'a, P> + 'a>>,
     comparison: Comparison<'a, P, S>,
 }
 
@@ -88,6 +90,7 @@ impl<'a, P: Simulated> Campaign<'a, P> {
             trial: Trial::default(),
             environment: Environment::new(),
             has_retries: false,
+            operator: None,
             comparison: Comparison { state: None, restored: None },
         }
     }
@@ -99,9 +102,9 @@ impl<'a, P: Simulated> Campaign<'a, P> {
     /// [`Context::applying`](transport::Context::applying), as the crate `replica` does. If it names none, the result is unknown.
     /// [`Context::should_yield`](transport::Context::should_yield) is always true in these runs, so that a step applies one entry.
     pub fn compare_replicas<S>(self, state: impl Fn(&P) -> S + 'a) -> Campaign<'a, P, S> {
-        let Self { nodes, trial, environment, has_retries, .. } = self;
+        let Self { nodes, trial, environment, has_retries, operator, .. } = self;
         let comparison = Comparison { state: Some(Box::new(state)), restored: None };
-        Campaign { nodes, trial, environment, has_retries, comparison }
+        Campaign { nodes, trial, environment, has_retries, operator, comparison }
     }
 }
 
@@ -119,6 +122,14 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
     /// a request twice is not linearizable.
     pub const fn retry_requests(mut self) -> Self {
         self.has_retries = true;
+        self
+    }
+
+    /// Runs a second workload beside the clients, for membership changes and upgrades. `new`
+    /// creates it for each run. It receives all events. Its timers start at
+    /// [`OPERATOR_TIMER`](crate::OPERATOR_TIMER), and so should its request IDs.
+    pub fn operator<W: Workload<P> + 'a>(mut self, new: impl Fn() -> W + 'a) -> Self {
+        self.operator = Some(Box::new(move || Box::new(new())));
         self
     }
 
@@ -171,18 +182,23 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
                         (&opened[..], Some(Reopen::new(&**open)))
                     }
                 };
-                let mut clients =
+                let clients =
                     Clients::new(clients, pause_ns, self.has_retries, reopen, &ask, &hear);
+                let operator = match &self.operator {
+                    Some(new) => new(),
+                    None => Box::new(()),
+                };
+                let mut workload = WithOperator { clients, operator };
                 let mut replicas = Replicas::new(&self.comparison);
                 let outcome = environment.clone().run(
                     &settings,
                     configs,
-                    &mut clients,
+                    &mut workload,
                     &mut replicas,
                     tape,
                 )?;
                 has_compared |= replicas.has_states();
-                Ok::<_, SimulatorError>((outcome, clients.into_recorder()))
+                Ok::<_, SimulatorError>((outcome, workload.clients.into_recorder()))
             };
             let (outcome, recorder) = attempt(Tape::seeded(seed))?;
             proof.add(seed, outcome, model, recorder);
