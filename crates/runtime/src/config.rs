@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde::{Serialize, de::DeserializeOwned};
 use transport::{Bincode, Codec, FrameError, Limits, NodeId};
 
+use crate::links::{Address, host_of};
 use crate::log::CLUSTER_BYTES_MAX;
 use crate::notice::Notifier;
 use crate::{Error, Notice, Tls};
@@ -41,7 +42,8 @@ pub struct Config {
     pub(crate) node: NodeId,
     pub(crate) folder: PathBuf,
     pub(crate) listener: TcpListener,
-    pub(crate) peers: Vec<(NodeId, SocketAddr)>,
+    pub(crate) peers: Vec<(NodeId, Address)>,
+    pub(crate) supported_version: Option<u32>,
     pub(crate) segment_bytes: u32,
     pub(crate) message_bytes_max: u32,
     pub(crate) record_bytes_max: u32,
@@ -73,6 +75,7 @@ impl Config {
             folder: folder.into(),
             listener,
             peers: Vec::new(),
+            supported_version: None,
             segment_bytes: 16 << 20,
             message_bytes_max: 16 << 20,
             record_bytes_max: 64 << 20,
@@ -91,8 +94,26 @@ impl Config {
     #[must_use]
     pub fn peer(mut self, peer: NodeId, address: SocketAddr) -> Self {
         if peer != self.node {
-            self.peers.push((peer, address));
+            self.peers.push((peer, Address::Fixed(address)));
         }
+        self
+    }
+
+    /// As [`peer`](Self::peer), for a `host:port`. A host name is resolved at each dial, on another
+    /// thread, and the peer's TLS certificate must be valid for the name.
+    #[must_use]
+    pub fn peer_by_name(mut self, peer: NodeId, address: impl Into<String>) -> Self {
+        if peer != self.node {
+            self.peers.push((peer, Address::parse(address.into())));
+        }
+        self
+    }
+
+    /// Overrides [`Process::RULES`](transport::Process::RULES), the newest cluster version that this
+    /// build supports, for a process that learns it from its configuration.
+    #[must_use]
+    pub const fn supported_version(mut self, version: u32) -> Self {
+        self.supported_version = Some(version);
         self
     }
 
@@ -159,7 +180,7 @@ impl Config {
     }
 
     /// Encrypts the links, and lets only peers in that have a certificate of the same authority. The certificate of each
-    /// node must be valid for the IP address at which the others dial it. Set it on every node or on none.
+    /// node must be valid for the host name or IP address at which the others dial it. Set it on every node or on none.
     #[must_use]
     pub fn tls(mut self, tls: Tls) -> Self {
         self.tls = Some(tls);
@@ -210,6 +231,13 @@ impl Config {
         };
         if self.cluster.is_empty() || self.cluster.len() > CLUSTER_BYTES_MAX {
             return refuse("cluster", "the name must have 1 to 63 bytes");
+        }
+        for (_, address) in &self.peers {
+            if let Address::Name(name) = address
+                && host_of(name).is_none()
+            {
+                return refuse("peer_by_name", &format!("`{name}` is not `host:port`"));
+            }
         }
         if !(4_096..=1 << 30).contains(&self.segment_bytes) {
             return refuse("segment_bytes", "a segment must have 4 KiB to 1 GiB");

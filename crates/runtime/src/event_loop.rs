@@ -11,7 +11,6 @@
 //! Slow work (see `steps`) ends its part of the round: the loop flushes and polls before the next part. So the step limit applies
 //! to one step, and no kind of input starves the others.
 
-use std::net::SocketAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
@@ -23,7 +22,7 @@ use transport::{INPUTS_PER_WAKE, Input, NodeId, Process, Warning};
 
 use crate::alarm::Alarm;
 use crate::core::Core;
-use crate::links::LinkState;
+use crate::links::{Address, LinkState};
 use crate::sockets::Sockets;
 use crate::watchdog::Watchdog;
 use crate::{Error, Handler, Notice};
@@ -52,7 +51,7 @@ pub(crate) struct EventLoop<P: Process, H> {
 pub(crate) enum Order<P> {
     Inspect(Box<dyn FnOnce(&P) + Send>),
     Links(Sender<(Vec<LinkState>, u64, u64)>),
-    Connect(NodeId, SocketAddr),
+    Connect(NodeId, Address),
     Disconnect(NodeId),
     Stop,
 }

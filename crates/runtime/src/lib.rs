@@ -19,6 +19,7 @@ mod handler;
 pub use handler::Handler;
 
 mod links;
+pub use links::host_of;
 
 mod log;
 

@@ -4,6 +4,7 @@
 //! whose address it does not know, it sends on the connection on which it hears that peer. Messages go in frames of the
 //! crate `transport`. A link that breaks loses the messages on it, and is dialled again.
 
+mod address;
 mod clocks;
 mod cluster_id;
 mod epochs;
@@ -17,6 +18,8 @@ mod queue;
 mod reader;
 mod standing;
 
+pub(crate) use address::Address;
+pub use address::host_of;
 pub(crate) use inbox::Inbox;
 pub(crate) use lives::{Lives, Meeting, Refusals};
 pub(crate) use outbox::{LinkState, Outbox};

@@ -16,7 +16,7 @@ use crate::alarm::Alarm;
 use crate::core::{Core, World};
 use crate::entry_file::EntryFile;
 use crate::event_loop::{EventLoop, Order};
-use crate::links::{Lives, Meeting, Refusals};
+use crate::links::{Address, Lives, Meeting, Refusals};
 use crate::log::{Frames, Log, OsFolder, Owner, Progress, Writer};
 use crate::sockets::SharedSockets;
 use crate::status::Status;
@@ -135,12 +135,13 @@ where
         process.fit_messages(config.message_limits());
 
         let folder = Arc::new(OsFolder::new(&config.folder));
-        let mut lives = Lives::open(folder, config.node, config.may_lose_disks, P::RULES)?;
+        let supported = config.supported_version.unwrap_or(P::RULES);
+        let mut lives = Lives::open(folder, config.node, config.may_lose_disks, supported)?;
         lives.check_removed()?;
         lives.begin_epoch(newest)?;
         let refusals = Arc::clone(lives.refusals());
         let meeting = Arc::clone(lives.meeting());
-        let (sockets, alarm, address) = SharedSockets::open(&config, lives, P::RULES, newest)
+        let (sockets, alarm, address) = SharedSockets::open(&config, lives, supported, newest)
             .map_err(Error::io("prepare the sockets"))?;
         let alarm = Arc::new(alarm);
         let ring = Arc::clone(&alarm);
@@ -322,7 +323,14 @@ impl<P: Process> Runtime<P> {
 
     /// Adds a peer, or changes its address.
     pub fn connect(&self, peer: NodeId, address: SocketAddr) {
-        let _ = self.orders.send(Order::Connect(peer, address));
+        let _ = self.orders.send(Order::Connect(peer, Address::Fixed(address)));
+        self.ring();
+    }
+
+    /// As [`connect`](Self::connect), for a `host:port`: see [`Config::peer_by_name`]. An address
+    /// that cannot be resolved shows in [`LinkStatus::down`](crate::LinkStatus::down).
+    pub fn connect_by_name(&self, peer: NodeId, address: impl Into<String>) {
+        let _ = self.orders.send(Order::Connect(peer, Address::parse(address.into())));
         self.ring();
     }
 

@@ -59,8 +59,8 @@ impl SharedSockets {
         let registry = || poll.registry().try_clone();
         let inbox = Inbox::new(registry()?, listener, identity.clone())?;
         let mut outbox = Outbox::new(registry()?, identity, config.link_bytes_max);
-        for &(peer, address) in &config.peers {
-            outbox.connect(peer, address);
+        for (peer, address) in &config.peers {
+            outbox.connect(*peer, address.clone());
         }
         let sockets = Mutex::new(Sockets {
             poll,

@@ -38,8 +38,11 @@ pub struct Status {
 pub struct LinkStatus {
     /// The peer.
     pub peer: NodeId,
-    /// The address of its listener.
+    /// The address of its listener. For a host name: the address that was dialled last, or
+    /// `0.0.0.0:0` before the first successful lookup.
     pub address: SocketAddr,
+    /// The `host:port` by which it is dialled, unless that is an IP address.
+    pub name: Option<String>,
     /// Why the link is down; `None`: it is up.
     pub down: Option<String>,
     /// Bytes that wait to be sent.
@@ -60,6 +63,7 @@ impl Status {
         let link = |link: LinkState| LinkStatus {
             peer: link.peer,
             address: link.address,
+            name: link.name,
             down: (!link.is_up).then_some(link.reason),
             waiting_bytes: link.waiting_bytes,
             clock_ahead_ms: link.clock_ahead_ms,

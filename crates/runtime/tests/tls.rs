@@ -137,6 +137,25 @@ fn wait(what: &str, mut condition: impl FnMut() -> bool) {
     }
 }
 
+#[test]
+fn a_peer_that_is_dialled_by_name_needs_a_certificate_for_that_name() {
+    let authority = Authority::new("cluster");
+    authority.sign("named", "localhost", 4_000);
+    let [ca, pem, key] = ["ca.pem", "named.pem", "named.key"].map(|name| authority.file(name));
+    let named = Node::start(1, Some(Tls::read(ca, pem, key).unwrap()), nowhere());
+    let unnamed = Node::start(1, Some(authority.tls()), nowhere());
+    let dialling = Node::start(2, Some(authority.tls()), nowhere());
+    let dial = |node: &Node| {
+        let name = format!("localhost:{}", node.runtime.address().port());
+        dialling.runtime.connect_by_name(NodeId(1), &name);
+        assert_eq!(dialling.runtime.status().unwrap().links[0].name, Some(name));
+    };
+    dial(&unnamed);
+    wait("a rejection", || dialling.down().expect("no link").contains("certificate"));
+    dial(&named);
+    wait("the link", || dialling.down().is_none());
+}
+
 fn nowhere() -> SocketAddr {
     "127.0.0.1:1".parse().unwrap()
 }

@@ -208,6 +208,7 @@ impl Inbox {
             Some(LinkState {
                 peer: peer.id,
                 address: connection.stream.socket().peer_addr().ok()?,
+                name: None,
                 is_up: peer.answers == Answers::Yes,
                 waiting_bytes: 0,
                 reason: reason.into(),

@@ -2,7 +2,7 @@
 //!
 //! | state | ends when | then |
 //! |---|---|---|
-//! | down | the pause is over | connecting |
+//! | down | the pause is over, and a host name is resolved | connecting |
 //! | connecting | the socket is connected | greeting |
 //! | greeting | the peer agrees | up |
 //! | any | the peer has left | closed, until the peer is connected again |
@@ -14,7 +14,6 @@
 
 use std::io::{self, ErrorKind, Write};
 use std::mem;
-use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use mio::net::TcpStream;
@@ -23,6 +22,7 @@ use serde::de::DeserializeOwned;
 use transport::{FrameError, NodeId};
 
 use super::Identity;
+use super::address::{Address, Target};
 use super::epochs::Mark;
 use super::hello::{
     Answer, FRAMING, Hello, Known, Reply, Seen, VERSION, VERSION_MIN, VERSION_WITH_CLAIMS,
@@ -39,11 +39,12 @@ const HEARD_BYTES_MAX: usize = 4_096;
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 const HANDSHAKE_MAX: Duration = Duration::from_secs(3);
+const LOOKUP_POLL: Duration = Duration::from_millis(2);
 const PULSE_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) struct Link {
     pub(super) peer: NodeId,
-    pub(super) address: SocketAddr,
+    pub(super) target: Target,
     pub(super) state: State,
     pub(super) queue: Queue,
     pub(super) is_writable: bool,
@@ -79,10 +80,10 @@ pub(super) enum State {
 
 impl Link {
     /// A link that is dialled at the next opportunity.
-    pub(super) fn new(peer: NodeId, address: SocketAddr) -> Self {
+    pub(super) fn new(peer: NodeId, address: Address) -> Self {
         Self {
             peer,
-            address,
+            target: Target::new(address),
             state: State::Down,
             queue: Queue::default(),
             is_writable: false,
@@ -128,8 +129,13 @@ impl Link {
     }
 
     pub(super) fn dial(&mut self, registry: &Registry, token: mio::Token, now: Instant) {
+        let address = match self.target.poll() {
+            Ok(Some(address)) => address,
+            Ok(None) => return self.due = now + LOOKUP_POLL,
+            Err(error) => return self.fail(error.to_string()),
+        };
         let interest = Interest::READABLE | Interest::WRITABLE;
-        let dialled = TcpStream::connect(self.address).and_then(|mut stream| {
+        let dialled = TcpStream::connect(address).and_then(|mut stream| {
             registry.register(&mut stream, token, interest)?;
             Ok(stream)
         });
@@ -178,7 +184,7 @@ impl Link {
                 Seen::write(self.version, &lives, self.peer, &mut hello)
                     .map_err(io::Error::other)?;
                 drop(lives);
-                let host = self.address.ip().to_string();
+                let host = self.target.host();
                 let mut stream = Stream::connect_peer(stream, identity.tls.as_ref(), &host)?;
                 // The buffer of a new socket has room for it.
                 stream.write_all(&hello)?;
@@ -196,6 +202,7 @@ impl Link {
                         self.due = Instant::now();
                         self.is_tried = true;
                         self.opening = None;
+                        self.target.keep();
                         self.pause = PAUSE_MIN;
                         self.reason.clear();
                     }

@@ -16,6 +16,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transport::{FrameError, NodeId, Rules};
 
+use super::address::{Address, Target};
 use super::hello::{Answer, VERSION_WITH_CLAIMS};
 use super::link::{Link, State, ignorant};
 use super::parcels;
@@ -54,6 +55,7 @@ struct Waiting {
 pub(crate) struct LinkState {
     pub(crate) peer: NodeId,
     pub(crate) address: SocketAddr,
+    pub(crate) name: Option<String>,
     pub(crate) is_up: bool,
     pub(crate) waiting_bytes: usize,
     pub(crate) reason: String,
@@ -97,14 +99,14 @@ impl Outbox {
     }
 
     /// Adds a peer, or gives it another address.
-    pub(crate) fn connect(&mut self, peer: NodeId, address: SocketAddr) {
+    pub(crate) fn connect(&mut self, peer: NodeId, address: Address) {
         self.identity.lives().dial(peer, true);
         self.answers.retain(|waiting| waiting.peer != peer);
         let known = self.links.iter_mut().find(|link| link.peer == peer);
         match known {
-            Some(link) if link.address == address && !link.is_closed() => {}
+            Some(link) if link.target.address == address && !link.is_closed() => {}
             Some(link) => {
-                link.address = address;
+                link.target = Target::new(address);
                 link.fail("its address has changed".into());
                 link.due = Instant::now();
             }
@@ -279,7 +281,8 @@ impl Outbox {
         let lives = self.identity.lives();
         let state = |link: &Link| LinkState {
             peer: link.peer,
-            address: link.address,
+            address: link.target.resolved,
+            name: link.target.name().map(str::to_owned),
             is_up: link.is_up(),
             waiting_bytes: link.queue.len(),
             reason: link.reason.clone(),

@@ -1,0 +1,134 @@
+//! Peer addresses: fixed socket addresses, and host names that are resolved at each dial.
+//!
+//! The system's resolver blocks, so each lookup runs on a thread of its own. A link has one lookup
+//! at most, and polls it. If a name has several addresses, each failed dial moves on to the next.
+
+use std::io;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::thread::{self, JoinHandle};
+
+/// Returns the host of an address of the form `host:port`, without the brackets of an IPv6
+/// address. `None`: the text has another form, or the port is 0. It does not resolve the host.
+///
+/// ```
+/// assert_eq!(runtime::host_of("db1.example.com:7000"), Some("db1.example.com"));
+/// assert_eq!(runtime::host_of("[::1]:7000"), Some("::1"));
+/// assert_eq!(runtime::host_of("db1.example.com"), None);
+/// assert_eq!(runtime::host_of("http://db1:7000"), None);
+/// ```
+#[must_use]
+pub fn host_of(address: &str) -> Option<&str> {
+    let (host, port) = address.rsplit_once(':')?;
+    port.parse::<u16>().ok().filter(|port| *port != 0)?;
+    if let Some(inner) = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
+        return inner.parse::<Ipv6Addr>().is_ok().then_some(inner);
+    }
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
+    ((1..=254).contains(&host.len()) && host.chars().all(is_allowed)).then_some(host)
+}
+
+/// Where a peer listens.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) enum Address {
+    Fixed(SocketAddr),
+    /// `host:port`
+    Name(String),
+}
+
+impl Address {
+    pub(crate) fn parse(address: String) -> Self {
+        address.parse().map_or(Self::Name(address), Self::Fixed)
+    }
+}
+
+/// The address of a link, with the state of its resolution.
+pub(super) struct Target {
+    pub(super) address: Address,
+    /// The socket address of the last dial. Unspecified until a name has been resolved.
+    pub(super) resolved: SocketAddr,
+    lookup: Option<JoinHandle<io::Result<Vec<SocketAddr>>>>,
+    /// Selects one of the addresses of a name.
+    turn: usize,
+    resolve: fn(&str) -> io::Result<Vec<SocketAddr>>,
+}
+
+impl Target {
+    pub(super) fn new(address: Address) -> Self {
+        let resolved = match address {
+            Address::Fixed(address) => address,
+            Address::Name(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
+        };
+        let resolve = |name: &str| name.to_socket_addrs().map(Iterator::collect);
+        Self { address, resolved, lookup: None, turn: 0, resolve }
+    }
+
+    /// The socket address for a dial. `None`: a lookup is running, so call again soon.
+    pub(super) fn poll(&mut self) -> io::Result<Option<SocketAddr>> {
+        let Address::Name(name) = &self.address else {
+            return Ok(Some(self.resolved));
+        };
+        let Some(lookup) = self.lookup.take_if(|lookup| lookup.is_finished()) else {
+            if self.lookup.is_none() {
+                let (name, resolve) = (name.clone(), self.resolve);
+                let thread = thread::Builder::new().name("resolver".to_owned());
+                self.lookup = Some(thread.spawn(move || resolve(&name))?);
+            }
+            return Ok(None);
+        };
+        let failed = |why: &str| io::Error::other(format!("cannot resolve {name}: {why}"));
+        let found = lookup.join().map_err(|_| failed("the resolver panicked"))?;
+        let mut found = found.map_err(|error| failed(&error.to_string()))?;
+        // Name servers rotate their answers.
+        found.sort_unstable();
+        let at = self.turn.checked_rem(found.len()).ok_or_else(|| failed("it has no address"))?;
+        (self.resolved, self.turn) = (found[at], at + 1);
+        Ok(Some(self.resolved))
+    }
+
+    /// The last dial has succeeded, so the next one begins with the same address.
+    pub(super) const fn keep(&mut self) {
+        self.turn = self.turn.saturating_sub(1);
+    }
+
+    pub(super) fn name(&self) -> Option<&str> {
+        if let Address::Name(name) = &self.address { Some(name) } else { None }
+    }
+
+    /// What the peer's certificate must be valid for.
+    pub(super) fn host(&self) -> String {
+        self.name().and_then(host_of).map_or_else(|| self.resolved.ip().to_string(), str::to_owned)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Mutex;
+
+    use super::*;
+
+    #[test]
+    fn each_dial_resolves_the_name_again_without_blocking() {
+        static PORTS: Mutex<Vec<u16>> = Mutex::new(Vec::new());
+        let resolve = |_: &str| {
+            let ports = PORTS.lock().unwrap();
+            Ok(ports.iter().map(|&port| (Ipv4Addr::LOCALHOST, port).into()).collect())
+        };
+        let mut target = Target { resolve, ..Target::new(Address::parse("peer:1".into())) };
+        let dial = |target: &mut Target| loop {
+            match target.poll() {
+                Ok(None) => thread::yield_now(),
+                ended => return ended.map(|it| it.unwrap().port()).map_err(|it| it.to_string()),
+            }
+        };
+        let hung = PORTS.lock().unwrap();
+        assert!((0..10).all(|_| target.poll().unwrap().is_none()));
+        drop(hung);
+        assert_eq!(dial(&mut target), Err("cannot resolve peer:1: it has no address".into()));
+        *PORTS.lock().unwrap() = vec![2, 1];
+        assert_eq!([(); 3].map(|()| dial(&mut target).unwrap()), [1, 2, 1]);
+        target.keep();
+        assert_eq!(dial(&mut target), Ok(1));
+        *PORTS.lock().unwrap() = vec![3];
+        assert_eq!((dial(&mut target), target.host()), (Ok(3), "peer".into()));
+    }
+}
