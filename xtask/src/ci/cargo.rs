@@ -43,6 +43,7 @@ pub(super) fn clippy_of_the_rest(workspace: &Workspace) -> Findings {
     let mut programs = workspace.everything();
     programs
         .extend(PROGRAMS.iter().flat_map(|(name, _)| ["--test".to_owned(), (*name).to_owned()]));
+    programs.extend(super::examples::PROCESS_TESTS.iter().map(|&test| test.to_owned()));
     let mut none = vec!["--lib".to_owned(), "--no-default-features".to_owned()];
     none.extend(workspace.libraries().map(|package| format!("--package={}", package.name)));
     lint(workspace, &[programs, none])

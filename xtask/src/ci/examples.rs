@@ -2,6 +2,8 @@
 //!
 //! The build has the profile and features of the ordinary tests, so it reuses their libraries. Cargo puts all examples of a
 //! workspace into one directory, so their names must differ.
+//!
+//! The step also runs the tests that start an example as real processes. They have the same build.
 
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -15,6 +17,9 @@ type Example<'a> = (&'a str, &'a str);
 
 /// Only linted: a server, and a benchmark that simulates five hours.
 const NOT_RUN: &[Example<'static>] = &[("redis-machine", "serve"), ("simulator", "ping")];
+
+/// Test programs with `test = false`, which take too long for ordinary tests.
+pub(super) const PROCESS_TESTS: &[&str] = &["--test=ledger"];
 
 const LIMIT: Duration = Duration::from_secs(300);
 
@@ -38,6 +43,9 @@ pub(super) fn step(workspace: &Workspace) -> Findings {
         let outcome = shell::run(program, Some(LIMIT)).and_then(|run| judge(&run));
         findings.expect(outcome.map_err(|error| format!("example {name} of {package} {error}")));
     }
+    let mut tests = workspace.cargo(&["test", "--quiet"]);
+    tests.args(workspace.everything()).args(PROCESS_TESTS);
+    findings.expect(shell::check(tests));
     findings.note(format!("{} examples", examples.len()));
     findings
 }

@@ -1,0 +1,30 @@
+//! A ledger with an HTTP API, as three processes: `cargo run -p service --example ledger`.
+//!
+//! `curl -X PUT localhost:21411/transfers/key-1 --json '{"to": "ann", "amount": 100}'`
+//! deposits once for each key, and `curl localhost:21412/balances` reads at another node.
+
+mod ledger;
+mod server;
+
+use std::process::{Command, Stdio};
+use std::{env, io};
+
+fn main() -> Result<(), Box<dyn std::error::Error>> {
+    if let [_, id, directory] = &env::args().collect::<Vec<_>>()[..] {
+        let (id, peer) = (id.parse()?, |id: u32| format!("localhost:{}", 21_400 + id));
+        let config = service::Config::new("ledger", id, peer(id), directory)
+            .initial_members([1, 2, 3].map(|id| (id, peer(id))));
+        return server::serve(config, &format!("127.0.0.1:{}", 21_410 + id));
+    }
+    let (program, data) = (env::current_exe()?, tempfile::tempdir()?);
+    let nodes = ["1", "2", "3"].map(|id| {
+        Command::new(&program).arg(id).arg(data.path().join(id)).stdin(Stdio::piped()).spawn()
+    });
+    println!("Press Enter to stop the nodes and delete their data.");
+    io::stdin().read_line(&mut String::new())?;
+    for node in nodes {
+        // `wait` closes the node's standard input.
+        node?.wait()?.success().then_some(()).ok_or("a node has failed")?;
+    }
+    Ok(())
+}

@@ -1,0 +1,97 @@
+//! Tests of what a build accepts from another build.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::*;
+
+fn convert<T: Serialize + DeserializeOwned>(value: &impl Serialize) -> Result<T, String> {
+    decode(&encode(value)?, COMMAND_DEPTH_MAX)
+}
+
+#[derive(Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
+#[serde(tag = "type")]
+enum Old {
+    Transfer { amount: u64 },
+    Close,
+}
+
+#[derive(Debug, Deserialize, PartialEq, Serialize)]
+#[serde(tag = "type")]
+enum New {
+    Refund {
+        amount: u64,
+    },
+    Transfer {
+        #[serde(default)]
+        fee: u64,
+        amount: u64,
+    },
+}
+
+#[test]
+fn a_new_build_reads_old_data_despite_reordered_variants_and_new_fields() {
+    assert_eq!(convert(&Old::Transfer { amount: 30 }), Ok(New::Transfer { fee: 0, amount: 30 }));
+}
+
+#[test]
+fn an_old_build_rejects_an_unknown_variant_and_an_unknown_field() {
+    let variant = convert::<Old>(&New::Refund { amount: 30 }).unwrap_err();
+    assert!(variant.contains("unknown variant `Refund`"), "{variant}");
+    let command = New::Transfer { fee: 1, amount: 30 };
+    assert_eq!(convert::<Old>(&command), Err("unknown field `fee`".into()));
+    let nested = BTreeMap::from([("queue", BTreeMap::from([(7, vec![command])]))]);
+    let error = convert::<BTreeMap<String, BTreeMap<u8, Vec<Old>>>>(&nested);
+    assert_eq!(error, Err("unknown field `queue.fee`".into()));
+}
+
+#[test]
+fn an_unknown_field_is_ignored_only_while_it_is_empty() {
+    let with = |extra: &Value| convert::<Old>(&json!({ "type": "Close", "extra": extra }));
+    for empty in json!([null, false, 0, 0.0, "", [], {}, { "inner": null }]).as_array().unwrap() {
+        assert_eq!(with(empty), Ok(Old::Close), "{empty}");
+    }
+    for set in json!([true, 1, -1, 0.5, "a", [1], [0], [[]], { "inner": 1 }]).as_array().unwrap() {
+        assert!(with(set).is_err(), "{set}");
+    }
+}
+
+#[test]
+fn the_order_of_hash_tables_is_not_an_unknown_field() {
+    let set = || (0..20).map(|amount| Old::Transfer { amount }).chain([Old::Close]).collect();
+    let state: HashMap<String, HashSet<Old>> = (0..20).map(|it| (it.to_string(), set())).collect();
+    assert_eq!(convert(&state), Ok(state));
+}
+
+#[test]
+fn the_serde_types_of_http_bodies_work() {
+    #[derive(Debug, Deserialize, PartialEq, Serialize)]
+    struct Body {
+        #[serde(skip_serializing_if = "Option::is_none")]
+        note: Option<String>,
+        any: Value,
+        pairs: BTreeMap<(u8, u8), u128>,
+        #[serde(flatten)]
+        rest: HashMap<String, u8>,
+    }
+    let body = Body {
+        note: None,
+        any: json!({ "a": [1, "long".repeat(5_000), null] }),
+        pairs: [((1, 2), u128::MAX)].into(),
+        rest: (0..20).map(|it| (it.to_string(), it)).collect(),
+    };
+    assert_eq!(convert(&body), Ok(body));
+}
+
+#[test]
+fn deep_and_truncated_values_are_errors() {
+    let deep = (0..COMMAND_DEPTH_MAX + 1).fold(json!(1), |inner, _| json!([inner]));
+    assert_eq!(convert::<Value>(&deep), Err("it is nested more than 128 deep".into()));
+    let bytes = encode(&json!({ "a": ["text", 1] })).unwrap();
+    for len in 0..bytes.len() {
+        assert!(fields::first_lost(&bytes[..len], &bytes).is_err());
+    }
+    assert!(fields::first_lost(&[0x81; 100_000], &bytes).is_err());
+}

@@ -1,0 +1,228 @@
+//! The configuration of a node.
+
+use std::collections::BTreeMap;
+use std::net::TcpListener;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use transport::NodeId;
+
+use crate::application::Build;
+use crate::server::{Limits, Settings};
+use crate::{Failure, Tls};
+
+/// The configuration of one node. [`Node::start`](crate::Node::start) validates it.
+///
+/// ```
+/// let config = service::Config::new("ledger", 2, "db2.example.com:7000", "data")
+///     .initial_members((1..=3).map(|id| (id, format!("db{id}.example.com:7000"))))
+///     .listen("0.0.0.0:7000");
+/// ```
+#[derive(Debug)]
+#[must_use]
+pub struct Config {
+    cluster: String,
+    id: u32,
+    address: String,
+    directory: PathBuf,
+    initial_members: Vec<(u32, String)>,
+    listen: Option<String>,
+    listener: Option<TcpListener>,
+    tls: Option<Tls>,
+    election_timeout: Duration,
+    step_limit: Duration,
+    limits: Limits,
+}
+
+/// A validated configuration, divided among the parts of a node.
+pub(crate) struct Parts {
+    pub(crate) runtime: runtime::Config,
+    pub(crate) settings: Settings,
+    pub(crate) initial_members: BTreeMap<u32, String>,
+}
+
+impl Config {
+    /// Configures node `id` of the cluster named `cluster`. Call
+    /// [`initial_members`](Self::initial_members) next.
+    ///
+    /// `address` is the `host:port` at which the other nodes reach this one. `directory` holds the
+    /// node's data, and is created if it is absent.
+    pub fn new(
+        cluster: impl Into<String>,
+        id: u32,
+        address: impl Into<String>,
+        directory: impl Into<PathBuf>,
+    ) -> Self {
+        Self {
+            cluster: cluster.into(),
+            id,
+            address: address.into(),
+            directory: directory.into(),
+            initial_members: Vec::new(),
+            listen: None,
+            listener: None,
+            tls: None,
+            election_timeout: Duration::from_millis(150),
+            step_limit: Duration::from_secs(10),
+            limits: Limits::default(),
+        }
+    }
+
+    /// Sets the ID and `host:port` of each node that the cluster first started with. Give every
+    /// node the same IDs, at every start.
+    ///
+    /// The listed nodes form the cluster. Any other node waits for [`Node::add`](crate::Node::add).
+    /// These addresses take precedence over those in the log.
+    pub fn initial_members(
+        mut self,
+        members: impl IntoIterator<Item = (u32, impl Into<String>)>,
+    ) -> Self {
+        let members = members.into_iter().map(|(id, address)| (id, address.into()));
+        self.initial_members = members.collect();
+        self
+    }
+
+    /// Sets the local address to bind, such as `0.0.0.0:7000`. Default: the node's address.
+    pub fn listen(mut self, address: impl Into<String>) -> Self {
+        self.listen = Some(address.into());
+        self
+    }
+
+    /// Uses a socket that is already bound, for example to port 0 in a test.
+    pub fn listener(mut self, listener: TcpListener) -> Self {
+        self.listener = Some(listener);
+        self
+    }
+
+    /// Encrypts and authenticates the links between nodes. The certificate must be valid for the
+    /// host in this node's address. Set it on all nodes or on none.
+    pub fn tls(mut self, tls: Tls) -> Self {
+        self.tls = Some(tls);
+        self
+    }
+
+    /// Sets how long a request is retried. Default: 10 s.
+    ///
+    /// An attempt in flight is awaited first, for up to 2 s more. Time that the cluster spends in
+    /// slow commands does not count, up to twice the [`step_limit`](Self::step_limit).
+    pub const fn timeout(mut self, timeout: Duration) -> Self {
+        self.limits.timeout = timeout;
+        self
+    }
+
+    /// Sets how long a follower waits for the leader before it starts an election: between this
+    /// and twice this. Default: 150 ms. Keep it well above a network round trip plus an fsync.
+    pub const fn election_timeout(mut self, timeout: Duration) -> Self {
+        self.election_timeout = timeout;
+        self
+    }
+
+    /// Sets how long one command, read or snapshot may take before the other nodes treat this one
+    /// as failed. Default: 10 s. Use the same value on all nodes.
+    pub const fn step_limit(mut self, limit: Duration) -> Self {
+        self.step_limit = limit;
+        self
+    }
+
+    /// Sets how many requests may be open at this node. Default: 4,096.
+    pub const fn requests_max(mut self, requests_max: usize) -> Self {
+        self.limits.requests_max = requests_max;
+        self
+    }
+
+    /// Sets how long the cluster remembers an idempotency key that was first used at this node, in
+    /// [log time](crate::Context::time). Default: one hour.
+    pub const fn key_window(mut self, window: Duration) -> Self {
+        self.limits.key_window = window;
+        self
+    }
+
+    /// Sets the size of the key table at which this node's writes with a new idempotency key are
+    /// rejected. A key counts as its length, its encoded reply and 128 bytes. Default: 256 MiB.
+    pub const fn key_bytes_max(mut self, bytes_max: u64) -> Self {
+        self.limits.key_bytes_max = bytes_max;
+        self
+    }
+
+    /// Sets the number of log entries after which a snapshot is due. Default: 65,536. A snapshot
+    /// is also due after 64 MiB of commands. Both thresholds grow with a large state.
+    pub const fn snapshot_entries(mut self, entries: u64) -> Self {
+        self.limits.snapshot_entries = entries;
+        self
+    }
+
+    /// Validates the configuration, and binds the listener.
+    pub(crate) fn open(self, build: Build) -> Result<Parts, Failure> {
+        self.check(build).map_err(Failure::Config)?;
+        let raft = self.raft().map_err(|error| Failure::Config(error.to_string()))?;
+        if let Some(tls) = &self.tls {
+            tls.check_host(host(&self.address).map_err(Failure::Config)?)
+                .map_err(Failure::Runtime)?;
+        }
+        let local = self.listen.as_ref().unwrap_or(&self.address);
+        let listener = self.listener.map_or_else(|| TcpListener::bind(local), Ok);
+        let listener = listener.map_err(|error| {
+            let (action, reason) = (format!("listen on {local}"), error.to_string());
+            Failure::Runtime(runtime::Error::Io { action, reason })
+        })?;
+        let mut runtime = runtime::Config::new(self.cluster, raft.id(), self.directory, listener)
+            .supported_version(build.version)
+            .step_limit(self.step_limit)
+            // One more for the leadership transfer of a shutdown.
+            .requests_max(self.limits.requests_max + 1);
+        for (id, address) in &self.initial_members {
+            runtime = runtime.peer_by_name(NodeId(*id), address);
+        }
+        if let Some(tls) = self.tls {
+            runtime = runtime.tls(tls);
+        }
+        let settings = Settings { build, raft, address: self.address, limits: self.limits };
+        Ok(Parts { runtime, settings, initial_members: self.initial_members.into_iter().collect() })
+    }
+
+    fn check(&self, build: Build) -> Result<(), String> {
+        let Limits { timeout, requests_max, key_window, snapshot_entries, .. } = self.limits;
+        let rules = [
+            (build.version >= 1, "`Service::VERSION` must be at least 1"),
+            (!self.initial_members.is_empty(), "`initial_members` must not be empty"),
+            (timeout >= Duration::from_millis(100), "`timeout` must be at least 100 ms"),
+            ((1..=65_536).contains(&requests_max), "`requests_max` must be 1 to 65,536"),
+            (!key_window.is_zero(), "`key_window` must not be zero"),
+            (snapshot_entries > 0, "`snapshot_entries` must not be zero"),
+        ];
+        if let Some((_, rule)) = rules.iter().find(|(holds, _)| !holds) {
+            return Err((*rule).to_owned());
+        }
+        host(&self.address)?;
+        for (at, (id, address)) in self.initial_members.iter().enumerate() {
+            host(address)?;
+            let earlier = &self.initial_members[..at];
+            if earlier.iter().any(|other| other.0 == *id || other.1 == *address) {
+                return Err(format!("`initial_members` repeats the ID or address of node {id}"));
+            }
+            if *id == self.id && *address != self.address {
+                let own = &self.address;
+                return Err(format!("node {id} is at {own}, but `initial_members` has {address}"));
+            }
+        }
+        Ok(())
+    }
+
+    fn raft(&self) -> Result<raft_core::Config, raft_core::ConfigError> {
+        let (id, voters) = (NodeId(self.id), self.initial_members.iter().map(|it| NodeId(it.0)));
+        let raft = if voters.clone().any(|voter| voter == id) {
+            raft_core::Config::new(id, voters)?
+        } else {
+            raft_core::Config::joining(id)?
+        };
+        // Each call checks the two against each other, so the heartbeat gets out of the way first.
+        raft.heartbeat_interval(Duration::from_nanos(1))?
+            .election_timeout(self.election_timeout)?
+            .heartbeat_interval(self.election_timeout / 5)
+    }
+}
+
+/// The host of `host:port`. Checks the syntax only: a name may begin to resolve later.
+pub(crate) fn host(address: &str) -> Result<&str, String> {
+    runtime::host_of(address).ok_or_else(|| format!("the address `{address}` is not `host:port`"))
+}

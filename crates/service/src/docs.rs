@@ -1,0 +1,14 @@
+//! Guides.
+
+#[doc = include_str!("../docs/design.md")]
+pub mod design {}
+
+#[doc = include_str!("../docs/operations.md")]
+pub mod operations {}
+
+#[cfg_attr(feature = "simulate", doc = include_str!("../docs/testing.md"))]
+#[cfg_attr(not(feature = "simulate"), doc = "Testing needs the feature `simulate`.")]
+pub mod testing {}
+
+#[doc = include_str!("../docs/upgrades.md")]
+pub mod upgrades {}

@@ -1,0 +1,150 @@
+//! Log entries and forwarded calls: the stored and wire format of every service.
+//!
+//! The crate `runtime` encodes these types with bincode, which identifies variants and fields by
+//! position. Only append variants, and never change a field. The user's values are CBOR inside
+//! [`Bytes`], so these types are the same for all builds of a service.
+
+use std::time::Duration;
+
+use raft_core::Command;
+use serde::{Deserialize, Serialize};
+use transport::{Bytes, NodeId, Time};
+
+/// An upper bound for the encoding of everything besides the byte strings.
+const OVERHEAD_BYTES: usize = 96;
+
+#[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
+pub(crate) enum Entry {
+    /// An action, with the log time at which the leader proposed it.
+    Stamped(Time, Action),
+    /// `replica::Rule::Known`: the node supports this version.
+    Supports(NodeId, u32),
+    /// In a snapshot: the next bytes of the tables.
+    Tables(Bytes),
+    /// In a snapshot: the next bytes of the user's state.
+    State(Bytes),
+    /// In place of a snapshot that must not replace the log. It cannot be encoded, so Raft rejects
+    /// the snapshot. It has no number in the format, and must remain the last variant.
+    #[serde(skip)]
+    NoSnapshot,
+}
+
+#[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
+pub(crate) enum Action {
+    Write(Write),
+    /// Only advances the log time.
+    Tick,
+    Open(Open),
+    /// Records the address of a node that is being added.
+    Address(NodeId, String),
+    /// Discards the session and address of a removed node.
+    Forget(NodeId),
+    /// Puts the next version in force.
+    Upgrade(u32),
+}
+
+#[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
+pub(crate) struct Write {
+    pub(crate) node: NodeId,
+    /// The index of the entry that opened the session. Zero until the write is first submitted.
+    pub(crate) session: u64,
+    pub(crate) sequence: u64,
+    /// The node has ended all of its writes below this sequence number.
+    pub(crate) ended_below: u64,
+    pub(crate) key: Option<Key>,
+    pub(crate) required_version: u32,
+    pub(crate) command: Bytes,
+}
+
+/// An idempotency key. It carries its limits, so that nodes with different configurations compute
+/// the same result.
+#[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
+pub(crate) struct Key {
+    pub(crate) name: Bytes,
+    pub(crate) window: Duration,
+    pub(crate) table_bytes_max: u64,
+}
+
+/// Replaces the session of a node, and records what it runs.
+#[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
+pub(crate) struct Open {
+    pub(crate) node: NodeId,
+    /// The session to replace, or zero for none.
+    pub(crate) previous: u64,
+    pub(crate) version: u32,
+    pub(crate) address: String,
+}
+
+/// A request to the leader. Each is idempotent, so it can be repeated after a leader change.
+#[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
+pub(crate) enum Call {
+    Propose(Action),
+    Supports(NodeId, u32),
+    /// Returns when the calling node has applied everything that was committed before the call.
+    Barrier,
+    AddLearner(NodeId),
+    Promote(NodeId),
+    Remove(NodeId),
+    /// Transfers the leadership, if this node has it.
+    StepDown(NodeId),
+}
+
+/// The result of a [`Call`].
+#[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
+pub(crate) enum Outcome {
+    Done,
+    /// The command was applied, with this reply.
+    Reply(Bytes),
+    /// The command was applied, and its reply cannot be encoded.
+    Unencodable(String),
+    /// The version in force is too old for the command, or too new for the node.
+    Version(u32),
+    KeyTableFull,
+    SessionExpired,
+    Opened(u64),
+    /// The node's session is this one, not `Open::previous`.
+    OtherSession(u64),
+    /// The leader has rejected a membership change.
+    Invalid(String),
+    /// No result: the caller has stopped waiting, or the leader has failed.
+    Skipped,
+}
+
+impl Action {
+    fn payload_len(&self) -> usize {
+        match self {
+            Self::Write(Write { command, key, .. }) => {
+                command.len() + key.as_ref().map_or(0, |key| key.name.len())
+            }
+            Self::Open(Open { address, .. }) | Self::Address(_, address) => address.len(),
+            Self::Tick | Self::Forget(_) | Self::Upgrade(_) => 0,
+        }
+    }
+}
+
+impl Command for Entry {
+    fn weight_bytes(&self) -> usize {
+        OVERHEAD_BYTES
+            + match self {
+                Self::Stamped(_, action) => action.payload_len(),
+                Self::Tables(bytes) | Self::State(bytes) => bytes.len(),
+                Self::Supports(..) | Self::NoSnapshot => 0,
+            }
+    }
+}
+
+impl Command for Call {
+    fn weight_bytes(&self) -> usize {
+        OVERHEAD_BYTES + if let Self::Propose(action) = self { action.payload_len() } else { 0 }
+    }
+}
+
+impl Command for Outcome {
+    fn weight_bytes(&self) -> usize {
+        match self {
+            Self::Reply(bytes) => bytes.len(),
+            Self::Unencodable(text) | Self::Invalid(text) => text.len(),
+            _ => 0,
+        }
+    }
+}

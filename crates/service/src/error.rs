@@ -1,0 +1,150 @@
+//! Errors of a request, and failures of a node.
+
+/// Why a request has no result.
+///
+/// ```
+/// use service::Error;
+/// fn http_status(error: &Error) -> u16 {
+///     match error {
+///         Error::NotExecuted(_) => 503,
+///         Error::Unknown(_) => 504,
+///     }
+/// }
+/// ```
+#[derive(Clone, Debug, Eq, Hash, PartialEq, thiserror::Error)]
+pub enum Error {
+    /// This call had no effect, and never will have one. Reads fail only in this way.
+    #[error("not executed: {0}")]
+    NotExecuted(Reason),
+    /// The request may have taken effect, or may still do so. Repeat a write only with its
+    /// idempotency key. Membership changes can always be repeated.
+    #[error("outcome unknown: {0}")]
+    Unknown(Reason),
+}
+
+/// The cause of an [`Error`].
+#[derive(Clone, Debug, Eq, Hash, PartialEq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Reason {
+    /// [`Config::timeout`](crate::Config::timeout) has passed.
+    #[error("the request timed out")]
+    Timeout,
+    /// The timeout has passed, and this node knows no leader.
+    #[error("no leader: this node cannot reach a majority")]
+    NoLeader,
+    /// The first start of a cluster needs all initial members.
+    #[error("the cluster has not formed: waiting for the initial members {awaited:?}")]
+    Starting {
+        /// The members that this node has not reached.
+        awaited: Vec<u32>,
+    },
+    /// This node has not been added yet, or was removed.
+    #[error("this node is not a member of the cluster")]
+    NotMember,
+    /// The node has reached its limit of open requests or bytes.
+    #[error("too many requests are open")]
+    Overloaded,
+    /// The disk has no room for the next segment of the write-ahead log.
+    #[error("the disk is full")]
+    DiskFull,
+    /// The node was shut down or has failed.
+    #[error("the node has stopped")]
+    Stopped,
+    /// The command needs a version that is not in force.
+    #[error("the command needs version {required}, and the cluster runs version {in_force}")]
+    Version {
+        /// [`Service::required_version`](crate::Service::required_version) of the command.
+        required: u32,
+        /// The cluster version.
+        in_force: u32,
+    },
+    /// The idempotency keys have reached [`Config::key_bytes_max`](crate::Config::key_bytes_max).
+    #[error("the table of idempotency keys is full")]
+    KeyTableFull,
+    /// The cluster has discarded this node's session, so it cannot recognise a retry.
+    #[error("the session of this node has expired")]
+    SessionExpired,
+    /// The node being added is a learner, and has not started or caught up in time.
+    #[error("node {node} is a learner, and has not caught up yet")]
+    NotCaughtUp {
+        /// The new node.
+        node: u32,
+    },
+    /// An argument is unusable, or a membership change is unsafe.
+    #[error("{0}")]
+    Invalid(String),
+    /// The command or its reply does not survive encoding and decoding.
+    #[error("{0}")]
+    Encoding(String),
+}
+
+/// Why a node did not start, or stopped by itself.
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Failure {
+    /// The configuration is unusable.
+    #[error("invalid configuration: {0}")]
+    Config(String),
+    /// The node was removed from the cluster. It cannot rejoin under the same ID.
+    #[error("this node was removed from the cluster")]
+    Removed,
+    /// This build is older than the cluster version.
+    #[error(
+        "the cluster runs version {in_force}, and this build supports {supported}: start a newer build"
+    )]
+    Version {
+        /// The cluster version.
+        in_force: u32,
+        /// [`Service::VERSION`](crate::Service::VERSION).
+        supported: u32,
+    },
+    /// A command or a snapshot has a field or variant that this build does not know. The node has
+    /// not applied it, and a build that knows it can start on the same data directory.
+    #[error("this build cannot decode log entry {index}: {cause}")]
+    Undecodable {
+        /// The index of the command, or the last index of the snapshot.
+        index: u64,
+        /// The error of the decoder.
+        cause: String,
+    },
+    /// The service has panicked.
+    #[error("panic{}: {message}", .index.map_or(String::new(), |it| format!(" at log entry {it}")))]
+    Panicked {
+        /// The entry that was being applied.
+        index: Option<u64>,
+        /// The panic message.
+        message: String,
+    },
+    /// The disk has failed, or the data directory conflicts with the cluster.
+    #[error(transparent)]
+    Runtime(runtime::Error),
+}
+
+impl Failure {
+    pub(crate) fn of_runtime(error: runtime::Error, index: Option<u64>) -> Self {
+        match error {
+            runtime::Error::Removed { .. } => Self::Removed,
+            runtime::Error::Rules { needed, known } => {
+                Self::Version { in_force: needed, supported: known }
+            }
+            runtime::Error::Panicked { reason } => Self::Panicked { index, message: reason },
+            other => Self::Runtime(other),
+        }
+    }
+}
+
+/// The failures that the sans-IO part of a node detects.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub(crate) enum Halt {
+    Version { in_force: u32, supported: u32 },
+    Undecodable { index: u64, cause: String },
+}
+
+impl From<Halt> for Failure {
+    fn from(halt: Halt) -> Self {
+        match halt {
+            Halt::Version { in_force, supported } => Self::Version { in_force, supported },
+            Halt::Undecodable { index, cause } => Self::Undecodable { index, cause },
+        }
+    }
+}

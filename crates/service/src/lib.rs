@@ -1,0 +1,40 @@
+//! [design]: crate::docs::design
+//! [operations]: crate::docs::operations
+//! [testing]: crate::docs::testing
+//! [upgrades]: crate::docs::upgrades
+//!
+#![doc = include_str!("../README.md")]
+
+mod application;
+
+mod codec;
+
+mod config;
+pub use config::Config;
+pub use runtime::Tls;
+
+#[cfg(any(doc, doctest))]
+pub mod docs;
+
+mod entry;
+
+mod error;
+pub use error::{Error, Failure, Reason};
+
+mod machine;
+
+mod node;
+pub use node::{Node, Watch};
+
+mod server;
+
+mod service;
+pub use service::{Context, Service};
+
+#[cfg(feature = "simulate")]
+mod simulate;
+#[cfg(feature = "simulate")]
+pub use simulate::{Random, Report, Simulation, Violation, simulate};
+
+mod status;
+pub use status::{Member, Status};

@@ -1,0 +1,292 @@
+//! The replicated state machine: the user's state, and the tables that this crate keeps beside it.
+//!
+//! # Invariants
+//!
+//! - The state and the tables are a function of the log. No configuration influences them.
+//! - A machine that meets something it cannot decode halts. It applies nothing further, and writes
+//!   no snapshot.
+//! - A snapshot is installed at once, when its last part has arrived.
+//! - A snapshot replaces the log only after this build has decoded it.
+
+mod keys;
+mod plan;
+mod tables;
+pub(crate) use tables::Tables;
+
+use std::any::Any;
+use std::collections::VecDeque;
+use std::mem;
+use std::time::Duration;
+
+use raft_core::{Index, Raft};
+use replica::{Machine, Plan, Rule};
+use transport::Time;
+
+use crate::Context;
+use crate::application::{Application, Build};
+use crate::codec::{self, STATE_DEPTH_MAX};
+use crate::entry::{Action, Call, Entry, Outcome};
+use crate::error::Halt;
+
+const SNAPSHOT_PART_BYTES: usize = 256 << 10;
+
+/// The cost of a log entry, in bytes of snapshot: a large state is written less often.
+const SNAPSHOT_BYTES_PER_ENTRY: usize = 256;
+
+/// While a timer is set, an entry records the log time this often. A restarted leader counts on
+/// from the last entry, so this bounds the time that it loses.
+const TICK_INTERVAL: Duration = Duration::from_secs(5);
+
+pub(crate) struct StateMachine {
+    build: Build,
+    application: Box<dyn Application>,
+    tables: Tables,
+    applied: u64,
+    /// Counts the changes of the tables that a status shows.
+    revision: u64,
+    halt: Option<Halt>,
+    /// The tables and the state of the snapshot that is being loaded.
+    incoming: (Vec<u8>, Vec<u8>),
+    /// The remaining parts of the snapshot that is being written.
+    outgoing: VecDeque<Entry>,
+    snapshot_bytes: usize,
+    snapshot_error: Option<String>,
+}
+
+impl StateMachine {
+    pub(crate) fn new(build: Build) -> Self {
+        Self {
+            build,
+            application: (build.new)(),
+            tables: Tables::default(),
+            applied: 0,
+            revision: 0,
+            halt: None,
+            incoming: Default::default(),
+            outgoing: VecDeque::new(),
+            snapshot_bytes: 0,
+            snapshot_error: None,
+        }
+    }
+
+    /// The user's state.
+    pub(crate) fn state(&self) -> &dyn Any {
+        &*self.application
+    }
+
+    #[cfg(feature = "simulate")]
+    pub(crate) const fn build(&self) -> Build {
+        self.build
+    }
+
+    pub(crate) const fn tables(&self) -> &Tables {
+        &self.tables
+    }
+
+    pub(crate) const fn applied_index(&self) -> u64 {
+        self.applied
+    }
+
+    pub(crate) const fn revision(&self) -> u64 {
+        self.revision
+    }
+
+    pub(crate) const fn halt(&self) -> Option<&Halt> {
+        self.halt.as_ref()
+    }
+
+    /// Why the last snapshot was not taken.
+    pub(crate) fn snapshot_error(&self) -> Option<&str> {
+        self.snapshot_error.as_deref()
+    }
+
+    /// `Ok(None)`: the action had no effect, and its request waits.
+    fn act(&mut self, index: u64, time: Time, action: &Action) -> Result<Option<Outcome>, Halt> {
+        self.tables.advance(time);
+        let time = self.tables.time().since(Time::ZERO);
+        let context = Context { index, time, version: self.tables.version() };
+        if self.application.timer().is_some_and(|due| due <= time) {
+            self.application.fire_timer(context);
+        }
+        self.revision += u64::from(!matches!(action, Action::Write(_) | Action::Tick));
+        Ok(Some(match action {
+            Action::Write(write) => self.tables.write(write, || {
+                match self.application.execute(&write.command, context) {
+                    Ok(Ok(reply)) => Ok(Outcome::Reply(reply.into())),
+                    Ok(Err(cause)) => Ok(Outcome::Unencodable(cause)),
+                    Err(cause) => Err(Halt::Undecodable { index, cause }),
+                }
+            })?,
+            Action::Tick => Outcome::Done,
+            Action::Open(open) => self.tables.open(index, open),
+            Action::Address(node, address) => self.tables.set_address(*node, address),
+            Action::Forget(node) => self.tables.forget(*node),
+            Action::Upgrade(version) => {
+                if !self.tables.upgrade(*version) {
+                    return Ok(None);
+                }
+                self.check_version(self.tables.version())?;
+                Outcome::Done
+            }
+        }))
+    }
+
+    const fn check_version(&self, in_force: u32) -> Result<(), Halt> {
+        let supported = self.build.version;
+        if in_force > supported { Err(Halt::Version { in_force, supported }) } else { Ok(()) }
+    }
+
+    fn install(&mut self, index: u64) -> Result<(), Halt> {
+        let (tables, state) = mem::take(&mut self.incoming);
+        self.snapshot_bytes = tables.len() + state.len();
+        let undecodable =
+            |cause| Halt::Undecodable { index, cause: format!("in its snapshot: {cause}") };
+        let tables: Tables =
+            codec::decode_lenient(&tables, STATE_DEPTH_MAX).map_err(undecodable)?;
+        self.check_version(tables.version())?;
+        self.application = (self.build.load)(&state).map_err(undecodable)?;
+        self.tables = tables;
+        self.revision += 1;
+        Ok(())
+    }
+
+    pub(crate) fn try_snapshot(&self) -> Result<Vec<Entry>, String> {
+        if self.halt.is_some() {
+            return Err("the node has failed".to_owned());
+        }
+        let (tables, state) = (codec::encode(&self.tables)?, self.application.save()?);
+        (self.build.load)(&state)?;
+        let tables = tables.chunks(SNAPSHOT_PART_BYTES).map(|part| Entry::Tables(part.into()));
+        let state = state.chunks(SNAPSHOT_PART_BYTES).map(|part| Entry::State(part.into()));
+        Ok(tables.chain(state).collect())
+    }
+}
+
+/// A machine of the same build in its *initial* state. `replica` clones only the machine of its
+/// configuration, which has applied nothing, and a service need not implement `Clone`.
+impl Clone for StateMachine {
+    fn clone(&self) -> Self {
+        debug_assert_eq!(self.applied, 0, "only an empty machine is cloned");
+        Self::new(self.build)
+    }
+}
+
+impl Machine for StateMachine {
+    type Request = Call;
+    type Command = Entry;
+    type Reply = Outcome;
+
+    fn plan(&self, call: &Call, now: Time, raft: &Raft<Entry>) -> Plan<Self> {
+        plan::plan(&self.tables, call, now, raft)
+    }
+
+    fn apply(&mut self, index: Index, entry: &Entry) -> Option<Outcome> {
+        match entry {
+            Entry::Stamped(time, action) if self.halt.is_none() => {
+                self.act(index.0, *time, action).unwrap_or_else(|halt| {
+                    self.halt = Some(halt);
+                    Some(Outcome::Skipped)
+                })
+            }
+            _ => Some(Outcome::Skipped),
+        }
+    }
+
+    fn reached(&mut self, index: Index) {
+        if self.halt.is_none() {
+            self.applied = index.0;
+        }
+    }
+
+    fn read(&self, _: &Call) -> Outcome {
+        Outcome::Done
+    }
+
+    /// Every call may be repeated. The caller in turn does not take a rejection by `replica` as
+    /// proof that no attempt was executed.
+    fn is_read(_: &Call) -> bool {
+        true
+    }
+
+    fn snapshot(&self) -> Vec<Entry> {
+        self.try_snapshot().unwrap_or_else(|_| vec![Entry::NoSnapshot])
+    }
+
+    fn part(&mut self, is_first: bool) -> Option<(Vec<Entry>, bool)> {
+        if is_first {
+            let parts = self.try_snapshot();
+            self.snapshot_error = parts.as_ref().err().cloned();
+            self.outgoing = parts.unwrap_or_else(|_| vec![Entry::NoSnapshot]).into();
+            self.snapshot_bytes = self.outgoing.iter().map(raft_core::Command::weight_bytes).sum();
+        }
+        // The tables are often tiny, and then share a part with the state.
+        let count = self.outgoing.len().min(2);
+        Some((self.outgoing.drain(..count).collect(), self.outgoing.is_empty()))
+    }
+
+    fn thaw(&mut self) {
+        self.outgoing.clear();
+    }
+
+    fn keys_len(&self) -> Option<usize> {
+        Some(self.snapshot_bytes / SNAPSHOT_BYTES_PER_ENTRY)
+    }
+
+    fn clear(&mut self) {
+        self.incoming = Default::default();
+        self.outgoing.clear();
+    }
+
+    fn load(&mut self, _: Index, entry: &Entry) {
+        match entry {
+            Entry::Tables(part) => self.incoming.0.extend_from_slice(part),
+            Entry::State(part) => self.incoming.1.extend_from_slice(part),
+            Entry::Stamped(..) | Entry::Supports(..) | Entry::NoSnapshot => {}
+        }
+    }
+
+    fn loaded(&mut self, index: Index) {
+        if self.halt.is_none() {
+            self.halt = self.install(index.0).err();
+        }
+        self.reached(index);
+    }
+
+    fn time(&self) -> Option<Time> {
+        Some(self.tables.time())
+    }
+
+    fn due(&self) -> Option<Time> {
+        let due = Time::ZERO + self.application.timer()?;
+        Some(due.min(self.tables.time() + TICK_INTERVAL))
+    }
+
+    fn alarm(&self, now: Time) -> Option<Entry> {
+        Some(Entry::Stamped(now, Action::Tick))
+    }
+
+    fn known_rules(&self) -> u32 {
+        self.build.version
+    }
+
+    fn rules(&self) -> u32 {
+        self.tables.version()
+    }
+
+    fn rule(rule: Rule) -> Option<Call> {
+        Some(match rule {
+            Rule::Known { node, rules } => Call::Supports(node, rules),
+            Rule::Begins { rules, .. } => Call::Propose(Action::Upgrade(rules)),
+        })
+    }
+
+    fn said(entry: &Entry) -> Option<Rule> {
+        match *entry {
+            Entry::Supports(node, rules) => Some(Rule::Known { node, rules }),
+            _ => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,74 @@
+//! The table of idempotency keys: the first outcome for each key, until its window ends.
+//!
+//! A key leaves the table only when the log time reaches its expiry, never to make room.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use raft_core::Command as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use transport::{Bytes, Time};
+
+use crate::entry::Outcome;
+
+/// What a key is charged besides its name and reply. It decides when the table is full, so it is
+/// part of the format.
+const KEY_OVERHEAD_BYTES: usize = 128;
+
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(super) struct Keys {
+    outcomes: BTreeMap<Bytes, Outcome>,
+    expiries: BTreeSet<(Time, Bytes)>,
+    bytes: u64,
+}
+
+impl Keys {
+    /// The key must be absent.
+    pub(super) fn insert(&mut self, name: Bytes, expiry: Time, outcome: Outcome) {
+        self.bytes += cost(&name, &outcome);
+        self.expiries.insert((expiry, name.clone()));
+        self.outcomes.insert(name, outcome);
+    }
+
+    pub(super) fn expire(&mut self, now: Time) {
+        while self.expiries.first().is_some_and(|(expiry, _)| *expiry <= now)
+            && let Some((_, name)) = self.expiries.pop_first()
+        {
+            self.bytes -= self.outcomes.remove(&name).map_or(0, |outcome| cost(&name, &outcome));
+        }
+    }
+
+    pub(super) fn get(&self, name: &Bytes) -> Option<&Outcome> {
+        self.outcomes.get(name)
+    }
+
+    #[cfg(feature = "simulate")]
+    pub(super) fn len(&self) -> usize {
+        self.outcomes.len()
+    }
+
+    pub(super) const fn bytes(&self) -> u64 {
+        self.bytes
+    }
+}
+
+fn cost(name: &Bytes, outcome: &Outcome) -> u64 {
+    (KEY_OVERHEAD_BYTES + name.len() + outcome.weight_bytes()) as u64
+}
+
+/// A list of name, expiry and outcome.
+impl Serialize for Keys {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let rows = self.expiries.iter().map(|(expiry, name)| (name, expiry, self.get(name)));
+        serializer.collect_seq(rows)
+    }
+}
+
+impl<'de> Deserialize<'de> for Keys {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let mut keys = Self::default();
+        for (name, expiry, outcome) in Vec::deserialize(deserializer)? {
+            keys.insert(name, expiry, outcome);
+        }
+        Ok(keys)
+    }
+}

@@ -1,0 +1,185 @@
+//! Replicated tables: sessions, addresses, idempotency keys, the cluster version and the log time.
+//!
+//! Each node has one session, which it replaces at each start (Ongaro's dissertation, §6.3). A
+//! write takes the first row that matches:
+//!
+//! | the write | outcome | recorded in the session |
+//! |---|---|---|
+//! | is not of the node's current session | `SessionExpired` | no |
+//! | was ended by its node | `Skipped` | no |
+//! | has an outcome in the session | that outcome | it is already |
+//! | has a key with an outcome | that outcome | yes |
+//! | needs a version that is not in force | `Version` | yes |
+//! | has a key, and the key table is full | `KeyTableFull` | yes |
+//! | otherwise | the service applies it | yes, and under its key |
+//!
+//! Rejections are recorded too. Otherwise a delayed copy could execute a write whose caller was
+//! told that it was not executed.
+//!
+//! # Invariants
+//!
+//! - A session is replaced only by an `Open` that names it. So a delayed `Open` from an earlier
+//!   start of a node cannot replace the session, or the version, of its present start.
+//! - The cluster version never exceeds the version of an open session.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use transport::{NodeId, Time};
+
+use super::keys::Keys;
+use crate::entry::{Open, Outcome, Write};
+
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Tables {
+    time: Time,
+    version: u32,
+    addresses: BTreeMap<NodeId, String>,
+    sessions: BTreeMap<NodeId, Session>,
+    keys: Keys,
+}
+
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(deny_unknown_fields)]
+struct Session {
+    /// The index of the entry that opened it.
+    id: u64,
+    /// The newest version that the node supports.
+    version: u32,
+    ended_below: u64,
+    /// By sequence number, from `ended_below` on.
+    outcomes: BTreeMap<u64, Outcome>,
+}
+
+impl Default for Tables {
+    fn default() -> Self {
+        let (addresses, sessions, keys) = Default::default();
+        Self { time: Time::ZERO, version: 1, addresses, sessions, keys }
+    }
+}
+
+impl Tables {
+    pub(super) fn advance(&mut self, time: Time) {
+        self.time = self.time.max(time);
+        self.keys.expire(self.time);
+    }
+
+    /// Calls `execute` unless the write is a repetition or is rejected.
+    pub(super) fn write<E>(
+        &mut self,
+        write: &Write,
+        execute: impl FnOnce() -> Result<Outcome, E>,
+    ) -> Result<Outcome, E> {
+        let session = self.sessions.get_mut(&write.node);
+        let Some(session) = session.filter(|session| session.id == write.session) else {
+            return Ok(Outcome::SessionExpired);
+        };
+        if write.sequence < session.ended_below {
+            return Ok(Outcome::Skipped);
+        }
+        if let Some(outcome) = session.outcomes.get(&write.sequence) {
+            return Ok(outcome.clone());
+        }
+        let key = write.key.as_ref();
+        let outcome = if let Some(first) = key.and_then(|key| self.keys.get(&key.name)) {
+            first.clone()
+        } else if write.required_version > self.version {
+            Outcome::Version(self.version)
+        } else if key.is_some_and(|key| self.keys.bytes() >= key.table_bytes_max) {
+            Outcome::KeyTableFull
+        } else {
+            let outcome = execute()?;
+            if let Some(key) = key {
+                self.keys.insert(key.name.clone(), self.time + key.window, outcome.clone());
+            }
+            outcome
+        };
+        session.outcomes.insert(write.sequence, outcome.clone());
+        session.ended_below = session.ended_below.max(write.ended_below);
+        while let Some(oldest) = session.outcomes.first_entry()
+            && *oldest.key() < session.ended_below
+        {
+            oldest.remove();
+        }
+        Ok(outcome)
+    }
+
+    pub(super) fn open(&mut self, index: u64, open: &Open) -> Outcome {
+        let current = self.sessions.get(&open.node).map_or(0, |session| session.id);
+        if current != open.previous {
+            return Outcome::OtherSession(current);
+        }
+        if open.version < self.version {
+            return Outcome::Version(self.version);
+        }
+        let outcomes = BTreeMap::new();
+        let session = Session { id: index, version: open.version, ended_below: 0, outcomes };
+        self.sessions.insert(open.node, session);
+        self.addresses.insert(open.node, open.address.clone());
+        Outcome::Opened(index)
+    }
+
+    /// The address that a node has reported itself takes precedence.
+    pub(super) fn set_address(&mut self, node: NodeId, address: &str) -> Outcome {
+        if !self.sessions.contains_key(&node) {
+            self.addresses.insert(node, address.to_owned());
+        }
+        Outcome::Done
+    }
+
+    pub(super) fn forget(&mut self, node: NodeId) -> Outcome {
+        self.addresses.remove(&node);
+        self.sessions.remove(&node);
+        Outcome::Done
+    }
+
+    /// Puts a version in force, unless a node was rolled back after the leader proposed it.
+    pub(super) fn upgrade(&mut self, version: u32) -> bool {
+        let is_supported = self.is_supported(version);
+        if is_supported {
+            self.version = self.version.max(version);
+        }
+        is_supported
+    }
+
+    /// Whether no node has reported an older version at its last start.
+    pub(super) fn is_supported(&self, version: u32) -> bool {
+        self.sessions.values().all(|session| session.version >= version)
+    }
+
+    pub(crate) const fn time(&self) -> Time {
+        self.time
+    }
+
+    pub(crate) const fn version(&self) -> u32 {
+        self.version
+    }
+
+    /// The version that a node reported when it opened its session.
+    pub(crate) fn version_of(&self, node: NodeId) -> Option<u32> {
+        self.sessions.get(&node).map(|session| session.version)
+    }
+
+    /// Every node that has a session has an address too.
+    pub(crate) const fn addresses(&self) -> &BTreeMap<NodeId, String> {
+        &self.addresses
+    }
+
+    /// The recorded outcome of a write.
+    pub(crate) fn outcome(&self, write: &Write) -> Option<&Outcome> {
+        let session = self.sessions.get(&write.node).filter(|it| it.id == write.session)?;
+        session.outcomes.get(&write.sequence)
+    }
+
+    #[cfg(feature = "simulate")]
+    pub(crate) fn keys_len(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// The outcomes in all sessions.
+    #[cfg(any(feature = "simulate", test))]
+    pub(crate) fn outcomes(&self) -> impl Iterator<Item = &Outcome> {
+        self.sessions.values().flat_map(|session| session.outcomes.values())
+    }
+}

@@ -1,0 +1,294 @@
+//! Tests of the state machine, entry by entry.
+
+use serde::{Deserialize, Serialize};
+use transport::{Bincode, Codec, NodeId};
+
+use super::*;
+use crate::Service;
+use crate::entry::{Key, Open, Write};
+
+const NODE: NodeId = NodeId(1);
+
+/// Adds numbers. Its timer doubles the sum.
+#[derive(Default, Deserialize, Serialize)]
+struct Sum {
+    sum: u64,
+    timer: Option<Duration>,
+}
+
+impl Service for Sum {
+    const VERSION: u32 = 2;
+    type Command = u64;
+    type Reply = u64;
+
+    fn apply(&mut self, number: u64, context: Context) -> u64 {
+        self.sum += number;
+        self.timer = (number == 1_000).then_some(context.time + Duration::from_secs(60));
+        self.sum
+    }
+
+    fn next_timer(&self) -> Option<Duration> {
+        self.timer
+    }
+
+    fn on_timer(&mut self, _: Context) {
+        (self.sum, self.timer) = (self.sum * 2, None);
+    }
+}
+
+struct Log {
+    machine: StateMachine,
+    time: Time,
+}
+
+impl Log {
+    /// Entry 1 opens the session of `NODE`.
+    fn new() -> Self {
+        let mut log = Self { machine: StateMachine::new(Build::of::<Sum>()), time: Time::ZERO };
+        assert_eq!(log.open(0, 2), Outcome::Opened(1));
+        log
+    }
+
+    fn apply(&mut self, action: Action) -> Option<Outcome> {
+        let index = Index(self.machine.applied + 1);
+        let outcome = self.machine.apply(index, &Entry::Stamped(self.time, action));
+        self.machine.reached(index);
+        outcome
+    }
+
+    fn open(&mut self, previous: u64, version: u32) -> Outcome {
+        let open = Open { node: NODE, previous, version, address: "a:1".into() };
+        self.apply(Action::Open(open)).unwrap()
+    }
+
+    fn write(&mut self, write: Write) -> Outcome {
+        self.apply(Action::Write(write)).unwrap()
+    }
+
+    fn load(&mut self, snapshot: &[Entry]) {
+        self.machine.clear();
+        snapshot.iter().for_each(|part| self.machine.load(Index(100), part));
+        self.machine.loaded(Index(100));
+    }
+
+    fn sum(&self) -> u64 {
+        self.machine.state().downcast_ref::<Sum>().unwrap().sum
+    }
+}
+
+fn add(sequence: u64, number: u64) -> Write {
+    let command = codec::encode(&number).unwrap().into();
+    Write {
+        node: NODE,
+        session: 1,
+        sequence,
+        ended_below: 0,
+        key: None,
+        required_version: 1,
+        command,
+    }
+}
+
+/// The table has room for two keys, for ten seconds each.
+fn keyed(name: &str, sequence: u64) -> Write {
+    let key = Key { name: name.into(), window: Duration::from_secs(10), table_bytes_max: 200 };
+    Write { key: Some(key), ..add(sequence, 1) }
+}
+
+fn reply(sum: u64) -> Outcome {
+    Outcome::Reply(codec::encode(&sum).unwrap().into())
+}
+
+#[test]
+fn a_repeated_write_returns_its_first_reply() {
+    let mut log = Log::new();
+    let outcomes = [add(1, 5), add(0, 2), add(1, 5), add(0, 2)].map(|write| log.write(write));
+    assert_eq!((outcomes, log.sum()), ([5, 7, 5, 7].map(reply), 7));
+}
+
+#[test]
+fn a_write_that_its_node_has_ended_is_dropped_and_never_applied_again() {
+    let mut log = Log::new();
+    log.write(add(0, 5));
+    log.write(Write { ended_below: 2, ..add(3, 1) });
+    log.write(add(2, 1));
+    assert_eq!(log.machine.tables.outcomes().count(), 2);
+    assert_eq!((log.write(add(0, 5)), log.sum()), (Outcome::Skipped, 7));
+}
+
+#[test]
+fn a_write_of_an_earlier_session_is_not_applied() {
+    let mut log = Log::new();
+    log.write(add(0, 5));
+    assert_eq!(log.open(1, 2), Outcome::Opened(3));
+    assert_eq!((log.write(add(0, 5)), log.sum()), (Outcome::SessionExpired, 5));
+    assert_eq!(log.write(Write { session: 3, ..add(0, 1) }), reply(6));
+    assert_eq!(log.machine.tables.outcome(&add(0, 5)), None);
+}
+
+#[test]
+fn a_delayed_open_of_an_earlier_start_changes_nothing() {
+    let mut log = Log::new();
+    assert_eq!(log.open(1, 1), Outcome::Opened(2));
+    assert_eq!(log.open(0, 2), Outcome::OtherSession(2));
+    assert_eq!(log.machine.tables.version_of(NODE), Some(1));
+    log.apply(Action::Address(NODE, "b:2".into()));
+    assert_eq!(log.machine.tables.addresses()[&NODE], "a:1");
+}
+
+#[test]
+fn a_key_returns_its_first_reply_until_its_window_ends() {
+    let mut log = Log::new();
+    assert_eq!(log.write(keyed("a", 0)), reply(1));
+    log.time = Time::from_millis(9_999);
+    assert_eq!(log.write(keyed("a", 1)), reply(1));
+    log.time = Time::from_millis(10_000);
+    assert_eq!(log.write(keyed("a", 2)), reply(2));
+}
+
+#[test]
+fn a_full_table_rejects_new_keys_and_keeps_the_old_ones() {
+    let mut log = Log::new();
+    let outcomes = [keyed("a", 0), keyed("b", 1), keyed("c", 2), keyed("a", 3), add(4, 1)];
+    let expected = [reply(1), reply(2), Outcome::KeyTableFull, reply(1), reply(3)];
+    assert_eq!(outcomes.map(|write| log.write(write)), expected);
+    log.time = Time::from_millis(10_000);
+    assert_eq!(
+        log.write(keyed("c", 2)),
+        Outcome::KeyTableFull,
+        "a late copy of the rejected write"
+    );
+    assert_eq!(log.write(keyed("c", 5)), reply(4));
+}
+
+#[test]
+fn a_command_is_rejected_without_decoding_until_its_version_is_in_force() {
+    let mut log = Log::new();
+    let new = |sequence| Write { required_version: 2, ..add(sequence, 1) };
+    assert_eq!(log.write(Write { command: "?".into(), ..new(0) }), Outcome::Version(1));
+    assert_eq!(log.apply(Action::Upgrade(2)), Some(Outcome::Done));
+    assert_eq!([new(0), new(1)].map(|write| log.write(write)), [Outcome::Version(1), reply(1)]);
+}
+
+#[test]
+fn the_version_never_exceeds_that_of_an_open_session() {
+    let mut log = Log::new();
+    assert_eq!(log.open(1, 1), Outcome::Opened(2));
+    assert_eq!((log.apply(Action::Upgrade(2)), log.machine.rules()), (None, 1));
+    assert_eq!(log.open(2, 2), Outcome::Opened(4));
+    assert_eq!((log.apply(Action::Upgrade(2)), log.machine.rules()), (Some(Outcome::Done), 2));
+    assert_eq!(log.open(4, 1), Outcome::Version(2));
+}
+
+#[test]
+fn a_build_halts_at_a_newer_version_in_the_log_or_in_a_snapshot() {
+    let halt = Some(&Halt::Version { in_force: 3, supported: 2 });
+    let mut log = Log::new();
+    log.open(1, 3);
+    log.apply(Action::Upgrade(3));
+    assert_eq!(log.machine.halt(), halt);
+    log.machine.halt = None;
+    let mut other = Log::new();
+    other.load(&log.machine.snapshot());
+    assert_eq!(other.machine.halt(), halt);
+}
+
+#[test]
+fn a_halted_machine_applies_nothing_and_writes_no_snapshot() {
+    let mut log = Log::new();
+    let earlier = log.machine.snapshot();
+    log.write(add(0, 5));
+    log.write(Write { command: codec::encode(&"five").unwrap().into(), ..add(1, 0) });
+    assert_eq!(log.write(add(2, 1)), Outcome::Skipped);
+    log.load(&earlier);
+    assert!(matches!(log.machine.halt(), Some(Halt::Undecodable { index: 3, .. })));
+    assert_eq!((log.sum(), log.machine.applied), (5, 2));
+    assert_eq!(log.machine.part(true), Some((vec![Entry::NoSnapshot], true)));
+}
+
+#[test]
+fn a_snapshot_restores_sessions_keys_version_and_time() {
+    let mut log = Log::new();
+    log.time = Time::from_millis(7);
+    log.write(keyed("a", 0));
+    log.apply(Action::Upgrade(2));
+    let mut restored = Log::new();
+    restored.write(add(0, 9));
+    restored.load(&log.machine.snapshot());
+    assert_eq!((&restored.machine.tables, restored.sum()), (&log.machine.tables, 1));
+}
+
+#[test]
+fn a_snapshot_with_an_unknown_field_is_not_installed() {
+    let mut log = Log::new();
+    log.write(add(0, 5));
+    let state = codec::encode(&serde_json::json!({ "sum": 6, "fees": 1 })).unwrap();
+    log.load(&[log.machine.snapshot().remove(0), Entry::State(state.into())]);
+    let cause = "in its snapshot: unknown field `fees`".to_owned();
+    assert_eq!(
+        (log.machine.halt(), log.sum()),
+        (Some(&Halt::Undecodable { index: 100, cause }), 5)
+    );
+}
+
+#[test]
+fn the_timer_fires_before_the_first_command_at_its_time() {
+    let mut log = Log::new();
+    log.write(add(0, 1_000));
+    assert_eq!(log.machine.due(), Some(Time::ZERO + TICK_INTERVAL));
+    log.time = Time::from_millis(59_999);
+    log.apply(Action::Tick);
+    assert_eq!((log.sum(), log.machine.due()), (1_000, Some(Time::from_millis(60_000))));
+    log.time = Time::from_millis(60_000);
+    assert_eq!((log.write(add(1, 1)), log.machine.due()), (reply(2_001), None));
+    log.time = Time::ZERO;
+    log.apply(Action::Tick);
+    assert_eq!(log.machine.time(), Some(Time::from_millis(60_000)));
+}
+
+/// Data directories and peers have these bytes. Never regenerate them.
+#[test]
+fn entries_calls_and_snapshots_keep_their_format() {
+    let mut log = Log::new();
+    log.write(keyed("a", 0));
+    let open = Open { node: NODE, previous: 7, version: 2, address: "a:1".into() };
+    let actions = [
+        Action::Write(keyed("a", 3)),
+        Action::Tick,
+        Action::Open(open),
+        Action::Address(NODE, "b:2".into()),
+        Action::Forget(NODE),
+        Action::Upgrade(2),
+    ];
+    let entries =
+        (actions.map(|it| Entry::Stamped(Time::from_nanos(9), it)), Entry::Supports(NODE, 2));
+    let calls = [
+        Call::Propose(Action::Tick),
+        Call::Supports(NODE, 2),
+        Call::Barrier,
+        Call::AddLearner(NODE),
+        Call::Promote(NODE),
+        Call::Remove(NODE),
+        Call::StepDown(NODE),
+    ];
+    let outcomes = [
+        Outcome::Done,
+        reply(1),
+        Outcome::Unencodable("a".into()),
+        Outcome::Version(1),
+        Outcome::KeyTableFull,
+        Outcome::SessionExpired,
+        Outcome::Opened(1),
+        Outcome::OtherSession(1),
+        Outcome::Invalid("a".into()),
+        Outcome::Skipped,
+    ];
+    let mut bytes = Vec::new();
+    Bincode
+        .encode(&(entries, calls, outcomes, log.machine.snapshot()), &mut bytes, 1 << 16)
+        .unwrap();
+    assert_eq!(
+        bytes.escape_ascii().to_string(),
+        include_str!("../../tests/data/format.txt").trim_end()
+    );
+}

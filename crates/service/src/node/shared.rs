@@ -1,0 +1,238 @@
+//! State that the handles, the runtime's thread and the supervisor share.
+//!
+//! A request occupies a place in the table of waiters from its admission to its final event, even
+//! if its future is dropped. So the table's limits bound every queue behind it.
+
+use std::collections::{BTreeMap, HashMap};
+use std::fmt::Display;
+use std::mem;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::thread::{self, Thread, ThreadId};
+use std::time::{Duration, Instant};
+
+use futures_channel::oneshot;
+use runtime::Notice;
+use transport::{Bytes, RequestId};
+
+use super::events;
+use crate::server::{Event, Operation, Request};
+use crate::{Error, Failure, Reason, Status};
+
+/// The most bytes of commands in open requests.
+const OPEN_BYTES_MAX: usize = 64 << 20;
+
+pub(super) type Response = oneshot::Receiver<Result<Bytes, Error>>;
+
+/// No critical section runs code that can leave its data inconsistent.
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[derive(Default)]
+pub(super) struct Shared {
+    waiters: Mutex<Waiters>,
+    pub(super) view: Mutex<View>,
+    applied: AtomicU64,
+    /// Notified when `applied` grows, and when the node has stopped.
+    progress: event_listener::Event,
+    pub(super) is_shutting_down: AtomicBool,
+    /// The supervisor must stop the runtime at once.
+    pub(super) must_stop: AtomicBool,
+    pub(super) halt: OnceLock<Failure>,
+    result: OnceLock<Result<(), Failure>>,
+    stopped: event_listener::Event,
+    pub(super) supervisor: OnceLock<Thread>,
+    pub(super) loop_thread: OnceLock<ThreadId>,
+}
+
+/// The parts of a status, by their source.
+#[derive(Default)]
+pub(super) struct View {
+    pub(super) server: Status,
+    pub(super) awaited: Vec<u32>,
+    pub(super) link_errors: BTreeMap<u32, Option<String>>,
+    last_warning: Option<String>,
+}
+
+#[derive(Default)]
+struct Waiters {
+    open: HashMap<RequestId, Waiter>,
+    bytes: usize,
+    count: u64,
+    is_closed: bool,
+}
+
+struct Waiter {
+    sender: oneshot::Sender<Result<Bytes, Error>>,
+    bytes: usize,
+    since: Instant,
+}
+
+impl Shared {
+    /// Gives an operation a place in the table.
+    pub(super) fn admit(
+        &self,
+        operation: Operation,
+        requests_max: usize,
+    ) -> Result<(Request, Response), Reason> {
+        let bytes =
+            if let Operation::Write { command, .. } = &operation { command.len() } else { 0 };
+        let (sender, response) = oneshot::channel();
+        let mut waiters = lock(&self.waiters);
+        if waiters.is_closed {
+            return Err(Reason::Stopped);
+        }
+        if waiters.open.len() >= requests_max || waiters.bytes + bytes > OPEN_BYTES_MAX {
+            return Err(Reason::Overloaded);
+        }
+        waiters.count += 1;
+        waiters.bytes += bytes;
+        let id = RequestId(waiters.count);
+        waiters.open.insert(id, Waiter { sender, bytes, since: Instant::now() });
+        Ok((Request { id, operation }, response))
+    }
+
+    pub(super) fn respond(&self, id: RequestId, result: Result<Bytes, Error>) {
+        let mut waiters = lock(&self.waiters);
+        if let Some(waiter) = waiters.open.remove(&id) {
+            waiters.bytes -= waiter.bytes;
+            drop(waiters);
+            // The caller may have dropped its future.
+            let _ = waiter.sender.send(result);
+        }
+    }
+
+    /// Responds to requests that a hung node has not ended. They keep their place.
+    pub(super) fn abandon_older_than(&self, age: Duration) {
+        let now = Instant::now();
+        let mut waiters = lock(&self.waiters);
+        let overdue = waiters.open.values_mut().filter(|waiter| now - waiter.since > age);
+        let senders: Vec<_> =
+            overdue.map(|waiter| mem::replace(&mut waiter.sender, oneshot::channel().0)).collect();
+        drop(waiters);
+        for sender in senders {
+            let _ = sender.send(Err(Error::Unknown(Reason::Timeout)));
+        }
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        lock(&self.waiters).open.is_empty()
+    }
+
+    pub(super) fn begin_shutdown(&self) {
+        self.is_shutting_down.store(true, SeqCst);
+        self.wake_supervisor();
+    }
+
+    pub(super) fn stop_now(&self) {
+        self.must_stop.store(true, SeqCst);
+        self.wake_supervisor();
+    }
+
+    fn wake_supervisor(&self) {
+        if let Some(supervisor) = self.supervisor.get() {
+            supervisor.unpark();
+        }
+    }
+
+    /// Publishes how the node has stopped, and drops the remaining waiters.
+    pub(super) fn finish(&self, result: Result<(), Failure>) {
+        events::stopped(self.status().id, &result);
+        let closed = Waiters { is_closed: true, ..Waiters::default() };
+        let remaining = mem::replace(&mut *lock(&self.waiters), closed);
+        let _ = self.result.set(result);
+        drop(remaining);
+        self.stopped.notify(usize::MAX);
+        self.progress.notify(usize::MAX);
+    }
+
+    pub(super) fn on_notice(&self, notice: &Notice) {
+        if let Notice::Exited(_) = notice {
+            return self.stop_now();
+        }
+        self.warn(notice);
+    }
+
+    pub(super) fn warn(&self, warning: &dyn Display) {
+        let mut view = lock(&self.view);
+        view.last_warning = Some(warning.to_string());
+        let id = view.server.id;
+        drop(view);
+        events::warning(id, warning);
+    }
+
+    pub(super) fn applied(&self) -> u64 {
+        self.applied.load(SeqCst)
+    }
+
+    /// Returns when the node has applied an entry after `index`, or has stopped.
+    pub(super) async fn applied_beyond(&self, index: u64) {
+        loop {
+            let listener = self.progress.listen();
+            if self.applied() > index || self.result.get().is_some() {
+                return;
+            }
+            listener.await;
+        }
+    }
+
+    pub(super) async fn stopped(&self) -> Result<(), Failure> {
+        loop {
+            let listener = self.stopped.listen();
+            if let Some(result) = self.result.get() {
+                return result.clone();
+            }
+            listener.await;
+        }
+    }
+
+    pub(super) fn status(&self) -> Status {
+        let view = lock(&self.view);
+        let mut status = view.server.clone();
+        status.is_ready &= !self.is_shutting_down.load(SeqCst) && !self.must_stop.load(SeqCst);
+        status.applied = self.applied();
+        status.awaited.clone_from(&view.awaited);
+        status.last_warning.clone_from(&view.last_warning);
+        for member in &mut status.members {
+            member.link_error = view.link_errors.get(&member.id).cloned().flatten();
+        }
+        status
+    }
+}
+
+/// Receives the events of the server, on the runtime's thread.
+pub(super) struct Handler {
+    pub(super) shared: Arc<Shared>,
+    pub(super) has_applied: bool,
+}
+
+impl runtime::Handler<Event> for Handler {
+    fn event(&mut self, event: Event) {
+        let shared = &self.shared;
+        match event {
+            Event::Ended(id, result) => shared.respond(id, result),
+            Event::Applied(index) => {
+                shared.applied.store(index, SeqCst);
+                self.has_applied = true;
+            }
+            Event::Status(status) => {
+                // The first status precedes every query.
+                shared.loop_thread.get_or_init(|| thread::current().id());
+                let previous = mem::replace(&mut lock(&shared.view).server, (*status).clone());
+                events::status(&previous, &status);
+                shared.wake_supervisor();
+            }
+            Event::Halted(halt) => {
+                let _ = shared.halt.set(halt.into());
+                shared.stop_now();
+            }
+        }
+    }
+
+    fn flush(&mut self) {
+        if mem::take(&mut self.has_applied) {
+            self.shared.progress.notify(usize::MAX);
+        }
+    }
+}

@@ -1,0 +1,230 @@
+//! The supervisor: a thread that does what the runtime's own thread cannot.
+//!
+//! It dials the members, samples the links, and stops the runtime. It also times out requests that
+//! the server never sees: before the cluster has formed, and while the node hangs.
+
+use std::collections::BTreeMap;
+use std::mem;
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::{Arc, Mutex};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use runtime::{Refused, Runtime};
+use transport::{Bytes, NodeId};
+
+use super::events;
+use super::shared::{Handler, Shared, lock};
+use crate::application::Build;
+use crate::config::Parts;
+use crate::server::{Operation, Request, Server};
+use crate::{Config, Error, Failure, Reason, Status};
+
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
+/// While the supervisor waits for the cluster to form, or for open requests to end.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+const SHUTDOWN_MAX: Duration = Duration::from_secs(2);
+/// Added to the longest time that the server may take for a request.
+const HANG_MARGIN: Duration = Duration::from_secs(5);
+
+/// Owns the threads of a node.
+pub(super) struct Handle {
+    pub(super) shared: Arc<Shared>,
+    queue: Arc<Queue>,
+    requests_max: usize,
+    supervisor: Option<JoinHandle<()>>,
+}
+
+/// The way of a request into the runtime.
+struct Queue {
+    runtime: Runtime<Server>,
+    /// Requests that wait for the cluster to form. `None`: it has formed.
+    held: Mutex<Option<Vec<(Instant, Request)>>>,
+}
+
+struct Supervisor {
+    shared: Arc<Shared>,
+    queue: Arc<Queue>,
+    timeout: Duration,
+    initial_members: BTreeMap<u32, String>,
+    dialled: BTreeMap<u32, String>,
+}
+
+impl Handle {
+    pub(super) fn start(config: Config, build: Build) -> Result<Self, Failure> {
+        let Parts { runtime, settings, initial_members } = config.open(build)?;
+        let id = settings.raft.id().0;
+        let shared = Arc::new(Shared::default());
+        lock(&shared.view).server = Status { id, version: 1, ..Status::default() };
+        let notified = Arc::clone(&shared);
+        let runtime = runtime.on_notice(move |notice| notified.on_notice(&notice));
+        let handler = Handler { shared: Arc::clone(&shared), has_applied: false };
+        let runtime =
+            Runtime::<Server>::start_with_bulk(runtime, &settings, handler, |it| it.is_bulk())
+                .map_err(|error| Failure::of_runtime(error, None))?;
+        let queue = Arc::new(Queue { runtime, held: Mutex::new(Some(vec![])) });
+        let supervisor = Supervisor {
+            shared: Arc::clone(&shared),
+            queue: Arc::clone(&queue),
+            timeout: settings.limits.timeout,
+            dialled: initial_members.clone(),
+            initial_members,
+        };
+        let thread = thread::Builder::new().name(format!("supervisor {id}"));
+        let thread = thread.spawn(move || supervisor.run()).map_err(|error| {
+            let (action, reason) = ("start a thread".to_owned(), error.to_string());
+            Failure::Runtime(runtime::Error::Io { action, reason })
+        })?;
+        let requests_max = settings.limits.requests_max;
+        Ok(Self { shared, queue, requests_max, supervisor: Some(thread) })
+    }
+
+    pub(super) async fn submit(&self, operation: Operation) -> Result<Bytes, Error> {
+        if self.shared.is_shutting_down.load(SeqCst) {
+            return Err(Error::NotExecuted(Reason::Stopped));
+        }
+        if matches!(operation, Operation::Write { .. }) && self.queue.runtime.is_disk_full() {
+            return Err(Error::NotExecuted(Reason::DiskFull));
+        }
+        let admitted = self.shared.admit(operation, self.requests_max);
+        let (request, response) = admitted.map_err(Error::NotExecuted)?;
+        self.queue.push(request, &self.shared);
+        response.await.unwrap_or(Err(Error::Unknown(Reason::Stopped)))
+    }
+}
+
+impl Drop for Handle {
+    fn drop(&mut self) {
+        self.shared.stop_now();
+        // A query can own the last handle, and a thread of the node then drops it.
+        let current = thread::current().id();
+        if let Some(supervisor) = self.supervisor.take()
+            && supervisor.thread().id() != current
+            && self.shared.loop_thread.get() != Some(&current)
+        {
+            let _ = supervisor.join();
+        }
+    }
+}
+
+impl Queue {
+    fn push(&self, request: Request, shared: &Shared) {
+        if let Some(held) = &mut *lock(&self.held) {
+            return held.push((Instant::now(), request));
+        }
+        let id = request.id;
+        if let Err(refused) = self.runtime.request(request) {
+            let is_busy = matches!(refused, Refused::Busy(_));
+            let reason = if is_busy { Reason::Overloaded } else { Reason::Stopped };
+            shared.respond(id, Err(Error::NotExecuted(reason)));
+        }
+    }
+
+    /// Passes the held requests on. A runtime that has stopped rejects them.
+    fn release(&self, shared: &Shared) {
+        let held = lock(&self.held).take();
+        for (_, request) in held.into_iter().flatten() {
+            self.push(request, shared);
+        }
+    }
+}
+
+impl Supervisor {
+    fn run(mut self) {
+        let _ = self.shared.supervisor.set(thread::current());
+        let (mut sample_at, mut shutdown_until) = (Instant::now(), None);
+        while !self.shared.must_stop.load(SeqCst) {
+            let (now, has_begun) = (Instant::now(), self.queue.runtime.has_begun());
+            if has_begun {
+                self.queue.release(&self.shared);
+            } else {
+                self.expire_held(now);
+            }
+            self.dial_members();
+            if self.shared.is_shutting_down.load(SeqCst) {
+                let until = *shutdown_until.get_or_insert_with(|| self.step_down(now));
+                if !has_begun || now >= until || self.shared.is_idle() {
+                    break;
+                }
+            } else if now >= sample_at {
+                sample_at = now + SAMPLE_INTERVAL;
+                self.sample();
+            }
+            let is_waiting = !has_begun || shutdown_until.is_some();
+            thread::park_timeout(if is_waiting { POLL_INTERVAL } else { SAMPLE_INTERVAL });
+        }
+        self.stop();
+    }
+
+    fn expire_held(&self, now: Instant) {
+        let awaited: Vec<u32> = self.queue.runtime.awaited().iter().map(|node| node.0).collect();
+        let is_overdue = |(since, _): &mut (Instant, Request)| now - *since >= self.timeout;
+        let mut held = lock(&self.queue.held);
+        let overdue: Vec<_> =
+            held.iter_mut().flat_map(|it| it.extract_if(.., is_overdue)).collect();
+        drop(held);
+        for (_, request) in overdue {
+            let reason = Reason::Starting { awaited: awaited.clone() };
+            self.shared.respond(request.id, Err(Error::NotExecuted(reason)));
+        }
+        lock(&self.shared.view).awaited = awaited;
+    }
+
+    /// A node that is no member dials the initial members too: to join, or to learn of its removal.
+    fn dial_members(&mut self) {
+        let Status { id, members, .. } = lock(&self.shared.view).server.clone();
+        let mut wanted = BTreeMap::new();
+        if members.iter().all(|member| member.id != id) {
+            wanted.clone_from(&self.initial_members);
+        }
+        for member in members {
+            let address = self.initial_members.get(&member.id).cloned().or(member.address);
+            wanted.extend(address.map(|address| (member.id, address)));
+        }
+        wanted.remove(&id);
+        for (peer, address) in &wanted {
+            if self.dialled.get(peer) != Some(address) {
+                self.queue.runtime.connect_by_name(NodeId(*peer), address);
+            }
+        }
+        let previous = mem::replace(&mut self.dialled, wanted);
+        for peer in previous.keys().filter(|peer| !self.dialled.contains_key(peer)) {
+            self.queue.runtime.disconnect(NodeId(*peer));
+        }
+    }
+
+    fn sample(&self) {
+        let runtime = &self.queue.runtime;
+        let longest = self.timeout.saturating_add(runtime.step_limit().saturating_mul(2));
+        self.shared.abandon_older_than(longest.saturating_add(HANG_MARGIN));
+        for rejection in runtime.refusals() {
+            self.shared.warn(&rejection);
+        }
+        let Ok(status) = runtime.status_within(POLL_INTERVAL) else {
+            return;
+        };
+        // A peer can have a link in each direction. The outgoing one comes first, and counts.
+        let links = status.links.into_iter().rev().map(|link| (link.peer.0, link.down));
+        let links: BTreeMap<_, _> = links.collect();
+        let mut view = lock(&self.shared.view);
+        view.awaited = status.awaited.iter().map(|node| node.0).collect();
+        let (id, previous) = (view.server.id, mem::replace(&mut view.link_errors, links.clone()));
+        drop(view);
+        events::links(id, &previous, &links);
+    }
+
+    /// Begins the leadership transfer, and returns the end of the grace period.
+    fn step_down(&self, now: Instant) -> Instant {
+        if let Ok((request, _)) = self.shared.admit(Operation::StepDown, usize::MAX) {
+            self.queue.push(request, &self.shared);
+        }
+        now + SHUTDOWN_MAX
+    }
+
+    fn stop(self) {
+        let runtime = &self.queue.runtime;
+        let result = runtime.stop().map_err(|it| Failure::of_runtime(it, runtime.applying()));
+        self.queue.release(&self.shared);
+        self.shared.finish(self.shared.halt.get().cloned().map_or(result, Err));
+    }
+}

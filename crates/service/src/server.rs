@@ -1,0 +1,333 @@
+//! The sans-IO part of a node: sessions, retries, reads and membership changes around a replica.
+//!
+//! `Node` runs this process in the crate `runtime`, and `simulate` runs it in the simulator.
+//!
+//! A request becomes a *task*: a list of calls to the leader, with one attempt in flight at most.
+//! `replica` forwards an attempt, and repeats it as soon as the leader changes.
+//!
+//! | request | calls |
+//! |---|---|
+//! | write | propose |
+//! | read | barrier; then the query runs on the local state |
+//! | add | add a learner, record its address, promote it, barrier |
+//! | remove | remove, barrier |
+//! | step down | transfer, barrier |
+//! | none, at each start | open a session |
+//! | none, at the leader | forget a removed node |
+//!
+//! `tasks` has the life cycle of a task.
+
+mod interface;
+pub(crate) use interface::{Event, Limits, Operation, Query, Request, Settings};
+
+mod tasks;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::mem;
+use std::time::Duration;
+
+use raft_core::{Index, Members, Record, RecoverError, Term};
+use replica::{MessageOf, Routed};
+use transport::{
+    Context, Effect, Effects, Ended, Ends, Founding, Input, LimitError, NodeId, Process, Recover,
+    Rules, Standing, Stored, Time, Token, Warning,
+};
+
+use crate::entry::{Action, Call, Entry, Outcome};
+use crate::error::Halt;
+use crate::machine::StateMachine;
+use crate::{Member, Reason, Status};
+use tasks::Task;
+
+/// The longest wait for one attempt. It matters only if a message is lost while the leader stays.
+const ATTEMPT_MAX: Duration = Duration::from_secs(2);
+const SNAPSHOT_LOG_BYTES: usize = 64 << 20;
+
+type Inner = Routed<StateMachine>;
+type Cx<'a> = Context<'a, Server>;
+
+pub(crate) struct Server {
+    settings: Settings,
+    replica: Inner,
+    /// The outbox of the replica, empty between steps.
+    effects: Effects<Inner>,
+    /// By task number, which is also the request ID of its attempts.
+    tasks: BTreeMap<u64, Task>,
+    task_count: u64,
+    /// The tasks without an attempt in flight, and when to look at them.
+    paused: BTreeSet<u64>,
+    resume_at: Option<Time>,
+    /// Attempts that have ended, with the record that their response must wait for. Between steps
+    /// it has items only after a slow query.
+    finished: VecDeque<(u64, Option<Outcome>, Token)>,
+    attempt_count: u64,
+    /// Attempts up to this number were open while a leader was known, and may be in its log.
+    exposed_to: u64,
+    session: Option<u64>,
+    write_count: u64,
+    /// The sequence numbers of the writes that have not ended.
+    open_writes: BTreeSet<u64>,
+    /// What the last `Status` event was computed from.
+    reported: Option<Fingerprint>,
+    reported_index: u64,
+    is_halted: bool,
+}
+
+#[derive(PartialEq)]
+struct Fingerprint {
+    leadership: (Term, Option<NodeId>),
+    /// The entry with the newest members, and whether it is committed.
+    members: (Index, bool),
+    revision: u64,
+    snapshots: (u64, u64),
+    has_session: bool,
+}
+
+impl Server {
+    pub(crate) const fn machine(&self) -> &StateMachine {
+        self.replica.machine()
+    }
+
+    const fn id(&self) -> NodeId {
+        self.settings.raft.id()
+    }
+
+    fn is_member(&self) -> bool {
+        let (members, id) = (self.replica.raft().members(), self.id());
+        members.is_some_and(|members| members.is_voter(id) || members.learners().contains(&id))
+    }
+
+    fn step_replica(&mut self, input: Input<Inner>, cx: &mut Cx<'_>) {
+        self.note_exposure();
+        let mut effects = mem::take(&mut self.effects);
+        cx.nested(&mut effects, |cx| self.replica.step(input, cx));
+        self.note_exposure();
+        for effect in effects.drain() {
+            match effect {
+                Effect::Emit { event, after } => {
+                    if let Some(id) = event.ends() {
+                        let outcome = match event.ended() {
+                            Some(Ended::Done(outcome)) => Some(outcome),
+                            _ => None,
+                        };
+                        self.finished.push_back((id.0, outcome, after));
+                    }
+                }
+                Effect::Send { to, message, after } => {
+                    cx.forward(Effect::Send { to, message, after });
+                }
+                Effect::Persist { token, record } => cx.forward(Effect::Persist { token, record }),
+                Effect::Checkpoint { token, record, keep_from } => {
+                    cx.forward(Effect::Checkpoint { token, record, keep_from });
+                }
+            }
+        }
+        self.effects = effects;
+    }
+
+    const fn note_exposure(&mut self) {
+        if self.replica.raft().leader().is_some() {
+            self.exposed_to = self.attempt_count;
+        }
+    }
+
+    /// Handles the attempts that have ended. A caller sees the new status before its response.
+    fn settle(&mut self, cx: &mut Cx<'_>) {
+        let mut should_yield = false;
+        while !self.is_halted {
+            if let Some(halt) = self.machine().halt() {
+                return self.halt(halt.clone(), cx);
+            }
+            self.report(cx);
+            let next = if should_yield { None } else { self.finished.pop_front() };
+            let Some((number, outcome, after)) = next else {
+                return;
+            };
+            self.on_attempt_ended(number, outcome, after, cx);
+            should_yield = cx.should_yield();
+        }
+    }
+
+    fn halt(&mut self, halt: Halt, cx: &mut Cx<'_>) {
+        self.is_halted = true;
+        cx.emit_early(Event::Halted(halt));
+        self.give_up_all(cx);
+    }
+
+    /// Emits what has changed.
+    fn report(&mut self, cx: &mut Cx<'_>) {
+        let applied = self.machine().applied_index();
+        if mem::replace(&mut self.reported_index, applied) != applied {
+            cx.emit_early(Event::Applied(applied));
+        }
+        let raft = self.replica.raft();
+        let fingerprint = Some(Fingerprint {
+            leadership: (raft.term(), raft.leader()),
+            members: (raft.members_since(), raft.members_since() <= raft.commit()),
+            revision: self.machine().revision(),
+            snapshots: self.replica.snapshots(),
+            has_session: self.session.is_some(),
+        });
+        if fingerprint != self.reported {
+            self.reported = fingerprint;
+            let status = self.status();
+            self.forget_removed(&status, cx);
+            cx.emit_early(Event::Status(Box::new(status)));
+        }
+    }
+
+    fn status(&self) -> Status {
+        let (raft, tables) = (self.replica.raft(), self.machine().tables());
+        // A node is needed until its removal is committed.
+        let lists = [raft.members(), raft.members_at(raft.commit())];
+        let ids: BTreeSet<NodeId> = lists.into_iter().flatten().flat_map(Members::ids).collect();
+        let member = |id: NodeId| Member {
+            id: id.0,
+            address: tables.addresses().get(&id).cloned(),
+            is_voter: raft.members().is_some_and(|members| members.is_voter(id)),
+            version: tables.version_of(id),
+            link_error: None,
+        };
+        let (snapshots_taken, snapshots_loaded) = self.replica.snapshots();
+        Status {
+            id: self.id().0,
+            is_ready: self.is_member() && raft.leader().is_some() && self.session.is_some(),
+            leader: raft.leader().map(|leader| leader.0),
+            term: raft.term().0,
+            version: tables.version(),
+            members: ids.into_iter().map(member).collect(),
+            snapshots_taken,
+            snapshots_loaded,
+            ..Status::default()
+        }
+    }
+
+    /// The session of a removed node would hold back the next version.
+    fn forget_removed(&mut self, status: &Status, cx: &Cx<'_>) {
+        if !self.replica.leads() {
+            return;
+        }
+        let known = self.machine().tables().addresses().keys().copied();
+        let removed = known.filter(|node| status.members.iter().all(|it| it.id != node.0));
+        for node in removed.collect::<Vec<_>>() {
+            self.begin_internal(Call::Propose(Action::Forget(node)), cx);
+        }
+    }
+}
+
+impl Process for Server {
+    type Message = MessageOf<StateMachine>;
+    type Request = Request;
+    type Event = Event;
+    type Record = Record<Entry>;
+
+    fn step(&mut self, input: Input<Self>, cx: &mut Cx<'_>) {
+        if self.is_halted {
+            if let Input::Request(request) = input {
+                tasks::reject(request.id, Reason::Stopped, cx);
+            }
+            return;
+        }
+        let had_snapshot_error = self.machine().snapshot_error().is_some();
+        match input {
+            Input::Start => {
+                self.step_replica(Input::Start, cx);
+                self.open_session(0, cx);
+            }
+            Input::Message { from, message } => {
+                self.step_replica(Input::Message { from, message }, cx);
+            }
+            Input::Durable(token) => self.step_replica(Input::Durable(token), cx),
+            Input::Request(request) => self.on_request(request, cx),
+            Input::Wake => {
+                if self.resume_at.take_if(|at| *at <= cx.now()).is_some() {
+                    self.resume(cx);
+                }
+                if self.replica.deadline().is_some_and(|at| at <= cx.now()) {
+                    self.step_replica(Input::Wake, cx);
+                }
+            }
+        }
+        self.settle(cx);
+        if let Some(cause) = self.machine().snapshot_error().filter(|_| !had_snapshot_error) {
+            let why = format_args!("no snapshot can be taken, so the log keeps growing: {cause}");
+            cx.warn(Warning::new("snapshot-undecodable", why));
+        }
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        if self.is_halted {
+            None
+        } else if self.finished.is_empty() {
+            self.replica.deadline().into_iter().chain(self.resume_at).min()
+        } else {
+            Some(Time::ZERO)
+        }
+    }
+
+    fn fit(&mut self, limits: transport::Limits<Self::Record>) -> Result<(), LimitError> {
+        self.replica.fit(limits)
+    }
+
+    fn fit_messages(&mut self, limits: transport::Limits<Self::Message>) {
+        self.replica.fit_messages(limits);
+    }
+
+    fn shut_down(&mut self, queued: Vec<Request>, cx: &mut Cx<'_>) {
+        self.give_up_all(cx);
+        for request in queued {
+            tasks::reject(request.id, Reason::Stopped, cx);
+        }
+    }
+
+    /// Only the version in force binds the data directory, so a node can be rolled back until then.
+    fn rules(&self) -> Rules {
+        let in_force = self.machine().tables().version().min(self.settings.build.version);
+        Rules { stated: in_force, begun: in_force }
+    }
+
+    fn standing(&self) -> Standing {
+        self.replica.standing()
+    }
+
+    fn founding(&self) -> Founding {
+        self.replica.founding()
+    }
+}
+
+impl Recover for Server {
+    type Config = Settings;
+    type Error = RecoverError;
+
+    fn recover(
+        settings: &Settings,
+        records: Vec<Stored<Self::Record>>,
+    ) -> Result<Self, RecoverError> {
+        let raft = settings.raft.clone().members_change().follower_reads();
+        let config = replica::Config::new(raft, StateMachine::new(settings.build))
+            .patience(ATTEMPT_MAX.min(settings.limits.timeout / 2))
+            .snapshots(settings.limits.snapshot_entries, SNAPSHOT_LOG_BYTES)
+            .wait_for_initial_members();
+        Ok(Self {
+            settings: settings.clone(),
+            replica: Inner::recover(&config, records)?,
+            effects: Effects::new(),
+            tasks: BTreeMap::new(),
+            task_count: 0,
+            paused: BTreeSet::new(),
+            resume_at: None,
+            finished: VecDeque::new(),
+            attempt_count: 0,
+            exposed_to: 0,
+            session: None,
+            write_count: 0,
+            open_writes: BTreeSet::new(),
+            reported: None,
+            reported_index: 0,
+            is_halted: false,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests;

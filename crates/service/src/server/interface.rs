@@ -1,0 +1,119 @@
+//! The configuration, requests and events of a [`Server`](super::Server).
+
+use std::any::Any;
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+use std::time::Duration;
+
+use transport::{Bytes, Ends, NodeId, RequestId};
+
+use crate::application::Build;
+use crate::codec::{self, COMMAND_DEPTH_MAX};
+use crate::error::Halt;
+use crate::{Error, Reason, Service, Status};
+
+const COMMAND_BYTES_MAX: usize = 4 << 20;
+const KEY_BYTES_MAX: usize = 256;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Settings {
+    pub(crate) build: Build,
+    pub(crate) raft: raft_core::Config,
+    pub(crate) address: String,
+    pub(crate) limits: Limits,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Limits {
+    pub(crate) timeout: Duration,
+    pub(crate) requests_max: usize,
+    pub(crate) key_window: Duration,
+    pub(crate) key_bytes_max: u64,
+    pub(crate) snapshot_entries: u64,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self {
+            timeout: Duration::from_secs(10),
+            requests_max: 4_096,
+            key_window: Duration::from_secs(3_600),
+            key_bytes_max: 256 << 20,
+            snapshot_entries: 65_536,
+        }
+    }
+}
+
+#[derive(Clone, Debug, Hash)]
+pub(crate) struct Request {
+    pub(crate) id: RequestId,
+    pub(crate) operation: Operation,
+}
+
+#[derive(Clone, Debug, Hash)]
+pub(crate) enum Operation {
+    Write { command: Bytes, required_version: u32, key: Option<Bytes> },
+    Read(Query),
+    ReadStale(Query),
+    Add(NodeId, String),
+    Remove(NodeId),
+    StepDown,
+}
+
+impl Operation {
+    /// Encodes a command, and checks that it decodes: in the log it would stop every node.
+    pub(crate) fn write<S: Service>(
+        key: Option<&[u8]>,
+        command: &S::Command,
+    ) -> Result<Self, Reason> {
+        if key.is_some_and(|key| key.is_empty() || key.len() > KEY_BYTES_MAX) {
+            let why = format!("an idempotency key must have 1 to {KEY_BYTES_MAX} bytes");
+            return Err(Reason::Invalid(why));
+        }
+        let unusable = |cause| Reason::Encoding(format!("the command cannot be stored: {cause}"));
+        let bytes = codec::encode(command).map_err(unusable)?;
+        if bytes.len() > COMMAND_BYTES_MAX {
+            let len = bytes.len();
+            let why = format!("the command has {len} bytes, and the limit is {COMMAND_BYTES_MAX}");
+            return Err(Reason::Invalid(why));
+        }
+        let decoded = codec::decode(&bytes, COMMAND_DEPTH_MAX).map_err(unusable)?;
+        let required_version = S::required_version(&decoded);
+        Ok(Self::Write { command: bytes.into(), required_version, key: key.map(Bytes::from) })
+    }
+}
+
+/// A function of the user's state. Its result is the reply to the read.
+#[derive(Clone)]
+pub(crate) struct Query(pub(crate) Arc<QueryFn>);
+
+type QueryFn = dyn Fn(&dyn Any) -> Bytes + Send + Sync;
+
+impl fmt::Debug for Query {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Query")
+    }
+}
+
+impl Hash for Query {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}
+
+#[derive(Clone, Debug, Hash)]
+pub(crate) enum Event {
+    /// The final event of a request.
+    Ended(RequestId, Result<Bytes, Error>),
+    /// The state contains the log up to this index.
+    Applied(u64),
+    /// The status has changed. It lacks the index, and what only the runtime knows.
+    Status(Box<Status>),
+    /// The node must stop. It rejects all further requests.
+    Halted(Halt),
+}
+
+impl Ends for Event {
+    fn ends(&self) -> Option<RequestId> {
+        if let Self::Ended(id, _) = self { Some(*id) } else { None }
+    }
+}

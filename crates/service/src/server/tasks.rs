@@ -1,0 +1,301 @@
+//! Tasks: the life cycle of a request, from admission through retries to its final event.
+//!
+//! | state | event | next |
+//! |---|---|---|
+//! | new | the node is overloaded, or no member | not executed |
+//! | paused | its timeout has passed | given up |
+//! | paused | the pause ends, and a write has a session | in flight |
+//! | in flight | the call returns an outcome | the next call, or ended |
+//! | in flight | the attempt fails | paused |
+//!
+//! # Invariants
+//!
+//! - A write keeps its session and sequence number through all attempts.
+//! - A task is given up only between attempts, or when the node stops. So `replica` holds no copy
+//!   that it could still forward.
+//! - A task that is given up is *not executed* only if this node has known no leader since its
+//!   first attempt.
+
+use std::mem;
+use std::time::Duration;
+
+use transport::{Bytes, Input, RequestId, Time, Token};
+
+use super::{Cx, Event, Operation, Query, Request, Server};
+use crate::entry::{Action, Call, Key, Open, Outcome, Write};
+use crate::error::Halt;
+use crate::{Error, Reason};
+
+const PAUSE: Duration = Duration::from_millis(20);
+
+/// How far a write may be ahead of the oldest open one, as a multiple of `requests_max`. It bounds
+/// the outcomes in a session.
+const WINDOW_FACTOR: u64 = 64;
+
+pub(super) struct Task {
+    /// `None`: the node's own task, which is never given up.
+    caller: Option<RequestId>,
+    call: Call,
+    /// The calls that follow, last first.
+    rest: Vec<Call>,
+    query: Option<Query>,
+    deadline: Time,
+    /// `Replica::stalled` at the start. Its growth postpones the deadline.
+    stalled: Duration,
+    /// The numbers of its first and its latest attempt.
+    attempts: Option<(u64, u64)>,
+}
+
+pub(super) fn reject(id: RequestId, reason: Reason, cx: &mut Cx<'_>) {
+    cx.emit_early(Event::Ended(id, Err(Error::NotExecuted(reason))));
+}
+
+impl Server {
+    pub(super) fn on_request(&mut self, request: Request, cx: &mut Cx<'_>) {
+        let Request { id, operation } = request;
+        let (mut rest, mut query) = (Vec::new(), None);
+        let call = match operation {
+            Operation::ReadStale(query) => {
+                return cx.emit_early(Event::Ended(id, Ok(query.0(self.machine().state()))));
+            }
+            Operation::StepDown if !self.replica.leads() => {
+                return cx.emit_early(Event::Ended(id, Ok(Bytes::default())));
+            }
+            _ if !self.is_member() => return reject(id, Reason::NotMember, cx),
+            Operation::Write { command, required_version, key } => {
+                let sequence = self.write_count;
+                let ahead = self.open_writes.first().map_or(0, |oldest| sequence - oldest);
+                if ahead >= self.settings.limits.requests_max as u64 * WINDOW_FACTOR {
+                    return reject(id, Reason::Overloaded, cx);
+                }
+                self.write_count += 1;
+                self.open_writes.insert(sequence);
+                let limits = &self.settings.limits;
+                let (window, table_bytes_max) = (limits.key_window, limits.key_bytes_max);
+                Call::Propose(Action::Write(Write {
+                    node: self.id(),
+                    session: 0,
+                    sequence,
+                    ended_below: 0,
+                    key: key.map(|name| Key { name, window, table_bytes_max }),
+                    required_version,
+                    command,
+                }))
+            }
+            Operation::Read(read) => {
+                query = Some(read);
+                Call::Barrier
+            }
+            Operation::Add(node, address) => {
+                let known = self.machine().tables().addresses().get(&node);
+                if let Some(known) = known.filter(|known| **known != address)
+                    && self.replica.raft().members().is_some_and(|it| it.is_voter(node))
+                {
+                    let why = format!("node {} is already a member, at {known}", node.0);
+                    return reject(id, Reason::Invalid(why), cx);
+                }
+                let address = Call::Propose(Action::Address(node, address));
+                rest = vec![Call::Barrier, Call::Promote(node), address];
+                Call::AddLearner(node)
+            }
+            Operation::Remove(node) => {
+                rest.extend((node != self.id()).then_some(Call::Barrier));
+                Call::Remove(node)
+            }
+            Operation::StepDown => {
+                rest.push(Call::Barrier);
+                Call::StepDown(self.id())
+            }
+        };
+        let task = Task { caller: Some(id), rest, query, ..self.task(call, cx) };
+        let number = self.insert(task);
+        self.attempt(number, cx);
+    }
+
+    pub(super) fn open_session(&mut self, previous: u64, cx: &Cx<'_>) {
+        let (node, version) = (self.id(), self.settings.build.version);
+        let open = Open { node, previous, version, address: self.settings.address.clone() };
+        self.session = None;
+        self.begin_internal(Call::Propose(Action::Open(open)), cx);
+    }
+
+    /// Begins a task without a caller, unless the same one is open.
+    pub(super) fn begin_internal(&mut self, call: Call, cx: &Cx<'_>) {
+        if self.tasks.values().all(|task| task.call != call) {
+            let number = self.insert(self.task(call, cx));
+            self.pause(number, cx.now());
+        }
+    }
+
+    fn task(&self, call: Call, cx: &Cx<'_>) -> Task {
+        let (deadline, stalled) =
+            (cx.now() + self.settings.limits.timeout, self.replica.stalled(cx));
+        Task {
+            caller: None,
+            call,
+            rest: Vec::new(),
+            query: None,
+            deadline,
+            stalled,
+            attempts: None,
+        }
+    }
+
+    fn insert(&mut self, task: Task) -> u64 {
+        self.task_count += 1;
+        self.tasks.insert(self.task_count, task);
+        self.task_count
+    }
+
+    fn pause(&mut self, number: u64, until: Time) {
+        self.paused.insert(number);
+        self.resume_at = Some(self.resume_at.map_or(until, |at| at.min(until)));
+    }
+
+    pub(super) fn resume(&mut self, cx: &mut Cx<'_>) {
+        let (stalled, allowance) = (self.replica.stalled(cx), cx.step_limit().saturating_mul(2));
+        for number in mem::take(&mut self.paused) {
+            let Some(task) = self.tasks.get(&number) else {
+                continue;
+            };
+            let deadline = task.deadline + stalled.saturating_sub(task.stalled).min(allowance);
+            // A reply that is too long for a link arrives through the log.
+            if let Call::Propose(Action::Write(write)) = &task.call
+                && let Some(outcome) = self.machine().tables().outcome(write)
+            {
+                self.finished.push_back((number, Some(outcome.clone()), Token::NONE));
+            } else if task.caller.is_some() && deadline <= cx.now() {
+                let reason = match task.call {
+                    _ if self.replica.raft().leader().is_none() => Reason::NoLeader,
+                    Call::Promote(node) => Reason::NotCaughtUp { node: node.0 },
+                    _ => Reason::Timeout,
+                };
+                self.give_up(number, reason, cx);
+            } else {
+                self.attempt(number, cx);
+            }
+        }
+    }
+
+    fn attempt(&mut self, number: u64, cx: &mut Cx<'_>) {
+        let is_member = self.is_member();
+        let Some(task) = self.tasks.get_mut(&number) else {
+            return;
+        };
+        let mut is_possible = is_member;
+        if let Call::Propose(Action::Write(write)) = &mut task.call {
+            if write.session == 0 {
+                write.session = self.session.unwrap_or(0);
+            }
+            write.ended_below = self.open_writes.first().copied().unwrap_or(0);
+            is_possible &= write.session != 0;
+        }
+        if !is_possible {
+            return self.pause(number, cx.now() + PAUSE);
+        }
+        self.attempt_count += 1;
+        let first = task.attempts.map_or(self.attempt_count, |(first, _)| first);
+        task.attempts = Some((first, self.attempt_count));
+        let request = replica::Request { id: RequestId(number), ask: task.call.clone() };
+        self.step_replica(Input::Request(request), cx);
+    }
+
+    pub(super) fn on_attempt_ended(
+        &mut self,
+        number: u64,
+        outcome: Option<Outcome>,
+        after: Token,
+        cx: &mut Cx<'_>,
+    ) {
+        let Some(task) = self.tasks.get_mut(&number) else {
+            return;
+        };
+        let write = match &task.call {
+            Call::Propose(Action::Write(write)) => Some((write.session, write.required_version)),
+            _ => None,
+        };
+        let result = match outcome {
+            // One try is enough: there may be no other voter.
+            None if matches!(task.call, Call::StepDown(_)) => Err(Error::Unknown(Reason::Timeout)),
+            None | Some(Outcome::Skipped) => return self.pause(number, cx.now() + PAUSE),
+            Some(Outcome::Done) => match task.rest.pop() {
+                Some(next) => {
+                    task.call = next;
+                    return self.attempt(number, cx);
+                }
+                None => {
+                    let state = self.replica.machine().state();
+                    Ok(task.query.as_ref().map_or_else(Bytes::default, |query| query.0(state)))
+                }
+            },
+            Some(Outcome::Reply(reply)) => Ok(reply),
+            Some(Outcome::Unencodable(cause)) => {
+                let why = format!("the command was applied, but its reply is lost: {cause}");
+                Err(Error::Unknown(Reason::Encoding(why)))
+            }
+            Some(Outcome::KeyTableFull) => Err(Error::NotExecuted(Reason::KeyTableFull)),
+            Some(Outcome::Version(in_force)) => match write {
+                Some((_, required)) => {
+                    Err(Error::NotExecuted(Reason::Version { required, in_force }))
+                }
+                None => {
+                    let supported = self.settings.build.version;
+                    return self.halt(Halt::Version { in_force, supported }, cx);
+                }
+            },
+            Some(Outcome::SessionExpired) => {
+                if self.session == write.map(|(session, _)| session) {
+                    self.open_session(0, cx);
+                }
+                // An earlier copy may have been applied while the session was open.
+                Err(Error::Unknown(Reason::SessionExpired))
+            }
+            Some(Outcome::Invalid(why)) => match task.attempts {
+                Some((first, last)) if first < last => Err(Error::Unknown(Reason::Invalid(why))),
+                _ => Err(Error::NotExecuted(Reason::Invalid(why))),
+            },
+            Some(Outcome::Opened(session)) => {
+                (self.session, self.resume_at) = (Some(session), Some(cx.now()));
+                Ok(Bytes::default())
+            }
+            Some(Outcome::OtherSession(previous)) => {
+                self.tasks.remove(&number);
+                return self.open_session(previous, cx);
+            }
+        };
+        self.end(number, result, after, cx);
+    }
+
+    pub(super) fn give_up_all(&mut self, cx: &mut Cx<'_>) {
+        for number in self.tasks.keys().copied().collect::<Vec<_>>() {
+            self.give_up(number, Reason::Stopped, cx);
+        }
+    }
+
+    fn give_up(&mut self, number: u64, reason: Reason, cx: &mut Cx<'_>) {
+        let Some(task) = self.tasks.get(&number) else {
+            return;
+        };
+        let is_exposed = task.attempts.is_some_and(|(first, _)| first <= self.exposed_to);
+        let result = match task.call {
+            Call::Barrier if task.query.is_some() => Err(Error::NotExecuted(reason)),
+            // The change is committed. The barrier only lets this node's status show it.
+            Call::Barrier => Ok(Bytes::default()),
+            _ if is_exposed => Err(Error::Unknown(reason)),
+            _ => Err(Error::NotExecuted(reason)),
+        };
+        self.end(number, result, Token::NONE, cx);
+    }
+
+    fn end(&mut self, number: u64, result: Result<Bytes, Error>, after: Token, cx: &mut Cx<'_>) {
+        let Some(task) = self.tasks.remove(&number) else {
+            return;
+        };
+        if let Call::Propose(Action::Write(write)) = &task.call {
+            self.open_writes.remove(&write.sequence);
+        }
+        if let Some(id) = task.caller {
+            cx.emit_after(Event::Ended(id, result), after);
+        }
+    }
+}

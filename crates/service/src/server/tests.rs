@@ -1,0 +1,378 @@
+//! Tests of whole clusters in virtual time, with chosen faults.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use transport::cluster::Cluster;
+use transport::{Bytes, RequestId};
+
+use super::*;
+use crate::application::Build;
+use crate::{Error, Service, codec};
+
+const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
+const SPARE: NodeId = NodeId(4);
+const SECOND: Duration = Duration::from_secs(1);
+
+/// A counter. Version 2 adds the field `twice`.
+#[derive(Default, Deserialize, Serialize)]
+struct Old(u64);
+
+#[derive(Default, Deserialize, Serialize)]
+struct New(u64);
+
+#[derive(Deserialize, Serialize)]
+struct OldCommand {}
+
+#[derive(Deserialize, Serialize)]
+struct NewCommand {
+    #[serde(default)]
+    twice: bool,
+}
+
+impl Service for Old {
+    type Command = OldCommand;
+    type Reply = u64;
+
+    fn apply(&mut self, _: OldCommand, _: crate::Context) -> u64 {
+        self.0 += 1;
+        self.0
+    }
+}
+
+impl Service for New {
+    const VERSION: u32 = 2;
+    type Command = NewCommand;
+    type Reply = u64;
+
+    fn apply(&mut self, command: NewCommand, _: crate::Context) -> u64 {
+        self.0 += 1 + u64::from(command.twice);
+        self.0
+    }
+
+    fn required_version(command: &NewCommand) -> u32 {
+        1 + u32::from(command.twice)
+    }
+}
+
+fn settings<S: Service>(id: NodeId) -> Settings {
+    let raft = match id {
+        SPARE => raft_core::Config::joining(id),
+        _ => raft_core::Config::new(id, IDS),
+    };
+    let limits = Limits { timeout: 4 * SECOND, requests_max: 2, ..Limits::default() };
+    Settings { build: Build::of::<S>(), raft: raft.unwrap(), address: format!("{id}:1"), limits }
+}
+
+fn increment(twice: bool) -> Operation {
+    Operation::write::<New>(None, &NewCommand { twice }).unwrap()
+}
+
+fn count() -> Query {
+    Query(Arc::new(|state| codec::encode(&state.downcast_ref::<Old>().unwrap().0).unwrap().into()))
+}
+
+struct Test {
+    cluster: Cluster<Server>,
+    requests: u64,
+}
+
+impl Test {
+    /// Node 1 leads, and all sessions are open.
+    fn new() -> Self {
+        let mut test = Self::starting::<Old>();
+        test.cluster.wake(IDS[0]).unwrap();
+        test.run(SECOND);
+        assert!(
+            IDS.iter().all(|&id| test.status(id).is_ready && test.status(id).leader == Some(1))
+        );
+        test
+    }
+
+    fn starting<S: Service>() -> Self {
+        let cluster = Cluster::<Server>::new(IDS.into_iter().chain([SPARE]), settings::<S>);
+        let mut cluster = cluster.start().unwrap();
+        // The first wake-up belongs to the session.
+        cluster.settle().unwrap();
+        Self { cluster, requests: 0 }
+    }
+
+    fn run(&mut self, duration: Duration) {
+        self.cluster.run(duration).unwrap();
+    }
+
+    fn status(&self, node: NodeId) -> Status {
+        self.cluster.running(node).unwrap().status()
+    }
+
+    fn begin(&mut self, node: NodeId, operation: Operation) -> (NodeId, RequestId) {
+        self.requests += 1;
+        let id = RequestId(self.requests);
+        self.cluster.request(node, Request { id, operation }).unwrap();
+        (node, id)
+    }
+
+    fn result(&self, (node, id): (NodeId, RequestId)) -> Option<Result<u64, Error>> {
+        let number = |bytes: Bytes| codec::decode(&bytes, 1).unwrap_or(0);
+        self.cluster.events(node).iter().find_map(|event| match event {
+            Event::Ended(ended, result) if *ended == id => Some(result.clone().map(number)),
+            _ => None,
+        })
+    }
+
+    fn finish(&mut self, request: (NodeId, RequestId)) -> Result<u64, Error> {
+        for _ in 0..2_000 {
+            if let Some(result) = self.result(request) {
+                return result;
+            }
+            self.run(Duration::from_millis(10));
+        }
+        panic!("the request does not end");
+    }
+
+    fn call(&mut self, node: NodeId, operation: Operation) -> Result<u64, Error> {
+        let request = self.begin(node, operation);
+        self.finish(request)
+    }
+
+    /// Delivers the messages that are under way, but not those that they cause.
+    fn one_delay(&mut self) {
+        while self.cluster.flush().unwrap() {}
+        for _ in 0..self.cluster.wire.len() {
+            self.cluster.deliver(0).unwrap();
+        }
+    }
+
+    fn restart<S: Service>(&mut self, node: NodeId) {
+        self.cluster.crash(node, usize::MAX).unwrap();
+        self.cluster.configure(node, settings::<S>(node)).unwrap();
+        self.cluster.restart(node).unwrap();
+        self.run(SECOND);
+    }
+
+    fn halt(&self, node: NodeId) -> Option<&Halt> {
+        let mut events = self.cluster.events(node).iter();
+        events.find_map(|event| if let Event::Halted(halt) = event { Some(halt) } else { None })
+    }
+}
+
+#[test]
+fn a_write_at_a_follower_takes_one_round_trip_more_than_at_the_leader() {
+    let mut test = Test::new();
+    let delays = [IDS[0], IDS[1]].map(|node| {
+        test.cluster.settle().unwrap();
+        let (request, start) = (test.begin(node, increment(false)), test.cluster.now());
+        let delays = (1..10).find(|_| {
+            test.one_delay();
+            test.result(request).is_some()
+        });
+        assert_eq!(test.cluster.now(), start, "no timer takes part");
+        delays
+    });
+    assert_eq!(delays, [Some(2), Some(4)]);
+}
+
+#[test]
+fn a_write_is_repeated_as_soon_as_the_leader_changes_and_applies_once() {
+    let mut test = Test::new();
+    let request = test.begin(IDS[1], increment(false));
+    (0..3).for_each(|_| test.one_delay());
+    assert_eq!(test.call(IDS[0], Operation::ReadStale(count())), Ok(1));
+    test.cluster.wire.clear();
+    test.cluster.crash(IDS[0], 0).unwrap();
+    test.cluster.run_until(|it| it.running(IDS[1]).unwrap().status().leader > Some(1)).unwrap();
+    test.run(Duration::from_millis(20));
+    assert_eq!(test.result(request), Some(Ok(1)));
+    assert_eq!(test.call(IDS[2], Operation::Read(count())), Ok(1));
+}
+
+#[test]
+fn a_write_whose_reply_is_lost_is_not_reported_as_not_executed() {
+    let mut test = Test::new();
+    let request = test.begin(IDS[1], increment(false));
+    test.one_delay();
+    test.cluster.partition(&[IDS[1]]);
+    assert_eq!(test.finish(request), Err(Error::Unknown(Reason::NoLeader)));
+    assert_eq!(test.call(IDS[0], Operation::Read(count())), Ok(1));
+}
+
+#[test]
+fn a_write_that_waited_for_a_leader_and_was_forwarded_is_unknown() {
+    let mut test = Test::new();
+    test.cluster.partition(&[IDS[1]]);
+    test.run(SECOND);
+    let request = test.begin(IDS[1], increment(false));
+    test.cluster.heal();
+    test.cluster.run_until(|it| it.running(IDS[1]).unwrap().status().leader.is_some()).unwrap();
+    test.cluster.partition(&[IDS[1]]);
+    assert!(!matches!(test.finish(request), Err(Error::NotExecuted(_))));
+}
+
+#[test]
+fn a_write_at_a_node_without_a_leader_is_never_executed() {
+    let mut test = Test::new();
+    test.cluster.partition(&[IDS[1]]);
+    test.run(SECOND);
+    assert_eq!(test.call(IDS[1], increment(false)), Err(Error::NotExecuted(Reason::NoLeader)));
+    test.cluster.heal();
+    test.run(3 * SECOND);
+    assert_eq!(test.call(IDS[1], Operation::Read(count())), Ok(0));
+}
+
+#[test]
+fn a_lost_write_is_repeated_and_bounds_how_far_later_ones_run_ahead() {
+    let mut test = Test::new();
+    let lost = test.begin(IDS[1], increment(false));
+    test.cluster.wire.clear();
+    let results: Vec<_> = (0..128).map(|_| test.call(IDS[1], increment(false))).collect();
+    assert_eq!(results[126..], [Ok(127), Err(Error::NotExecuted(Reason::Overloaded))]);
+    assert_eq!(test.finish(lost), Ok(128));
+    assert_eq!(test.call(IDS[1], increment(false)), Ok(129));
+    assert_eq!(test.cluster.running(IDS[0]).unwrap().machine().tables().outcomes().count(), 1);
+}
+
+#[test]
+fn a_read_at_a_follower_waits_for_the_writes_that_it_has_missed() {
+    let mut test = Test::new();
+    test.cluster.partition(&[IDS[2]]);
+    assert_eq!(test.call(IDS[0], increment(false)), Ok(1));
+    assert_eq!(test.call(IDS[2], Operation::ReadStale(count())), Ok(0));
+    test.cluster.heal();
+    assert_eq!(test.call(IDS[2], Operation::Read(count())), Ok(1));
+    test.cluster.partition(&[IDS[0]]);
+    assert_eq!(
+        test.call(IDS[0], Operation::Read(count())),
+        Err(Error::NotExecuted(Reason::NoLeader))
+    );
+}
+
+#[test]
+fn an_expired_session_gives_unknown_and_is_replaced() {
+    let mut test = Test::new();
+    test.cluster.partition(&[IDS[2]]);
+    test.call(IDS[0], Operation::Remove(IDS[2])).unwrap();
+    test.run(SECOND);
+    test.cluster.heal();
+    let add = test.begin(IDS[0], Operation::Add(IDS[2], "n3:1".into()));
+    test.run(SECOND);
+    assert_eq!(test.call(IDS[2], increment(false)), Err(Error::Unknown(Reason::SessionExpired)));
+    assert_eq!((test.call(IDS[2], increment(false)), test.finish(add)), (Ok(1), Ok(0)));
+}
+
+#[test]
+fn a_node_becomes_a_voter_only_when_it_runs_and_has_reported_its_version() {
+    let mut test = Test::new();
+    assert_eq!(test.call(SPARE, increment(false)), Err(Error::NotExecuted(Reason::NotMember)));
+    let add = Operation::Add(SPARE, "spare:1".into());
+    test.cluster.crash(SPARE, 0).unwrap();
+    assert_eq!(
+        test.call(IDS[1], add.clone()),
+        Err(Error::Unknown(Reason::NotCaughtUp { node: 4 }))
+    );
+    let member = test.status(IDS[2]).members.remove(3);
+    assert_eq!((member.is_voter, member.address), (false, Some("spare:1".into())));
+    test.cluster.restart(SPARE).unwrap();
+    for _ in 0..2 {
+        assert_eq!(test.call(IDS[1], add.clone()), Ok(0));
+        let member = test.status(IDS[1]).members.remove(3);
+        assert_eq!((member.is_voter, member.version), (true, Some(1)));
+    }
+}
+
+#[test]
+fn adding_the_id_of_a_member_does_not_change_its_address() {
+    let mut test = Test::new();
+    let error = test.call(IDS[0], Operation::Add(IDS[1], "spare:1".into())).unwrap_err();
+    assert_eq!(error.to_string(), "not executed: node 2 is already a member, at n2:1");
+}
+
+#[test]
+fn a_build_that_is_too_old_never_becomes_a_voter() {
+    let mut test = Test::starting::<New>();
+    test.run(SECOND);
+    test.restart::<Old>(SPARE);
+    assert!(test.call(IDS[0], Operation::Add(SPARE, "spare:1".into())).is_err());
+    assert_eq!(test.halt(SPARE), Some(&Halt::Version { in_force: 2, supported: 1 }));
+    assert!(!test.status(IDS[0]).members[3].is_voter);
+}
+
+#[test]
+fn a_removal_that_would_cost_the_majority_is_rejected() {
+    let mut test = Test::new();
+    test.cluster.crash(IDS[2], 0).unwrap();
+    test.run(2 * SECOND);
+    let mut remove = |node| test.call(IDS[0], Operation::Remove(node)).map_err(|it| it.to_string());
+    assert!(remove(IDS[1]).unwrap_err().ends_with("would have no running majority"));
+    assert_eq!([IDS[2], IDS[2], IDS[1]].map(&mut remove), [Ok(0), Ok(0), Ok(0)]);
+    assert_eq!(remove(IDS[0]).unwrap_err(), "not executed: node 1 is the last voter");
+}
+
+#[test]
+fn only_the_leader_steps_down() {
+    let mut test = Test::new();
+    assert_eq!(test.call(IDS[1], Operation::StepDown), Ok(0));
+    assert_eq!(test.status(IDS[1]).leader, Some(1));
+    assert_eq!(test.call(IDS[0], Operation::StepDown), Ok(0));
+    assert!(test.status(IDS[0]).leader > Some(1));
+}
+
+#[test]
+fn a_new_cluster_accepts_the_commands_of_its_build_from_the_start() {
+    let mut test = Test::starting::<New>();
+    test.cluster.crash(IDS[2], 0).unwrap();
+    let request = test.begin(IDS[1], increment(true));
+    test.run(SECOND);
+    test.cluster.restart(IDS[2]).unwrap();
+    assert_eq!(test.finish(request), Ok(2));
+}
+
+#[test]
+fn a_rollback_within_one_term_holds_the_new_version_back() {
+    let mut test = Test::new();
+    let [leader, canary, last] = IDS;
+    test.restart::<New>(leader);
+    test.call(NodeId(test.status(leader).leader.unwrap()), Operation::StepDown).unwrap();
+    let term = test.status(leader).term;
+    assert_eq!(test.status(leader).leader, Some(leader.0));
+
+    test.restart::<New>(canary);
+    assert_eq!(test.cluster.running(canary).unwrap().rules(), Rules { stated: 1, begun: 1 });
+    test.restart::<Old>(canary);
+    test.restart::<New>(last);
+    let rejected = Err(Error::NotExecuted(Reason::Version { required: 2, in_force: 1 }));
+    assert_eq!(test.call(last, increment(true)), rejected);
+    assert_eq!(test.call(last, increment(false)), Ok(1));
+    assert_eq!(test.call(canary, Operation::Read(count())), Ok(1));
+
+    test.restart::<New>(canary);
+    assert_eq!(test.call(last, increment(true)), Ok(3));
+    assert_eq!((test.status(last).term, test.status(last).version), (term, 2));
+}
+
+#[test]
+fn a_removed_node_does_not_hold_the_new_version_back() {
+    let mut test = Test::new();
+    test.restart::<New>(IDS[1]);
+    test.restart::<New>(IDS[2]);
+    test.call(IDS[1], Operation::Remove(IDS[0])).unwrap();
+    test.run(SECOND);
+    assert_eq!(test.call(IDS[1], increment(true)), Ok(2));
+}
+
+#[test]
+fn an_old_node_halts_at_an_unknown_field_and_a_new_build_continues() {
+    let mut test = Test::new();
+    test.restart::<New>(IDS[1]);
+    let command = codec::encode(&NewCommand { twice: true }).unwrap().into();
+    let write = test.begin(IDS[1], Operation::Write { command, required_version: 1, key: None });
+    test.run(SECOND);
+    let halt = test.halt(IDS[0]);
+    assert!(
+        matches!(halt, Some(Halt::Undecodable { cause, .. }) if cause == "unknown field `twice`")
+    );
+    let stopped = Err(Error::NotExecuted(Reason::Stopped));
+    assert_eq!(test.call(IDS[0], Operation::ReadStale(count())), stopped);
+    test.restart::<New>(IDS[0]);
+    test.restart::<New>(IDS[2]);
+    assert_eq!((test.finish(write), test.call(IDS[0], increment(false))), (Ok(2), Ok(3)));
+}

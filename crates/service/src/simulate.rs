@@ -1,0 +1,257 @@
+//! Deterministic simulation of a user's service, with fault injection.
+//!
+//! The simulator runs `Server`, the process that `Node` runs. A seed's lowest bits select its
+//! scenario:
+//!
+//! | bit | clear | set |
+//! |---|---|---|
+//! | 0 | writes without keys, so sessions alone prevent duplicates | writes with keys, repeated at other nodes |
+//! | 1 | three fixed members | a fourth node is added, and any node is removed |
+//!
+//! A reply can depend on the log index and time, which no sequential model can predict. So
+//! linearizability is shown in two parts. The state counts its commands, every reply and read
+//! carries the count, and the checker verifies the history of that counter. And the replicas are
+//! compared after every entry, so each count stands for one state and one reply.
+
+mod difference;
+mod operator;
+mod report;
+pub use report::{Report, Violation};
+mod view;
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::fmt::{self, Debug};
+use std::ops::Range;
+use std::sync::Arc;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use simulator::{Campaign, Environment, Specification};
+use transport::{Choose, Ended, RequestId};
+
+use crate::application::Build;
+use crate::codec::{self, STATE_DEPTH_MAX};
+use crate::server::{Event, Operation, Query, Request, Server};
+use crate::{Error, Service};
+use operator::{Operator, Scenario};
+use view::{Simulated, View};
+
+/// The first seed runs again this much later, to expose a state that depends on the system clock.
+const RERUN_DELAY: Duration = Duration::from_millis(1_050);
+
+/// Runs a service in a simulated cluster, once for each of `seeds` seeds. `command` draws the
+/// commands of the clients.
+///
+/// Each run has crashes, partitions, lost and repeated messages, slow disks, clock faults, retries,
+/// snapshots and leadership transfers; every second pair of seeds has membership changes. It checks
+/// linearizability, compares the replicas after every entry, and restores a snapshot after every
+/// entry. [`Simulation`] adds upgrades, and the [guide](crate::docs::testing) has an example.
+///
+/// # Errors
+///
+/// The first violation, with its seed and cause.
+pub fn simulate<S>(
+    seeds: u64,
+    command: impl Fn(&mut Random<'_>) -> S::Command,
+) -> Result<Report, Violation>
+where
+    S: Service<Reply: Debug + PartialEq> + Clone + Debug + PartialEq,
+{
+    Simulation::<S>::new().run(0..seeds, command)
+}
+
+/// The seeded source of a simulated client's choices.
+pub struct Random<'a>(&'a mut dyn Choose);
+
+impl Random<'_> {
+    /// A number in `0..bound`, or zero if that is empty.
+    pub fn below(&mut self, bound: u64) -> u64 {
+        self.0.choose(bound.max(1))
+    }
+
+    /// One of the items.
+    ///
+    /// # Panics
+    ///
+    /// There is none.
+    pub fn pick<T: Clone>(&mut self, items: &[T]) -> T {
+        items[self.below(items.len() as u64) as usize].clone()
+    }
+}
+
+impl Debug for Random<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Random")
+    }
+}
+
+/// [`simulate`] with options: a range of seeds, and a rolling upgrade from an earlier build.
+#[derive(Debug)]
+#[must_use]
+pub struct Simulation<S> {
+    previous: Option<Simulated<S>>,
+}
+
+/// What one seed leaves for the report.
+struct Run<S: Service> {
+    report: Report,
+    /// The first view after each entry.
+    views: BTreeMap<u64, View<S>>,
+}
+
+impl<S> Simulation<S>
+where
+    S: Service<Reply: Debug + PartialEq> + Clone + Debug + PartialEq,
+{
+    /// A simulation in which all nodes run `S`.
+    pub const fn new() -> Self {
+        Self { previous: None }
+    }
+
+    /// Starts all nodes with the build `Old`, and restarts them with `S` one by one. Some are
+    /// rolled back in between. Old and new replicas must agree until the new version is in force.
+    pub fn upgrade_from<Old: Service>(self) -> Self {
+        Self { previous: Some(Simulated::previous::<Old>()) }
+    }
+
+    /// Runs each seed, and takes at least a second. To reproduce a violation, pass its seed alone.
+    ///
+    /// # Errors
+    ///
+    /// The first violation, with its seed and cause.
+    pub fn run(
+        &self,
+        seeds: Range<u64>,
+        command: impl Fn(&mut Random<'_>) -> S::Command,
+    ) -> Result<Report, Violation> {
+        let first_seed = seeds.start;
+        if seeds.is_empty() {
+            return Err(Violation::new(first_seed, "inconclusive", "there is no seed to run"));
+        }
+        let Run { mut report, views } = self.run_seed(first_seed, &command)?;
+        let rerun_at = Instant::now() + RERUN_DELAY;
+        for seed in seeds.skip(1) {
+            report.add(&self.run_seed(seed, &command)?.report);
+        }
+        thread::sleep(rerun_at.saturating_duration_since(Instant::now()));
+        let again = self.run_seed(first_seed, &command)?.views;
+        let pairs = views.iter().filter_map(|(index, one)| Some((index, one, again.get(index)?)));
+        if let Some((index, one, other)) = pairs.into_iter().find(|(_, one, other)| one != other) {
+            let detail = format!(
+                "a second later, the same seed gives another state after entry {index}: the service or the drawn commands depend on the system clock or other outside state\n  {}",
+                difference::describe(one, other)
+            );
+            return Err(Violation::new(first_seed, "divergence", detail));
+        }
+        if report.writes == 0 {
+            return Err(Violation::new(first_seed, "inconclusive", "no write was applied"));
+        }
+        Ok(report)
+    }
+
+    fn run_seed(
+        &self,
+        seed: u64,
+        command: &impl Fn(&mut Random<'_>) -> S::Command,
+    ) -> Result<Run<S>, Violation> {
+        let (has_keys, current) = (seed & 1 == 1, Simulated::<S>::current());
+        let builds: Vec<&Simulated<S>> =
+            [Some(&current), self.previous.as_ref()].into_iter().flatten().collect();
+        let previous: Option<Build> = self.previous.as_ref().map(|it| it.build);
+        let scenario =
+            Scenario { current: current.build, previous, changes_members: seed & 2 == 2 };
+        let (report, views) = (RefCell::new(Report::default()), RefCell::new(BTreeMap::new()));
+        // The part of the state behind a violation, which the simulator cannot name.
+        let part = RefCell::new(None);
+        let note_difference = |one: &View<S>, other: &View<S>| {
+            if one != other {
+                part.borrow_mut().get_or_insert_with(|| difference::describe(one, other));
+            }
+        };
+        let unusable = RefCell::new(None);
+
+        let campaign = Campaign::<Server>::open(scenario.nodes(), |node, _| scenario.first(node))
+            .environment(Environment::new().codec())
+            .operator(|| Operator::new(scenario, &report))
+            .compare_replicas(|server| {
+                let view = || View::of(server.machine(), &builds);
+                if server.machine().halt().is_some() {
+                    return view();
+                }
+                let mut views = views.borrow_mut();
+                let first = views.entry(server.machine().applied_index()).or_insert_with(view);
+                let own = view();
+                note_difference(first, &own);
+                own
+            })
+            .compare_snapshots(|server, index| {
+                let restored = View::restored(server.machine(), index, &builds);
+                note_difference(&View::of(server.machine(), &builds), &restored);
+                restored
+            });
+        let campaign = if has_keys { campaign.retry_requests() } else { campaign };
+
+        let counts: Vec<_> = builds.iter().map(|build| build.count).collect();
+        let read = Query(Arc::new(move |state| {
+            let count = counts.iter().find_map(|count| count(state));
+            codec::encode(&(count, ())).unwrap_or_default().into()
+        }));
+        let ask = |id: RequestId, choices: &mut dyn Choose| {
+            let key = id.0.to_be_bytes();
+            let write = (choices.choose(3) > 0).then(|| {
+                Operation::write::<S>(has_keys.then_some(&key), &command(&mut Random(choices)))
+            });
+            let write = write.and_then(|it| it.map_err(|why| unusable.replace(Some(why))).ok());
+            let access = if write.is_some() { Access::Write } else { Access::Read };
+            (access, Request { id, operation: write.unwrap_or(Operation::Read(read.clone())) })
+        };
+        let counter = Specification::new(0, |count: &mut u64, access: &Access| {
+            *count += u64::from(*access == Access::Write);
+            *count
+        });
+        let result = campaign.prove(&counter, ask, hear, seed..seed + 1);
+        drop(campaign);
+
+        if let Some(reason) = unusable.into_inner() {
+            return Err(Violation::new(seed, "encoding", reason.to_string()));
+        }
+        let result = result.map_err(|it| Violation::new(seed, "inconclusive", it.to_string()))?;
+        if let Some(failure) = result.failure {
+            return Err(Violation::of(*failure, part.into_inner()));
+        }
+        if let Some((_, reason)) = result.unknown.into_iter().next() {
+            return Err(Violation::new(seed, "inconclusive", reason));
+        }
+        let (mut report, views) = (report.into_inner(), views.into_inner());
+        (report.seeds, report.operations) = (1, result.operations);
+        report.faults = result.faults;
+        report.writes = views.values().next_back().map_or(0, View::count);
+        Ok(Run { report, views })
+    }
+}
+
+impl<S> Default for Simulation<S> {
+    fn default() -> Self {
+        Self { previous: None }
+    }
+}
+
+/// An operation of the counter. Both return the count.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+enum Access {
+    Read,
+    Write,
+}
+
+fn hear(event: Event) -> Option<Ended<u64>> {
+    let Event::Ended(_, result) = event else {
+        return None;
+    };
+    Some(match result {
+        Ok(reply) => codec::decode_lenient::<(u64, serde::de::IgnoredAny)>(&reply, STATE_DEPTH_MAX)
+            .map_or(Ended::Unknown, |(count, _)| Ended::Done(count)),
+        Err(Error::NotExecuted(_)) => Ended::NotExecuted,
+        Err(Error::Unknown(_)) => Ended::Unknown,
+    })
+}

@@ -1,0 +1,200 @@
+//! The simulated operator: leadership transfers, membership changes, upgrades and rollbacks.
+//!
+//! It acts at random while there are faults, and completes its work afterwards. It also watches
+//! for nodes that halt. Only one halt is legitimate: that of an old build which started too late
+//! to hold the new version back, and so has not opened a session.
+
+use std::cell::RefCell;
+use std::time::Duration;
+
+use simulator::{OPERATOR_TIMER, Violation, Workload, WorkloadContext};
+use transport::{NodeId, RequestId};
+
+use super::Report;
+use crate::Failure;
+use crate::application::Build;
+use crate::error::Halt;
+use crate::server::{Event, Limits, Operation, Request, Server, Settings};
+
+const INITIAL_MEMBERS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
+const SPARE: NodeId = NodeId(3);
+const DOWNTIME: Duration = Duration::from_millis(20);
+
+type Cx<'a> = WorkloadContext<'a, Server>;
+
+#[derive(Clone, Copy)]
+pub(super) struct Scenario {
+    pub(super) current: Build,
+    pub(super) previous: Option<Build>,
+    pub(super) changes_members: bool,
+}
+
+impl Scenario {
+    pub(super) fn nodes(&self) -> u32 {
+        3 + u32::from(self.changes_members)
+    }
+
+    pub(super) fn first(&self, node: NodeId) -> Settings {
+        settings(node, self.previous.unwrap_or(self.current))
+    }
+}
+
+fn settings(node: NodeId, build: Build) -> Settings {
+    let raft = match node {
+        SPARE => raft_core::Config::joining(node),
+        _ => raft_core::Config::new(node, INITIAL_MEMBERS),
+    };
+    // Without kept entries, a follower that lags behind a snapshot receives it.
+    let raft = raft.expect("three distinct voters are valid").kept_bytes_max(0);
+    let limits =
+        Limits { timeout: Duration::from_secs(1), snapshot_entries: 8, ..Limits::default() };
+    Settings { build, raft, address: address(node), limits }
+}
+
+fn address(node: NodeId) -> String {
+    format!("{node}:1")
+}
+
+pub(super) struct Operator<'a> {
+    scenario: Scenario,
+    report: &'a RefCell<Report>,
+    nodes: Vec<NodeState>,
+    /// The membership changes that remain, last first.
+    changes: Vec<Operation>,
+    /// The request for the next change, and its node.
+    open: Option<(RequestId, NodeId)>,
+    removed: Option<NodeId>,
+    request_count: u64,
+    /// The newest version that any node has reported in force.
+    in_force: u32,
+}
+
+#[derive(Clone, Default)]
+struct NodeState {
+    /// Whether its next start uses the previous build.
+    is_old: bool,
+    /// Whether it has been ready since its last start.
+    was_ready: bool,
+    snapshots_loaded: u64,
+}
+
+impl<'a> Operator<'a> {
+    pub(super) fn new(scenario: Scenario, report: &'a RefCell<Report>) -> Self {
+        let node = NodeState { is_old: scenario.previous.is_some(), ..NodeState::default() };
+        Self {
+            scenario,
+            report,
+            nodes: vec![node; scenario.nodes() as usize],
+            changes: Vec::new(),
+            open: None,
+            removed: None,
+            request_count: 0,
+            in_force: 1,
+        }
+    }
+
+    fn any_node(&self, cx: &mut Cx<'_>) -> NodeId {
+        NodeId(cx.choose(self.nodes.len() as u64) as u32)
+    }
+
+    fn request(&mut self, operation: Operation, cx: &mut Cx<'_>) -> Option<(RequestId, NodeId)> {
+        self.request_count += 1;
+        let (id, node) = (RequestId(OPERATOR_TIMER + self.request_count), self.any_node(cx));
+        cx.request(node, Request { id, operation }).then_some((id, node))
+    }
+
+    fn restart(&mut self, node: NodeId, is_old: bool, cx: &mut Cx<'_>) {
+        self.nodes[node.0 as usize].is_old = is_old;
+        let mut report = self.report.borrow_mut();
+        *if is_old { &mut report.rollbacks } else { &mut report.upgrades } += 1;
+        cx.note(format!("{node} gets the {} build", if is_old { "old" } else { "new" }));
+        cx.restart(node, DOWNTIME);
+    }
+
+    fn change_build(&mut self, previous: Build, cx: &mut Cx<'_>) {
+        let node = self.any_node(cx);
+        if self.nodes[node.0 as usize].is_old {
+            self.restart(node, false, cx);
+        } else if !cx.is_healed() && self.in_force <= previous.version && cx.choose(3) == 1 {
+            self.restart(node, true, cx);
+        }
+    }
+
+    fn on_halt(&mut self, node: NodeId, halt: Halt, cx: &mut Cx<'_>) {
+        let was_ready = self.nodes[node.0 as usize].was_ready && self.removed != Some(node);
+        match halt {
+            Halt::Version { .. } if !was_ready => self.restart(node, false, cx),
+            halt => {
+                let detail = format!("{node} stops: {}", Failure::from(halt));
+                cx.violate(Violation::new("upgrade", detail));
+            }
+        }
+    }
+}
+
+impl Workload<Server> for Operator<'_> {
+    fn start(&mut self, cx: &mut Cx<'_>) {
+        if self.scenario.changes_members {
+            let removed = self.any_node(cx);
+            self.changes = vec![Operation::Remove(removed), Operation::Add(SPARE, address(SPARE))];
+        }
+        cx.set_timer(Duration::from_millis(400), OPERATOR_TIMER);
+    }
+
+    fn on_timer(&mut self, _: u64, cx: &mut Cx<'_>) {
+        if let Some(change) = self.changes.last().cloned()
+            && self.open.is_none()
+            && cx.choose(2) == 0
+        {
+            if let Operation::Remove(node) = change {
+                self.removed = Some(node);
+            }
+            self.open = self.request(change, cx);
+        }
+        if let Some(previous) = self.scenario.previous {
+            self.change_build(previous, cx);
+        }
+        if !cx.is_healed() && cx.choose(4) == 1 {
+            self.request(Operation::StepDown, cx);
+        }
+        let pause = Duration::from_millis(1 + cx.choose(500));
+        cx.set_timer(pause, OPERATOR_TIMER);
+    }
+
+    fn on_event(&mut self, node: NodeId, event: Event, cx: &mut Cx<'_>) {
+        let state = &mut self.nodes[node.0 as usize];
+        match event {
+            Event::Ended(id, result) if self.open == Some((id, node)) => {
+                self.open = None;
+                if result.is_ok() {
+                    self.changes.pop();
+                    self.report.borrow_mut().membership_changes += 1;
+                }
+            }
+            Event::Status(status) => {
+                let loaded = status.snapshots_loaded.saturating_sub(state.snapshots_loaded);
+                self.report.borrow_mut().snapshots_loaded += loaded;
+                state.snapshots_loaded = status.snapshots_loaded;
+                state.was_ready |= status.is_ready;
+                self.in_force = self.in_force.max(status.version);
+            }
+            Event::Halted(halt) => self.on_halt(node, halt, cx),
+            Event::Ended(..) | Event::Applied(_) => {}
+        }
+    }
+
+    fn on_crash(&mut self, node: NodeId, _: &mut Cx<'_>) {
+        self.open.take_if(|(_, asked)| *asked == node);
+        let state = &mut self.nodes[node.0 as usize];
+        (state.was_ready, state.snapshots_loaded) = (false, 0);
+    }
+
+    fn reconfigure(&mut self, node: NodeId) -> Option<Settings> {
+        let previous = self.scenario.previous.filter(|_| self.nodes[node.0 as usize].is_old);
+        Some(settings(node, previous.unwrap_or(self.scenario.current)))
+    }
+
+    fn is_done(&self) -> bool {
+        self.changes.is_empty() && self.in_force == self.scenario.current.version
+    }
+}

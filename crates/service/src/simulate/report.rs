@@ -1,0 +1,88 @@
+//! The result of a simulation: what it covered, or the first violation.
+
+use std::fmt;
+
+use simulator::FaultCounts;
+
+/// What a simulation without a violation has covered. It prints as one line.
+#[derive(Clone, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct Report {
+    /// Seeds that were run.
+    pub seeds: u64,
+    /// Reads and writes that returned a result.
+    pub operations: u64,
+    /// Commands that were applied.
+    pub writes: u64,
+    /// Snapshots that nodes loaded, after a restart or from a peer.
+    pub snapshots_loaded: u64,
+    /// Completed additions and removals.
+    pub membership_changes: u64,
+    /// Restarts with the new build.
+    pub upgrades: u64,
+    /// Restarts of an upgraded node with the old build.
+    pub rollbacks: u64,
+    pub(super) faults: FaultCounts,
+}
+
+impl Report {
+    pub(super) fn add(&mut self, other: &Self) {
+        self.seeds += other.seeds;
+        self.operations += other.operations;
+        self.writes += other.writes;
+        self.snapshots_loaded += other.snapshots_loaded;
+        self.membership_changes += other.membership_changes;
+        self.upgrades += other.upgrades;
+        self.rollbacks += other.rollbacks;
+        self.faults.merge(&other.faults);
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { seeds, operations, writes, snapshots_loaded, membership_changes, .. } = self;
+        write!(f, "no violation in {seeds} seeds: {operations} operations, {writes} commands, ")?;
+        write!(f, "{snapshots_loaded} snapshots loaded, {membership_changes} membership changes")?;
+        if self.upgrades > 0 {
+            write!(f, ", {} upgrades, {} rollbacks", self.upgrades, self.rollbacks)?;
+        }
+        write!(f, "; faults: {}", self.faults)
+    }
+}
+
+/// A seed for which the service fails. `Debug` prints the same text as `Display`, so that `unwrap`
+/// and `?` in a test are readable.
+#[derive(Clone, Eq, PartialEq, thiserror::Error)]
+#[error("seed {seed}: {rule}: {detail}")]
+#[non_exhaustive]
+pub struct Violation {
+    /// The seed.
+    pub seed: u64,
+    /// The check that failed: the [guide](crate::docs::testing) lists them.
+    pub rule: String,
+    /// The cause and the evidence.
+    pub detail: String,
+    /// The faults and requests of the run, in order.
+    pub timeline: String,
+}
+
+impl Violation {
+    pub(super) fn new(seed: u64, rule: &str, detail: impl Into<String>) -> Self {
+        Self { seed, rule: rule.to_owned(), detail: detail.into(), timeline: String::new() }
+    }
+
+    pub(super) fn of(failure: simulator::Failure, difference: Option<String>) -> Self {
+        let simulator::Violation { rule, mut detail } = failure.violation;
+        let difference = difference.filter(|_| rule == "divergence" || rule == "snapshot");
+        for line in difference.iter().chain(&failure.operations) {
+            detail += &format!("\n  {line}");
+        }
+        Self { seed: failure.seed, rule, detail, timeline: failure.outcome.timeline.to_string() }
+    }
+}
+
+impl fmt::Debug for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}

@@ -1,0 +1,151 @@
+//! Views of a replica: its state in a form that can be compared between nodes and builds.
+
+use std::any::Any;
+use std::fmt::{self, Debug};
+use std::time::Duration;
+
+use raft_core::Index;
+use replica::Machine as _;
+use serde::{Deserialize, Serialize};
+
+use crate::application::Build;
+use crate::codec::{self, STATE_DEPTH_MAX};
+use crate::entry::Outcome;
+use crate::machine::StateMachine;
+use crate::{Context, Service};
+
+/// A service that also counts its commands, and returns the count with each reply.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+pub(super) struct Counted<S> {
+    count: u64,
+    state: S,
+}
+
+impl<S: Service> Service for Counted<S> {
+    const VERSION: u32 = S::VERSION;
+    type Command = S::Command;
+    type Reply = (u64, S::Reply);
+
+    fn apply(&mut self, command: S::Command, context: Context) -> Self::Reply {
+        self.count += 1;
+        (self.count, self.state.apply(command, context))
+    }
+
+    fn next_timer(&self) -> Option<Duration> {
+        self.state.next_timer()
+    }
+
+    fn on_timer(&mut self, context: Context) {
+        self.state.on_timer(context);
+    }
+}
+
+/// A build in a simulation of `S`. Its functions return `None` for the state of another build.
+#[derive(Debug)]
+pub(super) struct Simulated<S> {
+    pub(super) build: Build,
+    pub(super) count: fn(&dyn Any) -> Option<u64>,
+    state: fn(&dyn Any) -> Option<Converted<S>>,
+}
+
+type Converted<S> = Result<Counted<S>, String>;
+
+impl<S: Service + Clone> Simulated<S> {
+    pub(super) fn current() -> Self {
+        Self {
+            build: Build::of::<Counted<S>>(),
+            count: count::<S>,
+            state: |state| state.downcast_ref().cloned().map(Ok),
+        }
+    }
+
+    /// The state of an earlier build is viewed as `S` would load it.
+    pub(super) fn previous<Old: Service>() -> Self {
+        Self {
+            build: Build::of::<Counted<Old>>(),
+            count: count::<Old>,
+            state: |state| {
+                let bytes = codec::encode(state.downcast_ref::<Counted<Old>>()?);
+                Some(bytes.and_then(|bytes| codec::decode(&bytes, STATE_DEPTH_MAX)))
+            },
+        }
+    }
+}
+
+fn count<S: Service>(state: &dyn Any) -> Option<u64> {
+    state.downcast_ref::<Counted<S>>().map(|counted| counted.count)
+}
+
+/// An error is something that cannot be encoded or decoded.
+pub(super) struct View<S: Service>(Result<Parts<S, S::Reply>, String>);
+
+#[derive(PartialEq)]
+struct Parts<S, R> {
+    counted: Counted<S>,
+    /// The recent replies, decoded: the encoding of a `HashMap` differs between nodes.
+    replies: Vec<Result<R, String>>,
+    time: transport::Time,
+    version: u32,
+    keys_len: usize,
+}
+
+impl<S: Service> View<S> {
+    pub(super) fn of(machine: &StateMachine, builds: &[&Simulated<S>]) -> Self {
+        let counted = builds.iter().find_map(|build| (build.state)(machine.state()));
+        let counted = counted.unwrap_or_else(|| Err("the state of an unknown build".to_owned()));
+        let tables = machine.tables();
+        let reply = |outcome: &Outcome| match outcome {
+            Outcome::Reply(bytes) => codec::decode_lenient(bytes, STATE_DEPTH_MAX)
+                .map(|(_, reply): (u64, S::Reply)| reply),
+            other => Err(format!("{other:?}")),
+        };
+        Self(counted.map(|counted| Parts {
+            counted,
+            replies: tables.outcomes().map(reply).collect(),
+            time: tables.time(),
+            version: tables.version(),
+            keys_len: tables.keys_len(),
+        }))
+    }
+
+    /// The view of a new machine that has loaded a snapshot of this one.
+    pub(super) fn restored(machine: &StateMachine, index: u64, builds: &[&Simulated<S>]) -> Self {
+        if machine.halt().is_some() {
+            return Self::of(machine, builds);
+        }
+        Self(machine.try_snapshot().and_then(|snapshot| {
+            let mut restored = StateMachine::new(machine.build());
+            snapshot.iter().for_each(|part| restored.load(Index(index), part));
+            restored.loaded(Index(index));
+            Self::of(&restored, builds).0
+        }))
+    }
+
+    pub(super) fn count(&self) -> u64 {
+        self.0.as_ref().map_or(0, |parts| parts.counted.count)
+    }
+}
+
+/// A view with an error equals none, so it is always reported.
+impl<S: Service<Reply: PartialEq> + PartialEq> PartialEq for View<S> {
+    fn eq(&self, other: &Self) -> bool {
+        matches!((&self.0, &other.0), (Ok(one), Ok(other)) if one == other)
+    }
+}
+
+impl<S: Service<Reply: Debug> + Debug> Debug for View<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.0 {
+            Ok(Parts { counted, replies, time, version, keys_len }) => f
+                .debug_struct("Replica")
+                .field("state", &counted.state)
+                .field("recent_replies", replies)
+                .field("commands", &counted.count)
+                .field("time", &format_args!("{time}"))
+                .field("version", version)
+                .field("keys", keys_len)
+                .finish(),
+            Err(cause) => f.debug_struct("Replica").field("cannot_be_decoded", cause).finish(),
+        }
+    }
+}

@@ -1,0 +1,299 @@
+//! Nodes with real sockets, threads and data directories.
+
+use std::net::TcpListener;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::pin::pin;
+use std::sync::mpsc;
+use std::task::{self, Waker};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use serde::{Deserialize, Serialize};
+use service::{Config, Context, Error, Failure, Node, Reason, Service};
+use tempfile::TempDir;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+#[derive(Default, Deserialize, Serialize)]
+struct Store<const VERSION: u32 = 1> {
+    count: u64,
+    /// Once it is set, the state encodes and does not decode.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    trap: Option<Undecodable>,
+}
+
+#[derive(Deserialize, Serialize)]
+struct Undecodable {
+    #[serde(skip_serializing)]
+    _absent: u8,
+}
+
+#[derive(Deserialize, Serialize)]
+enum Command {
+    Increment,
+    Pad(String),
+    Reply(usize),
+    SetTrap,
+    Trap(Undecodable),
+    Panic,
+}
+
+impl<const VERSION: u32> Service for Store<VERSION> {
+    const VERSION: u32 = VERSION;
+    type Command = Command;
+    type Reply = String;
+
+    fn apply(&mut self, command: Command, _: Context) -> String {
+        self.count += 1;
+        match command {
+            Command::Reply(len) => return "x".repeat(len),
+            Command::SetTrap => self.trap = Some(Undecodable { _absent: 0 }),
+            Command::Panic => panic!("as commanded"),
+            Command::Increment | Command::Pad(_) | Command::Trap(_) => {}
+        }
+        self.count.to_string()
+    }
+}
+
+/// Keeps the ports bound while nodes restart. The last one is for a node that joins.
+struct Cluster {
+    data: TempDir,
+    listeners: Vec<TcpListener>,
+}
+
+impl Cluster {
+    fn new(size: u32) -> Self {
+        let listeners = (0..=size).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
+        Self { data: tempfile::tempdir().unwrap(), listeners }
+    }
+
+    fn address(&self, id: u32) -> String {
+        format!("localhost:{}", self.listeners[id as usize].local_addr().unwrap().port())
+    }
+
+    fn config(&self, id: u32) -> Config {
+        Config::new("test", id, self.address(id), self.data.path().join(id.to_string()))
+            .initial_members((0..self.listeners.len() as u32 - 1).map(|id| (id, self.address(id))))
+            .listener(self.listeners[id as usize].try_clone().unwrap())
+            .timeout(PATIENCE)
+            .snapshot_entries(10)
+    }
+
+    fn start(&self, id: u32) -> Node<Store> {
+        Node::start(self.config(id)).unwrap()
+    }
+}
+
+fn wait(what: &str, mut holds: impl FnMut() -> bool) {
+    let start = Instant::now();
+    while !holds() {
+        assert!(start.elapsed() < PATIENCE, "waited too long for {what}");
+        thread::sleep(Duration::from_millis(5));
+    }
+}
+
+fn count<const VERSION: u32>(node: &Node<Store<VERSION>>) -> u64 {
+    node.read_blocking(|store| store.count).unwrap()
+}
+
+#[test]
+fn a_key_returns_the_first_reply_at_another_node_and_after_a_restart() {
+    let cluster = Cluster::new(3);
+    let nodes = [0, 1, 2].map(|id| cluster.start(id));
+    assert_eq!(nodes[0].write_with_key_blocking("key", Command::Increment).unwrap(), "1");
+    thread::scope(|threads| {
+        for node in &nodes {
+            threads.spawn(|| (0..10).for_each(|_| drop(node.write_blocking(Command::Increment))));
+        }
+    });
+    assert_eq!(nodes[1].write_with_key_blocking("key", Command::Increment).unwrap(), "1");
+    wait("a snapshot", || nodes[2].status().snapshots_taken > 0);
+    drop(nodes);
+    let nodes = [1, 2].map(|id| cluster.start(id));
+    assert_eq!(nodes[1].write_with_key_blocking("key", Command::Increment).unwrap(), "1");
+    assert_eq!(nodes.each_ref().map(count), [31, 31]);
+}
+
+#[test]
+fn a_node_joins_by_name_and_the_first_one_removes_itself() {
+    let cluster = Cluster::new(1);
+    let [first, second] = [0, 1].map(|id| cluster.start(id));
+    (0..25).for_each(|_| drop(first.write_blocking(Command::Increment)));
+    first.add_blocking(1, cluster.address(1)).unwrap();
+    assert_eq!(second.write_blocking(Command::Increment).unwrap(), "26");
+    first.remove_blocking(0).unwrap();
+    assert_eq!(first.stopped_blocking(), Err(Failure::Removed));
+    assert_eq!((count(&second), second.status().members.len()), (26, 1));
+    assert_eq!(Node::<Store>::start(cluster.config(0)).unwrap_err(), Failure::Removed);
+}
+
+#[test]
+fn a_watch_returns_changed_values_and_ends_with_the_node() {
+    let cluster = Cluster::new(1);
+    let node = cluster.start(0);
+    let mut tens = node.watch(|store| store.count / 10);
+    assert_eq!(tens.next_blocking(), Ok(0));
+    let watcher = thread::spawn(move || (tens.next_blocking(), tens));
+    (0..10).for_each(|_| drop(node.write_blocking(Command::Increment)));
+    let (value, mut tens) = watcher.join().unwrap();
+    assert_eq!(value, Ok(1));
+    let watcher = thread::spawn(move || tens.next_blocking());
+    assert_eq!(node.shutdown_blocking(), Ok(()));
+    assert_eq!(watcher.join().unwrap(), Err(Error::NotExecuted(Reason::Stopped)));
+    assert!(!node.status().is_ready);
+    assert_eq!(count(&cluster.start(0)), 10, "the old handle does not hold the directory");
+}
+
+#[test]
+fn a_shutdown_transfers_the_leadership() {
+    let cluster = Cluster::new(2);
+    let start = |id| Node::start(cluster.config(id).election_timeout(Duration::from_millis(600)));
+    let nodes: [Node<Store>; 2] = [0, 1].map(|id| start(id).unwrap());
+    nodes.iter().for_each(|node| assert_eq!(count(node), 0));
+    wait("a leader", || nodes[0].status().leader.is_some());
+    let before = nodes[0].status();
+    let leader = before.leader.unwrap() as usize;
+    nodes[leader].shutdown_blocking().unwrap();
+    // With pre-vote, one of two nodes cannot raise its term unless it is told to campaign.
+    wait("the next term", || nodes[1 - leader].status().term > before.term);
+}
+
+#[test]
+fn a_panic_in_a_query_reaches_its_caller_and_one_in_apply_stops_the_node() {
+    let cluster = Cluster::new(1);
+    let node = cluster.start(0);
+    assert!(catch_unwind(AssertUnwindSafe(|| node.read_blocking(|_| panic!("query")))).is_err());
+    let index = node.status().applied;
+    assert_eq!(node.write_blocking(Command::Panic), Err(Error::Unknown(Reason::Stopped)));
+    let failure = node.stopped_blocking().unwrap_err();
+    assert!(
+        matches!(failure, Failure::Panicked { index: Some(at), .. } if at > index),
+        "{failure}"
+    );
+    assert_eq!(node.write_blocking(Command::Increment), Err(Error::NotExecuted(Reason::Stopped)));
+}
+
+#[test]
+fn unusable_arguments_are_rejected_before_they_reach_the_log() {
+    let cluster = Cluster::new(1);
+    let node = cluster.start(0);
+    let errors = [
+        node.write_blocking(Command::Trap(Undecodable { _absent: 0 })).unwrap_err(),
+        node.write_blocking(Command::Pad("x".repeat(4 << 20))).unwrap_err(),
+        node.write_with_key_blocking("", Command::Increment).unwrap_err(),
+        node.add_blocking(1, "localhost").unwrap_err(),
+    ];
+    let expected = [
+        "not executed: the command cannot be stored: missing field `_absent`",
+        "not executed: the command has 4194314 bytes, and the limit is 4194304",
+        "not executed: an idempotency key must have 1 to 256 bytes",
+        "not executed: the address `localhost` is not `host:port`",
+    ];
+    assert_eq!(
+        (errors.map(|error| error.to_string()), count(&node)),
+        (expected.map(String::from), 0)
+    );
+}
+
+#[test]
+fn an_invalid_configuration_names_its_mistake() {
+    let cluster = Cluster::new(1);
+    let error = |config| Node::<Store>::start(config).unwrap_err().to_string();
+    let members =
+        |members: &[(u32, &str)]| error(cluster.config(0).initial_members(members.to_vec()));
+    assert!(members(&[]).ends_with("`initial_members` must not be empty"));
+    assert!(members(&[(1, "a:1"), (1, "b:1")]).ends_with("repeats the ID or address of node 1"));
+    assert!(members(&[(0, "a:1")]).ends_with("but `initial_members` has a:1"));
+    assert!(members(&[(1, "a")]).ends_with("`a` is not `host:port`"));
+    assert!(error(cluster.config(0).requests_max(0)).contains("requests_max"));
+    assert!(error(cluster.config(0).election_timeout(Duration::ZERO)).starts_with("invalid"));
+}
+
+#[test]
+fn requests_time_out_with_the_missing_initial_members() {
+    let cluster = Cluster::new(2);
+    let node = Node::<Store>::start(cluster.config(0).timeout(Duration::from_millis(100))).unwrap();
+    wait("the status", || node.status().awaited == [1]);
+    let reason = Reason::Starting { awaited: vec![1] };
+    assert_eq!(node.write_blocking(Command::Increment), Err(Error::NotExecuted(reason)));
+    let other = cluster.start(1);
+    assert_eq!(count(&other), 0);
+}
+
+#[test]
+fn abandoned_requests_count_against_the_limit_until_they_end() {
+    let cluster = Cluster::new(1);
+    let node = Node::<Store>::start(cluster.config(0).requests_max(2)).unwrap();
+    assert_eq!(count(&node), 0);
+    let (release, released) = mpsc::channel::<()>();
+    let mut cx = task::Context::from_waker(Waker::noop());
+    assert!(pin!(node.read_stale(move |_| released.recv())).poll(&mut cx).is_pending());
+    assert!(pin!(node.write(Command::Increment)).poll(&mut cx).is_pending());
+    assert_eq!(
+        node.write_blocking(Command::Increment),
+        Err(Error::NotExecuted(Reason::Overloaded))
+    );
+    drop(release);
+    wait("the abandoned write", || node.read_blocking(|store| store.count) == Ok(1));
+}
+
+#[test]
+fn a_reply_that_is_too_long_for_a_link_reaches_a_follower() {
+    let cluster = Cluster::new(2);
+    let start = |id| Node::<Store>::start(cluster.config(id).snapshot_entries(1_000)).unwrap();
+    let nodes = [0, 1].map(start);
+    assert_eq!(count(&nodes[0]), 0);
+    let follower = &nodes[usize::from(nodes[0].status().leader == Some(0))];
+    assert_eq!(follower.write_blocking(Command::Reply(17 << 20)).unwrap().len(), 17 << 20);
+    assert_eq!(count(follower), 1);
+}
+
+#[test]
+fn a_snapshot_that_does_not_decode_never_replaces_the_log() {
+    let cluster = Cluster::new(1);
+    let node = cluster.start(0);
+    node.write_blocking(Command::SetTrap).unwrap();
+    (0..12).for_each(|_| drop(node.write_blocking(Command::Increment)));
+    let warning = node.status().last_warning.unwrap_or_default();
+    assert!(warning.ends_with("missing field `_absent`"), "{warning}");
+    drop(node);
+    assert_eq!(count(&cluster.start(0)), 13);
+}
+
+#[test]
+fn an_old_build_opens_a_data_directory_until_the_new_version_is_in_force() {
+    let cluster = Cluster::new(2);
+    let start = |id| Node::<Store<2>>::start(cluster.config(id)).unwrap();
+    let (new, old) = (start(0), cluster.start(1));
+    (0..12).for_each(|_| drop(new.write_blocking(Command::Increment)));
+    drop(new);
+    assert_eq!(count(&cluster.start(0)), 12);
+    drop(old);
+    let nodes = [0, 1].map(start);
+    wait("version 2", || nodes[0].status().version == 2);
+    drop(nodes);
+    let failure = Node::<Store>::start(cluster.config(0)).unwrap_err();
+    assert_eq!(failure, Failure::Version { in_force: 2, supported: 1 });
+}
+
+#[test]
+fn handles_and_futures_can_move_between_threads() {
+    fn is_send(_: impl Send) {}
+    let cluster = Cluster::new(1);
+    let node = cluster.start(0);
+    is_send((
+        &node,
+        node.write(Command::Increment),
+        node.write_with_key("key", Command::Increment),
+    ));
+    is_send((node.read(|_| ()), node.watch(|_| ()).next(), node.add(1, ""), node.remove(1)));
+    is_send((node.shutdown(), node.stopped()));
+    let (dropped, was_dropped) = mpsc::channel::<()>();
+    let (release, released) = mpsc::channel::<()>();
+    let last = node.clone();
+    let query = move |_: &Store| (released.recv(), drop(last), drop(dropped));
+    let _ = pin!(node.read_stale(query)).poll(&mut task::Context::from_waker(Waker::noop()));
+    wait("the cluster", || node.status().members.len() == 1);
+    drop((node, release));
+    assert_eq!(was_dropped.recv_timeout(PATIENCE), Err(mpsc::RecvTimeoutError::Disconnected));
+}

@@ -1,0 +1,232 @@
+//! `simulate` accepts a correct service, and names the cause of each injected bug.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use serde::{Deserialize, Serialize};
+use service::{Context, Random, Service, Simulation, Violation, simulate};
+
+const CORRECT: u8 = 0;
+const HASH_ORDER: u8 = 1;
+const LOST_COUNTER: u8 = 2;
+const LOST_KEYS: u8 = 3;
+const CLOCK_MICROS: u8 = 4;
+const CLOCK_SECONDS: u8 = 5;
+const EXPIRY_BY_CLOCK: u8 = 6;
+const REPLY_BY_HASH_ORDER: u8 = 7;
+
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+struct Bank<const BUG: u8> {
+    balances: HashMap<u64, u64>,
+    stamp: u128,
+    expiries: BTreeMap<u64, Duration>,
+    #[serde(skip)]
+    transfers: u64,
+    #[serde(skip)]
+    seen_keys: BTreeSet<u64>,
+}
+
+#[derive(Deserialize, Serialize)]
+enum Command {
+    Deposit { account: u64, amount: u64 },
+    ChargeAnyone,
+}
+
+fn clock() -> Duration {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap()
+}
+
+impl<const BUG: u8> Service for Bank<BUG> {
+    type Command = Command;
+    type Reply = Option<u64>;
+
+    fn apply(&mut self, command: Command, _: Context) -> Option<u64> {
+        let Command::Deposit { account, amount } = command else {
+            let (any, first) = (self.balances.keys().next(), self.balances.keys().min());
+            let (any, first) = (*any?, *first?);
+            self.balances.insert(if BUG == HASH_ORDER { any } else { first }, 0);
+            return (BUG == REPLY_BY_HASH_ORDER).then_some(any);
+        };
+        *self.balances.entry(account).or_default() += amount;
+        match BUG {
+            LOST_COUNTER => self.transfers += 1,
+            LOST_KEYS => drop(self.seen_keys.insert(amount)),
+            CLOCK_MICROS => self.stamp = clock().as_micros(),
+            CLOCK_SECONDS => self.stamp = clock().as_secs().into(),
+            EXPIRY_BY_CLOCK => {
+                self.expiries.retain(|_, expiry| *expiry > clock());
+                self.expiries.insert(account, Duration::from_secs(clock().as_secs() + 86_400));
+            }
+            _ => {}
+        }
+        None
+    }
+}
+
+fn command(random: &mut Random<'_>) -> Command {
+    match random.below(3) {
+        0 => Command::ChargeAnyone,
+        _ => Command::Deposit { account: random.below(6), amount: 1 + random.below(9) },
+    }
+}
+
+#[track_caller]
+fn assert_names(violation: &Violation, rule: &str, parts: &[&str]) {
+    let has_all = parts.iter().all(|part| violation.detail.contains(part));
+    assert!(violation.rule == rule && has_all, "{violation}");
+}
+
+fn violation<const BUG: u8>() -> Violation {
+    simulate::<Bank<BUG>>(1, command).unwrap_err()
+}
+
+/// `CONCORD_SEEDS` lengthens the campaigns.
+fn seeds() -> u64 {
+    std::env::var("CONCORD_SEEDS").map_or(4, |seeds| seeds.parse().unwrap())
+}
+
+#[test]
+fn a_correct_service_holds_under_faults_snapshots_and_membership_changes() {
+    let report = simulate::<Bank<CORRECT>>(seeds(), command).unwrap();
+    println!("{report}");
+    assert!(report.snapshots_loaded > 0 && report.membership_changes >= 4, "{report}");
+}
+
+#[test]
+fn hash_order_is_named_with_the_first_entry_after_which_nodes_differ() {
+    let parts = ["differ after entry", "first difference: `state.balances."];
+    assert_names(&violation::<HASH_ORDER>(), "divergence", &parts);
+    let parts = ["differ after entry", "first difference: `recent_replies`"];
+    assert_names(&violation::<REPLY_BY_HASH_ORDER>(), "divergence", &parts);
+}
+
+#[test]
+fn the_field_that_a_snapshot_loses_is_named() {
+    assert_names(&violation::<LOST_COUNTER>(), "snapshot", &["`state.transfers` is 1, against 0"]);
+    assert_names(&violation::<LOST_KEYS>(), "snapshot", &["first difference: `state.seen_keys`"]);
+}
+
+#[test]
+fn a_stored_clock_is_named_although_no_client_reads_it() {
+    assert_names(&violation::<CLOCK_MICROS>(), "divergence", &["after entry", "`state.stamp`"]);
+}
+
+#[test]
+fn a_stored_clock_in_seconds_is_named() {
+    assert_names(&violation::<CLOCK_SECONDS>(), "divergence", &["after entry", "`state.stamp`"]);
+}
+
+#[test]
+fn an_expiry_by_the_system_clock_is_named() {
+    let parts = ["after entry", "`state.expiries."];
+    assert_names(&violation::<EXPIRY_BY_CLOCK>(), "divergence", &parts);
+}
+
+#[test]
+fn a_simulation_without_seeds_is_no_success() {
+    assert_eq!(simulate::<Bank<CORRECT>>(0, command).unwrap_err().rule, "inconclusive");
+}
+
+const UNDECLARED_FIELD: u8 = 1;
+const EARLY_BEHAVIOUR: u8 = 2;
+
+/// Version 2 has a variant in front, a field in a command, and a field in the state.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+struct NewBank<const BUG: u8> {
+    #[serde(flatten)]
+    bank: Flat,
+    #[serde(default)]
+    fees: u64,
+}
+
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+struct Flat {
+    total: u64,
+}
+
+impl Service for Flat {
+    type Command = Command;
+    type Reply = u64;
+
+    fn apply(&mut self, command: Command, _: Context) -> u64 {
+        if let Command::Deposit { amount, .. } = command {
+            self.total += amount;
+        }
+        self.total
+    }
+}
+
+#[derive(Deserialize, Serialize)]
+enum NewCommand {
+    Reset,
+    ChargeAnyone,
+    Deposit {
+        account: u64,
+        amount: u64,
+        #[serde(default)]
+        fee: u64,
+    },
+}
+
+impl<const BUG: u8> Service for NewBank<BUG> {
+    const VERSION: u32 = 2;
+    type Command = NewCommand;
+    type Reply = u64;
+
+    fn apply(&mut self, command: NewCommand, context: Context) -> u64 {
+        match command {
+            NewCommand::Reset => self.bank.total = 0,
+            NewCommand::ChargeAnyone if context.version >= 2 || BUG == EARLY_BEHAVIOUR => {
+                self.bank.total /= 2;
+            }
+            NewCommand::ChargeAnyone => {}
+            NewCommand::Deposit { amount, fee, .. } => {
+                (self.bank.total, self.fees) = (self.bank.total + amount, self.fees + fee);
+            }
+        }
+        self.bank.total
+    }
+
+    fn required_version(command: &NewCommand) -> u32 {
+        match command {
+            NewCommand::Reset => 2,
+            NewCommand::Deposit { fee: 1.., .. } if BUG != UNDECLARED_FIELD => 2,
+            _ => 1,
+        }
+    }
+}
+
+fn upgrade<const BUG: u8>(seeds: u64) -> Result<service::Report, Violation> {
+    Simulation::<NewBank<BUG>>::new().upgrade_from::<Flat>().run(0..seeds, |random| {
+        match random.below(8) {
+            0 => NewCommand::Reset,
+            1..4 => NewCommand::ChargeAnyone,
+            _ => NewCommand::Deposit { account: 0, amount: 10, fee: random.below(2) },
+        }
+    })
+}
+
+#[test]
+fn a_correct_upgrade_holds_under_faults_and_rollbacks() {
+    let report = upgrade::<CORRECT>(seeds()).unwrap();
+    println!("{report}");
+    assert!(report.upgrades >= 12 && report.rollbacks > 0, "{report}");
+}
+
+#[test]
+fn a_new_field_without_a_version_is_named() {
+    assert_names(
+        &upgrade::<UNDECLARED_FIELD>(4).unwrap_err(),
+        "upgrade",
+        &["unknown field `Deposit.fee`"],
+    );
+}
+
+#[test]
+fn a_result_that_changes_before_its_version_is_named() {
+    assert_names(
+        &upgrade::<EARLY_BEHAVIOUR>(4).unwrap_err(),
+        "divergence",
+        &["`state.bank.total`"],
+    );
+}
