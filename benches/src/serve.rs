@@ -1,4 +1,4 @@
-//! `concord serve` beside etcd and Redis: the CPU time of the servers for an operation, and what clients see.
+//! `concord serve` and `service::Node` beside etcd and Redis: the CPU time of the servers for an operation, and what clients see.
 //!
 //! Real processes on this machine, on a real disk. Every put is durable before its answer: on a majority of three nodes,
 //! or on the one. The servers take turns, and all clients ask the leader.
@@ -7,6 +7,7 @@ mod client;
 mod etcd;
 mod redis;
 mod servers;
+mod service;
 
 use std::time::{Duration, Instant};
 
@@ -64,7 +65,7 @@ pub fn measure(
         let leader = servers.leader().await?;
         let mut connected = Vec::new();
         for _ in 0..clients {
-            connected.push(Client::connect(servers.kind(), leader).await?);
+            connected.push(Client::connect(servers, leader).await?);
         }
         // The first operations warm caches and connections.
         let warm_up = duration / 5;

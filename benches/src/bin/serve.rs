@@ -1,4 +1,4 @@
-//! `concord serve` beside etcd and Redis.
+//! `concord serve` and `service::Node` beside etcd and Redis.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -9,7 +9,7 @@ use benches::{Error, Options, Report, Spread, ended};
 use clap::Parser;
 use serde_json::json;
 
-/// `concord serve` beside etcd and Redis: CPU time of all servers for an operation, rate and times
+/// `concord serve` and `service::Node` beside etcd and Redis: CPU time of all servers for an operation, rate and times
 ///
 /// `cargo xtask bench serve` builds the server first. etcd and redis-server come from the system;
 /// without them their rows are left out and named.
@@ -20,7 +20,14 @@ struct Command {
     options: Options,
     /// The program `concord`
     #[arg(long, value_name = "PATH", env = "CONCORD_BENCH_SERVER")]
-    concord: PathBuf,
+    #[arg(required_unless_present = "service_only")]
+    concord: Option<PathBuf>,
+    /// Run only the row of `service::Node`, which does not need `concord`
+    #[arg(long)]
+    service_only: bool,
+    /// Where the search for free ports begins
+    #[arg(long, value_name = "PORT", default_value_t = 21_000)]
+    first_port: u16,
     /// A folder on the disk to measure [default: the folder for temporary files]
     #[arg(long, value_name = "FOLDER")]
     folder: Option<PathBuf>,
@@ -32,7 +39,8 @@ Method
   connection of its own to the leader. A put sets one of 100,000 keys to 256 bytes and is durable
   before its answer; a get is linearizable. The servers take turns, and each turn begins with empty
   folders. CPU is user and system time of all servers; the clients' is not in it. Log bytes are those
-  of the leader, by its own count.";
+  of the leader, by its own count. `service::Node` is a library: its three nodes and the callers share
+  one process, so its callers need no connection, and their CPU time is included.";
 
 /// A load, and what the project asks of itself beside the peer.
 struct Row {
@@ -40,6 +48,7 @@ struct Row {
     nodes: u16,
     clients: usize,
     work: Work,
+    ours: Kind,
     peer: Kind,
     bars: &'static [Bar],
 }
@@ -58,12 +67,13 @@ const CPU: Bar = Bar {
     most: Some(1.0 / 3.0),
     least: None,
 };
-const ROWS: [Row; 4] = [
+const ROWS: [Row; 5] = [
     Row {
         name: "durable put, 3 nodes, 64 clients",
         nodes: 3,
         clients: 64,
         work: Work::Put,
+        ours: Kind::Concord,
         peer: Kind::Etcd,
         bars: &[
             CPU,
@@ -81,6 +91,7 @@ const ROWS: [Row; 4] = [
         nodes: 3,
         clients: 1,
         work: Work::Put,
+        ours: Kind::Concord,
         peer: Kind::Etcd,
         bars: &[Bar {
             name: "median",
@@ -94,6 +105,7 @@ const ROWS: [Row; 4] = [
         nodes: 3,
         clients: 64,
         work: Work::Get,
+        ours: Kind::Concord,
         peer: Kind::Etcd,
         bars: &[CPU],
     },
@@ -102,8 +114,18 @@ const ROWS: [Row; 4] = [
         nodes: 1,
         clients: 64,
         work: Work::Put,
+        ours: Kind::Concord,
         peer: Kind::Redis,
         bars: &[Bar { name: "rate", ratio: rate, most: None, least: Some(0.8) }],
+    },
+    Row {
+        name: "durable write through service::Node, 3 nodes, 64 callers",
+        nodes: 3,
+        clients: 64,
+        work: Work::Put,
+        ours: Kind::Service,
+        peer: Kind::Etcd,
+        bars: &[Bar { name: "rate", ratio: rate, most: None, least: Some(3.0) }],
     },
 ];
 
@@ -118,14 +140,14 @@ fn main() -> ExitCode {
 fn run(command: &Command) -> Result<(), Error> {
     let report = Report::new("serve", "operation", "operations/s", command.options.json);
     report.prose(METHOD)?;
-    for row in &ROWS {
+    for row in ROWS.iter().filter(|row| !command.service_only || row.ours == Kind::Service) {
         let [mut ours, mut peers] = [Vec::new(), Vec::new()];
         for _ in 0..command.options.samples() {
-            ours.extend(sample(command, row, Kind::Concord)?);
+            ours.extend(sample(command, row, row.ours)?);
             peers.extend(sample(command, row, row.peer)?);
         }
         if command.options.json {
-            for (kind, outcomes) in [(Kind::Concord, &ours), (row.peer, &peers)] {
+            for (kind, outcomes) in [(row.ours, &ours), (row.peer, &peers)] {
                 for outcome in outcomes {
                     println!("{}", object(row, kind, outcome));
                 }
@@ -137,7 +159,7 @@ fn run(command: &Command) -> Result<(), Error> {
             "  {:<34} {:>8} {:>10} {:>10} {:>10} {:>10}",
             "", "ops/s", "median ms", "p99 ms", "CPU us/op", "log B/op"
         );
-        for (kind, outcomes) in [(Kind::Concord, &ours), (row.peer, &peers)] {
+        for (kind, outcomes) in [(row.ours, &ours), (row.peer, &peers)] {
             println!("{}", line(kind, outcomes));
         }
         for bar in row.bars {
@@ -152,7 +174,7 @@ fn run(command: &Command) -> Result<(), Error> {
 
 fn sample(command: &Command, row: &Row, kind: Kind) -> Result<Option<Outcome>, Error> {
     let program = match kind {
-        Kind::Concord => &command.concord,
+        Kind::Concord | Kind::Service => command.concord.as_deref().unwrap_or(Path::new("concord")),
         Kind::Etcd => Path::new("etcd"),
         Kind::Redis => Path::new("redis-server"),
     };
@@ -161,12 +183,13 @@ fn sample(command: &Command, row: &Row, kind: Kind) -> Result<Option<Outcome>, E
     let output = |error: std::io::Error| Error::Output { why: error.to_string() };
     std::fs::create_dir_all(&folder).map_err(output)?;
     let seconds = if command.options.quick { 2 } else { 5 };
-    let measured = Servers::start(kind, program, row.nodes, &folder).and_then(|servers| {
-        let servers = servers.as_ref();
-        let outcome =
-            servers.map(|it| measure(it, row.work, row.clients, Duration::from_secs(seconds)));
-        outcome.transpose()
-    });
+    let measured =
+        Servers::start(kind, program, row.nodes, &folder, command.first_port).and_then(|servers| {
+            let servers = servers.as_ref();
+            let outcome =
+                servers.map(|it| measure(it, row.work, row.clients, Duration::from_secs(seconds)));
+            outcome.transpose()
+        });
     // Nodes of `--local` end a moment after the process that started them.
     std::thread::sleep(Duration::from_millis(500));
     std::fs::remove_dir_all(&folder).map_err(output)?;

@@ -6,7 +6,9 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use super::redis;
+use ::service::Node;
+
+use super::{redis, service};
 use crate::Error;
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -22,6 +24,8 @@ pub enum Kind {
     Etcd,
     /// redis-server that syncs its file before it answers.
     Redis,
+    /// A key-value store on the crate `service`, inside this process.
+    Service,
 }
 
 /// One node, or a cluster of three, until dropped.
@@ -32,7 +36,9 @@ pub struct Servers {
     /// The processes whose CPU time counts.
     ids: Vec<u32>,
     /// Where each node hears clients.
-    clients: Vec<SocketAddr>,
+    pub(super) clients: Vec<SocketAddr>,
+    /// The nodes of [`Kind::Service`].
+    pub(super) nodes: Vec<Node<service::Store>>,
 }
 
 impl Kind {
@@ -43,7 +49,13 @@ impl Kind {
             Self::Concord => "concord serve",
             Self::Etcd => "etcd",
             Self::Redis => "redis-server, appendfsync always",
+            Self::Service => "service::Node, callers in process",
         }
+    }
+
+    /// How far the port for peers is above that for clients.
+    const fn peer_offset(self) -> u16 {
+        if matches!(self, Self::Concord) { 1_000 } else { 5 }
     }
 
     pub(super) fn refused(self, why: &dyn std::fmt::Display) -> Error {
@@ -52,7 +64,7 @@ impl Kind {
 }
 
 impl Servers {
-    /// Starts `nodes` servers with their data in `folder`. `None`: the program is not installed.
+    /// Starts `nodes` servers with their data in `folder`, on free ports from `port` on. `None`: the program is not installed.
     ///
     /// # Errors
     ///
@@ -62,11 +74,19 @@ impl Servers {
         program: &Path,
         nodes: u16,
         folder: &Path,
+        port: u16,
     ) -> Result<Option<Self>, Error> {
-        let port = free_ports(nodes).ok_or_else(|| kind.refused(&"no free ports"))?;
+        if kind == Kind::Service {
+            let nodes = service::start(nodes, folder).map_err(|error| kind.refused(&error))?;
+            let ids = vec![std::process::id()];
+            return Ok(Some(Self { kind, processes: Vec::new(), ids, clients: Vec::new(), nodes }));
+        }
+        let port = free_ports(port, nodes, kind.peer_offset())
+            .ok_or_else(|| kind.refused(&"no free ports"))?;
         let address = |port: u16| SocketAddr::from(([127, 0, 0, 1], port));
         let clients: Vec<SocketAddr> = (0..nodes).map(|node| address(port + node)).collect();
-        let mut servers = Self { kind, processes: Vec::new(), ids: Vec::new(), clients };
+        let mut servers =
+            Self { kind, processes: Vec::new(), ids: Vec::new(), clients, nodes: Vec::new() };
         for mut command in commands(kind, program, nodes, port, folder) {
             match command.stdin(Stdio::null()).stderr(Stdio::null()).spawn() {
                 Ok(process) => servers.processes.push(process),
@@ -109,20 +129,24 @@ impl Servers {
         self.kind.refused(why)
     }
 
-    /// Where the leader hears clients.
-    pub(super) async fn leader(&self) -> Result<SocketAddr, Error> {
+    /// The position of the leader among the nodes.
+    pub(super) async fn leader(&self) -> Result<usize, Error> {
         let begin = Instant::now();
         while begin.elapsed() < PATIENCE {
-            for &client in &self.clients {
+            let mut statuses = self.nodes.iter().map(Node::status);
+            if let Some(node) = statuses.position(|it| it.is_ready && it.leader == Some(it.id)) {
+                return Ok(node);
+            }
+            for (node, &client) in self.clients.iter().enumerate() {
                 let leads = match self.kind {
-                    Kind::Redis => true,
+                    Kind::Redis | Kind::Service => true,
                     Kind::Etcd => metric(client, "etcd_server_is_leader") == Some(1.0),
                     Kind::Concord => {
                         self.info(client, "raft_role").await.as_deref() == Some("leader")
                     }
                 };
                 if leads {
-                    return Ok(client);
+                    return Ok(node);
                 }
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
@@ -137,9 +161,10 @@ impl Servers {
         lines.find(|line| line.0 == name).map(|line| line.1.to_owned())
     }
 
-    pub(super) async fn log_bytes(&self, leader: SocketAddr) -> Option<f64> {
+    pub(super) async fn log_bytes(&self, leader: usize) -> Option<f64> {
+        let leader = *self.clients.get(leader)?;
         match self.kind {
-            Kind::Redis => None,
+            Kind::Redis | Kind::Service => None,
             Kind::Etcd => metric(leader, "etcd_disk_wal_write_bytes_total"),
             Kind::Concord => self.info(leader, "log_bytes").await?.parse().ok(),
         }
@@ -176,6 +201,7 @@ fn commands(kind: Kind, program: &Path, nodes: u16, port: u16, folder: &Path) ->
         command
     };
     match kind {
+        Kind::Service => Vec::new(),
         Kind::Concord => {
             let mut command = command();
             command.args(["serve", "--port", &port.to_string()]);
@@ -193,7 +219,7 @@ fn commands(kind: Kind, program: &Path, nodes: u16, port: u16, folder: &Path) ->
         }
         Kind::Etcd => {
             let url = |port: u16| format!("http://127.0.0.1:{port}");
-            let peer = |node: u16| url(port + 1_000 + node);
+            let peer = |node: u16| url(port + kind.peer_offset() + node);
             let members: Vec<String> = (0..nodes).map(|it| format!("n{it}={}", peer(it))).collect();
             let member = |node: u16| {
                 let mut command = command();
@@ -213,11 +239,11 @@ fn commands(kind: Kind, program: &Path, nodes: u16, port: u16, folder: &Path) ->
     }
 }
 
-/// The first of some ports in a row that are free, and so are those 1,000 above them.
-fn free_ports(count: u16) -> Option<u16> {
+/// The first of some ports in a row that are free, and so are those `offset` above them.
+fn free_ports(first: u16, count: u16, offset: u16) -> Option<u16> {
     let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
-    let all_free = |&port: &u16| (port..port + count).all(|it| is_free(it) && is_free(it + 1_000));
-    (21_000..30_000).step_by(10).find(all_free)
+    let all_free = |&port: &u16| (port..port + count).all(|it| is_free(it) && is_free(it + offset));
+    (first..first.saturating_add(9_000).min(60_000)).step_by(10).find(all_free)
 }
 
 /// A metric of a server that speaks HTTP.
