@@ -1,3 +1,8 @@
+//! [guarantees]: crate::docs::guarantees
+//! [guide]: crate::docs::guide
+//! [operations]: crate::docs::operations
+//! [upgrades]: crate::docs::upgrades
+//!
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
@@ -9,6 +14,11 @@ extern crate std;
 
 mod config;
 pub use config::Config;
+
+mod describe;
+
+#[cfg(any(doc, doctest))]
+pub mod docs;
 
 mod machine;
 pub use machine::{Machine, Plan};
@@ -28,5 +38,3 @@ mod rules;
 pub use rules::Rule;
 
 mod unhashed;
-
-mod words;

@@ -1,4 +1,4 @@
-//! The contract of a state machine.
+//! The `Machine` trait: a deterministic state machine that Raft replicates.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -9,23 +9,23 @@ use transport::{NodeId, Time};
 
 use crate::Rule;
 
-/// A deterministic service: its state follows from the commands of the log alone.
+/// A deterministic state machine: its state is a function of the commands in the log.
 ///
-/// Every node applies every command, perhaps years later. So [`apply`](Self::apply) uses no clock, no random number, no
-/// order of a hash map and no limit of one machine. Time reaches the state only inside commands: [`plan`](Self::plan) puts
-/// it there.
+/// Every node applies every command, perhaps years later. So [`apply`](Self::apply) must not depend
+/// on a clock, random numbers, hash map order or the limits of one host. Time reaches the state
+/// only inside commands, where [`plan`](Self::plan) puts it.
 ///
-/// The first eight items are enough for most services. The others have defaults:
+/// Three types and five methods are required. The other methods have defaults, and the
+/// [guide](crate::docs::guide) explains them:
 ///
-/// | for | implement |
+/// | purpose | methods |
 /// |---|---|
-/// | leases, expiry | `due` and `alarm`: a command at a given time, without a client; `time`: leases by steady clocks |
-/// | times of the day | `clock`: the state knows by how much the wall clock differs |
-/// | watchers, blocking calls | [`Plan::Wait`], or `None` from `apply` |
-/// | a state of more than some 100,000 commands | `part` and `thaw`: a snapshot that is read in parts |
-/// | reads of [`Routed`](crate::Routed) that survive a leader change | `is_read`: a read is repeated if its leader is lost |
-/// | a database of its own | `applied` and `reached`: no command comes twice |
-/// | commands that a later build adds or corrects | `RULES`, `rules`, `rule` and `said`: see [`Rule`] |
+/// | forwarding and replies | `is_read`, `pass_on`, `refused`, `replay` |
+/// | snapshots of more than about 100,000 commands | `part`, `thaw`, `load`, `loaded`, `keys_len` |
+/// | timers and leases | `time`, `due`, `alarm`, `set_step_limit` |
+/// | time of day | `clock`, `tolerates_clock` |
+/// | a state that persists itself | `applied`, `reached` |
+/// | cluster versions: see [`Rule`] | `RULES`, `known_rules`, `rules`, `rule`, `said` |
 ///
 /// ```
 /// use raft_core::{Index, Raft};
@@ -62,42 +62,48 @@ use crate::Rule;
 /// # assert_eq!(sum.apply(Index(1), &7), Some(7));
 /// ```
 pub trait Machine: Sized {
-    /// The newest rules of the log that this build knows: see [`Rule`].
+    /// The newest cluster version that this build supports: see [`Rule`].
     const RULES: u32 = 0;
 
-    /// What a client asks.
+    /// A client's request.
     type Request: Clone;
-    /// An entry of the log.
+    /// The payload of a log entry.
     type Command: raft_core::Command + Clone;
-    /// The answer to a client.
+    /// The response to a client.
     type Reply;
 
-    /// What the request takes. The leader asks this before anything enters the log, and may ask it again for the same
-    /// request. With follower reads, a follower asks first, and forwards everything but a [`Plan::Read`]. `now` is the leader's wall clock, and that of the next leader may be behind it; or it is the time of the log,
-    /// if the machine has [`time`](Self::time).
+    /// Decides how to serve a request. The leader calls it before anything enters the log, possibly
+    /// more than once for a request. With follower reads, a follower calls it first, and forwards
+    /// everything except a [`Plan::Read`].
+    ///
+    /// `now` is the log time if the machine implements [`time`](Self::time). Otherwise it is the
+    /// leader's wall clock, which can go back when the leader changes.
     fn plan(&self, request: &Self::Request, now: Time, raft: &Raft<Self::Command>) -> Plan<Self>;
 
-    /// Applies the command at `index`. `None`: it changed nothing, and its request waits as after [`Plan::Wait`].
+    /// Applies the command at `index`. `None` means that it changed nothing, and its request blocks
+    /// as after [`Plan::Wait`].
     fn apply(&mut self, index: Index, command: &Self::Command) -> Option<Self::Reply>;
 
-    /// Answers a request for which `plan` said [`Plan::Read`]. Every command is applied that was answered before the
-    /// request came.
+    /// Serves a request that was planned as [`Plan::Read`]. The state contains every command that
+    /// was acknowledged before the request arrived.
     fn read(&self, request: &Self::Request) -> Self::Reply;
 
-    /// Commands that rebuild the present state in an empty machine. They replace the log up to here. Their order may differ
-    /// between nodes. If one is too large or does not decode, the node keeps its log and warns (`snapshot-rejected`).
+    /// Returns commands that rebuild the current state in an empty machine. They replace the log so
+    /// far, and their order may differ between nodes. If one is too large or does not decode, the
+    /// node keeps its log and warns (`snapshot-rejected`).
     fn snapshot(&self) -> Vec<Self::Command>;
 
-    /// Forgets the whole state, before a snapshot is loaded.
+    /// Discards the state, before a snapshot is loaded.
     fn clear(&mut self);
 
-    /// Whether the request never changes the state, whatever it is. [`Routed`](crate::Routed) gives such a request to the
-    /// next leader if one is lost; any other then ends as unknown.
+    /// Whether the request is safe to repeat, as a read is. If the leader is lost,
+    /// [`Routed`](crate::Routed) sends it to the next one, whereas other requests end as unknown.
+    /// At its timeout it is rejected, even if an attempt was executed.
     fn is_read(_request: &Self::Request) -> bool {
         false
     }
 
-    /// As [`apply`](Self::apply), on a node where nobody waits for the reply.
+    /// As [`apply`](Self::apply), on a node where no request waits for the reply.
     fn replay(&mut self, index: Index, command: &Self::Command) {
         self.apply(index, command);
     }
@@ -107,25 +113,26 @@ pub trait Machine: Sized {
         self.replay(index, command);
     }
 
-    /// The snapshot is loaded, and the state is that after the entry `index`.
+    /// Called when a snapshot is completely loaded. The state is that after the entry `index`.
     fn loaded(&mut self, index: Index) {
         self.reached(index);
     }
 
-    /// The log is applied up to `index`. It is called after each batch, which may be a single command. A machine with a
-    /// database of its own commits here, together with this index; the commit need not wait for the disk.
+    /// Called when the log is applied up to `index`: after each batch, which may be a single
+    /// command. A machine with its own database commits here, together with the index, and need not
+    /// wait for fsync.
     fn reached(&mut self, _index: Index) {}
 
-    /// The last entry that the state contains, for a machine that counts them itself. After a restart it may have more
-    /// than the log has handed over; it gets no command twice.
+    /// The last applied index, for a machine that persists itself. After a restart it receives only
+    /// later commands.
     fn applied(&self) -> Option<Index> {
         None
     }
 
-    /// The time of the last command, for a machine whose commands carry the `now` of [`plan`](Self::plan) and
-    /// [`alarm`](Self::alarm). Both mean the time of the log then, which every node counts on from its last command by its
-    /// steady clock. So an offset or a leap of a wall clock, or a wrong clock of a former leader, neither ends a lease nor
-    /// keeps it. It is a part of the state, and of its snapshots.
+    /// The timestamp of the last command, for a machine that uses *log time*. The `now` of
+    /// [`plan`](Self::plan) and [`alarm`](Self::alarm) is then this timestamp plus the monotonic
+    /// time since, so a wrong or stepped wall clock neither shortens nor extends a lease. The value
+    /// is part of the state and its snapshots.
     ///
     /// Return `Some` from the empty state on, or from the start of a cluster version on, and put `now` into every command.
     ///
@@ -140,41 +147,44 @@ pub trait Machine: Sized {
         None
     }
 
-    /// The command that corrects by how much the wall clock differs from the time of the log, if the state is wrong about
-    /// that. The leader asks often, also with other values of `wall` than its own, so the answer must follow from the state and
-    /// the arguments alone. Requests wait until the command is applied, unless the error is
-    /// [tolerable](Self::tolerates_clock).
+    /// Returns a command that corrects the state's offset between wall clock and log time, if that
+    /// is wrong. The leader calls it often, also with other nodes' values of `wall`, so the result
+    /// must depend only on the state and the arguments. Requests wait until the command is applied,
+    /// unless the error is [tolerable](Self::tolerates_clock).
     ///
-    /// The command is proposed only for a `wall` that is within 2 s of the clocks of a majority. A leader whose own clock is not
-    /// hands over. If no majority agrees on any time, the leader warns and serves requests without the correction.
+    /// The command is proposed only if `wall` is within 2 s of a majority's clocks. A leader whose
+    /// own clock is not transfers the leadership. If no majority agrees on any time, the leader
+    /// warns and serves requests without the correction.
     fn clock(&self, _now: Time, _wall: Time) -> Option<Self::Command> {
         None
     }
 
-    /// Whether the error that [`clock`](Self::clock) would correct is so small that requests need not wait for the correction. The
-    /// time of the log lags by a message delay after every leader change, and a correction takes two round trips.
+    /// Whether the error that [`clock`](Self::clock) would correct is too small to delay requests
+    /// for. The log time lags by a message delay after every leader change, and a correction takes
+    /// two round trips.
     fn tolerates_clock(&self, _now: Time, _wall: Time) -> bool {
         false
     }
 
-    /// When a command is due without a request, by the clock of [`plan`](Self::plan).
+    /// The time of the next timer, on the clock of [`plan`](Self::plan).
     fn due(&self) -> Option<Time> {
         None
     }
 
-    /// The command for which [`due`](Self::due) gave a time that has come.
+    /// Returns the command to propose when the time of [`due`](Self::due) has come.
     fn alarm(&self, _now: Time) -> Option<Self::Command> {
         None
     }
 
-    /// The reply to a request of another node, as it travels there. A machine can replace a reply that is longer than a message.
-    /// Otherwise the other node repeats such a read on its own state, and such a write ends there as unknown.
+    /// Adjusts the reply to a forwarded request, for example to replace one that is longer than a
+    /// message. For such a reply, the other node otherwise serves a read from its own state, and
+    /// ends a write as unknown.
     fn pass_on(&self, _request: &Self::Request, reply: Self::Reply) -> Self::Reply {
         reply
     }
 
-    /// The reply to a change of the members, or a transfer, that Raft refused. `None`: the request ends as refused, with
-    /// the reason.
+    /// Returns a reply for a membership change or leadership transfer that Raft has rejected. With
+    /// `None`, the request is rejected with that reason.
     fn refused(
         &self,
         _request: &Self::Request,
@@ -183,59 +193,62 @@ pub trait Machine: Sized {
         None
     }
 
-    /// The next commands of a snapshot, and whether they are the last. All parts describe the state at the first,
-    /// while the machine goes on. `None`: [`snapshot`](Self::snapshot) has all of them.
+    /// Returns the next commands of an incremental snapshot, and whether they are the last. All
+    /// parts must describe the state at the first call, although commands are applied meanwhile.
+    /// With `None`, [`snapshot`](Self::snapshot) is used.
     fn part(&mut self, _is_first: bool) -> Option<(Vec<Self::Command>, bool)> {
         None
     }
 
-    /// Learns the [step limit](transport::Context::step_limit) of this node, once at the start. A timer of [`plan`](Self::plan)
-    /// that waits for a command allows for twice the limit. It differs between nodes, so it must not influence the state.
+    /// Receives this node's [step limit](transport::Context::step_limit), once at the start. A
+    /// timeout in [`plan`](Self::plan) that waits for a command should allow for twice the limit.
+    /// The limit can differ between nodes, so it must not influence the state.
     fn set_step_limit(&mut self, _limit: Duration) {}
 
-    /// The snapshot that was begun is not needed.
+    /// Called when an incremental snapshot is abandoned.
     fn thaw(&mut self) {}
 
-    /// The same, for tests in which some nodes behave like an earlier build.
+    /// [`RULES`](Self::RULES), for a machine that chooses its version at run time.
     fn known_rules(&self) -> u32 {
         Self::RULES
     }
 
-    /// The rules that have begun. They are a part of the state, and of its snapshots.
+    /// The cluster version in force. It is part of the state and its snapshots.
     fn rules(&self) -> u32 {
         0
     }
 
-    /// The request whose command says this in the log.
+    /// Returns the request whose command records this step of the version agreement.
     fn rule(_rule: Rule) -> Option<Self::Request> {
         None
     }
 
-    /// What a command of [`rule`](Self::rule) says.
+    /// Decodes a command that [`rule`](Self::rule) has led to.
     fn said(_command: &Self::Command) -> Option<Rule> {
         None
     }
 
-    /// How many keys the state has: the log grows by as many entries before the next snapshot. `None`: by as many as the
-    /// last snapshot had commands.
+    /// The number of keys in the state. The log grows by at least as many entries before the next
+    /// snapshot. With `None`, the number of commands in the last snapshot is used.
     fn keys_len(&self) -> Option<usize> {
         None
     }
 }
 
-/// What a request takes.
+/// How the leader serves a request.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub enum Plan<M: Machine> {
-    /// A look at the state, when it is fresh enough.
+    /// Call [`Machine::read`] once the state is up to date.
     Read,
-    /// This command in the log.
+    /// Append this command to the log.
     Write(M::Command),
-    /// Another state: the leader asks again when a command has been applied.
+    /// Block the request, and plan it again after a command has changed the state.
     Wait,
-    /// These members, and then this reply.
+    /// Change to this membership, and then send this reply.
     Change(Box<Members>, M::Reply),
-    /// Another leader, or the voter with the longest log; and then this reply.
+    /// Transfer the leadership to this node, or to the voter with the longest log, and then send
+    /// this reply.
     Transfer(Option<NodeId>, M::Reply),
-    /// Nothing: the reply does not depend on the state.
+    /// Send this reply at once. It must not depend on the state.
     Answer(M::Reply),
 }

@@ -1,11 +1,11 @@
-//! The messages between nodes that forward requests.
+//! Messages between nodes: Raft's own, forwarded requests, and their responses.
 
 use raft_core::Command;
 use transport::{NodeId, RequestId};
 
 use crate::{Machine, Refusal};
 
-/// A message of Raft, a request on its way to the leader, or the answer to one.
+/// A Raft message, a forwarded request, or the response to one.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[cfg_attr(
@@ -17,11 +17,11 @@ use crate::{Machine, Refusal};
 )]
 #[non_exhaustive]
 pub enum Message<C, Q, R> {
-    /// A message of Raft.
+    /// A Raft message.
     Raft(raft_core::Message<C>),
-    /// A request on its way to the leader.
+    /// A request that is forwarded to the leader.
     Forward(Forward<Q>),
-    /// The answer to one.
+    /// The response to a forwarded request.
     Answer(Answer<R>),
 }
 
@@ -29,12 +29,13 @@ pub enum Message<C, Q, R> {
 pub type MessageOf<M> =
     Message<<M as Machine>::Command, <M as Machine>::Request, <M as Machine>::Reply>;
 
-/// Longer requests and answers let heartbeats pass.
+/// Heartbeats overtake longer requests and responses.
 const BULK_BYTES: usize = 1 << 16;
 
 impl<C, Q: Command, R: Command> Message<C, Q, R> {
-    /// Whether heartbeats and votes should overtake the message: it is a part of a snapshot, or a long request or answer.
-    /// Appends keep their order with heartbeats, and show by themselves that the leader lives.
+    /// Whether heartbeats and votes should overtake the message: a snapshot chunk, or a long
+    /// request or response. Appends stay in order with heartbeats, and themselves show that the
+    /// leader is alive.
     #[must_use]
     pub fn is_bulk(&self) -> bool {
         match self {
@@ -47,13 +48,13 @@ impl<C, Q: Command, R: Command> Message<C, Q, R> {
     }
 }
 
-/// What nodes can say to each other: the messages of Raft, or all.
+/// The message type of a replica: Raft's messages alone, or with forwarding.
 pub trait Wire<M: Machine>: Sized {
-    /// Whether requests travel.
+    /// Whether requests are forwarded.
     const IS_ROUTED: bool;
-    /// `None`: these nodes do not say it.
+    /// Converts an outgoing message. `None`: this type cannot carry it.
     fn send(message: MessageOf<M>) -> Option<Self>;
-    /// A message that came.
+    /// Converts an incoming message.
     fn receive(self) -> MessageOf<M>;
 }
 
@@ -79,7 +80,7 @@ impl<M: Machine> Wire<M> for MessageOf<M> {
     }
 }
 
-/// A request on its way to the leader.
+/// A request that is forwarded to the leader.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Forward<Q> {
@@ -88,7 +89,7 @@ pub struct Forward<Q> {
 }
 
 impl<Q> Forward<Q> {
-    /// A note to another node: it travels like a request, and no node executes it.
+    /// Creates an out-of-band note to another node. It is sent like a request, but never executed.
     ///
     /// ```
     /// use replica::Forward;
@@ -105,7 +106,7 @@ impl<Q> Forward<Q> {
     }
 }
 
-/// The answer to a forwarded request.
+/// The response to a forwarded request.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Answer<R> {
@@ -113,17 +114,17 @@ pub struct Answer<R> {
     pub(crate) outcome: Fate<R>,
 }
 
-/// The name of one attempt: the request has it, and the answer repeats it.
+/// The ID of one attempt, which the response repeats.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub(crate) struct Attempt {
     /// The term in which the receiver is believed to lead.
     pub(crate) term: u64,
-    /// Names the life of the sender.
+    /// A random number for each start of the sender.
     pub(crate) life: u64,
     /// Counts the sender's requests to this leader: 1, 2, 3, …
     pub(crate) number: u64,
-    /// The sender's name for the request.
+    /// The sender's ID for the request.
     pub(crate) ticket: u64,
 }
 
@@ -169,6 +170,6 @@ impl<R> Fate<R> {
 pub(crate) enum Origin {
     Client(RequestId),
     Peer(NodeId, Attempt),
-    /// The node itself, about the rules of the log.
+    /// The node itself, for the version agreement.
     Own,
 }

@@ -1,17 +1,17 @@
-//! A machine with its Raft node: from a request to its answer.
+//! `Replica`: a state machine with its Raft node, and the life cycle of a request.
 //!
 //! | a request is | until | then |
 //! |---|---|---|
-//! | parked | a leader is known; a [`Replica`] asks its own Raft at once | planned if this node leads, else away |
-//! | planned | the machine says what it takes | as below, or answered |
-//! | read | Raft says that the state is fresh | the machine reads |
-//! | written | its command is committed and applied | answered by the machine, or waiting |
-//! | settling | a change of the members, or of the leader, is over | the reply of the plan |
+//! | parked | a leader is known; a [`Replica`] asks its own Raft at once | planned if this node leads, else forwarded |
+//! | planned | the machine returns a [`Plan`] | as below, or answered |
+//! | reading | Raft confirms that the state is up to date | the machine reads |
+//! | writing | its command is committed and applied | answered by the machine, or waiting |
+//! | settling | a membership change or leadership transfer is complete | the reply of the plan |
 //! | waiting | a command changes the state | planned again |
-//! | waiting | the node no longer leads | refused |
+//! | waiting | the node loses the leadership | rejected |
 //!
-//! `routes` has the stages of a request that travels, and `apply` the rules for slow commands.
-//! The replica adds no record to those of Raft.
+//! `routes` has the stages of a forwarded request, and `apply` the handling of slow commands. The
+//! replica stores no records besides Raft's.
 
 mod apply;
 mod clock;
@@ -38,11 +38,12 @@ use crate::{Config, Event, EventOf, Machine, Message, Plan, Refusal, Request};
 use identity::Identity;
 use wall_clock::WallClocks;
 
-/// The names of the replica's own requests.
+/// The request IDs that the replica reserves for itself.
 const ALARM: RequestId = RequestId(u64::MAX - 1);
 const ROUND: RequestId = RequestId(u64::MAX);
 
-/// The size of a part of a snapshot that the machine gave as a whole: the cost of one step.
+/// The size of one chunk of a snapshot that the machine returned whole. It bounds the cost of a
+/// step.
 const PART_COMMANDS_MAX: usize = 1_024;
 const PART_BYTES_MAX: usize = 256 << 10;
 
@@ -51,12 +52,13 @@ const PART_BYTES_MAX: usize = 256 << 10;
 const PLANS_MAX: usize = 256;
 const TRIES_MAX: usize = 64;
 
-/// Between two alarms: a command that is under way needs a moment.
+/// The least time between two alarms, so that the first one's command can commit.
 const ALARM_PAUSE: Duration = Duration::from_millis(5);
 
-/// One node of a replicated machine, which speaks Raft's messages alone. The crate's page has an example.
+/// One node of a replicated state machine, which exchanges only Raft's messages.
 ///
-/// Only the leader takes requests: another node returns them, with the leader's name. [`Routed`] forwards them instead.
+/// Only the leader accepts requests. Another node rejects them and names the leader, whereas
+/// [`Routed`] forwards them.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> {
     pub(crate) raft: Raft<M::Command>,
@@ -69,7 +71,7 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     planned: usize,
     waiting: Waiting,
     /// Whether a command has changed the state in this step.
-    has_news: bool,
+    has_changed: bool,
     /// The answers of the commands applied in this step, in index order; empty between steps.
     results: Vec<(Index, Option<M::Reply>)>,
     /// Events of Raft that wait for a later step, because an earlier one has taken long.
@@ -87,7 +89,7 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     wake_at: Option<Time>,
     /// Not before this time: the last one may be under way.
     alarm_from: Time,
-    /// The time of the log, if the machine has one, and the steady clock at that moment.
+    /// The log time, if the machine uses it, and the monotonic time at that moment.
     clock: Option<(Time, Time)>,
     /// Only while this node leads a machine with a wall clock.
     wall_clocks: Option<WallClocks>,
@@ -101,7 +103,7 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     pub(crate) link_limits: Unhashed<Option<Limits<W>>>,
 }
 
-/// One node of a replicated machine, which takes requests whether it leads or not, and forwards them to the leader.
+/// One node of a replicated state machine, which accepts any request and forwards it to the leader.
 pub type Routed<M> = Replica<M, MessageOf<M>>;
 
 /// A request without an answer.
@@ -153,7 +155,7 @@ where
 }
 
 impl<M: Machine, W> Replica<M, W> {
-    /// The Raft node inside.
+    /// The underlying Raft node.
     #[must_use]
     pub const fn raft(&self) -> &Raft<M::Command> {
         &self.raft
@@ -165,13 +167,13 @@ impl<M: Machine, W> Replica<M, W> {
         &self.machine
     }
 
-    /// How many snapshots it has taken, and how many it has loaded, in this life.
+    /// The numbers of snapshots taken and loaded since this node started.
     #[must_use]
     pub const fn snapshots(&self) -> (u64, u64) {
         self.snapshots.counts()
     }
 
-    /// The number of requests that wait for an answer.
+    /// The number of requests without a final event.
     #[must_use]
     pub fn open_len(&self) -> usize {
         self.open.len()
@@ -184,7 +186,7 @@ impl<M: Machine, W> Replica<M, W> {
         self.raft.peer_busy_time().saturating_add(cx.busy_time())
     }
 
-    /// Whether this node leads.
+    /// Whether this node is the leader.
     #[must_use]
     pub fn leads(&self) -> bool {
         self.raft.leader() == Some(self.raft.config().id())
@@ -192,7 +194,7 @@ impl<M: Machine, W> Replica<M, W> {
 }
 
 impl<M: Machine, W: Wire<M>> Replica<M, W> {
-    /// A step inside a process with the same messages and records, whose events are made of these.
+    /// Steps the replica inside a wrapping process that has the same messages and records.
     pub fn step_within<P>(&mut self, input: Input<P>, cx: &mut Context<'_, P>)
     where
         P: Process<Message = W, Event: From<EventOf<M>>, Record = Record<M::Command>>,
@@ -230,7 +232,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         if self.routes.look_at.is_some_and(|at| at <= cx.now()) {
             self.look_after_all(cx);
         }
-        if mem::take(&mut self.has_news) {
+        if mem::take(&mut self.has_changed) {
             self.waiting.due = self.waiting.tickets.len();
         }
         if self.waiting.due > 0 {
@@ -264,7 +266,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         cx.emit_early(Event::Refused { request, leader, refusal }.into());
     }
 
-    /// Stores a request, under a name of this node if none is given.
+    /// Stores a request, under a new ticket if none is given.
     pub(crate) fn admit<P: Around<M>>(
         &mut self,
         ticket: Option<u64>,
@@ -353,7 +355,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         Some((open, was_read))
     }
 
-    /// The state is another one: some of those who wait may go on.
+    /// Plans waiting requests again, after the state has changed.
     fn plan_again<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
         let mut tries = 0;
         for _ in 0..self.waiting.due.min(PLANS_MAX) {
@@ -607,7 +609,7 @@ impl<M: Machine + Clone, W: Wire<M>> Recover for Replica<M, W> {
             open: BTreeMap::new(),
             planned: 0,
             waiting: Waiting::default(),
-            has_news: false,
+            has_changed: false,
             results: Vec::new(),
             backlog: VecDeque::new(),
             routes: Routes {

@@ -1,4 +1,4 @@
-//! Requests, and what their clients hear.
+//! Requests, and the events that clients receive.
 
 use alloc::boxed::Box;
 
@@ -7,7 +7,7 @@ use transport::{Ended, Ends, NodeId, RequestId};
 
 use crate::Machine;
 
-/// A request, with the name that its answer repeats.
+/// A request, with the ID that its final event repeats.
 ///
 /// ```
 /// use replica::Request;
@@ -18,7 +18,7 @@ use crate::Machine;
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Request<Q> {
-    /// Unique among the requests that this node holds. The two greatest numbers are not free.
+    /// Unique among this node's open requests. The two greatest values are reserved.
     pub id: RequestId,
     /// The content of the request.
     pub ask: Q,
@@ -28,43 +28,44 @@ pub struct Request<Q> {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Event<Q, R> {
-    /// It was executed.
+    /// The request was executed.
     Done {
         /// The request.
         id: RequestId,
-        /// The answer of the machine.
+        /// The machine's reply.
         reply: R,
     },
-    /// It was not executed and never will be. The event returns it.
+    /// The request was rejected. It was not executed and never will be.
     Refused {
-        /// The request, whole.
+        /// The rejected request.
         request: Request<Q>,
         /// The leader, if this node knows it.
         leader: Option<NodeId>,
-        /// Why.
+        /// The reason.
         refusal: Refusal,
     },
-    /// A newer term overwrote its entry of the log. It was not executed and never will be.
+    /// A newer term overwrote the request's log entry. It was not executed and never will be.
     Lost {
         /// The request.
         id: RequestId,
     },
-    /// It may have been executed, or be executed yet. A forwarded write whose reply is too long for a link ends so too.
+    /// The request may have been executed, or may still be. This includes a forwarded write whose
+    /// reply is too long for a link.
     Unknown {
         /// The request.
         id: RequestId,
     },
-    /// Another node leads now, or none.
+    /// The leader has changed, or is unknown.
     Leader {
         /// The node's term.
         term: Term,
         /// The leader of that term, if known.
         leader: Option<NodeId>,
     },
-    /// The members of the cluster have changed for good. While they are joint, another change follows, and leaving nodes are
-    /// still needed: [`raft_core::Removals`] tells when they are not.
+    /// A membership change is committed. If the configuration is joint, another event follows, and
+    /// leaving nodes are still needed: [`raft_core::Removals`] tells when they are not.
     Members {
-        /// The entry of the log that names them.
+        /// The index of the configuration entry.
         index: Index,
         /// The members.
         members: Box<Members>,
@@ -75,7 +76,8 @@ pub enum Event<Q, R> {
 pub type EventOf<M> = Event<<M as Machine>::Request, <M as Machine>::Reply>;
 
 impl<Q, R> Event<Q, R> {
-    /// How the request ended that this event [ends](Ends::ends), as a history of clients has to know it.
+    /// The outcome of the request that this event [ends](Ends::ends), as a client history records
+    /// it.
     ///
     /// ```
     /// use replica::Event;
@@ -108,13 +110,13 @@ impl<Q, R> Ends for Event<Q, R> {
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[non_exhaustive]
 pub enum Refusal {
-    /// Raft refused it.
+    /// Raft has rejected it.
     #[error(transparent)]
     Raft(raft_core::Refusal),
-    /// The node already holds a request with this name. The earlier request continues and gets its own event.
+    /// A request with this ID is already open. That one continues, and gets its own event.
     #[error("this node already holds a request of this name")]
     RepeatedId,
-    /// No leader took it in time, or it waited for a state that did not come.
+    /// No leader accepted it in time, or it was still blocked at the timeout.
     #[error("the request was not executed in time")]
     TimedOut,
 }

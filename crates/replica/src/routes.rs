@@ -1,19 +1,20 @@
-//! The way of a request to the leader, and of its answer.
+//! Request forwarding: from a follower to the leader, and back.
 //!
-//! | a request is | ends when | then |
+//! | a request is | when | then |
 //! |---|---|---|
-//! | planned here | Raft or the machine answers | done, unknown, or parked again if it was not executed |
-//! | away | the leader answers | the same |
-//! | away | the leader's reply is too long for a link, or does not decode | a read is served here; a write ends as unknown |
-//! | away, and it reads | another node leads | parked again |
-//! | away, and it writes | another node has led for a second | unknown |
-//! | any | the patience ends | refused; a write in the log, or away: unknown |
+//! | planned here | Raft or the machine responds | done, unknown, or parked again if it was not executed |
+//! | forwarded (`Away`) | the leader responds | the same |
+//! | forwarded | the reply is too long for a link, or does not decode | a read is served here; a write ends as unknown |
+//! | a forwarded read | the leader changes | parked again |
+//! | a forwarded write | another node has led for a second | unknown |
+//! | in any stage | it times out | rejected; unknown for a write that is in the log or forwarded |
 //!
-//! The patience does not run while this node, its leader or the leader's quorum is in a long step, up to twice the step limit:
-//! followers apply a command after their leader.
+//! The timeout is suspended while this node, its leader or the leader's quorum is in a long step,
+//! for up to twice the step limit: followers apply a command after their leader.
 //!
-//! With follower reads, a read is served here from the start. A request is given to one leader at a time, and to the next one only after it was certainly not executed. A read may be
-//! repeated. `copies` has the rules for those that travel. A [`Replica`] that does not route answers instead of parking.
+//! A write goes to one leader at a time, and to the next only if it was certainly not executed. A
+//! read may be repeated, and with follower reads it is served here. `copies` handles duplicated
+//! messages. A [`Replica`] without forwarding rejects a request instead of parking it.
 
 mod copies;
 
@@ -29,7 +30,7 @@ use crate::replica::{Around, Open, Stage};
 use crate::{Answer, Event, Forward, Machine, Message, Plan, Refusal, Replica, Request};
 use copies::{Sent, Taken};
 
-/// How long after a refusal the leader is asked again.
+/// The pause before a rejected request is sent again.
 const PAUSE: Duration = Duration::from_millis(10);
 /// How long a former leader may take to answer.
 const ORPHAN: Duration = Duration::from_secs(1);
@@ -44,14 +45,14 @@ pub(crate) struct Routes {
     /// The reads for which Raft confirms the leadership, and those that gather meanwhile.
     pub(crate) readers: Vec<u64>,
     pub(crate) next_readers: Vec<u64>,
-    /// When to look after all requests.
+    /// When to check all open requests.
     pub(crate) look_at: Option<Time>,
     pub(crate) sent: Sent,
     pub(crate) taken: Taken,
 }
 
 impl Routes {
-    /// A name for a request: they rise with the time.
+    /// The next ticket: this node's increasing ID for a request.
     pub(crate) const fn next_ticket(&mut self) -> u64 {
         self.tickets += 1;
         self.tickets
@@ -224,7 +225,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         cx.emit_after(event.into(), after);
     }
 
-    /// Looks after every request: when the leader has changed, when one has to be given up, and soon after a refusal.
+    /// Checks every open request: after a leader change, at a timeout, and soon after a rejection.
     pub(crate) fn look_after_all<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
         let (now, term) = (cx.now(), self.raft.term().0);
         self.routes.look_at = None;

@@ -1,16 +1,17 @@
-//! Rules of the log: when a build may apply commands in a new way.
+//! Cluster versions: how nodes agree on the log entry from which new behaviour applies.
 //!
-//! Every node applies every command. So a build that adds a command, or corrects the result of one, gives the change a number,
-//! and applies it from the entry on with which the number begins:
+//! Every node applies every command. So a build that adds a command or changes a result gives that
+//! change a version, which takes effect at one entry:
 //!
 //! | step | who | when |
 //! |---|---|---|
-//! | 1 | every node says in the log which rules it knows | after each change of leader, until all its rules have begun |
-//! | 2 | the leader writes the entry with which the next rules begin | all members have said in its term that they know them |
-//! | 3 | every node applies by these rules | from this entry on; snapshots contain their number |
+//! | 1 | every node reports its newest version in the log | after each leader change, until that version is in force |
+//! | 2 | the leader appends the entry that puts the next version in force | all members have reported it in this term |
+//! | 3 | every node uses that version | from this entry on; snapshots record it |
 //!
-//! Builds that know no rules apply the statements of step 1 without an effect, and their snapshots drop them: so only the
-//! entry of step 2 counts. A statement of an earlier term may be that of a node that runs an older build by now.
+//! Builds without versions ignore the reports of step 1, and their snapshots drop them, so only the
+//! entry of step 2 counts. A report from an earlier term may come from a node that has since been
+//! downgraded.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -22,47 +23,48 @@ use crate::message::{Origin, Wire};
 use crate::replica::Around;
 use crate::{Machine, Replica};
 
-/// What a command says about the rules of the log.
+/// A step of the cluster version agreement.
 ///
-/// A machine that has them gives both commands from [`Machine::rule`], and recognises the first in [`Machine::said`].
+/// A versioned machine provides both commands through [`Machine::rule`], and recognises the first
+/// in [`Machine::said`].
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum Rule {
-    /// A node knows all rules up to this number. The command changes no state.
+    /// A node supports all versions up to this one. The command changes no state.
     Known {
         /// The node.
         node: NodeId,
-        /// The number.
+        /// Its newest version.
         rules: u32,
     },
-    /// All members know these rules, and they begin.
+    /// All members support this version, and it takes effect.
     Begins {
-        /// The number.
+        /// The version.
         rules: u32,
-        /// A random number. That of the first rules can name the cluster.
+        /// A random number. That of the first version can serve as the cluster ID.
         random: u64,
     },
 }
 
-/// What this node knows about the others, and what it has said itself.
+/// The versions that other nodes have reported, and this node's own progress.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(crate) struct Agreement {
-    /// Which rules each node said that it knows, and the term of the entry.
+    /// The version that each node has reported, and the term of that entry.
     known: BTreeMap<NodeId, (Term, u32)>,
-    /// The term in which this node said which rules it knows.
+    /// The term in which this node reported its version.
     stated: Option<Term>,
-    /// The term in which it wrote the entry that begins the next ones, and their number.
+    /// The term in which it proposed the next version, and that version.
     begun: Option<(Term, u32)>,
 }
 
 impl Agreement {
-    /// One of the node's own requests has failed: it comes again.
+    /// One of the node's own requests has failed, and must be repeated.
     pub(crate) fn forget(&mut self) {
         (self.stated, self.begun) = (None, None);
     }
 }
 
 impl<M: Machine, W> Replica<M, W> {
-    /// Whether this build knows rules that have not begun.
+    /// Whether this build supports a version that is not in force.
     pub(crate) fn has_new_rules(&self) -> bool {
         self.machine().rules() < self.machine().known_rules()
     }
@@ -75,7 +77,7 @@ impl<M: Machine, W> Replica<M, W> {
         }
     }
 
-    /// Takes the next step towards rules that have not begun.
+    /// Takes the next step of the agreement.
     pub(crate) fn agree_on_rules<P: Around<M>>(&mut self, cx: &mut Context<'_, P>)
     where
         W: Wire<M>,
@@ -101,7 +103,7 @@ impl<M: Machine, W> Replica<M, W> {
         }
     }
 
-    /// The members that have not said in the present term that they know these rules.
+    /// The members that have not reported support for this version in the current term.
     #[must_use]
     pub fn holding_back(&self, rules: u32) -> Vec<NodeId> {
         let mut ids = self.raft.members().map_or(Vec::new(), Members::ids);
@@ -112,7 +114,7 @@ impl<M: Machine, W> Replica<M, W> {
         ids
     }
 
-    /// The numbers that bind the others.
+    /// The versions that the environment must persist and enforce.
     pub(crate) fn stated_rules(&self) -> Rules {
         let stated = if self.agreement.stated.is_some() { self.machine().known_rules() } else { 0 };
         Rules { stated, begun: self.machine().rules() }

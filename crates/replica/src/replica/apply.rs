@@ -1,4 +1,4 @@
-//! Applying: the work that Raft's events give the machine, in steps of bounded length.
+//! Applying committed entries, snapshots and reads, in steps of bounded length.
 //!
 //! The step limit of an environment holds for one command or one read, not for a page of them. So once a step has taken long
 //! ([`Context::should_yield`]), the remaining events wait in a backlog, and each wake-up works some of it off.
@@ -100,7 +100,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 self.machine.replay(index, command);
             } else {
                 let reply = self.machine.apply(index, command);
-                self.has_news |= reply.is_some();
+                self.has_changed |= reply.is_some();
                 self.results.push((index, reply));
             }
             if index == batch.last() || cx.should_yield() {

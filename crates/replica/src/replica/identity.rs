@@ -23,7 +23,7 @@ pub(super) struct Identity {
 
 impl Identity {
     pub(super) fn recovered<T>(raft: &Raft<T>, waits_for_initial_members: bool) -> Self {
-        // A founder is a member from the first entry on. The list of a joining node has that node alone, as that of a lone founder.
+        // An initial member is a member from the first entry on. The list of a joining node has that node alone, as that of a single initial member.
         let is_named = raft.members().is_some_and(|members| names(members, raft));
         Self {
             was_member: raft.config().voters().len() > 1 || is_named,

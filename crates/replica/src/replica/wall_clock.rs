@@ -6,11 +6,13 @@
 //! |---|---|---|
 //! | nothing yet | holds requests back if its clock differs from the log's by more than the machine tolerates | nothing |
 //! | a majority that agrees with it | continues | its own clock |
-//! | a majority that agrees with another voter | hands over to that voter if the next poll, a second later, confirms it | that voter's clock |
+//! | a majority that agrees with another voter | transfers the leadership to that voter if the next poll, a second later, confirms it | that voter's clock |
 //! | no majority for any clock | warns, and continues | nothing |
 //! | a live majority of an earlier release, which has never sent a probe or an answer | continues | its own clock |
 //!
-//! The confirmation spares a handover when all clocks are set at about the same time. Handovers end: a successor needs a closer majority than a leader needs to stay, by more than the error of a reading.
+//! The confirmation avoids a transfer when all clocks are set at about the same time. Transfers
+//! terminate: a successor must be closer to the majority than a leader that stays, by more than the
+//! error of a reading.
 //!
 //! A probe travels as a `ReadIndexReply` of term 0. No node leads that term, so earlier releases drop it.
 

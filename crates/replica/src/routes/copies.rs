@@ -1,9 +1,12 @@
-//! Forwarded requests: a message may arrive twice, late or never, and its request must be executed once at most.
+//! Deduplication of forwarded requests: a message may be duplicated, delayed or lost, and its
+//! request must be executed at most once.
 //!
-//! 1. A request is forwarded to the leader of one term, under a number that it alone has.
-//! 2. A node takes a number once, and only while it leads that term. It never leads a term again after a crash.
-//! 3. *Not taken* is said only of a term that began in this life of the node: before it, an earlier copy may have been
-//!    taken. Otherwise the node is silent, and the fate of a write becomes unknown.
+//! 1. A request is forwarded to the leader of one term, under a unique number.
+//! 2. A node accepts a number once, and only while it leads that term. It never leads a term again
+//!    after a crash.
+//! 3. A node responds `NotTaken` only for a term that began after its own start. For an earlier
+//!    term it may have accepted a copy before it crashed, so it stays silent, and a write ends as
+//!    unknown.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -11,7 +14,7 @@ use transport::NodeId;
 
 use crate::message::Attempt;
 
-/// How many lives of nodes, and how many missing numbers of each, a leader remembers.
+/// How many sender incarnations a leader remembers, and how many missing numbers of each.
 const LIVES_MAX: usize = 256;
 const MISSING_MAX: usize = 4_096;
 
@@ -59,7 +62,7 @@ impl Numbers {
 }
 
 impl Sent {
-    /// A name for the next attempt at this leader.
+    /// The ID of the next attempt at this leader.
     pub(crate) fn attempt(&mut self, leader: NodeId, term: u64, ticket: u64) -> Attempt {
         if self.target != (leader, term) {
             self.target = (leader, term);

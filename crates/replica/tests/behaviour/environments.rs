@@ -16,7 +16,7 @@ use transport::{Choose, Ends, RequestId, Words};
 use crate::queue::{Ask, Entry, IDS, Queue, config};
 use crate::requests::request;
 
-/// A queue without waiting: a pop of nothing is refused, and then had no effect.
+/// A queue without waiting: a pop from an empty queue is rejected, and has no effect.
 pub(crate) fn correct() -> Specification<Queue, Ask, u64> {
     Specification::new(Queue::default(), |queue, ask| {
         let entry = match ask {

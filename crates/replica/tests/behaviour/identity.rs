@@ -1,4 +1,4 @@
-//! Cluster identity: an operator's mistake costs no acknowledged data, for a machine that does nothing for it.
+//! Cluster identity: an operator's mistake costs no acknowledged data, without any support from the machine.
 
 use std::fs;
 use std::path::Path;

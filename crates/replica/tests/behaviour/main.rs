@@ -6,7 +6,6 @@ mod environments;
 mod identity;
 mod leases;
 mod long_steps;
-mod page;
 mod queue;
 mod requests;
 mod routing;

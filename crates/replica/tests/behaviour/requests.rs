@@ -1,4 +1,4 @@
-//! Requests, from the question to the one answer.
+//! The life cycle of a request: each gets exactly one final event.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A replicated state machine in words: those of Raft, and its own requests and answers.
+//! Descriptions of messages, requests and events, for traces and diagrams.
 
 use alloc::format;
 use alloc::string::String;
