@@ -1,12 +1,13 @@
-//! Wakes a loop that waits for sockets, but only when it sleeps: a wake-up costs a system call.
+//! `Alarm`: wakes a poll loop, and skips the system call while the loop is awake.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Wakes a loop around `mio::Poll` that looks for work of other threads as well.
+/// Wakes a loop around `mio::Poll` that also takes work from other threads.
 ///
-/// The loop calls [`arm`](Self::arm), looks a last time for work, and polls: without waiting if it has found some. Then it
-/// calls [`disarm`](Self::disarm). Other threads leave their work and call [`ring`](Self::ring).
+/// The loop calls [`arm`](Self::arm), checks for work once more, and polls, with a zero timeout if
+/// it has found some. Then it calls [`disarm`](Self::disarm). Other threads queue their work and
+/// call [`ring`](Self::ring).
 ///
 /// ```
 /// use std::time::Duration;
@@ -27,11 +28,11 @@ pub struct Alarm {
 }
 
 impl Alarm {
-    /// An alarm whose events have this token.
+    /// Creates an alarm whose events have this token.
     ///
     /// # Errors
     ///
-    /// The system has no descriptor left.
+    /// The process is out of file descriptors.
     pub fn new(poll: &mio::Poll, token: mio::Token) -> io::Result<Self> {
         Ok(Self {
             waker: mio::Waker::new(poll.registry(), token)?,
@@ -39,11 +40,11 @@ impl Alarm {
         })
     }
 
-    /// Called after something was left for the loop.
+    /// Wakes the loop if it sleeps. Call it after queueing work.
     ///
     /// # Errors
     ///
-    /// The system refuses to wake the loop.
+    /// The system call failed.
     pub fn ring(&self) -> io::Result<()> {
         if self.is_asleep.swap(false, Ordering::SeqCst) {
             self.waker.wake()?;
@@ -51,7 +52,7 @@ impl Alarm {
         Ok(())
     }
 
-    /// Called by the loop before it looks a last time for work.
+    /// Called by the loop before its last check for work.
     pub fn arm(&self) {
         self.is_asleep.store(true, Ordering::SeqCst);
     }

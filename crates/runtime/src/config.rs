@@ -1,4 +1,4 @@
-//! Configuration: who the node is, where it keeps its log, and how much it may hold.
+//! The configuration of a node: identity, data directory, peers and limits.
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
@@ -12,20 +12,20 @@ use crate::log::CLUSTER_BYTES_MAX;
 use crate::notice::Notifier;
 use crate::{Error, Notice, Tls};
 
-/// A configuration of one node.
+/// The configuration of one node.
 ///
 /// | field | default | change it when |
 /// |---|---|---|
-/// | `segment_bytes` | 16 MiB | the disk is small, or syncs of a new segment take long |
+/// | `segment_bytes` | 16 MiB | the disk is small, or the fsync of a new segment is slow |
 /// | `message_bytes_max` | 16 MiB | the process sends longer messages. Equal on all nodes, old and new ones |
 /// | `record_bytes_max` | 64 MiB | the process stores longer records |
-/// | `link_bytes_max` | 64 MiB | a slow peer may cost less memory |
-/// | `unsynced_bytes_max` | 64 MiB | a slow disk may cost less memory |
-/// | `requests_max` | 65,536 | clients may wait for less |
+/// | `link_bytes_max` | 64 MiB | a slow peer should cost less memory |
+/// | `unsynced_bytes_max` | 64 MiB | a slow disk should cost less memory |
+/// | `requests_max` | 65,536 | requests should be rejected earlier under load |
 /// | `step_limit` | 10 s | steps take longer, or a hung node must be replaced sooner. Equal on all nodes |
-/// | `allow_lost_disks` | refused | the process keeps its promises without its records |
+/// | `allow_lost_disks` | rejected | the protocol is safe without its records |
 /// | `on_notice` | notices are discarded | the program should learn of warnings and of the node's exit: always, in production |
-/// | `tls` | plain text | anything but this machine is between the nodes |
+/// | `tls` | plain text | the nodes communicate over a network |
 ///
 /// ```
 /// use std::net::TcpListener;
@@ -47,7 +47,7 @@ pub struct Config {
     pub(crate) segment_bytes: u32,
     pub(crate) message_bytes_max: u32,
     pub(crate) record_bytes_max: u32,
-    /// The program has set one of these two.
+    /// The program has set one of these two limits.
     has_own_limits: bool,
     pub(crate) link_bytes_max: usize,
     pub(crate) unsynced_bytes_max: usize,
@@ -59,10 +59,10 @@ pub struct Config {
 }
 
 impl Config {
-    /// The node `node` of the cluster named `cluster`. It keeps its log in `folder`, which it makes if it is absent, and
-    /// hears its peers on `listener`.
+    /// Configures `node` of the cluster named `cluster`. `folder` is its data directory, which is
+    /// created if it is absent. Peers connect to `listener`.
     ///
-    /// Nodes of clusters with different names refuse each other, and each other's folders.
+    /// Nodes of clusters with different names reject each other's connections and data directories.
     pub fn new(
         cluster: impl Into<String>,
         node: NodeId,
@@ -90,7 +90,7 @@ impl Config {
         }
     }
 
-    /// Adds a peer, and the address of its listener. The node itself is left out.
+    /// Adds a peer with the address of its listener. The node's own ID is ignored.
     #[must_use]
     pub fn peer(mut self, peer: NodeId, address: SocketAddr) -> Self {
         if peer != self.node {
@@ -117,15 +117,16 @@ impl Config {
         self
     }
 
-    /// The size of a file of the log. A node holds two at least.
+    /// Sets the size of a segment file of the write-ahead log. A node keeps at least two.
     #[must_use]
     pub const fn segment_bytes(mut self, bytes: u32) -> Self {
         self.segment_bytes = bytes;
         self
     }
 
-    /// The longest message. A longer one is not sent. A process that keeps limits of its own, such as `Raft`, follows this
-    /// one: see [`Process::fit`](transport::Process::fit). Nodes with different limits refuse each other.
+    /// Sets the size limit of a message. A longer one is dropped. A process with its own limits,
+    /// such as `Raft`, adapts to it: see [`Process::fit`](transport::Process::fit). Nodes with
+    /// different limits reject each other.
     #[must_use]
     pub const fn message_bytes_max(mut self, bytes_max: u32) -> Self {
         self.message_bytes_max = bytes_max;
@@ -133,7 +134,8 @@ impl Config {
         self
     }
 
-    /// The longest record. A longer one ends the node, because what follows may depend on it.
+    /// Sets the size limit of a record. A longer one makes the node exit, because later records may
+    /// depend on it.
     #[must_use]
     pub const fn record_bytes_max(mut self, bytes_max: u32) -> Self {
         self.record_bytes_max = bytes_max;
@@ -141,46 +143,48 @@ impl Config {
         self
     }
 
-    /// How many bytes may wait for one peer. More messages are dropped, as a network may. As many bytes of each peer are
-    /// read during a long step.
+    /// Sets the size of the send buffer for each peer. Further messages are dropped. It also limits
+    /// how much is read from each peer during a long step.
     #[must_use]
     pub const fn link_bytes_max(mut self, bytes_max: usize) -> Self {
         self.link_bytes_max = bytes_max;
         self
     }
 
-    /// How many bytes may wait for the disk before the node takes no messages and requests.
+    /// Sets how many bytes may await fsync before the node stops taking messages and requests.
     #[must_use]
     pub const fn unsynced_bytes_max(mut self, bytes_max: usize) -> Self {
         self.unsynced_bytes_max = bytes_max;
         self
     }
 
-    /// How many requests may wait to be stepped.
+    /// Sets the capacity of the request queue.
     #[must_use]
     pub const fn requests_max(mut self, requests_max: usize) -> Self {
         self.requests_max = requests_max;
         self
     }
 
-    /// For how long a step may run before peers treat the node as failed. Until then another thread repeats the process's
-    /// [keepalives](transport::Context::keep_alive), so Raft holds no election. Zero: nothing is repeated.
+    /// Sets how long a step may run before peers treat the node as failed. Until then another
+    /// thread repeats the process's [keepalives](transport::Context::keep_alive), so Raft holds no
+    /// election. Zero disables this.
     #[must_use]
     pub const fn step_limit(mut self, limit: Duration) -> Self {
         self.step_limit = limit;
         self
     }
 
-    /// Takes messages of a peer that has lost its folder, or has an old copy of it. Without this call both are refused:
-    /// a node that forgets its votes or what it acknowledged breaks Raft, Paxos and most other protocols.
+    /// Accepts a peer whose data directory was lost or rolled back. By default it is rejected: a
+    /// node that forgets its votes or acknowledgements breaks Raft, Paxos and most other protocols.
     #[must_use]
     pub const fn allow_lost_disks(mut self) -> Self {
         self.may_lose_disks = true;
         self
     }
 
-    /// Encrypts the links, and lets only peers in that have a certificate of the same authority. The certificate of each
-    /// node must be valid for the host name or IP address at which the others dial it. Set it on every node or on none.
+    /// Enables mutual TLS: only peers with a certificate from the same authority are accepted. Each
+    /// node's certificate must be valid for the host name or IP address at which the others dial
+    /// it. Set it on all nodes or on none.
     #[must_use]
     pub fn tls(mut self, tls: Tls) -> Self {
         self.tls = Some(tls);

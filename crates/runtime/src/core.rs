@@ -1,4 +1,4 @@
-//! One process with its gate: steps it, and carries out what its effects ask.
+//! Stepping a process, and carrying out its effects behind the durability barrier (`Gate`).
 
 use std::sync::Arc;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
@@ -22,14 +22,14 @@ pub(crate) struct Core<P: Process, H> {
     choices: Seeded,
     /// The warnings of a step; empty between steps.
     warnings: Vec<Warning>,
-    /// The rules of the process that are written down.
+    /// The cluster versions that are stored in the file `identity`.
     rules: Rules,
     pub(crate) monitor: Monitor,
     is_bulk: fn(&P::Message) -> bool,
     pub(crate) world: World<H>,
 }
 
-/// Where effects go.
+/// The destinations of effects.
 pub(crate) struct World<H> {
     pub(crate) sockets: Arc<SharedSockets>,
     pub(crate) writer: Writer,
@@ -102,7 +102,7 @@ where
         self.call(|process, cx| process.step(input, cx));
         let rules = self.process.rules();
         if rules != self.rules {
-            // Before others can know that this node has said so.
+            // Persist the version before any peer can learn that this node has reported it.
             self.world.sockets.lock().outbox.raise(rules)?;
             self.rules = rules;
         }
@@ -136,7 +136,7 @@ where
         self.step(Input::Durable(token))
     }
 
-    /// Whether the log has something to say.
+    /// Whether the write-ahead log has progressed or failed.
     pub(crate) fn has_news(&self) -> bool {
         let progress = self.world.writer.progress();
         progress.durable() > self.gate.durable_to() || progress.has_failed()

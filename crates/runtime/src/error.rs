@@ -1,10 +1,10 @@
-//! Errors: why a node does not start, and why it ended.
+//! Errors: why a node does not start, or why it has exited.
 
 use std::io;
 
 use transport::{GateError, NodeId, Token};
 
-/// Why a node did not start, or why it ended by itself.
+/// Why a node did not start, or why it exited by itself.
 ///
 /// ```
 /// use runtime::Error;
@@ -14,15 +14,15 @@ use transport::{GateError, NodeId, Token};
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// A value of the configuration is not usable.
+    /// A configuration value is invalid.
     #[error("{field}: {reason}")]
     Config {
-        /// The value.
+        /// The name of the setting.
         field: &'static str,
         /// Why it is not usable.
         reason: String,
     },
-    /// A file for TLS is not usable.
+    /// A certificate or key file is unusable.
     #[error("{file}: {reason}")]
     Certificate {
         /// The file.
@@ -30,10 +30,10 @@ pub enum Error {
         /// Why it is not usable.
         reason: String,
     },
-    /// Another process uses the folder.
+    /// Another process has locked the data directory.
     #[error("another process uses the folder {folder}")]
     Locked {
-        /// The folder.
+        /// The data directory.
         folder: String,
     },
     /// The log belongs to another node or cluster.
@@ -54,7 +54,7 @@ pub enum Error {
         /// Its version.
         version: u16,
     },
-    /// A part of the log that was durable has changed. Nothing is repaired by guessing: replace the node.
+    /// A durable part of the write-ahead log is corrupt. It is not repaired: replace the node.
     #[error("{file} is damaged at byte {offset}")]
     Damaged {
         /// The file.
@@ -62,65 +62,67 @@ pub enum Error {
         /// The first byte of the first unreadable record.
         offset: u64,
     },
-    /// A file of the log is absent.
+    /// A segment of the write-ahead log is missing.
     #[error("{file} is missing")]
     Missing {
         /// The file.
         file: String,
     },
-    /// A record is whole, but the process cannot read it.
+    /// A record has a valid checksum, but does not decode as the process's record type.
     #[error("{file}: the record at byte {offset} cannot be decoded: {reason}")]
     Undecodable {
         /// The file.
         file: String,
         /// Where the record begins.
         offset: u64,
-        /// Why not.
+        /// The error of the decoder.
         reason: String,
     },
-    /// The process refused the records.
+    /// The process cannot recover from the records.
     #[error("the process cannot be recovered: {reason}")]
     Recover {
         /// Its error.
         reason: String,
     },
-    /// The operating system refused something. If it was a write or a sync of the log, the node has ended: nothing
-    /// tells which of its unsynced records are on the disk, and a second sync would report success for lost ones.
+    /// A system call failed. After a failed write or fsync of the log the node exits: it cannot
+    /// know which records reached the disk, and a second fsync could report success for lost ones.
     #[error("{action}: {reason}")]
     Io {
         /// The operation that failed.
         action: String,
-        /// The answer.
+        /// The error of the operating system.
         reason: String,
     },
-    /// The process broke the rules of tokens.
+    /// The process violated the contract for record tokens.
     #[error(transparent)]
     Contract(#[from] GateError),
-    /// The process wants to store a record, and it is longer than the limit.
+    /// A record exceeds the size limit, or cannot be encoded.
     #[error("a record cannot be stored: {reason}")]
     Record {
-        /// Why not.
+        /// The error of the encoder.
         reason: String,
     },
-    /// The node has another folder than the one that a peer knows. It has forgotten what it acknowledged, so its peers
-    /// refuse it, and it ends: see [`Config::allow_lost_disks`](crate::Config::allow_lost_disks).
+    /// A peer knows this node with another data directory. The node has forgotten what it
+    /// acknowledged, so its peers reject it and it exits: see
+    /// [`Config::allow_lost_disks`](crate::Config::allow_lost_disks).
     #[error(
         "node {} is known to node {} with another folder: its disk was lost or replaced",
         .node.0, .peer.0
     )]
     OtherFolder {
-        /// The refused node.
+        /// The rejected node.
         node: NodeId,
         /// The peer.
         peer: NodeId,
     },
-    /// The folder of the node lacks records that were durable when a peer last met it. The same follows.
+    /// The node's data directory lacks records that a peer knows to have been durable. The node is
+    /// rejected and exits.
     #[error(
         "node {} is known to node {} with later records: its folder is an old copy, or its disk has lost what it had synced",
         .node.0, .peer.0
     )]
     OldFolder {
-        /// The refused node.
+        /// The rejected node.
         node: NodeId,
         /// The peer.
         peer: NodeId,
@@ -140,17 +142,17 @@ pub enum Error {
         /// The newest record of the peer that this node has seen. It is lost, with all others since the copy was made.
         lost: Token,
     },
-    /// The peer goes on without the node, because its folder was repaired that way while the node was lost. The same
-    /// follows.
+    /// The peer went through forced recovery after quorum loss, which excluded this node. The node
+    /// is rejected and exits.
     #[error("node {} was given up when the folder of node {} was repaired", .node.0, .peer.0)]
     GivenUp {
-        /// The refused node.
+        /// The rejected node.
         node: NodeId,
         /// The peer.
         peer: NodeId,
     },
-    /// The node is new, and its list of members names one of a cluster that exists. The log of that cluster does not name this
-    /// node. Join it, or begin with folders that are all empty.
+    /// The node is new, and its member list names a node of an existing cluster that does not know
+    /// it. Join that cluster, or start with all data directories empty.
     #[error(
         "node {} is new, and node {} belongs to a cluster already, of which it is no member",
         .node.0, .peer.0
@@ -161,18 +163,19 @@ pub enum Error {
         /// The member.
         peer: NodeId,
     },
-    /// The folder of the node is that of another cluster, or of an earlier attempt. The peer works with a majority.
+    /// The node's data directory belongs to another cluster or an earlier attempt to form this one,
+    /// and the peer has a quorum.
     #[error(
         "node {} has the folder of another cluster, or an old one, and node {} works with a majority",
         .node.0, .peer.0
     )]
     OtherHistory {
-        /// The node that ends.
+        /// The node that exits.
         node: NodeId,
         /// The peer.
         peer: NodeId,
     },
-    /// The node is no member any more.
+    /// The node was removed from the cluster.
     #[error("node {} was removed from its cluster, to which node {} belongs", .node.0, .peer.0)]
     Removed {
         /// The removed node.
@@ -180,23 +183,23 @@ pub enum Error {
         /// A member.
         peer: NodeId,
     },
-    /// The folder of the node was repaired to go on without the peer, and the peer goes on too.
+    /// The node went through forced recovery that excluded the peer, but the peer is running too.
     #[error("node {} was rescued to go on without node {}, which goes on too", .node.0, .peer.0)]
     OtherSurvivor {
-        /// The node that ends.
+        /// The node that exits.
         node: NodeId,
         /// The other one.
         peer: NodeId,
     },
-    /// The log of the node needs rules that this program does not know: see [`Rules`](transport::Rules). Start the node with a
-    /// newer one.
+    /// The log needs a cluster version that this build does not support: see
+    /// [`Rules`](transport::Rules). Start a newer build.
     #[error(
         "the log needs rules {needed}, and this program knows rules up to {known}: use a newer one"
     )]
     Rules {
-        /// The newest rules of the log.
+        /// The version that the log needs.
         needed: u32,
-        /// The newest rules that the process knows.
+        /// The newest version that the process supports.
         known: u32,
     },
     /// The thread of the node panicked.

@@ -1,15 +1,16 @@
-//! The loop: one thread steps the process.
+//! The event loop: the thread that steps the process.
 //!
-//! Before its first round, a node that has no log yet meets the members of its list: see `links::standing`. A node that restarts
-//! takes no message until it has compared each reachable peer with what it knows of it, for [`CHECK_PATIENCE`] at most. Otherwise
-//! a leader that was elected with a rolled-back peer could overwrite the last copy of the lost entries first.
+//! Before its first round, a node without a log waits for the members of its list: see
+//! `links::conflicts`. A restarted node takes no message until it has compared each reachable peer
+//! with what it knows of it, for at most [`CHECK_PATIENCE`]. Otherwise a leader that was elected
+//! with a rolled-back peer could overwrite the last copy of the lost entries first.
 //!
-//! A round carries out finished syncs, then steps at most [`INPUTS_PER_WAKE`] requests and messages, then wakes the
-//! process if its deadline has come. Records go to the log and messages to the sockets at the end of the round, so that
-//! one write carries many of them. The loop waits only when nothing is left to do, and never for one client, disk or peer.
+//! A round handles completed fsyncs, steps at most [`INPUTS_PER_WAKE`] requests and messages, and
+//! wakes the process if its deadline has passed. Records and messages are written at the end of the
+//! round, in batches. The loop blocks only when it is idle, and never on one client, disk or peer.
 //!
-//! Slow work (see `steps`) ends its part of the round: the loop flushes and polls before the next part. So the step limit applies
-//! to one step, and no kind of input starves the others.
+//! After slow work (see `steps`) the loop flushes and polls before the next part of the round. So
+//! the step limit applies to one step, and no kind of input starves the others.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -29,7 +30,7 @@ use crate::{Error, Handler, Notice};
 
 /// How often the view of the process is renewed.
 const LOOK_PAUSE: Duration = Duration::from_millis(20);
-/// How long a rescued node looks for the peers that it has given up.
+/// How long a node looks for the peers that its forced recovery has excluded.
 const RESCUE_PATIENCE: Duration = Duration::from_secs(3);
 /// How long a restarted node waits for the first handshakes before it takes messages.
 const CHECK_PATIENCE: Duration = Duration::from_secs(1);
@@ -137,7 +138,8 @@ where
         }
     }
 
-    /// Waits for the members of a new node, and for the lost ones of a rescued one. `false`: the node shall stop.
+    /// Waits for the initial members, or for the peers that a forced recovery has excluded.
+    /// `false`: the node must stop.
     fn meet(&mut self) -> Result<bool, Error> {
         let (begin, sockets) = (Instant::now(), Arc::clone(&self.core.world.sockets));
         let meeting = Arc::clone(sockets.lock().outbox.identity().lives().meeting());

@@ -13,11 +13,11 @@
 /// assert_eq!(events.recv(), Ok(7));
 /// ```
 pub trait Handler<E>: Send + 'static {
-    /// Takes an event.
+    /// Receives an event.
     fn event(&mut self, event: E);
 
-    /// Called after the events of a round, and after rounds without any: the place to wake another thread once for many
-    /// events.
+    /// Called at the end of every round of the event loop. Use it to wake another thread once for
+    /// many events.
     fn flush(&mut self) {}
 }
 

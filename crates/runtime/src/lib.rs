@@ -1,3 +1,8 @@
+//! [formats]: crate::docs::formats
+//! [guarantees]: crate::docs::guarantees
+//! [identity]: crate::docs::identity
+//! [running]: crate::docs::running
+//!
 #![doc = include_str!("../README.md")]
 
 mod alarm;
@@ -7,6 +12,9 @@ mod config;
 pub use config::Config;
 
 mod core;
+
+#[cfg(any(doc, doctest))]
+pub mod docs;
 
 mod entry_file;
 

@@ -1,28 +1,29 @@
-//! Links: one connection for each direction between two nodes.
+//! TCP links between nodes: one connection for each direction.
 //!
-//! A node dials each peer and sends on that connection; it receives on the connections that its peers dialled. To a peer
-//! whose address it does not know, it sends on the connection on which it hears that peer. Messages go in frames of the
-//! crate `transport`. A link that breaks loses the messages on it, and is dialled again.
+//! A node sends on the connection that it has dialled, and receives on those that its peers have
+//! dialled. If it has no address for a peer, it sends on that peer's connection. Messages travel in
+//! the frames of the crate `transport`. A broken link loses the messages on it, and is dialled
+//! again.
 
 mod address;
 mod clocks;
 mod cluster_id;
+mod conflicts;
 mod epochs;
 mod hello;
 mod inbox;
 mod link;
-mod lives;
 mod outbox;
 mod parcels;
 mod queue;
 mod reader;
-mod standing;
+mod storage_ids;
 
 pub(crate) use address::Address;
 pub use address::host_of;
 pub(crate) use inbox::Inbox;
-pub(crate) use lives::{Lives, Meeting, Refusals};
 pub(crate) use outbox::{LinkState, Outbox};
+pub(crate) use storage_ids::{Meeting, Refusals, StorageIds};
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -46,14 +47,14 @@ pub(crate) struct Identity {
     pub(crate) node: NodeId,
     pub(crate) message_bytes_max: u32,
     pub(crate) tls: Option<Tls>,
-    /// The newest rules that the process knows.
+    /// The newest cluster version that the process supports.
     pub(crate) known: u32,
-    pub(crate) lives: Arc<Mutex<Lives>>,
+    pub(crate) lives: Arc<Mutex<StorageIds>>,
 }
 
 impl Identity {
     /// Both ends of the links are under one lock, so nobody waits here.
-    pub(crate) fn lives(&self) -> MutexGuard<'_, Lives> {
+    pub(crate) fn lives(&self) -> MutexGuard<'_, StorageIds> {
         self.lives.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -1,17 +1,19 @@
-//! The durable log of a node: segments of a fixed size, filled with zeros before their use.
+//! The write-ahead log: segment files of a fixed size, preallocated with zeros.
 //!
-//! # Rules
+//! # Invariants
 //!
-//! 1. One sync at a time covers all that was appended before it began.
-//! 2. The first failed write or sync ends the log. It is not repeated: the system may have marked the lost pages as
-//!    written, and a second sync would report success.
-//! 3. A segment gets its name when its header and its full length are durable; the folder is synced after it.
-//! 4. A segment goes when every record in it is older than the `keep_from` of a durable checkpoint. Its file is used
-//!    again.
-//! 5. A full disk is no error. The next segment is made while the present one is half empty, so the log knows before
-//!    it runs out of space; it then waits, and acknowledges nothing.
+//! 1. One fsync runs at a time, and covers everything that was appended before it began.
+//! 2. The first failed write or fsync closes the log. It is not retried: the kernel may have marked
+//!    the lost pages as clean, and a second fsync would report success.
+//! 3. A segment gets its name when its header and full length are durable. The directory is synced
+//!    afterwards.
+//! 4. A segment is freed when all its records are older than the `keep_from` of a durable
+//!    checkpoint. Its file is reused.
+//! 5. A full disk is not an error. The next segment is allocated while the current one is half
+//!    empty, so the log knows before it runs out of space. It then waits, and acknowledges nothing.
 //!
-//! `format` has the bytes, `recovery` the reading, `writer` the thread, `files` the file system.
+//! `format` has the layout, `recovery` the reading, `writer` the thread, and `files` the file
+//! system.
 
 mod files;
 mod format;
@@ -149,7 +151,7 @@ impl Log {
         Ok(log)
     }
 
-    /// To whom the log in a folder belongs.
+    /// The owner of the log in a data directory.
     pub(crate) fn owner(folder: &dyn Folder) -> Result<Owner, Error> {
         recovery::owner(folder)
     }

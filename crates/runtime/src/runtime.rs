@@ -1,4 +1,4 @@
-//! The handle of a running node.
+//! `Runtime`: the handle of a running node.
 
 use std::fs;
 use std::hash::{BuildHasher, Hasher, RandomState};
@@ -16,7 +16,7 @@ use crate::alarm::Alarm;
 use crate::core::{Core, World};
 use crate::entry_file::EntryFile;
 use crate::event_loop::{EventLoop, Order};
-use crate::links::{Address, Lives, Meeting, Refusals};
+use crate::links::{Address, Meeting, Refusals, StorageIds};
 use crate::log::{Frames, Log, OsFolder, Owner, Progress, Writer};
 use crate::sockets::SharedSockets;
 use crate::status::Status;
@@ -24,7 +24,7 @@ use crate::steps::{Monitor, Steps};
 use crate::stopped;
 use crate::{Config, Error, Handler, Notice};
 
-/// A running node: a process with its own loop, log and links. The crate's page has an example.
+/// A running node: a process with its event loop, write-ahead log and links.
 ///
 /// Dropping it stops the node, like [`stop`](Self::stop).
 pub struct Runtime<P: Process> {
@@ -48,17 +48,17 @@ enum Ending {
     Known(Result<(), Error>),
 }
 
-/// A request that was not taken. It was not executed.
+/// A request that was rejected, and so not executed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum Refused<R> {
-    /// Too many requests wait.
+    /// The request queue is full.
     Busy(R),
-    /// The node has ended.
+    /// The node has exited.
     Stopped(R),
 }
 
-/// Why a node has not answered in time.
+/// Why a node has not responded in time.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Unavailable {
@@ -81,12 +81,13 @@ where
     P::Request: Send,
     P::Event: Send,
 {
-    /// Reads the log, recovers the process, and starts it. `handler` receives its events; a closure will do.
+    /// Reads the write-ahead log, recovers the process, and starts it. `handler` receives its
+    /// events, and can be a closure.
     ///
     /// # Errors
     ///
-    /// The configuration is not usable, the folder is in use or belongs to another node, the log is damaged, or the
-    /// process refuses its records.
+    /// The configuration is invalid, the data directory is in use or belongs to another node, the
+    /// log is corrupt, or the process cannot recover from it.
     pub fn start<H: Handler<P::Event>>(
         config: Config,
         protocol: &P::Config,
@@ -95,9 +96,10 @@ where
         Self::start_with_bulk(config, protocol, handler, |_| false)
     }
 
-    /// As [`start`](Self::start), for a process with long messages that can wait, such as parts of a snapshot: those for
-    /// which `is_bulk` is true. On the way to the same peer, other messages overtake them; the order within each of the
-    /// two kinds stays. So a heartbeat waits for one long message at most, and for the buffers of the system.
+    /// As [`start`](Self::start), with a lower priority for the messages for which `is_bulk` is
+    /// true, such as snapshot chunks. Other messages to the same peer overtake them, and each class
+    /// keeps its order. So a heartbeat waits for at most one bulk message, and for the socket
+    /// buffers.
     ///
     /// ```
     /// use runtime::{Config, Error, Runtime};
@@ -136,7 +138,7 @@ where
 
         let folder = Arc::new(OsFolder::new(&config.folder));
         let supported = config.supported_version.unwrap_or(P::RULES);
-        let mut lives = Lives::open(folder, config.node, config.may_lose_disks, supported)?;
+        let mut lives = StorageIds::open(folder, config.node, config.may_lose_disks, supported)?;
         lives.check_removed()?;
         lives.begin_epoch(newest)?;
         let refusals = Arc::clone(lives.refusals());
@@ -213,7 +215,7 @@ impl<P: Process> Runtime<P> {
     ///
     /// # Errors
     ///
-    /// Too many requests wait, or the node has ended. The request is handed back.
+    /// The queue is full, or the node has exited. The error returns the request.
     pub fn request(&self, request: P::Request) -> Result<(), Refused<P::Request>> {
         let is_closed = self.is_closed.read().unwrap_or_else(PoisonError::into_inner);
         if *is_closed {
@@ -229,9 +231,9 @@ impl<P: Process> Runtime<P> {
         }
     }
 
-    /// Looks at the process between two steps. `None`: the node has ended.
+    /// Calls a function on the process between two steps. `None`: the node has exited.
     ///
-    /// The function runs on the thread that steps: it should take microseconds.
+    /// The function runs on the event loop, so it should take microseconds.
     pub fn inspect<R: Send + 'static>(
         &self,
         look: impl FnOnce(&P) -> R + Send + 'static,
@@ -256,7 +258,7 @@ impl<P: Process> Runtime<P> {
         self.ask(Order::Inspect(Box::new(look)), &answered, timeout)
     }
 
-    /// The state of the log and the links. `None`: the node has ended.
+    /// The state of the write-ahead log and the links. `None`: the node has exited.
     #[must_use]
     pub fn status(&self) -> Option<Status> {
         self.status_within(Duration::MAX).ok()
@@ -287,17 +289,19 @@ impl<P: Process> Runtime<P> {
         self.steps.entry()
     }
 
-    /// Whether the process has begun. Requests wait until then, and [`awaited`](Self::awaited) says for whom. It is cheap to ask.
+    /// Whether the process has started. Until then requests wait, and [`awaited`](Self::awaited)
+    /// names the missing nodes. The call is cheap.
     #[must_use]
     pub fn has_begun(&self) -> bool {
         self.meeting.is_over.load(Ordering::Acquire)
     }
 
-    /// The nodes that this one waits for before its process begins.
+    /// The nodes that this one must reach before its process starts.
     ///
-    /// A process that names members ([`Process::standing`]) and has no log begins when its node has met all of them once, or one
-    /// that has, unless [`Process::founding`] says otherwise. So a wrong list of members never founds a second cluster beside an old one. A node that was rescued looks for the
-    /// peers that it has given up first, for some seconds.
+    /// A process that reports members ([`Process::standing`]) and has no log starts when its node
+    /// has reached all of them once, or one that has done so, unless [`Process::founding`] says
+    /// otherwise. So a wrong member list never forms a second cluster beside an existing one. After
+    /// a forced recovery, a node first looks for the excluded peers for some seconds.
     #[must_use]
     pub fn awaited(&self) -> Vec<NodeId> {
         if self.has_begun() {
@@ -306,15 +310,15 @@ impl<P: Process> Runtime<P> {
         self.meeting.awaited.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Whether there is no room on the disk for the next part of the log. Nothing is lost yet. Refuse writes until it
-    /// says `false` again.
+    /// Whether the disk has no room for the next segment of the log. Nothing is lost yet. Reject
+    /// writes while this is true.
     #[must_use]
     pub fn is_disk_full(&self) -> bool {
         self.progress.is_disk_full()
     }
 
-    /// The peers that this node has refused since the last call, because they have lost their folders or were given up:
-    /// each as the [`Error`] with which the peer has ended as well.
+    /// The peers that this node has rejected since the last call, because they lost their data or
+    /// were excluded by a forced recovery. Each is the [`Error`] with which that peer exits.
     #[must_use]
     pub fn refusals(&self) -> Vec<Error> {
         let refusals = self.refusals.lock();
@@ -334,13 +338,13 @@ impl<P: Process> Runtime<P> {
         self.ring();
     }
 
-    /// Sends nothing more to a peer that has left.
+    /// Closes the link to a peer that has left the cluster.
     pub fn disconnect(&self, peer: NodeId) {
         let _ = self.orders.send(Order::Disconnect(peer));
         self.ring();
     }
 
-    /// The address on which the node hears its peers.
+    /// The address on which the node listens for peers.
     #[must_use]
     pub const fn address(&self) -> SocketAddr {
         self.address
@@ -357,7 +361,7 @@ impl<P: Process> Runtime<P> {
     ///
     /// # Errors
     ///
-    /// Why the node had ended by itself.
+    /// The node had already exited with this error.
     pub fn stop(&self) -> Result<(), Error> {
         let _ = self.orders.send(Order::Stop);
         self.ring();

@@ -13,7 +13,7 @@ use mio::{Events, Poll};
 use serde::{Serialize, de::DeserializeOwned};
 use transport::{Bincode, Codec, Effects, Keepalives, Process, Time, Token};
 
-use crate::links::{Identity, Inbox, Lives, Outbox, WAKER};
+use crate::links::{Identity, Inbox, Outbox, StorageIds, WAKER};
 use crate::{Alarm, Config};
 
 pub(crate) struct SharedSockets {
@@ -38,7 +38,7 @@ impl SharedSockets {
     /// Also returns the alarm of the poll, and the address of the listener.
     pub(crate) fn open(
         config: &Config,
-        lives: Lives,
+        lives: StorageIds,
         known: u32,
         durable_to: Token,
     ) -> io::Result<(Self, Alarm, SocketAddr)> {

@@ -1,4 +1,4 @@
-//! The state of a node, for its operator.
+//! The status of a node, for monitoring.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -8,27 +8,29 @@ use transport::NodeId;
 use crate::links::LinkState;
 use crate::log::Progress;
 
-/// Counts of a node's log and links since its start.
+/// Counters of a node's write-ahead log and links since its start.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Status {
     /// Bytes written to the log.
     pub log_bytes: u64,
-    /// Syncs of the log.
+    /// The number of fsyncs of the log.
     pub syncs: u64,
-    /// How long writing and syncing took altogether.
+    /// The total time spent in writes and fsyncs.
     pub sync_time: Duration,
-    /// How many of them took 1 ms at most, how many 2 ms, 4 ms, and so on up to 8,192 ms.
+    /// A histogram of these times: how many took at most 1 ms, 2 ms, 4 ms, and so on up to 8,192
+    /// ms.
     pub syncs_within: [u64; 14],
-    /// Whether there is no room for the next part of the log.
+    /// Whether the disk has no room for the next segment of the log.
     pub is_disk_full: bool,
     /// Messages that were dropped: their link was down or its buffer full, or the disk was behind.
     pub dropped: u64,
-    /// Connections that were closed because their bytes were no messages, or because they had no valid certificate.
+    /// Connections that were closed for malformed data or an invalid certificate.
     pub refused: u64,
     /// The links to the peers.
     pub links: Vec<LinkStatus>,
-    /// The nodes that this one waits for before its process begins: see [`Runtime::awaited`](crate::Runtime::awaited).
+    /// The nodes that this one must reach before its process starts: see
+    /// [`Runtime::awaited`](crate::Runtime::awaited).
     pub awaited: Vec<NodeId>,
 }
 
@@ -47,8 +49,8 @@ pub struct LinkStatus {
     pub down: Option<String>,
     /// Bytes that wait to be sent.
     pub waiting_bytes: usize,
-    /// How far the wall clock of the peer is ahead of this one, in milliseconds; less than 0: it is behind. `None`: the peer
-    /// has not said.
+    /// How far the peer's wall clock is ahead of this node's, in milliseconds; negative if it is
+    /// behind. `None`: not reported.
     pub clock_ahead_ms: Option<i64>,
 }
 

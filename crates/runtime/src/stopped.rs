@@ -1,4 +1,4 @@
-//! Logs without a running node: how they are locked and read, and how a tool repairs one.
+//! Offline access to a write-ahead log: locking, reading, and appending for repairs.
 
 use std::fs::File;
 use std::path::Path;
@@ -9,14 +9,15 @@ use serde::{Serialize, de::DeserializeOwned};
 use transport::{Bincode, Codec, NodeId, Stored, Token};
 
 use crate::Error;
-use crate::links::Lives;
+use crate::links::StorageIds;
 use crate::log::{Folder, Frames, Log, OsFolder, Owner};
 
 const SEGMENT_BYTES: u32 = 16 << 20;
 
-/// The log of a node that does not run, for tools that examine or repair it. No node can start in the folder meanwhile.
+/// The write-ahead log of a stopped node, for tools that inspect or repair it. It locks the data
+/// directory.
 ///
-/// Copy the folder before you append to it.
+/// Back up the directory before you append to it.
 ///
 /// ```
 /// use runtime::{Error, StoppedLog};
@@ -33,11 +34,12 @@ pub struct StoppedLog {
 }
 
 impl StoppedLog {
-    /// Opens the log in a folder, and returns its records as the process would receive them.
+    /// Opens the log in a data directory, and returns its records as the process would receive
+    /// them.
     ///
     /// # Errors
     ///
-    /// There is no log, a node runs in the folder, the log is damaged, or holds other records.
+    /// There is no log, a node is running on it, it is corrupt, or its records have another type.
     pub fn open<R: DeserializeOwned>(
         folder: impl AsRef<Path>,
     ) -> Result<(Self, Vec<Stored<R>>), Error> {
@@ -72,8 +74,8 @@ impl StoppedLog {
     ///
     /// # Errors
     ///
-    /// A record cannot be encoded, a token is not greater than the one before it, or the disk is full or fails. Go on with
-    /// a copy of the folder then.
+    /// A record cannot be encoded, a token is not greater than its predecessor, or the disk is full
+    /// or fails. Continue from a backup of the directory in that case.
     pub fn append<R: Serialize>(&mut self, records: &[Stored<R>]) -> Result<(), Error> {
         let refuse = |reason: String| Error::Record { reason };
         let mut frames = Frames::default();
@@ -94,27 +96,28 @@ impl StoppedLog {
         }
     }
 
-    /// Lets the node refuse all peers for ever that it has met. They end with [`Error::GivenUp`] when they reach it.
+    /// Permanently excludes all peers that the node has met. They exit with [`Error::GivenUp`] when
+    /// they reach it.
     ///
-    /// For a node that goes on alone after a lost majority: if the lost nodes come back together, they must not serve
-    /// clients beside it.
+    /// This is part of forced recovery after quorum loss: if the lost nodes return together, they
+    /// must not serve clients beside the recovered one.
     ///
     /// # Errors
     ///
-    /// The file of the peers cannot be read or written.
+    /// The file `identity` cannot be read or written.
     pub fn give_up_peers(&mut self) -> Result<(), Error> {
         self.give_up_peers_and(&[])
     }
 
-    /// As [`give_up_peers`](Self::give_up_peers), with others that the folder does not know: it knows only peers that the
-    /// node has met since folders have an identity.
+    /// As [`give_up_peers`](Self::give_up_peers), and also excludes `others`. The data directory
+    /// does not record peers that the node met only before it had a storage ID.
     ///
     /// # Errors
     ///
     /// The same.
     pub fn give_up_peers_and(&mut self, others: &[NodeId]) -> Result<(), Error> {
-        // A tool executes no entries, so it needs to know no rules.
-        let lives = Lives::open(Arc::clone(&self.folder), self.owner.node, false, u32::MAX);
+        // A tool applies no entries, so it accepts any cluster version.
+        let lives = StorageIds::open(Arc::clone(&self.folder), self.owner.node, false, u32::MAX);
         lives?.give_up_peers(others)
     }
 }
@@ -125,7 +128,7 @@ impl std::fmt::Debug for StoppedLog {
     }
 }
 
-/// Keeps other processes out of the folder until the file is closed.
+/// Locks the data directory until the file is closed.
 pub(crate) fn lock(folder: &Path) -> Result<File, Error> {
     let file = File::create(folder.join("lock"));
     let folder = folder.display().to_string();

@@ -1,12 +1,13 @@
-//! TLS: the certificates of a node and of its clients, and the stream that uses them.
+//! TLS: certificates of nodes and clients, and the stream that uses them.
 //!
-//! | connection | the accepting side shows | the dialling side shows |
+//! | connection | the accepting side presents | the dialling side presents |
 //! |---|---|---|
-//! | between nodes | a certificate of the authority, for the dialled address | a certificate of the authority |
-//! | of a client | the same | nothing |
+//! | between nodes | a certificate from the authority, valid for the dialled host | a certificate from the authority |
+//! | from a client | the same | nothing |
 //!
-//! Only version 1.3 is spoken, and no session is resumed: each connection checks the certificates again. Without the
-//! feature `tls` no certificate can be read, and every stream is plain.
+//! Only TLS 1.3 is supported, without session resumption, so each connection verifies the
+//! certificates. Without the feature `tls`, certificates cannot be read and every stream is plain
+//! text.
 
 #[cfg_attr(not(feature = "tls"), path = "tls/absent.rs")]
 mod session;
@@ -24,8 +25,8 @@ use session::{Client, Server};
 
 /// The certificate of a node, its key, and the authority (CA) whose certificates it accepts.
 ///
-/// Any certificate of the authority admits its owner to the cluster as a node, so it should sign nothing else.
-/// Copies share the files: [`replace`](Self::replace) renews them for all.
+/// Any certificate from the authority admits its holder as a node, so the authority should sign
+/// nothing else. Clones share their certificates: [`replace`](Self::replace) renews them for all.
 #[derive(Clone, Debug)]
 pub struct Tls(Arc<RwLock<Parts>>);
 
@@ -41,7 +42,7 @@ struct Parts {
 pub struct TlsClient(Client);
 
 impl Tls {
-    /// Reads three files in the PEM format, and checks that they fit together.
+    /// Reads three PEM files, and checks that they match.
     ///
     /// ```
     /// use runtime::Tls;
@@ -51,8 +52,9 @@ impl Tls {
     ///
     /// # Errors
     ///
-    /// [`Error::Certificate`]: a file is absent or holds something else, the key belongs to another certificate, or the
-    /// certificate is not valid now or was not signed by the authority. Also without the feature `tls`.
+    /// [`Error::Certificate`]: a file is missing or malformed, the key belongs to another
+    /// certificate, or the certificate is outside its validity period or not signed by the
+    /// authority. Also without the feature `tls`.
     pub fn read(
         authority: impl AsRef<Path>,
         certificate: impl AsRef<Path>,
@@ -64,7 +66,7 @@ impl Tls {
         Ok(Self(Arc::new(RwLock::new(Parts { peers, clients, dialling }))))
     }
 
-    /// Uses the files of `new` for all connections that begin from now on. Those that are open go on.
+    /// Uses the certificates of `new` for future connections. Open connections are not affected.
     ///
     /// ```
     /// use runtime::{Error, Tls};
@@ -83,7 +85,7 @@ impl Tls {
         }
     }
 
-    /// When the certificate of this node ends. `None`: it never does.
+    /// When this node's certificate expires. `None`: never.
     #[must_use]
     pub fn expires(&self) -> Option<SystemTime> {
         self.parts().peers.expires()
@@ -93,11 +95,11 @@ impl Tls {
         self.0.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether the others will accept the certificate at this address or name of the node.
+    /// Checks that the certificate is valid for this host name or IP address.
     ///
     /// # Errors
     ///
-    /// [`Error::Certificate`]: it was made for others.
+    /// [`Error::Certificate`]: it is not.
     pub fn check_host(&self, host: &str) -> Result<(), Error> {
         self.parts().peers.check_host(host)
     }

@@ -1,4 +1,4 @@
-//! The watchdog: a thread that stands in for the loop while a step takes long.
+//! The watchdog: a thread that serves the sockets while the event loop is in a long step.
 //!
 //! | the loop has not flushed for | the watchdog |
 //! |---|---|

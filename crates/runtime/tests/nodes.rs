@@ -173,7 +173,7 @@ fn a_connection_whose_end_comes_with_its_last_bytes_is_closed() {
     stream.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
     stream.write_all(&[50]).unwrap();
     std::thread::sleep(Duration::from_millis(50));
-    // The node stands still meanwhile, so that one event tells it everything.
+    // The node is paused meanwhile, so that one event tells it everything.
     let mut peer = stream.try_clone().unwrap();
     let sent = node.runtime.inspect(move |_| {
         peer.write_all(&[0]).and_then(|()| peer.shutdown(Shutdown::Write)).is_ok()
@@ -187,7 +187,7 @@ fn connections_that_come_together_do_not_wait() {
     let folder = tempfile::tempdir().unwrap();
     let node = Node::start(alone(folder.path()), &[]).unwrap();
     let address = node.runtime.address();
-    // The node stands still meanwhile, and accepts none of them.
+    // The node is paused meanwhile, and accepts none of them.
     let connected = node.runtime.inspect(move |_| {
         let dial = || TcpStream::connect_timeout(&address, Duration::from_millis(900)).ok();
         std::iter::repeat_with(dial).take(200).map_while(|stream| stream).count()

@@ -160,7 +160,7 @@ fn nowhere() -> SocketAddr {
     "127.0.0.1:1".parse().unwrap()
 }
 
-/// Why node 2 with `dialling` has no link to node 1 with `listening`, and how many connections node 1 has refused.
+/// Why node 2 with `dialling` has no link to node 1 with `listening`, and how many connections node 1 has rejected.
 fn refusal(listening: Option<Tls>, dialling: Option<Tls>) -> (String, u64) {
     let one = Node::start(1, listening, nowhere());
     let two = Node::start(2, dialling, one.runtime.address());

@@ -1,4 +1,4 @@
-//! The wall clocks of the peers, compared with that of this node.
+//! Clock offsets: how far each peer's wall clock is from this node's.
 //!
 //! A pulse has the time at which it was sent, so a delay looks like a clock that is behind. Three rules keep delays out:
 //!

@@ -1,4 +1,5 @@
-//! The handshake: the dialling node says who it is and whom it means, and the other one agrees or says why not.
+//! The link handshake: the dialling node identifies itself and its target, and the other accepts or
+//! gives a reason.
 //!
 //! | version | the dialling node sends | answers |
 //! |---|---|---|
@@ -10,19 +11,21 @@
 //!
 //! With TLS, all of this is encrypted. `Encrypted` alone is plain text, for a node that dials without TLS.
 //!
-//! A node takes all versions. One that is refused for its version dials again with that of its peer, so that a cluster
-//! can be upgraded node by node. Version 1 has no check for lost disks, version 4 compares clusters (`standing`), and version 5
-//! adds `epochs` and `cluster_id`.
+//! A node accepts all versions. One that is rejected for its version dials again with that of its
+//! peer, so a cluster can be upgraded node by node. Version 1 has no check for lost disks, version
+//! 4 compares clusters (`conflicts`), and version 5 adds `epochs` and `cluster_id`.
 //!
-//! # Answers on the same link
+//! # Responses on the same link
 //!
-//! From version 3 on, a node that has no address for its peer introduces itself in its `Reply`. The dialling node judges that as
-//! it would judge a greeting, and says the result in an `Answer` of its own. After `Welcome`, messages travel both ways.
+//! From version 3 on, a node that has no address for its peer introduces itself in its `Reply`. The
+//! dialling node checks that like a `Hello`, and sends an `Answer` of its own. After `Welcome`,
+//! messages travel both ways.
 //!
-//! # Rules
+//! # Cluster versions
 //!
-//! Version 3 names the newest `transport::Rules` that each node knows; a node of an older version knows none. Once rules are
-//! in force, nodes that do not know them are refused on both ends.
+//! From link version 3 on, each node reports the newest cluster version (`transport::Rules`) that
+//! it supports; an older node supports none. Both ends reject a node that does not support the one
+//! in force.
 //!
 //! # After the handshake
 //!
@@ -35,9 +38,9 @@ use serde::{Deserialize, Serialize};
 use transport::{Bincode, FrameError, Framing, NodeId};
 
 use super::cluster_id::Reported;
+use super::conflicts::Claim;
 use super::epochs::{Mark, Report};
-use super::standing::Claim;
-use super::{Identity, Lives};
+use super::{Identity, StorageIds};
 use crate::Error;
 
 /// The newest version of the links.
@@ -61,7 +64,7 @@ pub(super) struct Hello {
     message_bytes_max: u32,
 }
 
-/// The newest rules that the process of a node knows.
+/// The newest cluster version that a node's process supports.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) struct Known(pub(super) u32);
 
@@ -73,7 +76,7 @@ pub(super) struct Reply {
     pub(super) introduction: Option<Introduction>,
 }
 
-/// The folder of a node, as `lives` describes it.
+/// The storage ID of a node, and its progress.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) struct Introduction {
     pub(super) life: u64,
@@ -130,7 +133,7 @@ impl Seen {
     /// Appends the same frames about this node.
     pub(super) fn write(
         version: u32,
-        lives: &Lives,
+        lives: &StorageIds,
         peer: NodeId,
         out: &mut Vec<u8>,
     ) -> Result<(), FrameError> {
@@ -231,7 +234,7 @@ impl Hello {
         self.version >= VERSION_WITH_CLAIMS && self.version <= VERSION
     }
 
-    /// The answer to a node that knows these rules, as far as it does not depend on its folder.
+    /// The response to a node that supports this cluster version, before its storage ID is checked.
     pub(super) fn answer(&self, identity: &Identity, known: Known) -> Answer {
         let needed = identity.lives().rules().begun;
         if !(VERSION_MIN..=VERSION).contains(&self.version) || known.0 < needed && !self.has_reply()
@@ -293,12 +296,12 @@ impl fmt::Display for Answer {
                 write!(f, "it takes messages of {message_bytes_max} bytes")
             }
             Self::Later => f.write_str("it stores the identity of this node first"),
-            Self::OtherFolder => f.write_str("it knows this node with another folder"),
+            Self::OtherFolder => f.write_str("it knows this node with another data directory"),
             Self::GivenUp => f.write_str("it has given up this node"),
             Self::Encrypted => f.write_str("it takes links with TLS only"),
             Self::OldFolder => f.write_str("it knows later records of this node"),
             Self::OtherRules { needed } => {
-                write!(f, "its log needs rules {needed}, which this program does not know")
+                write!(f, "it needs cluster version {needed}, which this build does not support")
             }
             Self::Apart => f.write_str("it has other members or another log than this node"),
             Self::Stranger => f.write_str("it belongs to a cluster without this node"),

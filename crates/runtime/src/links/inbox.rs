@@ -1,12 +1,12 @@
-//! The receiving ends of the links.
+//! Incoming connections: handshakes, and reading messages.
 //!
-//! | a connection | receives | ends when |
+//! | a connection | receives | is closed when |
 //! |---|---|---|
-//! | greets | the frames of `hello` | the peer says nothing for too long, or is refused |
-//! | is open | messages | the peer ends it, or breaks the format |
-//! | is open, and this node does not dial the peer | first the peer's judgement, then messages | the same, or the peer refuses this node |
+//! | in the handshake | the frames of `hello` | the peer times out, or is rejected |
+//! | open | messages | the peer closes it, or sends malformed data |
+//! | open, and this node does not dial the peer | the peer's `Answer`, then messages | the same, or the peer rejects this node |
 //!
-//! On a connection of the last kind this node also sends.
+//! This node also sends on a connection of the last kind.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, Write};
@@ -151,7 +151,7 @@ impl Inbox {
         }
     }
 
-    /// Closes connections of peers that do not know the rules in force.
+    /// Closes connections of peers that do not support the cluster version in force.
     pub(crate) fn close_ignorant(&mut self) {
         let needed = self.identity.lives().rules().begun;
         for place in &mut self.connections {
@@ -218,7 +218,7 @@ impl Inbox {
         newest.into_values().filter_map(state).collect()
     }
 
-    /// Why the node must end, if a peer has refused it for good.
+    /// Why the node must exit, if a peer has rejected it permanently.
     pub(crate) const fn refusal(&mut self) -> Option<Error> {
         self.refusal.take()
     }
@@ -312,7 +312,8 @@ impl Connection {
         let Some((hello, known, seen)) = self.reader.take(greeting).map_err(invalid)? else {
             return Ok(());
         };
-        // A node that stood still finds greetings of nodes that have given up and dialled again: with fewer records.
+        // A node that was paused finds stale handshakes, with older tokens, of nodes that have
+        // dialled again since.
         match self.stream.socket().peek(&mut [0]) {
             Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
             Err(error) if !is_transient(&error) => return Err(error),
@@ -366,7 +367,7 @@ impl Connection {
         }
     }
 
-    /// Tells a node without TLS why it is refused.
+    /// Tells a node without TLS why it is rejected.
     fn answer_plain(&mut self) {
         let mut bytes = Vec::new();
         if FRAMING.encode(&Answer::Encrypted, &mut bytes).is_ok() {

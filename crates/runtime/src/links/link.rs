@@ -1,16 +1,16 @@
-//! One link: from dialling a peer to the messages on the connection.
+//! The state machine of an outgoing link: dial, handshake, messages.
 //!
 //! | state | ends when | then |
 //! |---|---|---|
-//! | down | the pause is over, and a host name is resolved | connecting |
+//! | down | the backoff is over, and a host name is resolved | connecting |
 //! | connecting | the socket is connected | greeting |
-//! | greeting | the peer agrees | up |
-//! | any | the peer has left | closed, until the peer is connected again |
-//! | any other but down | the socket fails, the peer refuses, or the handshake takes too long | down, with a longer pause |
+//! | greeting | the peer accepts the handshake | up |
+//! | any | the peer has left | closed, until it is connected again |
+//! | any but down | the socket fails, the peer rejects this node, or the handshake times out | down, with a longer backoff |
 //!
-//! A new link is *opening* until it is up or has failed, and messages wait for it meanwhile: the other direction may be up
-//! already, and bring questions. Two nodes that meet for the first time put each other off until they have stored their
-//! identities. That is no failure.
+//! A new link is *opening* until it is up or has failed. Messages are buffered meanwhile, because
+//! the other direction may already deliver requests. Two nodes that meet for the first time defer
+//! the handshake until they have stored each other's storage ID, which is not a failure.
 
 use std::io::{self, ErrorKind, Write};
 use std::mem;
@@ -55,7 +55,7 @@ pub(super) struct Link {
     pub(super) version: u32,
     /// The newest record that the peer was known to have had when the last handshake began.
     mark: Mark,
-    /// The newest rules that the peer knows.
+    /// The newest cluster version that the peer supports.
     pub(super) known: Known,
     /// The peer answers on this link, with this handshake, and these of its bytes have arrived.
     heard: Option<(Seen, Reader)>,
@@ -149,7 +149,7 @@ impl Link {
         }
     }
 
-    /// The answer of a peer that has refused this node ends the connection, as an error does.
+    /// Returns the peer's response if it has rejected this node, which closes the connection.
     pub(super) fn advance(
         &mut self,
         event: &mio::event::Event,
@@ -191,7 +191,7 @@ impl Link {
                 self.state = State::Greeting(stream, Vec::new());
             }
             State::Greeting(mut stream, mut answer) => {
-                // A peer that refuses this node says why before it closes the connection.
+                // A peer that rejects this node says why before it closes the connection.
                 let received = receive(&mut stream, &mut answer);
                 match answer_in(&answer, self.version) {
                     Ok((Answer::Welcome, reply)) => {
@@ -305,7 +305,7 @@ impl Link {
         }
     }
 
-    /// Tells the peer how this node stands.
+    /// Sends this node's view of the cluster, once a second.
     pub(super) fn beat(&mut self, identity: &Identity, now: Instant) {
         if self.is_up() && self.due <= now {
             self.due = now + PULSE_INTERVAL;
@@ -317,8 +317,8 @@ impl Link {
         }
     }
 
-    /// Dials again at once if the next handshake can succeed, and rarely otherwise. Once the log needs rules, a version without
-    /// them is no help.
+    /// Dials again at once if the next handshake can succeed, and rarely otherwise. Once a cluster
+    /// version is in force, a link version that cannot report one is useless.
     pub(super) fn refused(&mut self, answer: &Answer, needed: u32) {
         if matches!(answer, Answer::Later | Answer::AskEpoch { .. }) {
             return self.put_off(answer.to_string());
@@ -383,7 +383,7 @@ fn answer_in(bytes: &[u8], version: u32) -> Result<(Answer, Option<Replied>), Fr
 type Replied = (Reply, Seen);
 
 pub(super) fn ignorant(needed: u32) -> String {
-    format!("it does not know the rules {needed} of the log")
+    format!("it does not support cluster version {needed}")
 }
 
 /// Takes everything that has arrived. A peer says no more this way than an answer to the greeting.

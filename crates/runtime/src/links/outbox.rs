@@ -1,11 +1,10 @@
-//! The sending ends of the links.
+//! Outgoing links, and their bounded send buffers.
 //!
-//! A peer that contradicts this node may end it: see `standing`.
+//! A link accepts messages only while it is up, or opening for the first time. A conflicting peer
+//! can make this node exit: see `conflicts`.
 //!
-//! Only a link that is up, or opening for the first time, takes messages. Those that it cannot send at once wait in a buffer of bounded size.
-//!
-//! A peer that has no address for this node answers on the same link. This node does the same the other way round: `inbox`
-//! sends what waits for peers without a link.
+//! A peer without an address for this node responds on this node's link. In the opposite case,
+//! `inbox` sends the messages for the peer.
 
 use std::mem;
 use std::net::SocketAddr;
@@ -83,7 +82,8 @@ impl Outbox {
         &self.identity
     }
 
-    /// Writes down which rules others rely on, and closes links to peers that do not know those in force.
+    /// Persists the cluster versions, and closes links to peers that do not support the one in
+    /// force.
     pub(crate) fn raise(&mut self, rules: Rules) -> Result<(), Error> {
         self.identity.lives().raise(rules, self.identity.known)?;
         let needed = self.identity.lives().rules().begun;
@@ -93,7 +93,7 @@ impl Outbox {
         Ok(())
     }
 
-    /// Why the node must end, if a peer has refused it for good.
+    /// Why the node must exit, if a peer has rejected it permanently.
     pub(crate) const fn refusal(&mut self) -> Option<Error> {
         self.refusal.take()
     }
@@ -261,7 +261,8 @@ impl Outbox {
                 if let Answer::AskEpoch { token } = answer {
                     lives.ask(link.peer, token);
                 }
-                // A peer of an earlier build refuses this node without a look at the others.
+                // A peer of an earlier release rejects this node without considering who has a
+                // quorum.
                 let may_end = link.version >= VERSION_WITH_CLAIMS || !lives.has_majority();
                 let refusal = lives.refusal(&answer, link.peer).filter(|_| may_end);
                 link.refused(&answer, lives.rules().begun);

@@ -1,7 +1,8 @@
-//! Frames that wait for a socket.
+//! The send queue of a link, with two priorities.
 //!
-//! Bulk waits until nothing else does, so that a heartbeat does not stand behind a snapshot. A frame that was begun is
-//! finished first. Bulk gets a frame in after each [`SHARE`] bytes of others, so that it never waits for ever.
+//! Bulk frames wait until no others do, so that a heartbeat is not stuck behind a snapshot. A
+//! partly written frame is finished first. One bulk frame is sent after each [`SHARE`] bytes of
+//! others, so bulk never starves.
 
 use std::io::{self, ErrorKind, Write};
 

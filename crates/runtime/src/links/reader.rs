@@ -1,4 +1,4 @@
-//! The frames that arrive on a connection.
+//! The receive buffer of a connection, and its division into frames.
 
 use std::io;
 

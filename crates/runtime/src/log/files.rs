@@ -1,10 +1,10 @@
-//! The file system as the log needs it. Tests put faults in its place.
+//! The file system interface of the log, which tests replace to inject faults.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
-/// The folder of a log.
+/// The directory of a log.
 pub(crate) trait Folder: Send + Sync {
     fn names(&self) -> io::Result<Vec<String>>;
     /// Opens a file for reading and writing; makes it if it is absent.
@@ -25,7 +25,7 @@ pub(crate) trait Storage: Send {
     fn sync(&mut self) -> io::Result<()>;
 }
 
-/// A folder of the operating system.
+/// A directory of the operating system.
 pub(crate) struct OsFolder {
     path: PathBuf,
 }
@@ -58,7 +58,7 @@ impl Folder for OsFolder {
     }
 
     fn sync(&self) -> io::Result<()> {
-        // Other systems cannot open a folder, and make names durable by themselves.
+        // Other systems cannot open a directory, and make names durable by themselves.
         if cfg!(unix) {
             File::open(&self.path)?.sync_all()?;
         }

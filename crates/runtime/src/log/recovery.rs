@@ -1,15 +1,16 @@
-//! Reading a log after a crash: the torn end is cut off, and damage is refused.
+//! Crash recovery of the write-ahead log: a torn tail is truncated, and corruption is an error.
 //!
-//! Only what no sync had covered may be torn. Three facts tell where that begins:
+//! Only data that no fsync has covered may be torn. Three facts show where that begins:
 //!
-//! 1. The header of a segment names the end of the segment before it: that one was durable up to there.
+//! 1. A segment's header names the end of the previous segment, which was durable up to there.
 //! 2. Each record names the offset up to which its segment was durable when it was written.
-//! 3. A seal says the same after the last record, once the log was idle for a moment.
+//! 3. A seal states the same after the last record, once the log has been idle for a moment.
 //!
-//! An unreadable record before such an offset is damage. After the last of them it is the torn end.
+//! An unreadable record before such an offset is corruption. After the last such offset it is the
+//! torn tail.
 //!
-//! The bytes after the last such offset may be in the system's cache alone, even after a sync that failed. They are
-//! written again and synced before anybody hears of them.
+//! The bytes after that offset may exist only in the page cache, even after a failed fsync. They
+//! are written again and synced before the process sees them.
 
 use transport::Token;
 
@@ -86,7 +87,7 @@ pub(super) fn recover(
     }))
 }
 
-/// To whom the log in a folder belongs.
+/// The owner of the log in a data directory.
 pub(super) fn owner(folder: &dyn Folder) -> Result<Owner, Error> {
     let names = folder.names().map_err(Error::io("list the log"))?;
     let newest = names.iter().filter_map(|name| segment_sequence(name)).max();

@@ -1,7 +1,7 @@
-//! The next segment's file, made before it is needed.
+//! Preallocation of the next segment file.
 //!
-//! Overwriting zeros that are on the disk already takes one write of the data. Appending to a file also changes the
-//! file system's own tables, and waits for them.
+//! Overwriting zeros that are already on disk costs one data write. Appending also changes the file
+//! system's metadata, and fsync waits for that.
 
 use std::io::{self, ErrorKind};
 use std::sync::Arc;

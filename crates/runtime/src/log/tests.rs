@@ -1,4 +1,4 @@
-//! A log on a disk that forgets, fails, fills up and rots.
+//! The write-ahead log under lost writes, I/O errors, a full disk and corruption.
 
 mod power;
 
@@ -14,7 +14,7 @@ use crate::Error;
 
 const SEGMENT_BYTES: u64 = 1_024;
 
-/// A folder in memory. Clones share it.
+/// A directory in memory. Clones share it.
 #[derive(Clone, Default)]
 struct Disk(Arc<Mutex<State>>);
 
@@ -23,7 +23,7 @@ type Names = BTreeMap<String, Arc<Mutex<Content>>>;
 #[derive(Default)]
 struct State {
     files: Names,
-    /// The names at the last sync of the folder, and after each change since then.
+    /// The names at the last sync of the directory, and after each change since then.
     durable: Names,
     changes: Vec<Names>,
     /// The states in which a loss of power can leave the disk, each with the newest record acknowledged before it.
@@ -99,7 +99,7 @@ impl Disk {
         Self(Arc::new(Mutex::new(State { files, durable, ..State::default() })))
     }
 
-    /// Changes names, which the next sync of the folder makes durable.
+    /// Changes names, which the next sync of the directory makes durable.
     fn rename_with<R>(&self, change: impl FnOnce(&mut Names) -> R) -> R {
         let mut state = self.state();
         let result = change(&mut state.files);

@@ -1,4 +1,4 @@
-//! The thread that writes the log: while one sync runs, records gather for the next.
+//! The writer thread, with group commit: while one fsync runs, records gather for the next.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};

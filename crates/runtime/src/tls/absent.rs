@@ -1,4 +1,4 @@
-//! The place of `session` in a program without the feature `tls`: no value of these types exists.
+//! Uninhabited stand-ins for the types of `session`, for builds without the feature `tls`.
 
 use std::io::{self, Write};
 use std::path::Path;

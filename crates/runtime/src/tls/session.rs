@@ -1,4 +1,4 @@
-//! Certificates and connections of `rustls`. This is the only file that knows it.
+//! Certificates and connections of `rustls`. No other module depends on that crate.
 
 use std::io::{self, BufRead, ErrorKind, Write};
 use std::path::Path;
@@ -88,7 +88,7 @@ pub(super) fn read(
 
     let shown = peers.verify_client_cert(&chain[0], &chain[1..], UnixTime::now());
     shown.map_err(refuse)?;
-    // Nothing else tells the end of a certificate: at the end of time it is refused, with this date.
+    // rustls reveals a certificate's expiry only in the error for a verification at a later time.
     let late = peers.verify_client_cert(&chain[0], &chain[1..], UnixTime::since_unix_epoch(LATE));
     let expires = match late {
         Err(rustls::Error::InvalidCertificate(CertificateError::ExpiredContext {

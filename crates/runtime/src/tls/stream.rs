@@ -1,4 +1,4 @@
-//! The stream between a socket and its buffers.
+//! `Stream`: a socket with optional TLS.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::time::Duration;
@@ -11,8 +11,8 @@ use super::{Tls, TlsClient};
 /// So many bytes are encrypted at once, and may then wait for the socket beside the caller's own buffer.
 const BATCH_BYTES: usize = 1 << 16;
 
-/// A socket, or a socket with TLS: the links of a node and the clients of a server use both in the same way. It never waits
-/// if the socket does not.
+/// A socket with or without TLS, for links and for a server's client connections. It blocks only if
+/// the socket does.
 ///
 /// ```
 /// use std::io::{Read, Write};
@@ -38,7 +38,7 @@ pub struct Stream<S = mio::net::TcpStream> {
 }
 
 impl<S: Read + Write> Stream<S> {
-    /// A connection that a client has dialled. The client shows no certificate.
+    /// Wraps a connection that a client has opened. The client presents no certificate.
     ///
     /// # Errors
     ///
@@ -54,8 +54,8 @@ impl<S: Read + Write> Stream<S> {
         Self::new(socket, session)
     }
 
-    /// A connection to a server with this address or name. The handshake of TLS goes on in [`receive`](Self::receive); before
-    /// its end, `write` takes 64 KiB at most.
+    /// Wraps a connection to the server `host`. The TLS handshake proceeds in
+    /// [`receive`](Self::receive), and until it is complete, `write` accepts at most 64 KiB.
     ///
     /// # Errors
     ///
@@ -81,13 +81,15 @@ impl<S: Read + Write> Stream<S> {
         &self.socket
     }
 
-    /// Reads from the socket once, by way of `scratch`, and appends to `out` what has arrived. Returns how many bytes the
-    /// socket gave: 0 at its end, or after the closing alert of TLS. If `scratch` was filled, there may be more.
+    /// Reads from the socket once, through `scratch`, and appends the plain text to `out`. Returns
+    /// the number of bytes read from the socket: 0 at its end, or after the TLS closing alert. If
+    /// `scratch` was filled, there may be more.
     ///
     /// # Errors
     ///
-    /// Those of the socket, `WouldBlock` among them. `InvalidData`: the other side breaks the rules of TLS, or has no
-    /// certificate of the authority. `Unsupported`: it does not speak TLS, and `write_plain` can tell it.
+    /// Those of the socket, including `WouldBlock`. `InvalidData`: the other side violates TLS, or
+    /// has no certificate from the authority. `Unsupported`: it does not use TLS, and `write_plain`
+    /// can tell it so.
     pub fn receive(&mut self, scratch: &mut [u8], out: &mut Vec<u8>) -> io::Result<usize> {
         let Some(session) = &mut self.session else {
             let count = self.socket.read(scratch)?;
@@ -108,7 +110,7 @@ impl<S: Read + Write> Stream<S> {
         };
         let taken = session.take(&scratch[..count], out);
         self.is_ending |= session.has_ended();
-        // The other side waits for the next step of the handshake, or learns why it was refused.
+        // The other side waits for the next step of the handshake, or learns why it was rejected.
         let flushed = session.flush(&mut self.socket);
         taken?;
         match flushed {
@@ -122,7 +124,7 @@ impl<S: Read + Write> Stream<S> {
         self.session.as_ref().is_some_and(|it| it.has_unsent())
     }
 
-    /// Writes past TLS, to a client that does not speak it.
+    /// Writes plain text, bypassing TLS, to a client that does not use it.
     ///
     /// # Errors
     ///
@@ -131,7 +133,7 @@ impl<S: Read + Write> Stream<S> {
         self.socket.write_all(bytes)
     }
 
-    /// Tells the other side that nothing more comes. Without TLS, the end of the socket does.
+    /// Sends the TLS closing alert. Without TLS it does nothing.
     pub fn close(&mut self) {
         if let Some(session) = &mut self.session {
             session.close();
@@ -142,15 +144,16 @@ impl<S: Read + Write> Stream<S> {
 }
 
 impl Stream {
-    /// Takes note of an event of this socket.
+    /// Records a readiness event of this socket.
     pub fn on_event(&mut self, event: &mio::event::Event) {
         self.is_readable |= event.is_readable() || event.is_read_closed();
         self.is_ending |= event.is_read_closed();
     }
 
-    /// Ends the connection when the other side has been silent for so long: it sends nothing, or acknowledges nothing that was
-    /// sent. Otherwise a lost machine keeps its connection for hours, and after a silence the system tries again later and later.
-    /// A receiver that is stopped and has no room left counts as silent, too.
+    /// Enables TCP keepalive and a user timeout, so that the connection fails when the other side
+    /// has sent or acknowledged nothing for this long. Otherwise the connection to a lost host
+    /// stays open for hours, and retransmissions back off further and further. A paused receiver
+    /// with a full buffer counts as silent too.
     ///
     /// ```
     /// use std::time::Duration;
@@ -164,7 +167,7 @@ impl Stream {
     ///
     /// # Errors
     ///
-    /// The system refuses the options.
+    /// The system rejects the socket options.
     pub fn notice_silence(&self, after: Duration) -> io::Result<()> {
         notice_silence(&self.socket, after)
     }
@@ -174,7 +177,8 @@ impl Stream {
         self.is_readable
     }
 
-    /// As [`receive`](Self::receive), and keeps [`is_readable`](Self::is_readable) for a loop that waits for events.
+    /// As [`receive`](Self::receive), and updates [`is_readable`](Self::is_readable) for an event
+    /// loop.
     ///
     /// ```
     /// use std::io::{ErrorKind, Write};

@@ -1,4 +1,4 @@
-//! The power fails at any moment: a sound log is never damaged, and nothing acknowledged is lost.
+//! Power loss at any moment: an intact log is never corrupted, and nothing acknowledged is lost.
 //!
 //! The disk forgets bytes, lengths and names that no sync has covered, each kind for itself, and of the names the last ones first.
 

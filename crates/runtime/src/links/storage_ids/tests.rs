@@ -1,4 +1,4 @@
-//! Lives of nodes that meet, and identities that earlier nodes have written.
+//! Storage IDs of nodes that meet, and identities that earlier nodes have written.
 
 use super::*;
 use crate::log::OsFolder;
@@ -12,7 +12,7 @@ fn a_peer_is_welcome_once_its_life_is_kept() {
     let folder = tempfile::tempdir().unwrap();
     let open = || {
         let folder = Arc::new(OsFolder::new(folder.path()));
-        Lives::open(folder, NodeId(1), false, 0).unwrap()
+        StorageIds::open(folder, NodeId(1), false, 0).unwrap()
     };
     let (seen, other) = (seen(7, 0), seen(8, 0));
     let mut lives = open();
@@ -33,7 +33,7 @@ fn a_peer_is_welcome_once_its_life_is_kept() {
 fn a_new_node_begins_when_a_linked_peer_has_met_the_others() {
     let folder = tempfile::tempdir().unwrap();
     let folder = Arc::new(OsFolder::new(folder.path()));
-    let mut lives = Lives::open(folder, NodeId(2), false, 0).unwrap();
+    let mut lives = StorageIds::open(folder, NodeId(2), false, 0).unwrap();
     let members = [1, 2, 3].map(NodeId).to_vec();
     let standing = Standing { members, ..Standing::default() };
     lives.stand(standing.clone(), Founding::default());
@@ -51,7 +51,7 @@ fn a_new_node_begins_when_a_linked_peer_has_met_the_others() {
 fn a_token_that_was_overtaken_is_no_lost_record() {
     let folder = tempfile::tempdir().unwrap();
     let folder = Arc::new(OsFolder::new(folder.path()));
-    let mut lives = Lives::open(folder, NodeId(1), false, 0).unwrap();
+    let mut lives = StorageIds::open(folder, NodeId(1), false, 0).unwrap();
     let seen = |newest| seen(7, newest);
     while lives.meet(NodeId(2), &seen(5)) == Answer::Later {
         thread::yield_now();
@@ -71,7 +71,8 @@ fn identities_that_say_more_than_lives_open_for_ever() {
     let open = |node: u32, bytes: &[u8]| {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join(FILE), bytes).unwrap();
-        let lives = Lives::open(Arc::new(OsFolder::new(folder.path())), NodeId(node), false, 3);
+        let lives =
+            StorageIds::open(Arc::new(OsFolder::new(folder.path())), NodeId(node), false, 3);
         lives.unwrap()
     };
     let others = [2, 3].map(NodeId);

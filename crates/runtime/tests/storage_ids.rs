@@ -1,4 +1,4 @@
-//! Folders that were lost, replaced, copied or made by an earlier build.
+//! Data directories that were lost, replaced, copied or made by an earlier build.
 
 use std::convert::Infallible;
 use std::fs;
@@ -237,7 +237,7 @@ fn a_peer_that_was_given_up_does_not_come_back() {
     wait(|| !pair.two.is_running());
     assert!(matches!(pair.two.stop(), Err(Error::GivenUp { .. })));
 
-    // A node of an earlier build, which the folder has never met.
+    // A node of an earlier build, which this node has never met.
     let mut stream = TcpStream::connect(pair.one.address()).unwrap();
     let hello: Hello = (1, "test".into(), NodeId(3), ONE, 16 << 20);
     stream.write_all(&frame(&hello)).unwrap();

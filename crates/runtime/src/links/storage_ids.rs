@@ -1,20 +1,21 @@
-//! Storage IDs (*lives*): detect a peer whose data directory was lost, replaced or rolled back.
+//! Storage IDs: detect a peer whose data directory was lost, replaced or rolled back.
 //!
-//! A node that returns without its records has forgotten votes and acknowledged writes, and its peers must not count
-//! it as the node that they knew. So a data directory gets a random number when it is created, its life. A node introduces itself
-//! with its life, its newest durable token and its `epochs`, and each peer keeps them in the `file`.
+//! A node that returns without its records has forgotten votes and acknowledged writes, and its
+//! peers must not count it as the node that they knew. So a data directory gets a random storage ID
+//! (`life`) when it is created. A node introduces itself with that ID, its newest durable token and
+//! its `epochs`, and each peer keeps them in the `file`.
 //!
 //! | a node comes with | then |
 //! |---|---|
-//! | a life that the peer does not know | it is stored first, and the node dials again |
-//! | the known life, and the known token in the known epoch | welcome |
-//! | the known life, and a smaller token, or the token in another epoch | rejected: an old copy, or a disk that lost what it had synced |
-//! | the known life, and no epoch for the known token | the peer asks for it, and the node dials again |
-//! | another life | rejected: the data directory was lost or replaced |
-//! | anything, but a forced recovery of this node has given it up | rejected |
-//! | no introduction (links of version 1) | welcome |
+//! | a storage ID that the peer does not know | it is stored first, and the node dials again |
+//! | the known ID, and the known token in the known epoch | accepted |
+//! | the known ID, and a smaller token, or the token in another epoch | rejected: an old copy, or a disk that lost synced data |
+//! | the known ID, and no epoch for the known token | the peer asks for it, and the node dials again |
+//! | another ID | rejected: the data directory was lost or replaced |
+//! | anything, but a forced recovery of this node has excluded it | rejected |
+//! | no introduction (links of version 1) | accepted |
 //!
-//! `standing` says which of the two nodes exits then.
+//! `conflicts` says which of the two nodes exits then.
 //!
 //! Each message has the newest durable token of its sender. The receiver remembers it at once, and stores it within a second,
 //! or when it stops.
@@ -36,9 +37,9 @@ use transport::{Founding, NodeId, Rules, Standing, Token};
 
 use super::clocks::{Clocks, wall_ms};
 use super::cluster_id::{Agreement, ClusterId, Reported};
+use super::conflicts::{Claim, Ends, Folder as Records, Stage, compare};
 use super::epochs::{Epochs, Mark};
 use super::hello::{Answer, Introduction, Lineage, Pulse, Seen, VERSION};
-use super::standing::{Claim, Ends, Folder as Records, Stage, compare};
 use crate::Error;
 use crate::log::Folder;
 use file::{Content, FILE};
@@ -55,19 +56,19 @@ const KEEP_PAUSE: Duration = Duration::from_secs(1);
 /// More peers than any cluster has: links without TLS are not authenticated, and must not fill the disk.
 const PEERS_MAX: usize = 4_096;
 
-/// Refused peers that nobody has asked for yet.
+/// Rejected peers that the program has not fetched yet.
 pub(crate) type Refusals = Arc<Mutex<Vec<Error>>>;
 const REFUSALS_MAX: usize = 64;
 
-/// The nodes that a new or a rescued node waits for, before its process begins.
+/// The nodes that a new or forcibly recovered node waits for, before its process starts.
 #[derive(Default)]
 pub(crate) struct Meeting {
     pub(crate) is_over: AtomicBool,
     pub(crate) awaited: Mutex<Vec<NodeId>>,
 }
 
-/// The life of this node, and those of its peers.
-pub(crate) struct Lives {
+/// The storage IDs of this node and its peers.
+pub(crate) struct StorageIds {
     folder: Arc<dyn Folder>,
     node: NodeId,
     /// This node, with its newest durable token.
@@ -125,8 +126,8 @@ impl Peer {
     }
 }
 
-impl Lives {
-    /// Reads the file; makes it if it is absent. The process of the node knows the rules up to `known`.
+impl StorageIds {
+    /// Reads the file, or creates it. The process supports the cluster versions up to `known`.
     pub(crate) fn open(
         folder: Arc<dyn Folder>,
         node: NodeId,
@@ -187,8 +188,8 @@ impl Lives {
         }
     }
 
-    /// Refuses from now on all peers that this node has met, and these others, whatever they come with. A node that was removed
-    /// counts as a member again.
+    /// Permanently excludes all peers that this node has met, and these others. A node that was
+    /// removed counts as a member again.
     pub(crate) fn give_up_peers(&mut self, others: &[NodeId]) -> Result<(), Error> {
         self.peers.remove(&self.node);
         let met: Vec<NodeId> = self.peers.keys().copied().collect();
@@ -286,7 +287,7 @@ impl Lives {
         &self.meeting
     }
 
-    /// How this node stands, as it says to a peer.
+    /// This node's view of the cluster, as it reports it to a peer.
     pub(super) fn claim(&self, peer: NodeId) -> Claim {
         let known = self.peers.get(&peer).filter(|known| known.is_given_up());
         let has_begun = self.meeting.is_over.load(Ordering::Relaxed);
@@ -405,12 +406,12 @@ impl Lives {
         self.own.newest = newest.0;
     }
 
-    /// The rules that this folder has bound itself to.
+    /// The cluster versions that this data directory requires.
     pub(crate) const fn rules(&self) -> Rules {
         self.rules
     }
 
-    /// Writes down that the numbers have risen. It waits for the disk: this happens once for each of them.
+    /// Persists higher versions. It blocks on the disk, once for each version.
     pub(crate) fn raise(&mut self, rules: Rules, known: u32) -> Result<(), Error> {
         let raised = self.rules.max(rules);
         if raised != self.rules {
@@ -586,8 +587,8 @@ impl Lives {
     }
 }
 
-impl Drop for Lives {
-    /// The folder may belong to another process afterwards.
+impl Drop for StorageIds {
+    /// The data directory may belong to another process afterwards.
     fn drop(&mut self) {
         self.settle();
         if self.kept != self.version {
@@ -597,7 +598,7 @@ impl Drop for Lives {
     }
 }
 
-/// Whether a process that knows the rules up to `known` may go on.
+/// Whether a process that supports the cluster versions up to `known` may continue.
 fn check(rules: Rules, known: u32) -> Result<(), Error> {
     let needed = rules.stated.max(rules.begun);
     if needed > known { Err(Error::Rules { needed, known }) } else { Ok(()) }

@@ -2,13 +2,13 @@
 //!
 //! | format | content |
 //! |---|---|
-//! | 0 | the life of this data directory, and for each peer its number, its life and its newest known token |
+//! | 0 | the storage ID of this data directory, and for each peer its node ID, storage ID and its newest known token |
 //! | 1 | the same, and two numbers of `transport::Rules`: stated, begun |
 //! | 2 | as 1, with the epoch after each peer's token; then the random cluster ID and the checksum of the initial members; then the ID and the starting token of each own epoch |
 //!
-//! The newest token of a peer that was given up is the greatest number. Its life is then 0, and 1 as soon as this node has taken
+//! The newest token of a peer that was given up is the greatest number. Its storage ID is then 0, and 1 as soon as this node has taken
 //! clients without it. A node that was removed has such an entry for itself, with the number of the member that said so as
-//! its life.
+//! its storage ID.
 //!
 //! All formats are read, and format 2 is written. An earlier release cannot open it: it would write records without an epoch.
 
@@ -46,7 +46,7 @@ enum Stored {
 
 /// `None`: the file does not exist.
 pub(super) fn read(folder: &dyn Folder) -> Result<Option<Content>, Error> {
-    let names = folder.names().map_err(Error::io("list the folder"))?;
+    let names = folder.names().map_err(Error::io("list the data directory"))?;
     if !names.iter().any(|name| name == FILE) {
         return Ok(None);
     }

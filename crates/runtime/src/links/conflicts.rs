@@ -1,25 +1,25 @@
 //! Conflicts between nodes: which of two nodes exits when their cluster identities, memberships or logs contradict each other.
 //!
-//! Operators edit lists of members, restore old folders, reuse addresses and repair a cluster twice. So nodes tell each other
-//! how they stand, and compare it at each greeting and each second. A node with a quorum does not exit, except in the two rows
-//! that say so.
+//! Operators edit member lists, restore old data directories, reuse addresses and recover a cluster
+//! twice. So nodes exchange their views of the cluster, and compare them at each handshake and each
+//! second. A node with a quorum does not exit, except in the two rows that say so.
 //!
 //! | stage of a node | it |
 //! |---|---|
 //! | silent | has no members: its protocol names none, or it waits until it is made a member |
 //! | new | has a list of members and no log. It waits until it has met all of them once, if its process wants that |
-//! | begun | founds a cluster |
+//! | begun | is forming a cluster |
 //! | member | has a log |
 //! | removed | is told so by a member that knows at least as many decided entries, and stays away from then on |
-//! | rescued | has given up others, and waits a moment for them before it takes clients |
+//! | rescued | has excluded others by forced recovery, and waits a moment for them before it serves clients |
 //!
-//! | two nodes | the one that ends |
+//! | two nodes | the one that exits |
 //! |---|---|
 //! | new, and a member whose log does not name it | the new one: `Stranger` |
 //! | two new ones with different lists | none, and they do not meet |
-//! | members of two clusters (`cluster_id`) | the one without a majority, after some seconds: `OtherHistory`. If both or neither have one, they refuse each other |
+//! | members of two clusters (`cluster_id`) | the one without a majority, after some seconds: `OtherHistory`. If both or neither have one, they reject each other |
 //! | the same, and one is a single-node cluster that was configured with the other, which counts it as a member | the single node, although it is its own quorum: its member list was edited |
-//! | one comes with another folder than the other one knows | the one without a majority; one without a log in any case: `OtherFolder` |
+//! | one has another data directory than the other one knows | the one without a majority; one without a log in any case: `OtherFolder` |
 //! | one has lost records that the other one knows | the one without a majority: `PeerRolledBack` or `OldFolder`; if neither has one, the one that lost them |
 //! | a removed node, and a member | the removed one: `Removed`. None if it has a majority and may belong to another cluster |
 //! | one has given up the other | the one with the lower claim: 0 nothing, 1 rescued, 2 rescued, and clients came since, 3 a majority besides itself. Two of claim 2 both end, although each is its own quorum; of two with claim 1 the one with the greater number: `GivenUp`, `OtherSurvivor` |
@@ -32,7 +32,7 @@ use transport::{NodeId, Standing};
 use super::cluster_id::{Reported, checksum, differ};
 use super::hello::Answer;
 
-/// How a node stands, as it says to one peer.
+/// A node's view of the cluster, as it reports it to one peer.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) struct Claim {
     pub(super) stage: Stage,
@@ -65,7 +65,7 @@ pub(super) enum Stage {
     Member,
 }
 
-/// The folder of a peer, compared with the one that is known.
+/// The data directory of a peer, compared with the known one.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Folder {
     Fits,
@@ -270,7 +270,8 @@ mod tests {
         let list = Claim { list: 8, ..new };
         assert_eq!(ends(&new, &list, Folder::Fits), Some((None, None)));
         assert_eq!(ends(&member, &new, Folder::Other), Some((None, Some(Answer::OtherFolder))));
-        // The others may have founded the cluster meanwhile, with records that the new folder lacks.
+        // The others may have formed the cluster meanwhile, with records that the new directory
+        // lacks.
         assert_eq!(ends(&new, &new, Folder::Other), Some((None, Some(Answer::OtherFolder))));
         assert!(member.vouches_for(&new) && !other.vouches_for(&new) && !new.vouches_for(&new));
     }

@@ -1,0 +1,13 @@
+//! Guides.
+
+#[doc = include_str!("../docs/guarantees.md")]
+pub mod guarantees {}
+
+#[doc = include_str!("../docs/formats.md")]
+pub mod formats {}
+
+#[doc = include_str!("../docs/identity.md")]
+pub mod identity {}
+
+#[doc = include_str!("../docs/running.md")]
+pub mod running {}
