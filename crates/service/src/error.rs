@@ -117,7 +117,7 @@ pub enum Failure {
     },
     /// The disk has failed, or the data directory conflicts with the cluster.
     #[error(transparent)]
-    Runtime(runtime::Error),
+    Runtime(#[from] runtime::Error),
 }
 
 impl Failure {

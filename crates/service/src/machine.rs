@@ -50,7 +50,8 @@ pub(crate) struct StateMachine {
     /// The remaining parts of the snapshot that is being written.
     outgoing: VecDeque<Entry>,
     snapshot_bytes: usize,
-    snapshot_error: Option<String>,
+    /// The index and the cause of the last snapshot that could not be taken.
+    snapshot_error: Option<(u64, String)>,
 }
 
 impl StateMachine {
@@ -95,9 +96,8 @@ impl StateMachine {
         self.halt.as_ref()
     }
 
-    /// Why the last snapshot was not taken.
-    pub(crate) fn snapshot_error(&self) -> Option<&str> {
-        self.snapshot_error.as_deref()
+    pub(crate) const fn snapshot_error(&self) -> Option<&(u64, String)> {
+        self.snapshot_error.as_ref()
     }
 
     /// `Ok(None)`: the action had no effect, and its request waits.
@@ -215,7 +215,7 @@ impl Machine for StateMachine {
     fn part(&mut self, is_first: bool) -> Option<(Vec<Entry>, bool)> {
         if is_first {
             let parts = self.try_snapshot();
-            self.snapshot_error = parts.as_ref().err().cloned();
+            self.snapshot_error = parts.as_ref().err().map(|cause| (self.applied, cause.clone()));
             self.outgoing = parts.unwrap_or_else(|_| vec![Entry::NoSnapshot]).into();
             self.snapshot_bytes = self.outgoing.iter().map(raft_core::Command::weight_bytes).sum();
         }

@@ -228,7 +228,7 @@ impl Process for Server {
             }
             return;
         }
-        let had_snapshot_error = self.machine().snapshot_error().is_some();
+        let failed_at = self.machine().snapshot_error().map(|(index, _)| *index);
         match input {
             Input::Start => {
                 self.step_replica(Input::Start, cx);
@@ -249,7 +249,9 @@ impl Process for Server {
             }
         }
         self.settle(cx);
-        if let Some(cause) = self.machine().snapshot_error().filter(|_| !had_snapshot_error) {
+        if let Some((index, cause)) = self.machine().snapshot_error()
+            && failed_at != Some(*index)
+        {
             let why = format_args!("no snapshot can be taken, so the log keeps growing: {cause}");
             cx.warn(Warning::new("snapshot-undecodable", why));
         }

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use raft_core::{Members, Raft};
+use raft_core::{Members, Peer, Raft};
 use replica::Plan;
 use transport::{NodeId, Time};
 
@@ -59,11 +59,14 @@ pub(super) fn plan(
             if remaining.is_empty() {
                 return invalid(format!("node {} is the last voter", node.0));
             }
-            if members.voters().contains(node) && !has_live_majority(&remaining, raft) {
-                let why = "the remaining voters would have no running majority";
-                return invalid(format!("node {} cannot be removed: {why}", node.0));
+            match has_live_majority(&remaining, raft) {
+                Some(false) if members.voters().contains(node) => {
+                    let why = "the remaining voters would have no running majority";
+                    invalid(format!("node {} cannot be removed: {why}", node.0))
+                }
+                Some(_) => change(remaining, learners().filter(|learner| learner != node)),
+                None => Plan::Wait,
             }
-            change(remaining, learners().filter(|learner| learner != node))
         }
         Call::StepDown(node) if *node == raft.config().id() => Plan::Transfer(None, Outcome::Done),
         Call::StepDown(_) => Plan::Answer(Outcome::Done),
@@ -80,16 +83,18 @@ fn change(
     }
 }
 
-fn has_live_majority(voters: &[NodeId], raft: &Raft<Entry>) -> bool {
-    let peers = raft.status().peers;
+/// `None`: the leader is too new to tell.
+fn has_live_majority(voters: &[NodeId], raft: &Raft<Entry>) -> Option<bool> {
+    let mut peers = raft.status().peers;
     let newest = peers.iter().map(|peer| peer.heard).max().unwrap_or(Time::ZERO);
-    let is_down = |voter: &&NodeId| {
-        peers.iter().any(|peer| {
-            // A new leader counts every peer as heard, but none as matched.
-            peer.id == **voter && (peer.heard + SILENCE_MAX < newest || peer.matched.0 == 0)
-        })
-    };
-    voters.iter().filter(is_down).count() * 2 < voters.len()
+    peers.retain(|peer| voters.contains(&peer.id));
+    let is_down = |peer: &&Peer| peer.heard + SILENCE_MAX < newest;
+    // A new leader counts every peer as heard, but none as matched.
+    let may_be_down = |peer: &&Peer| is_down(peer) || peer.matched.0 == 0;
+    if peers.iter().filter(may_be_down).count() * 2 < voters.len() {
+        return Some(true);
+    }
+    (peers.iter().filter(is_down).count() * 2 >= voters.len()).then_some(false)
 }
 
 fn removed(node: NodeId) -> Plan<StateMachine> {

@@ -308,6 +308,14 @@ fn a_removal_that_would_cost_the_majority_is_rejected() {
 }
 
 #[test]
+fn a_new_leader_waits_until_it_can_tell_whether_a_removal_is_safe() {
+    let mut test = Test::new();
+    test.cluster.crash(IDS[0], 0).unwrap();
+    let error = test.call(IDS[1], Operation::Remove(IDS[2])).unwrap_err().to_string();
+    assert!(error.ends_with("would have no running majority"), "{error}");
+}
+
+#[test]
 fn only_the_leader_steps_down() {
     let mut test = Test::new();
     assert_eq!(test.call(IDS[1], Operation::StepDown), Ok(0));

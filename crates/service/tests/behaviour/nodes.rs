@@ -253,11 +253,14 @@ fn a_snapshot_that_does_not_decode_never_replaces_the_log() {
     let cluster = Cluster::new(1);
     let node = cluster.start(0);
     node.write_blocking(Command::SetTrap).unwrap();
-    (0..12).for_each(|_| drop(node.write_blocking(Command::Increment)));
-    let warning = node.status().last_warning.unwrap_or_default();
-    assert!(warning.ends_with("missing field `_absent`"), "{warning}");
+    let names_cause = |warning: String| warning.ends_with("missing field `_absent`");
+    // On a slow machine, a warning about a long step can replace it.
+    let writes = (1..50).find(|_| {
+        node.write_blocking(Command::Increment).unwrap();
+        node.status().last_warning.is_some_and(names_cause)
+    });
     drop(node);
-    assert_eq!(count(&cluster.start(0)), 13);
+    assert_eq!(count(&cluster.start(0)), 1 + writes.expect("a warning"));
 }
 
 #[test]
@@ -274,6 +277,75 @@ fn an_old_build_opens_a_data_directory_until_the_new_version_is_in_force() {
     drop(nodes);
     let failure = Node::<Store>::start(cluster.config(0)).unwrap_err();
     assert_eq!(failure, Failure::Version { in_force: 2, supported: 1 });
+}
+
+#[cfg(feature = "tls")]
+#[test]
+fn nodes_use_tls_with_certificates_for_their_names() {
+    use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+
+    let cluster = Cluster::new(2);
+    let mut params = CertificateParams::default();
+    params.distinguished_name.push(DnType::CommonName, "authority");
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+    let start = |id: u32, host: &str| {
+        let key = KeyPair::generate().unwrap();
+        let signed = CertificateParams::new([host.to_owned()]).unwrap().signed_by(&key, &issuer);
+        let [ca, pem, secret] = ["ca", "pem", "key"].map(|name| cluster.data.path().join(name));
+        std::fs::write(&ca, issuer.pem()).unwrap();
+        std::fs::write(&pem, signed.unwrap().pem()).unwrap();
+        std::fs::write(&secret, key.serialize_pem()).unwrap();
+        Node::<Store>::start(cluster.config(id).tls(service::Tls::read(ca, pem, secret)?))
+    };
+    assert!(matches!(start(0, "127.0.0.1"), Err(Failure::Runtime(_))));
+    let [first, second] = [0, 1].map(|id| start(id, "localhost").unwrap());
+    assert_eq!(count(&first), 0);
+    drop(second);
+    let _plain = cluster.start(1);
+    wait("a rejected link", || {
+        first.status().members[1].link_error.as_ref().is_some_and(|error| error.contains("TLS"))
+    });
+}
+
+#[cfg(feature = "tracing")]
+#[test]
+fn elections_members_snapshots_and_links_are_traced() {
+    use std::sync::Mutex;
+
+    use tracing::field::Field;
+    use tracing::span::{Attributes, Id, Record};
+
+    static EVENTS: Mutex<String> = Mutex::new(String::new());
+    struct Collector;
+    impl tracing::Subscriber for Collector {
+        fn enabled(&self, metadata: &tracing::Metadata<'_>) -> bool {
+            metadata.target() == "service"
+        }
+        fn event(&self, event: &tracing::Event<'_>) {
+            event.record(&mut |field: &Field, value: &dyn std::fmt::Debug| {
+                *EVENTS.lock().unwrap() += &format!("{field}={value:?};");
+            });
+        }
+        fn new_span(&self, _: &Attributes<'_>) -> Id {
+            Id::from_u64(1)
+        }
+        fn record(&self, _: &Id, _: &Record<'_>) {}
+        fn record_follows_from(&self, _: &Id, _: &Id) {}
+        fn enter(&self, _: &Id) {}
+        fn exit(&self, _: &Id) {}
+    }
+
+    tracing::subscriber::set_global_default(Collector).unwrap();
+    let expect = |text: &str| wait(text, || EVENTS.lock().unwrap().contains(text));
+    let cluster = Cluster::new(2);
+    let [first, second] = [0, 1].map(|id| cluster.start(id));
+    (0..12).for_each(|_| drop(first.write_blocking(Command::Increment)));
+    ["leader elected", "membership changed", "snapshot taken", "link up"]
+        .into_iter()
+        .for_each(expect);
+    drop(second);
+    expect("node stopped");
 }
 
 #[test]
