@@ -263,14 +263,14 @@ fn an_expired_session_gives_unknown_and_is_replaced() {
 fn a_node_becomes_a_voter_only_when_it_runs_and_has_reported_its_version() {
     let mut test = Test::new();
     assert_eq!(test.call(SPARE, increment(false)), Err(Error::NotExecuted(Reason::NotMember)));
-    let add = Operation::Add(SPARE, "spare:1".into());
+    let add = Operation::Add(SPARE, "n4:1".into());
     test.cluster.crash(SPARE, 0).unwrap();
     assert_eq!(
         test.call(IDS[1], add.clone()),
         Err(Error::Unknown(Reason::NotCaughtUp { node: 4 }))
     );
     let member = test.status(IDS[2]).members.remove(3);
-    assert_eq!((member.is_voter, member.address), (false, Some("spare:1".into())));
+    assert_eq!((member.is_voter, member.address), (false, Some("n4:1".into())));
     test.cluster.restart(SPARE).unwrap();
     for _ in 0..2 {
         assert_eq!(test.call(IDS[1], add.clone()), Ok(0));
