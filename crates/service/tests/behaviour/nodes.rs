@@ -117,7 +117,10 @@ fn a_key_returns_the_first_reply_at_another_node_and_after_a_restart() {
 #[test]
 fn a_node_joins_by_name_and_the_first_one_removes_itself() {
     let cluster = Cluster::new(1);
-    let [first, second] = [0, 1].map(|id| cluster.start(id));
+    // Without a snapshot, the new node has the cluster identity from the first entry. Otherwise
+    // it learns that within a second, and the removal would have to wait.
+    let start = |id| Node::<Store>::start(cluster.config(id).snapshot_entries(1_000)).unwrap();
+    let [first, second] = [0, 1].map(start);
     (0..25).for_each(|_| drop(first.write_blocking(Command::Increment)));
     first.add_blocking(1, cluster.address(1)).unwrap();
     assert_eq!(second.write_blocking(Command::Increment).unwrap(), "26");
