@@ -1,4 +1,4 @@
-//! The cost of each library for a program that depends on nothing else: the figures of `crates/README.md`.
+//! Build costs: the CPU time of a clean build of each library, for `benches/README.md`.
 
 use std::path::Path;
 use std::time::Instant;
@@ -13,10 +13,10 @@ use crate::workspace::{Workspace, read, write};
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example: cargo xtask builds quorum cap-model")]
 pub(crate) struct Args {
-    /// Only these crates.
+    /// Measure only these crates.
     #[arg(value_name = "CRATE")]
     names: Vec<String>,
-    /// Also write the figures into the table of `crates/README.md`.
+    /// Also update the table in `benches/README.md`.
     #[arg(long)]
     write: bool,
 }
@@ -25,7 +25,7 @@ pub(crate) fn run(args: &Args) -> Answer {
     let workspace = Workspace::load()?;
     let is_known = |name: &&String| workspace.libraries().any(|package| package.name == **name);
     if let Some(name) = args.names.iter().find(|name| !is_known(name)) {
-        return Err(format!("{name} is no library of this workspace"));
+        return Err(format!("{name} is not a library of this workspace"));
     }
     let folder = workspace.scratch().join("builds");
     let target = folder.join("target");
@@ -58,7 +58,7 @@ pub(crate) fn run(args: &Args) -> Answer {
     Ok(true)
 }
 
-/// The README with these figures in the last cell of the crate's row.
+/// Returns the README with these figures in the last cell of the crate's row.
 fn filled(readme: &str, name: &str, count: usize, seconds: f64) -> Result<String, String> {
     let row = alone::row(readme, name)?;
     let cells = row.trim_end_matches([' ', '|']).rsplit_once('|');
@@ -68,13 +68,14 @@ fn filled(readme: &str, name: &str, count: usize, seconds: f64) -> Result<String
     Ok(readme.replace(row, &full))
 }
 
-/// The CPU seconds of all processes that this one has started and waited for, with theirs.
+/// Returns the CPU seconds of all finished child processes, including their descendants.
 fn spent() -> Result<f64, String> {
     let text = read(Path::new("/proc/self/stat"))?;
     children(&text).ok_or_else(|| format!("/proc/self/stat: {text}"))
 }
 
-/// From the fields `cutime` and `cstime` of proc(5), in hundredths of a second. The name before them may contain anything.
+/// Sums `cutime` and `cstime` of proc(5), which count hundredths of a second. The process name
+/// before them may contain any character.
 fn children(stat: &str) -> Option<f64> {
     let (_, fields) = stat.rsplit_once(')')?;
     let mut fields = fields.split_whitespace().skip(13);
@@ -88,12 +89,12 @@ mod tests {
 
     #[test]
     fn figures_replace_the_last_cell_of_their_row() {
-        let readme = "| 0 | [`a`](a) | it | 9 crates |\n| 0 | [`b`](b) | it | 1 crate, 2 s |\n";
-        let readme = filled(readme, "a", 8, 30.6).and_then(|text| filled(&text, "b", 1, 3.0));
-        let wanted =
-            "| 0 | [`a`](a) | it | 8 crates, 31 s |\n| 0 | [`b`](b) | it | 1 crate, 3 s |\n";
-        assert_eq!(readme.as_deref(), Ok(wanted));
-        assert!(filled(wanted, "c", 1, 1.0).is_err());
+        let page = |rows: &str| format!("{}\n{rows}", alone::HEADING);
+        let readme = page("| `a` | not measured |\n| `b` | 1 crate, 2 s |\n");
+        let readme = filled(&readme, "a", 8, 30.6).and_then(|text| filled(&text, "b", 1, 3.0));
+        let wanted = page("| `a` | 8 crates, 31 s |\n| `b` | 1 crate, 3 s |\n");
+        assert_eq!(readme.as_deref(), Ok(wanted.as_str()));
+        assert!(filled(&wanted, "c", 1, 1.0).is_err());
     }
 
     #[test]

@@ -1,8 +1,8 @@
-//! Each library crate picked alone, as a stranger would: from outside this workspace.
+//! Standalone builds: each library compiles as a dependency from outside this workspace.
 //!
-//! A scratch package depends on the crate by path, with our lock file, so that versions are the
-//! ones we test with. It is checked with the crate's default features, without them, and with each
-//! feature by itself. `crates/README.md` shows how many crates such a build compiles with the defaults.
+//! A temporary package, the *consumer*, depends on the crate by path and uses our lock file. It is
+//! checked with the default features, without features, and with each single feature. The number of
+//! crates in the default build must match `benches/README.md`.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -14,8 +14,10 @@ use crate::findings::Findings;
 use crate::shell;
 use crate::workspace::{Package, Workspace, read, write};
 
-/// The page with the table of crates.
-pub(crate) const PAGE: &str = "crates/README.md";
+/// The page with the table of build costs.
+pub(crate) const PAGE: &str = "benches/README.md";
+/// The heading of that table. Earlier tables also have rows that begin with a crate's name.
+pub(crate) const HEADING: &str = "## Build cost of each crate";
 
 pub(super) fn step(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
@@ -42,7 +44,7 @@ pub(super) fn step(workspace: &Workspace) -> Findings {
     findings
 }
 
-/// How many crates a consumer compiles besides itself.
+/// Counts the crates that a consumer compiles, excluding itself.
 pub(crate) fn count(consumer: &Path) -> Result<usize, String> {
     let mut command = shell::cargo();
     command.args(["tree", "--offline", "--edges", "normal,build", "--prefix", "none"]);
@@ -51,13 +53,13 @@ pub(crate) fn count(consumer: &Path) -> Result<usize, String> {
     if !run.succeeded() {
         return Err(format!("`cargo tree` failed for {}", consumer.display()));
     }
-    // A crate that occurs again is marked. The first line is the consumer.
+    // `(*)` marks a repeated crate. The first line is the consumer.
     let crates: BTreeSet<&str> =
         run.output.lines().map(|line| line.trim_end_matches(" (*)")).collect();
     Ok(crates.len().saturating_sub(1))
 }
 
-/// The last cell of a row in the table of crates, such as `9 crates` or `9 crates, 31 s`.
+/// Checks the count in the crate's row, whose last cell is like `9 crates` or `9 crates, 31 s`.
 fn compare(readme: &str, name: &str, count: usize) -> Result<(), String> {
     let row = row(readme, name)?;
     let wanted = crates(count);
@@ -66,18 +68,19 @@ fn compare(readme: &str, name: &str, count: usize) -> Result<(), String> {
     is_right.then_some(()).ok_or_else(|| format!("{PAGE} should show `{wanted}` for {name}"))
 }
 
-/// The row of a crate in the table of crates.
+/// Finds a crate's row in the table of build costs.
 pub(crate) fn row<'a>(readme: &'a str, name: &str) -> Result<&'a str, String> {
-    let row = readme.lines().find(|line| line.contains(&format!("]({name}) |")));
-    row.ok_or_else(|| format!("{PAGE} shows no row for {name}"))
+    let (_, section) = readme.split_once(HEADING).unwrap_or_default();
+    let mut lines = section.lines().take_while(|line| !line.starts_with('#'));
+    let row = lines.find(|line| line.starts_with(&format!("| `{name}` |")));
+    row.ok_or_else(|| format!("{PAGE} has no row for {name} under `{HEADING}`"))
 }
 
 pub(crate) fn crates(count: usize) -> String {
     format!("{count} crate{}", if count == 1 { "" } else { "s" })
 }
 
-/// The choices of a consumer: the defaults, no features, each feature alone. Choices that switch on the same features are one,
-/// and its crates are checked once.
+/// The distinct feature sets to check: the defaults, no features, and each single feature.
 fn selections(package: &Package) -> BTreeSet<BTreeSet<&str>> {
     let names = package.features.keys().map(String::as_str);
     let mut selections: BTreeSet<_> = names.map(|name| switched_on(package, name)).collect();
@@ -85,8 +88,8 @@ fn selections(package: &Package) -> BTreeSet<BTreeSet<&str>> {
     selections
 }
 
-/// A feature with all features of the package that it brings. `default` is only a name for others, unless it brings something
-/// else too.
+/// The transitive closure of a feature within its package. `default` is omitted if it only enables
+/// other features of the package.
 fn switched_on<'a>(package: &'a Package, name: &'a str) -> BTreeSet<&'a str> {
     let mut found = BTreeSet::new();
     let mut next = vec![name];
@@ -118,7 +121,7 @@ pub(crate) fn consumer(
     scratch(workspace, &folder.join(&package.name), &manifest, &source)
 }
 
-/// A manifest outside the workspace that depends on `package`, without its default features.
+/// Returns a standalone manifest that depends on `package` without its default features.
 pub(super) fn manifest(name: &str, library: &str, package: &Package) -> String {
     let path = package.folder().to_string_lossy().replace('\\', "/");
     format!(
@@ -133,7 +136,7 @@ pub(super) fn crate_name(package: &Package) -> String {
     package.name.replace('-', "_")
 }
 
-/// As in our own manifest, so that crates from the registry are compiled once for the lints and for all consumers.
+/// The workspace's `dev` profile, so that clippy and all consumers share third-party builds.
 const PROFILE: &str = "
 [profile.dev]
 debug = \"line-tables-only\"
@@ -142,7 +145,7 @@ incremental = false
 debug = false
 ";
 
-/// Writes a scratch package that resolves to the versions of our lock file.
+/// Writes a temporary package that resolves to the versions of our lock file.
 pub(super) fn scratch(
     workspace: &Workspace,
     folder: &Path,
@@ -158,14 +161,14 @@ pub(super) fn scratch(
     Ok(path)
 }
 
-/// Cargo on a scratch package: without the network if what it needs is here already.
+/// Runs Cargo on a temporary package, offline if possible.
 pub(crate) fn cargo(manifest: &Path, target: &Path, words: &[&str]) -> Result<(), String> {
     let command = |more: &[&str]| {
         let mut command = shell::cargo();
         command.args(words).args(more).arg("--manifest-path").arg(manifest);
         command.env("CARGO_TARGET_DIR", target);
         command.current_dir(manifest.parent().unwrap_or(manifest));
-        // Real servers are tested meanwhile.
+        // Lower the priority, because tests of real servers run at the same time.
         shell::patient(command)
     };
     let run = shell::run(command(&["--offline"]), None)?;
@@ -184,7 +187,8 @@ mod tests {
 
     #[test]
     fn a_wrong_number_of_crates_is_found() {
-        let readme = "| 1 | [`kv`](kv) | a store | `src/lib.rs` | 9 crates |";
+        let other = "| `kv` | 1 ms |\n| `clocks` | 9 crates |";
+        let readme = &format!("{other}\n{HEADING}\n| `kv` | 9 crates |\n## Next\n{other}");
         assert_eq!(compare(readme, "kv", 9), Ok(()));
         assert_eq!(compare(&readme.replace("9 crates", "9 crates, 31 s"), "kv", 9), Ok(()));
         assert_eq!(compare(&readme.replace("9 crates", "1 crate"), "kv", 1), Ok(()));
@@ -204,20 +208,20 @@ mod tests {
         let owned = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
         let mut package = Package {
             name: "raft-core".to_owned(),
-            manifest_path: "/house/raft-core/Cargo.toml".into(),
+            manifest_path: "/workspace/raft-core/Cargo.toml".into(),
             dependencies: Vec::new(),
             features: features.map(|(name, brought)| (name.to_owned(), owned(brought))).into(),
             targets: Vec::new(),
             publish: Some(Vec::new()),
         };
-        // The defaults are `std` alone, which is there already.
+        // The defaults equal `std` alone, so they add no set.
         let expected: [&[&str]; 5] = [&[], &["codec", "serde"], &["serde"], &["std"], &["weaken"]];
         let expected = expected.map(|names| names.iter().copied().collect());
         assert_eq!(selections(&package), BTreeSet::from(expected));
-        // Defaults that reach into a dependency are a choice of their own.
+        // Defaults that enable a dependency's feature form a separate set.
         package.features.insert("default".to_owned(), owned(&["std", "clocks/std"]));
         assert!(selections(&package).contains(&BTreeSet::from(["default", "std"])));
-        assert!(manifest("x", "", &package).contains("path = \"/house/raft-core\""));
+        assert!(manifest("x", "", &package).contains("path = \"/workspace/raft-core\""));
         assert_eq!(crate_name(&package), "raft_core");
     }
 }
