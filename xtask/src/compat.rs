@@ -22,10 +22,10 @@ use earlier::{Earlier, Member};
 use exceptions::{Exception, exceptions, settle};
 use programs::Tree;
 
-/// The first commit whose public items, flags and formats are promised.
+/// The first release, from which on public items, flags and formats are stable.
 const PROMISED: &str = "5f63ea6";
 
-/// Gives the examples of the earlier README a name of their own among the doctests.
+/// Puts the doctests of the earlier README into a module, so that they can be selected by name.
 const README_MODULE: &str =
     "#[cfg(doctest)]\nmod earlier_readme {\n    #![doc = include_str!(\"../README.md\")]\n}\n";
 
@@ -36,13 +36,13 @@ pub(crate) struct Args {
     /// The commit whose tests and README examples are run.
     #[arg(default_value = PROMISED)]
     revision: String,
-    /// Only this package. Repeat the option for several.
+    /// Test only this package. Can be repeated.
     #[arg(long, value_name = "NAME")]
     package: Vec<String>,
-    /// Only check that the tests and example programs compile. README examples are left out.
+    /// Only compile the tests and examples. Skips the README examples.
     #[arg(long)]
     no_run: bool,
-    /// Only upgrade clusters from this earlier binary of `concord`, node by node in every order.
+    /// Only test rolling upgrades from this earlier `concord` binary, in every node order.
     #[arg(long, value_name = "PATH", conflicts_with_all = ["revision", "package", "no_run"])]
     binary: Option<PathBuf>,
 }
@@ -89,7 +89,7 @@ pub(crate) fn run(args: &Args) -> Answer {
         ]);
     }
     print!("{table}");
-    println!("clusters upgraded from an earlier binary: NOT RUN, `--binary` names none");
+    println!("rolling upgrades: NOT RUN without `--binary`");
     Ok(failures == 0)
 }
 
@@ -105,7 +105,7 @@ fn chosen<'a>(earlier: &'a Earlier, names: &[String]) -> Result<Vec<&'a Member>,
     Ok(chosen.collect())
 }
 
-/// Today's files, with the programs of the earlier commit.
+/// The current files, with the tests, examples and pages of the earlier commit.
 fn files(workspace: &Workspace, earlier: &Earlier) -> Result<Files, String> {
     let is_promised = earlier.commit.starts_with(PROMISED);
     let amendments = if is_promised { AMENDMENTS } else { &[] };
@@ -146,7 +146,7 @@ fn files(workspace: &Workspace, earlier: &Earlier) -> Result<Files, String> {
     Ok(files)
 }
 
-/// Whether a file of the package in `folder` is written as a user would: from outside.
+/// Whether a file of the package in `folder` uses only its public API.
 fn is_program(file: &str, folder: &str) -> bool {
     let inside = file.strip_prefix(folder).and_then(|file| file.strip_prefix('/'));
     inside.is_some_and(|file| {

@@ -21,7 +21,7 @@ use crate::findings::Findings;
 use crate::shell;
 use crate::workspace::{Workspace, write};
 
-/// The largest binary that a release may have.
+/// The size limit of each released binary.
 const BINARY_BYTES_MAX: u64 = 18_000_000;
 
 const SERVER: &str = "concord-server";
@@ -37,7 +37,7 @@ pub(crate) fn run(_: &Args) -> Answer {
     Ok(true)
 }
 
-/// The gate's step.
+/// The CI step `dist`.
 pub(crate) fn step(workspace: &Workspace) -> Findings {
     let made = archive(workspace).and_then(|archive| {
         let bytes = size(&archive)?;

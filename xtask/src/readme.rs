@@ -1,7 +1,7 @@
-//! The page of `concord` shows what the programs print: its figures are held to a run.
+//! Checks that the output quoted in the guides of `concord` matches a real run.
 //!
-//! Of the table of `concord sim` every column is compared but the one that depends on the machine. The
-//! lines of `concord cap` and of `concord explore` must be in their outputs as they are.
+//! For `concord sim`, every column is compared except events per second. The quoted lines of
+//! `concord cap` and `concord explore` must match exactly.
 
 use crate::campaign::Campaign;
 
@@ -9,7 +9,7 @@ pub(crate) const SIM_PAGE: &str = "crates/concord/docs/simulate.md";
 pub(crate) const CAP_PAGE: &str = "crates/concord/docs/cap.md";
 pub(crate) const EXPLORE_PAGE: &str = "crates/concord/docs/explore.md";
 
-/// The differences between the README and the campaigns of the main job.
+/// Compares the quoted table of `concord sim` with the results of a run.
 pub(crate) fn differs_from_campaigns(readme: &str, campaigns: &[Campaign]) -> Vec<String> {
     let shown = |campaign: &Campaign| -> Option<Vec<String>> {
         let of_protocol = |line: &&str| {
@@ -30,7 +30,7 @@ pub(crate) fn differs_from_campaigns(readme: &str, campaigns: &[Campaign]) -> Ve
     campaigns.iter().filter_map(differs).collect()
 }
 
-/// The lines of the README's table of partitions that `concord cap` did not print.
+/// Reports the quoted lines that `concord cap` did not print.
 pub(crate) fn differs_from_cap(readme: &str, printed: &str) -> Vec<String> {
     let lines = block(readme, "availability");
     if lines.is_empty() {
@@ -40,7 +40,7 @@ pub(crate) fn differs_from_cap(readme: &str, printed: &str) -> Vec<String> {
     absent.map(|line| format!("{CAP_PAGE} shows, and `concord cap` does not: {line}")).collect()
 }
 
-/// The first line of the README's table of explored runs that differs from what `concord explore` printed for Raft.
+/// Reports the first quoted line that differs from the output of `concord explore` for Raft.
 pub(crate) fn differs_from_explore(readme: &str, printed: &str) -> Option<String> {
     let shown = block(readme, "states  depth  verdict");
     if shown.is_empty() {
@@ -56,7 +56,7 @@ pub(crate) fn differs_from_explore(readme: &str, printed: &str) -> Option<String
     ))
 }
 
-/// The lines of all text blocks of the README that contain these words.
+/// Returns the lines of all `text` code blocks that contain `words`.
 fn block<'a>(readme: &'a str, words: &str) -> Vec<&'a str> {
     let blocks = readme.split("```text\n").skip(1);
     let blocks = blocks.filter_map(|block| block.split("```").next());

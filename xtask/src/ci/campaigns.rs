@@ -1,4 +1,4 @@
-//! The steps that run campaigns.
+//! CI steps that run simulation campaigns.
 
 use crate::campaign::{Campaign, Profile, build, determinism};
 use crate::findings::Findings;
@@ -6,20 +6,20 @@ use crate::readme;
 use crate::table::thousands;
 use crate::workspace::{Workspace, read};
 
-/// Seeds of the gate's run on five nodes, of which the page of `concord` shows the table.
+/// Seeds on five nodes. The guide to `concord sim` quotes the results.
 const SEEDS_OF_FIVE: u64 = 10_000;
-/// Sizes of the other clusters: those of even size have rules of their own for a majority.
+/// The other cluster sizes. Even sizes matter, because they can split without a majority.
 const OTHER_SIZES: [&str; 5] = ["2", "3", "4", "6", "8"];
-/// Seeds of the gate's run on each of them.
+/// Seeds for each of those sizes.
 const SEEDS_OF_OTHERS: u64 = 1_000;
 
-/// Nodes and seeds of the campaigns of the Redis node, whose seeds take far longer.
+/// Cluster sizes and seeds for the protocol `redis`, whose seeds take far longer.
 const REDIS: [(&str, &str); 4] = [("1", "150"), ("2", "150"), ("4", "200"), ("5", "700")];
 
-/// Seeds of the short campaign, on each of its sizes.
+/// Seeds for each cluster size in the step `seeds`.
 const SEEDS_OF_SHORT: u64 = 500;
 
-/// The gate's step for each change: some seconds on five nodes and on two.
+/// The CI step `seeds`: a few seconds of simulation on five nodes and on two.
 pub(super) fn short(workspace: &Workspace) -> Findings {
     let run = || {
         let mut findings = Findings::default();
@@ -48,7 +48,7 @@ fn judge(campaigns: &[Campaign], place: &str, findings: &mut Findings) {
     }
 }
 
-/// The gate's step: the campaign that the page of `concord` shows, on five nodes, and shorter ones on other clusters.
+/// The CI step `campaign`: the quoted campaign on five nodes, and shorter ones on other sizes.
 pub(super) fn step(workspace: &Workspace) -> Findings {
     main_job(workspace).into()
 }
@@ -86,7 +86,7 @@ fn main_job(workspace: &Workspace) -> Result<Findings, String> {
     Ok(findings)
 }
 
-/// The gate's step: the same seeds give the same hash wherever they run.
+/// The CI step `determinism`: the same seeds give the same hash in every process and profile.
 pub(super) fn determinism_step(workspace: &Workspace) -> Findings {
     determinism(workspace)
         .map(|(notes, failures)| Findings { notes, failures, ..Findings::default() })

@@ -1,14 +1,14 @@
-//! The steps that are cargo's own: format, lints, tests, examples, documentation.
+//! CI steps that run Cargo: formatting, lints, tests and documentation.
 //!
-//! `benches` keeps its peers behind features, which are on in no step. Its feature `suite` is on.
+//! In `benches`, the steps enable the feature `suite`, but no third-party library.
 //!
-//! Tests are of three kinds, and each is built in the way that takes the least time in all:
+//! Each kind of test uses the profile that minimizes its build time plus run time:
 //!
-//! | kind | program | built |
+//! | kind | test binary | profile |
 //! |---|---|---|
-//! | ordinary | all others | not optimised |
-//! | campaigns, exhaustive cases | `long` of a crate | optimised, with debug assertions and overflow checks |
-//! | servers, their clients, browsers | `processes` of `concord` | released, as its users have it |
+//! | ordinary | all others | unoptimized |
+//! | campaigns, exhaustive cases | `long` of a crate | optimized, with debug assertions and overflow checks |
+//! | servers, their clients, browsers | `processes` of `concord` | `release`, as shipped |
 
 use std::collections::BTreeSet;
 use std::env;
@@ -31,14 +31,14 @@ pub(super) fn format(workspace: &Workspace) -> Findings {
     findings
 }
 
-/// Everything with all features, but for the programs that `cargo test` leaves out.
+/// Lints all targets with all features, except the test binaries that `cargo test` skips.
 pub(super) fn clippy(workspace: &Workspace) -> Findings {
     let mut all = workspace.everything();
     all.push("--all-targets".to_owned());
     lint(workspace, &[all])
 }
 
-/// Those programs; and the libraries without features, for the code that features replace.
+/// Lints the skipped test binaries, and the libraries without features.
 pub(super) fn clippy_of_the_rest(workspace: &Workspace) -> Findings {
     let mut programs = workspace.everything();
     programs
@@ -49,15 +49,15 @@ pub(super) fn clippy_of_the_rest(workspace: &Workspace) -> Findings {
     lint(workspace, &[programs, none])
 }
 
-/// Where crates are checked and never become programs. Cargo lets one build at a time into a folder, and tests compile
-/// meanwhile.
+/// A separate target directory for checks. Cargo locks a target directory, and the tests compile at
+/// the same time.
 pub(super) fn checked(workspace: &Workspace) -> PathBuf {
     workspace.scratch().join("checked")
 }
 
-/// `cargo clippy -- -D warnings` is `cargo check` with a wrapper around the compiler, which gets these words. Under the same
-/// wrapper the documentation reads the results of the lints. If a later release passes them on differently, the crates are
-/// only checked once more.
+/// The arguments that `cargo clippy -- -D warnings` passes to its compiler wrapper. With the same
+/// wrapper and arguments, `cargo doc` reuses clippy's build. If a later clippy encodes them
+/// differently, the crates are merely checked twice.
 const CLIPPY_ARGS: &str = "-D__CLIPPY_HACKERY__warnings__CLIPPY_HACKERY__";
 
 fn clippy_driver() -> Option<PathBuf> {
@@ -69,7 +69,8 @@ fn clippy_driver() -> Option<PathBuf> {
     driver.is_file().then_some(driver)
 }
 
-/// Cargo for a command that runs no test. With huge pages the compiler's allocator saves it a twentieth of its time on Linux.
+/// A Cargo command that only compiles. On Linux, huge pages save the compiler about 5 % of its
+/// time.
 fn compiling(workspace: &Workspace, words: &[&str]) -> Command {
     let mut command = workspace.cargo(words);
     if cfg!(target_os = "linux") {
@@ -92,10 +93,10 @@ fn lint(workspace: &Workspace, selections: &[Vec<String>]) -> Findings {
     findings
 }
 
-/// The test programs that `cargo test` leaves out, and the profile of each.
+/// The test binaries that `cargo test` skips, with their profiles.
 pub(crate) const PROGRAMS: [(&str, &str); 2] = [("long", "long"), ("processes", "release")];
 
-/// How this machine runs tests.
+/// The test runner: nextest if it is installed, otherwise `cargo test`.
 struct Runner {
     has_nextest: bool,
 }
@@ -117,7 +118,7 @@ impl Runner {
         selection: &[String],
     ) -> Result<String, String> {
         let command = self.command(workspace, profile, selection);
-        // Long tests run beside real servers, whose clients do not wait for ever.
+        // Long tests run alongside real servers, whose clients would otherwise time out.
         shell::check(if profile == Some("long") { shell::patient(command) } else { command })
     }
 
@@ -127,7 +128,7 @@ impl Runner {
         profile: Option<&str>,
         selection: &[String],
     ) -> Command {
-        // Tests print which tools they found here: see `TOOLS`.
+        // Keep the output of passing tests, which names the tools that they found: see `TOOLS`.
         let (words, option, last): (&[&str], _, &[&str]) = if self.has_nextest {
             let words = &["nextest", "run", "--no-fail-fast", "--no-tests=pass"];
             // The end of the output is shown when a test fails.
@@ -144,7 +145,7 @@ impl Runner {
     }
 }
 
-/// The ordinary tests are built before they run, so that lints can be checked meanwhile.
+/// Builds the ordinary tests in a separate step, so that clippy can run in parallel.
 pub(super) fn compile(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
     let mut command = compiling(workspace, &["test", "--quiet", "--no-run"]);
@@ -153,7 +154,7 @@ pub(super) fn compile(workspace: &Workspace) -> Findings {
     findings
 }
 
-/// What has a harness: `cargo test` alone would also run examples and benchmarks.
+/// Selects the targets with a test harness; plain `cargo test` would include others.
 fn ordinary(workspace: &Workspace) -> Vec<String> {
     let mut selection = workspace.everything();
     selection.extend(["--lib", "--bins", "--tests"].map(str::to_owned));
@@ -167,7 +168,7 @@ pub(super) fn tests(workspace: &Workspace) -> Findings {
     findings
 }
 
-/// With all features the clocks use every inner loop that this processor has. Without features they use the baseline alone.
+/// Tests the baseline kernel of `clocks`, which is the only one without features.
 pub(super) fn baseline(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
     let runner = Runner::find(workspace, &mut findings);
@@ -176,7 +177,7 @@ pub(super) fn baseline(workspace: &Workspace) -> Findings {
     findings
 }
 
-/// The campaigns and exhaustive cases of each crate that has some.
+/// Runs the `long` test binary of each crate that has one.
 pub(super) fn long_tests(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
     let runner = Runner::find(workspace, &mut findings);
@@ -193,14 +194,15 @@ fn long(workspace: &Workspace) -> Vec<String> {
     selection
 }
 
-/// The tests marked `ignore`, which take minutes each: `cargo xtask integration` runs them. Each is shown as it ends.
+/// Runs the ignored tests for `cargo xtask integration`. Each takes minutes, so its result is
+/// printed at once.
 pub(crate) fn ignored_tests(workspace: &Workspace) -> Result<bool, String> {
     let mut findings = Findings::default();
     let runner = Runner::find(workspace, &mut findings);
     findings.absent.iter().for_each(|tool| println!("ABSENT: {tool}"));
     let packages = with_ignored_tests(workspace)?;
     let mut have_passed = true;
-    // Beside `--tests`, cargo disregards the name of a program.
+    // Cargo ignores `--test NAME` when it is combined with `--tests`.
     for programs in ["--tests", "--test=long"] {
         let mut selection = vec!["--all-features".to_owned(), programs.to_owned()];
         selection.extend(packages.iter().map(|name| format!("--package={name}")));
@@ -211,7 +213,7 @@ pub(crate) fn ignored_tests(workspace: &Workspace) -> Result<bool, String> {
     Ok(have_passed)
 }
 
-/// The tests of other packages need no optimised build.
+/// The packages with ignored tests; only these need an optimized build.
 fn with_ignored_tests(workspace: &Workspace) -> Result<BTreeSet<&str>, String> {
     let mut names = BTreeSet::new();
     for file in workspace.files()?.iter().filter(|file| file.ends_with(".rs")) {
@@ -224,7 +226,8 @@ fn with_ignored_tests(workspace: &Workspace) -> Result<BTreeSet<&str>, String> {
     Ok(names)
 }
 
-/// With its default features `concord` is built already, by the README's first command.
+/// Runs the process tests with default features, to reuse the build of `cargo run --release --
+/// sim`.
 pub(super) fn processes(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
     let runner = Runner::find(workspace, &mut findings);
@@ -244,13 +247,13 @@ fn judge(outcome: Result<String, String>, tools: &[Tool], findings: &mut Finding
     }
 }
 
-/// Any test may print a line `tool absent: …`, and do less. Several may miss the same tool.
+/// The distinct tools that tests reported with a line `tool absent: …`.
 fn absent_tools(output: &str) -> BTreeSet<&str> {
     output.lines().filter_map(|line| line.trim_start().strip_prefix("tool absent: ")).collect()
 }
 
-/// Some tests need a tool that is not everywhere, and do less without it. They print a line `NAME tested: …`, a line
-/// `NAME absent: …`, or both.
+/// An optional tool, without which some tests check less. They print a line `NAME tested: …`, a
+/// line `NAME absent: …`, or both.
 struct Tool {
     name: &'static str,
     tested: &'static str,
@@ -282,7 +285,8 @@ const TOOLS: [Tool; 5] = [
 ];
 
 impl Tool {
-    /// A test that says neither did not run, which is a failure.
+    /// Records what the tests printed. If neither line appears, they did not run, which is a
+    /// failure.
     fn find(&self, output: &str, findings: &mut Findings) {
         let told = |verdict: &str| {
             let start = format!("{} {verdict}: ", self.name);

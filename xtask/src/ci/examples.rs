@@ -1,4 +1,4 @@
-//! The step `examples`: every example program that ends by itself is built and run.
+//! The CI step `examples`: builds and runs every example that terminates.
 //!
 //! The build has the profile and features of the ordinary tests, so it reuses their libraries. Cargo puts all examples of a
 //! workspace into one directory, so their names must differ.
@@ -12,7 +12,7 @@ use crate::findings::Findings;
 use crate::shell;
 use crate::workspace::{Workspace, read};
 
-/// An example as its package and its name.
+/// The package and the name of an example.
 type Example<'a> = (&'a str, &'a str);
 
 /// Only linted: a server, and a benchmark that simulates five hours.
@@ -59,7 +59,8 @@ fn examples(workspace: &Workspace) -> Vec<Example<'_>> {
     examples
 }
 
-/// Names are unique, and every example that is skipped or that the README shows exists.
+/// Checks that names are unique, and that every skipped example and every one in the top README
+/// exists.
 fn check_names(
     examples: &[Example<'_>],
     skipped: &[Example<'_>],
@@ -83,7 +84,7 @@ fn check_names(
 
 fn judge(run: &shell::Run) -> Result<(), String> {
     match run.status {
-        None => Err(format!("did not end within {} s", LIMIT.as_secs())),
+        None => Err(format!("did not exit within {} s", LIMIT.as_secs())),
         Some(status) if !status.success() => {
             Err(format!("failed with {status}:\n{}", shell::tail(&run.output, 40)))
         }

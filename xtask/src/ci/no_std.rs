@@ -1,10 +1,9 @@
-//! The crates that promise `no_std` + `alloc` are compiled where `std` cannot be.
+//! The CI step `no-std`: checks that the `no_std` crates do not link `std`.
 //!
-//! A scratch `#![no_std]` library brings its own panic handler. A dependency that pulls in `std`
-//! brings a second one, and the compiler refuses two, before it generates any machine code: so
-//! `cargo check` is enough. The step first shows that it would notice: a scratch crate that uses
-//! `std` must be refused for that very reason.
-//! Where the target for bare ARM is installed, each crate is built for it too.
+//! A temporary `#![no_std]` library defines a panic handler. A dependency on `std` adds a second
+//! one, which even `cargo check` rejects. As a control, the step first confirms that a crate that
+//! uses `std` fails with that error. If the bare-metal ARM target is installed, each crate is also
+//! built for it.
 
 use std::path::{Path, PathBuf};
 
@@ -14,7 +13,7 @@ use crate::findings::Findings;
 use crate::shell;
 use crate::workspace::{Package, Workspace, read, write};
 
-/// The crates that promise it. A crate whose `lib.rs` says `#![no_std]` is checked as well.
+/// The crates that must be `no_std`. Any other crate with `#![no_std]` is checked as well.
 const PROMISES: &[&str] = &[
     "cap-model",
     "checker",
@@ -36,7 +35,7 @@ const PROMISES: &[&str] = &[
     "transport",
 ];
 
-/// Features that may need `std`; all others must do without.
+/// Features that may require `std`; no other may.
 const NEEDS_STD: &[&str] = &["default", "std", "weaken"];
 
 const BARE_TARGET: &str = "thumbv7em-none-eabi";
@@ -64,7 +63,8 @@ pub(super) fn step(workspace: &Workspace) -> Findings {
     findings
 }
 
-/// The crates to build, and the promises that are not even made in the source.
+/// Returns the crates to build, and an error for each crate in [`PROMISES`] that lacks the
+/// attribute.
 fn promised(workspace: &Workspace) -> (Vec<&Package>, Vec<String>) {
     let says_so = |package: &Package| {
         let source = package.library().map(read).and_then(Result::ok).unwrap_or_default();
@@ -74,7 +74,7 @@ fn promised(workspace: &Workspace) -> (Vec<&Package>, Vec<String>) {
     let broken = PROMISES
         .iter()
         .filter(|name| found.iter().all(|package| package.name != **name))
-        .map(|name| format!("{name} promises no_std, but its lib.rs does not say #![no_std]"))
+        .map(|name| format!("{name} must be no_std, but its lib.rs lacks #![no_std]"))
         .collect();
     (found, broken)
 }
@@ -83,7 +83,7 @@ fn declares_no_std(source: &str) -> bool {
     source.lines().any(|line| line.trim() == "#![no_std]")
 }
 
-/// Our own scratch crate that uses `std` must be refused, or this step proves nothing.
+/// The control: a crate that uses `std` must be rejected.
 fn notices_std(workspace: &Workspace, folder: &Path) -> Result<(), String> {
     let culprit = folder.join("needs-std");
     write(
@@ -105,10 +105,10 @@ fn notices_std(workspace: &Workspace, folder: &Path) -> Result<(), String> {
     };
     let manifest = bare_library(workspace, folder, &package)?;
     match build(&manifest, &checked(workspace), None) {
-        Ok(()) => Err("a crate that uses std was accepted: this check is blind".to_owned()),
+        Ok(()) => Err("a crate that uses std was accepted: this step cannot detect std".to_owned()),
         Err(output) if output.contains("duplicate lang item") => Ok(()),
         Err(output) => {
-            Err(format!("a crate that uses std was refused for another reason:\n{output}"))
+            Err(format!("a crate that uses std was rejected for another reason:\n{output}"))
         }
     }
 }

@@ -1,17 +1,16 @@
-//! Arms for earlier tests that match every variant of an enum.
+//! Patches for earlier tests that match exhaustively on an enum that has gained variants.
 
-/// A place in an earlier test for another arm of a `match`. The test lists every variant of an enum that may gain
-/// some, and the other tests of its program are to run.
+/// A `match` arm to insert into an earlier test, so that its test binary still compiles.
 #[derive(Debug)]
 pub(super) struct Amendment {
     pub(super) file: &'static str,
-    /// The end of the last arm, and what follows it as far as the place is not clear.
+    /// The text before and after the insertion point. Together they must occur exactly once.
     pub(super) before: &'static str,
     pub(super) after: &'static str,
     pub(super) arm: &'static str,
 }
 
-/// A program that configures nothing new never meets the new variants.
+/// A test that uses no new feature never sees the new variants.
 const NEVER: &str = "other => unreachable!(\"{other:?}\"),\n";
 
 /// For the tests of [`super::PROMISED`].
@@ -109,7 +108,7 @@ pub(super) const AMENDMENTS: &[Amendment] = &[
     },
 ];
 
-/// The text of a file of the earlier commit, amended if that is necessary.
+/// Returns a file of the earlier commit with its amendments applied.
 pub(super) fn amended(
     file: &str,
     text: Vec<u8>,

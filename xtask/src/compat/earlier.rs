@@ -14,12 +14,12 @@ use crate::workspace::{self, Target, Workspace};
 /// A commit's files and members.
 #[derive(Debug)]
 pub(super) struct Earlier {
-    /// Its full name.
+    /// The full commit hash.
     pub(super) commit: String,
     pub(super) root: PathBuf,
     /// Every file of the commit, relative to the root.
     pub(super) files: Vec<String>,
-    /// The packages below `crates`: what users build on.
+    /// The packages in `crates`, on which users depend.
     pub(super) members: Vec<Member>,
 }
 
@@ -52,7 +52,7 @@ impl Earlier {
         revision: &str,
         scratch: &Path,
     ) -> Result<Self, String> {
-        // The index is one of its own, so that the user's stays as it is.
+        // Use a separate git index, to leave the user's unchanged.
         let index = scratch.join("index");
         let git = |words: &[&str]| {
             let mut command = Command::new("git");
@@ -86,9 +86,9 @@ impl Earlier {
 
 fn missing(revision: &str, is_shallow: bool) -> String {
     let advice = if is_shallow {
-        "this clone is shallow; `git fetch --unshallow` brings the commits it lacks"
+        "this clone is shallow; `git fetch --unshallow` fetches the missing commits"
     } else {
-        "`git log` lists the commits it has"
+        "`git log` lists the available commits"
     };
     format!("this repository has no commit {revision}: {advice}")
 }
@@ -112,7 +112,7 @@ fn members(root: &Path) -> Result<Vec<Member>, String> {
 }
 
 impl Member {
-    /// Its folder from the root of the workspace.
+    /// The package's directory, relative to the workspace root.
     pub(super) fn folder(&self, root: &Path) -> String {
         let folder = self.manifest_path.parent().unwrap_or(&self.manifest_path);
         let folder = folder.strip_prefix(root).unwrap_or(folder);
@@ -126,14 +126,14 @@ impl Member {
         of_kind.map(|target| target.name.as_str()).collect()
     }
 
-    /// Every feature that a program could choose, as cargo takes them.
+    /// All features of the package, in Cargo's argument syntax.
     pub(super) fn features(&self) -> String {
         let names: Vec<&str> = self.features.keys().map(String::as_str).collect();
         names.join(",")
     }
 
-    /// The lines that today's manifest needs for the tests of this member: what they could import then,
-    /// and cannot now.
+    /// The manifest lines for dependencies that this member's tests had and the current manifest
+    /// lacks.
     pub(super) fn missing_dependencies(&self, today: &workspace::Package, root: &Path) -> String {
         let has = |wanted: &Dependency| {
             today.dependencies.iter().any(|own| {
@@ -148,14 +148,15 @@ impl Member {
             let was_visible = !dependency.optional || dependency.path.is_some();
             kind_allows && was_visible && !has(dependency)
         });
-        // One table for each name: that of the dev-dependency, which cargo lists last.
+        // Keep one table per name: the dev-dependency, which Cargo lists last.
         let named = wanted.map(|it| (it.rename.as_ref().unwrap_or(&it.name), it.table(root)));
         named.collect::<BTreeMap<_, _>>().into_values().collect()
     }
 }
 
 impl Dependency {
-    /// Its table for a manifest two folders below the root. JSON's strings and arrays are TOML's too.
+    /// The dependency's table, for a manifest two directories below the root. JSON strings and
+    /// arrays are valid TOML.
     fn table(&self, root: &Path) -> String {
         let mut table = format!(
             "\n[dev-dependencies.{}]\ndefault-features = {}\nfeatures = {}\n",

@@ -1,8 +1,8 @@
-//! The promises that were changed on purpose.
+//! Intended compatibility breaks, with their reasons.
 
 use super::programs::Break;
 
-/// A break that is accepted.
+/// An accepted break.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Exception {
     /// As [`Break::place`].
@@ -11,7 +11,8 @@ pub(super) struct Exception {
 }
 
 impl Exception {
-    /// Whether it is about a test, which must run to be judged, and not about a program that does not compile.
+    /// Whether this is a failing test, which `--no-run` cannot observe, rather than a compile
+    /// error.
     pub(super) fn is_of_a_test(&self) -> bool {
         self.place.contains("::")
     }
@@ -28,20 +29,20 @@ pub(super) fn exceptions(package: &str) -> Vec<Exception> {
         .collect()
 }
 
-/// An intended change, with the earlier tests that show what it replaced.
+/// An intended change, and the earlier tests that it breaks.
 struct Change {
     package: &'static str,
     reason: &'static str,
     places: &'static [&'static str],
 }
 
-const LEVELS: &str = "a level without `strong-session` in its name does not keep the order of sessions, \
+const LEVELS: &str = "a level without `strong-session` in its name ignores session order, \
     `read-committed` is Adya's, and anomalies have the names of Elle";
 
 const CHANGES: &[Change] = &[
     Change {
         package: "concord",
-        reason: "`plan` answers in words first, and its tables, notes and partitions follow with `--all` and `--explain`",
+        reason: "`plan` prints a summary; its tables, notes and partitions need `--all` and `--explain`",
         places: &[
             "plan::figures::a_small_question_says_which_side_of_a_split_is_answered_unless_it_is_large",
             "plan::figures::quorums_that_do_not_meet_never_promise_always",
@@ -53,7 +54,7 @@ const CHANGES: &[Change] = &[
     },
     Change {
         package: "concord",
-        reason: "`plan` answers questions that it refused: quorums of Paxos, named quorums of `partial`, `--n` alone",
+        reason: "`plan` accepts input that it rejected: Paxos quorums, named quorums of `partial`, `--n` alone",
         places: &[
             "plan::errors::a_candidate_gives_its_quorums_in_one_way_that_fits_its_protocol",
             "plan::errors::flags_that_contradict_each_other_are_told",
@@ -112,7 +113,7 @@ const CHANGES: &[Change] = &[
     },
     Change {
         package: "consistency",
-        reason: "a failed operation had no effect; what it met counts only where its record states it",
+        reason: "a failed operation had no effect, and observed only what its recorded error states",
         places: &[
             "formats::operations::a_jepsen_log_keeps_timeouts_apart",
             "formats::operations::jepsen_edn_reads_tags_comments_discards_and_skips_the_nemesis",
@@ -134,7 +135,7 @@ const CHANGES: &[Change] = &[
     },
     Change {
         package: "consistency",
-        reason: "sets that are read whole are checked without a search",
+        reason: "reads of a whole set are checked without a search",
         places: &["fast::named::a_read_of_the_whole_set_is_left_to_the_search"],
     },
     Change {
@@ -148,22 +149,22 @@ const CHANGES: &[Change] = &[
     },
     Change {
         package: "consistency",
-        reason: "a store that hears of a life of its own that it does not know has lost its disk, and stops",
+        reason: "a store that learns of an unknown incarnation of itself has lost its disk, and stops",
         places: &["strong::hostile::hostile_messages_do_not_panic_and_lose_no_request"],
     },
     Change {
         package: "consistency",
-        reason: "a checkpoint may follow its first parts, which an environment keeps by `keep_from`",
+        reason: "a checkpoint may span several records, which the environment retains through `keep_from`",
         places: &["eventual::hostile::hostile_messages_do_not_panic_and_lose_no_request"],
     },
     Change {
         package: "consistency",
-        reason: "a record above a limit is named as that, because a wider limit opens it",
+        reason: "an oversized record has its own error, because a higher limit makes it readable",
         places: &["eventual::recovery::every_contradiction_in_the_records_is_named"],
     },
     Change {
         package: "consistency",
-        reason: "a delete with an empty context is refused if the key has a value, because it would remove nothing",
+        reason: "a delete with an empty context is rejected if the key has a value, because it would remove nothing",
         places: &[
             "eventual::schedules::replicas_converge_and_nothing_acknowledged_is_lost_or_resurrected",
         ],
@@ -178,12 +179,12 @@ const CHANGES: &[Change] = &[
     },
     Change {
         package: "paxos-core",
-        reason: "a node that hears of a ballot of its own that it does not know has lost records, and stops",
+        reason: "a node that learns of an unknown ballot of its own has lost records, and stops",
         places: &["behaviour::outcomes::learning_is_not_answered_by_a_ballot_that_began_before"],
     },
 ];
 
-/// The breaks that no exception covers, and the exceptions that cover no break.
+/// Returns the breaks without an exception, and the unused exceptions.
 pub(super) fn settle<'a>(
     breaks: &'a [Break],
     exceptions: &[Exception],

@@ -1,4 +1,4 @@
-//! Builds and runs the programs of one package, and reads what cargo and the test programs print.
+//! Builds and runs the earlier tests and examples of one package, and parses the output.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -9,20 +9,20 @@ use serde_json::Value;
 use super::earlier::Member;
 use crate::shell::{self, Run};
 
-/// For one test program: the longest takes two minutes on an idle machine.
+/// The timeout of one test binary. The slowest takes two minutes on an idle machine.
 const PROGRAM_LIMIT: Duration = Duration::from_secs(30 * 60);
 
-/// A copy of the workspace, and where it is built.
+/// A copy of the workspace, and its target directory.
 #[derive(Debug)]
 pub(super) struct Tree {
     pub(super) root: PathBuf,
     pub(super) target: PathBuf,
 }
 
-/// Test programs that are built, by name.
+/// The compiled test binaries, by name.
 type Programs<'a> = Vec<(&'a str, PathBuf)>;
 
-/// The result of one package's programs.
+/// The results for one package.
 #[derive(Debug, Default)]
 pub(super) struct Outcome {
     /// The test and example programs that compile.
@@ -32,7 +32,7 @@ pub(super) struct Outcome {
     pub(super) breaks: Vec<Break>,
 }
 
-/// A program that no longer compiles, or a test that no longer passes.
+/// A target that fails to compile, or a test that fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Break {
     /// `program`, `program::path::of::test` or `README.md::(line 12)`.
@@ -124,7 +124,7 @@ impl Outcome {
         }
         let failed = failed(&run.output);
         if failed.is_empty() {
-            let end = if run.status.is_none() { "(does not end)" } else { "(crashes)" };
+            let end = if run.status.is_none() { "(times out)" } else { "(crashes)" };
             self.breaks.push(Break { place: place(end), evidence: shell::tail(&run.output, 40) });
         }
         self.breaks.extend(
@@ -135,8 +135,8 @@ impl Outcome {
     }
 }
 
-/// What cargo says about a target, one JSON object a line: its program, if it was built and not only
-/// checked, or why the compiler refused it.
+/// Parses Cargo's JSON messages for a target. Returns its executable, if one was linked, or the
+/// compiler's errors.
 fn program(kind: &str, name: &str, output: &str) -> Result<Option<PathBuf>, String> {
     let messages: Vec<Value> =
         output.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
@@ -156,7 +156,7 @@ fn program(kind: &str, name: &str, output: &str) -> Result<Option<PathBuf>, Stri
     };
     let mut errors: String = own.filter_map(error).collect();
     if errors.is_empty() {
-        // Something that it needs was refused, or cargo did not begin.
+        // A dependency failed to compile, or Cargo did not start.
         errors = messages.iter().filter_map(error).collect();
         let plain = output.lines().filter(|line| !line.starts_with('{'));
         errors.extend(plain.map(|line| format!("{line}\n")));
@@ -164,7 +164,7 @@ fn program(kind: &str, name: &str, output: &str) -> Result<Option<PathBuf>, Stri
     Err(shell::tail(&errors, 150))
 }
 
-/// The tests that the harness counts as passed; doctests print a count for each kind.
+/// Sums the passed tests over all result lines; doctests print several.
 fn passed(output: &str) -> u64 {
     let results = output.lines().filter_map(|line| {
         let (_, counts) = line.strip_prefix("test result: ")?.split_once(". ")?;
@@ -173,7 +173,7 @@ fn passed(output: &str) -> u64 {
     results.sum()
 }
 
-/// The names in the harness's last lists of failures.
+/// The test names in the harness's final lists of failures.
 fn failed(output: &str) -> Vec<&str> {
     let lists = output.split("\nfailures:\n").skip(1);
     let names = lists.flat_map(|list| {

@@ -1,4 +1,4 @@
-//! Clusters that are upgraded from an earlier binary.
+//! Rolling upgrade tests from an earlier binary.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use crate::{Answer, shell};
 
 const TEST: &str = "serve::upgrade::upgrades_from_an_earlier_binary_lose_nothing_in_any_order";
 
-/// Runs the test with this binary, which must be there: without one it would show nothing.
+/// Runs the upgrade test. The binary must exist, because the test checks nothing without it.
 pub(super) fn run(workspace: &Workspace, binary: &Path) -> Answer {
     let binary = binary.canonicalize().map_err(|error| format!("{}: {error}", binary.display()))?;
     let words = ["test", "--release", "--package", "concord", "--test", "processes"];

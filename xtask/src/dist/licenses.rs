@@ -1,4 +1,4 @@
-//! The licences of the crates that are linked into `concord`, as their authors wrote them.
+//! Collects the licence texts of all crates that are linked into the released binaries.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -51,9 +51,11 @@ struct Kind {
     kind: Option<String>,
 }
 
-/// The text of `LICENSES.txt`. A crate without a licence file is named with its licence's name.
+/// Returns the text of `LICENSES.txt`. A crate without a licence file is listed with its licence's
+/// name.
 ///
-/// Of crates for other platforms than `host` nothing is linked, and they may not be here.
+/// Dependencies for platforms other than `host` are omitted: they are not linked, and may not be
+/// downloaded.
 pub(super) fn text(workspace: &Workspace, host: &str) -> Result<String, String> {
     let mut command = workspace.cargo(&["metadata", "--format-version", "1", "--offline"]);
     command.args(["--filter-platform", host]);
@@ -98,7 +100,7 @@ fn reached<'a>(metadata: &'a Metadata, root: &str) -> Result<BTreeSet<&'a str>, 
     Ok(reached)
 }
 
-/// The licence files of a package, one after the other.
+/// Concatenates the licence files of a package.
 fn notices(folder: &Path) -> Result<String, String> {
     let refused = |error| format!("{}: {error}", folder.display());
     let mut files: Vec<PathBuf> = Vec::new();
