@@ -12,12 +12,14 @@ pub struct Mixer(u64);
 const SPREAD: u64 = 0x9e37_79b9_7f4a_7c15;
 
 impl Mixer {
+    #[inline]
     pub const fn add(&mut self, word: u64) {
         self.0 = (self.0.rotate_left(23) ^ word).wrapping_mul(SPREAD);
     }
 }
 
 impl Hasher for Mixer {
+    #[inline]
     fn write(&mut self, bytes: &[u8]) {
         for chunk in bytes.chunks(8) {
             let mut word = [0; 8];
@@ -29,18 +31,22 @@ impl Hasher for Mixer {
         self.add(bytes.len() as u64);
     }
 
+    #[inline]
     fn write_u8(&mut self, value: u8) {
         self.add(u64::from(value));
     }
 
+    #[inline]
     fn write_u64(&mut self, value: u64) {
         self.add(value);
     }
 
+    #[inline]
     fn write_usize(&mut self, value: usize) {
         self.add(value as u64);
     }
 
+    #[inline]
     fn finish(&self) -> u64 {
         (self.0 ^ (self.0 >> 32)).wrapping_mul(SPREAD)
     }
@@ -147,6 +153,7 @@ impl Slots {
         self.slots.len().saturating_mul(4)
     }
 
+    #[inline]
     fn place(&mut self, hash: u64, slot: u32) {
         let mask = self.slots.len().wrapping_sub(1);
         let mut place = hash as usize & mask;

@@ -71,6 +71,7 @@ pub enum MicroOperation {
 impl MicroOperation {
     /// The key it touches.
     #[must_use]
+    #[inline]
     pub const fn key(&self) -> &Value {
         match self {
             Self::Append { key, .. }
@@ -82,6 +83,7 @@ impl MicroOperation {
 
     /// Whether it is a write or an append.
     #[must_use]
+    #[inline]
     pub const fn is_write(&self) -> bool {
         matches!(self, Self::Append { .. } | Self::Write { .. })
     }
@@ -121,6 +123,7 @@ pub struct Micro {
 
 impl Micro {
     #[doc(hidden)]
+    #[inline]
     pub fn is_write(self) -> bool {
         matches!(self.kind, MicroKind::Write | MicroKind::Append)
     }
@@ -359,6 +362,7 @@ impl Transactions {
     }
 
     #[doc(hidden)]
+    #[inline]
     pub fn micros(&self) -> &[Micro] {
         &self.micros
     }
@@ -370,16 +374,19 @@ impl Transactions {
     }
 
     #[doc(hidden)]
+    #[inline]
     pub fn headers(&self) -> &[Header] {
         &self.headers
     }
 
     #[doc(hidden)]
+    #[inline]
     pub fn ending(&self, transaction: u32) -> Option<Ending> {
         Some(self.headers.get(transaction as usize)?.ending)
     }
 
     #[doc(hidden)]
+    #[inline]
     pub fn micros_of(&self, transaction: usize) -> &[Micro] {
         self.headers
             .get(transaction)
@@ -391,38 +398,45 @@ impl Transactions {
     }
 
     #[doc(hidden)]
+    #[inline]
     pub fn process(&self, session: u32) -> ProcessId {
         self.sessions.get(session as usize).copied().unwrap_or_default()
     }
 
     #[doc(hidden)]
+    #[inline]
     pub fn keys_count(&self) -> usize {
         self.keys.len()
     }
 
     #[doc(hidden)]
+    #[inline]
     pub fn values_count(&self) -> usize {
         self.values.len()
     }
 
     #[doc(hidden)]
+    #[inline]
     pub fn key(&self, number: u32) -> Value {
         self.keys.get(number).cloned().unwrap_or_default()
     }
 
     #[doc(hidden)]
+    #[inline]
     pub fn value(&self, number: u32) -> Value {
         self.values.get(number).cloned().unwrap_or_default()
     }
 
     /// The spine of this key: the longest list read that continued the previous spine.
     #[doc(hidden)]
+    #[inline]
     pub fn spine(&self, key: u32) -> &[u32] {
         self.spines.get(key as usize).map_or(&[], Vec::as_slice)
     }
 
     /// The list that this micro-operation read; empty for every other micro-operation.
     #[doc(hidden)]
+    #[inline]
     pub fn list(&self, micro: Micro) -> &[u32] {
         match micro.kind {
             MicroKind::ReadPrefix => {
@@ -601,6 +615,7 @@ impl Builder {
         Micro { kind, key, value }
     }
 
+    #[inline]
     fn key(&mut self, key: Value) -> u32 {
         let number = self.history.keys.intern_bounded(key);
         if self.history.spines.len() <= number as usize {
@@ -609,10 +624,12 @@ impl Builder {
         number
     }
 
+    #[inline]
     fn value(&mut self, value: Value) -> u32 {
         self.history.values.intern_bounded(value)
     }
 
+    #[inline]
     fn list(&mut self, key: Value, values: Vec<Value>) -> Micro {
         let key = self.key(key);
         let mut numbers = core::mem::take(&mut self.scratch);
