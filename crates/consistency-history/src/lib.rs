@@ -50,6 +50,9 @@ pub mod generate;
 pub use generate::chance::Chance;
 
 #[doc(hidden)]
+pub mod indexed;
+
+#[doc(hidden)]
 pub mod intern;
 
 #[doc(hidden)]

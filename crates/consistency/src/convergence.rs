@@ -20,9 +20,10 @@
 //! later time. Such keys are checked only if the caller passes a position, and thereby asserts that
 //! no write takes effect after it.
 
-use alloc::{boxed::Box, collections::BTreeSet, vec::Vec};
+use alloc::{boxed::Box, vec::Vec};
 
-use crate::order::{Arrange, set_of};
+use crate::indexed::IndexedSet;
+use crate::order::Arrange;
 use crate::{
     Anomaly, Edge, Judgement, Limits, NotCheckable, OperationId, ProcessId, Reason, Rule,
     UnknownReason, Value,
@@ -313,14 +314,14 @@ impl Key<'_> {
         let Value::List(siblings) = value else {
             return false;
         };
-        let written = set_of(self.writes().map(|it| self.history.value(it.value)));
+        let written = IndexedSet::from_iter(self.writes().map(|it| self.history.value(it.value)));
         !siblings.is_empty() && siblings.iter().all(|it| written.contains(it))
     }
 
     /// Refuses a final value if a session that knew it overwrote it. `write` is its one write; `None` stands for the
     /// initial value, which every session knows.
     fn not_overwritten(&self, read: &Step, write: Option<&Step>) -> Result<(), Box<Anomaly>> {
-        let mut who_knows: BTreeSet<u32> = BTreeSet::new();
+        let mut who_knows: IndexedSet<u32> = IndexedSet::new();
         for step in self.steps.iter().filter(|it| it.is_committed()) {
             if step.value == read.value {
                 who_knows.insert(step.session);

@@ -21,7 +21,7 @@ pub use consistency_history::{
     Value, Verdict, Violation, Whole, WholeState, generate, parse, parse_recorded,
     write_json_lines, write_transactions,
 };
-use consistency_history::{intern, order, source, value};
+use consistency_history::{indexed, intern, order, source, value};
 
 #[doc(inline)]
 pub use consistency_linearizable::{

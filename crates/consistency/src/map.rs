@@ -20,11 +20,12 @@
 mod show;
 mod timeout;
 
-use alloc::{boxed::Box, collections::BTreeMap, vec::Vec};
+use alloc::{boxed::Box, vec::Vec};
 
 pub use timeout::Timeout;
 use timeout::Undivided;
 
+use crate::indexed::IndexedMap;
 use crate::order::Arrange;
 use crate::{
     Anomaly, Completion, Consistency, Converged, Judgement, Limits, Model, NotCheckable, Operation,
@@ -344,7 +345,7 @@ fn linearizable<M: Model>(
 /// Whether the operations of each process are apart in time. The items are process, call and return of each operation
 /// that may have happened.
 fn is_apart(moments: impl Iterator<Item = (ProcessId, u64, Option<u64>)>) -> bool {
-    let mut processes: BTreeMap<ProcessId, Vec<(u64, Option<u64>)>> = BTreeMap::new();
+    let mut processes: IndexedMap<ProcessId, Vec<(u64, Option<u64>)>> = IndexedMap::new();
     for (process, call, end) in moments {
         processes.entry(process).or_default().push((call, end));
     }

@@ -21,8 +21,9 @@
 //! contained. Each read removes the elements that it lacks, so its cost is its own length plus the
 //! number of elements removed.
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::vec::Vec;
 
+use crate::indexed::IndexedMap;
 use crate::order::{Arrange, set_of};
 use crate::{
     Completion, Moment, NotCheckable, Operation, OperationId, SetCall, SetInput, SetOutput, Value,
@@ -165,7 +166,7 @@ pub fn visibility_with_final_reads(
     final_reads: &[OperationId],
 ) -> Result<Visibility, NotCheckable> {
     let final_reads = set_of(final_reads.iter().copied());
-    let mut keys: BTreeMap<&Option<Value>, Timelines<'_>> = BTreeMap::new();
+    let mut keys: IndexedMap<&Option<Value>, Timelines<'_>> = IndexedMap::new();
     let mut reads = Vec::new();
     for (place, operation) in history.iter().enumerate() {
         let id = OperationId(place);

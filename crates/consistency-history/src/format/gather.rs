@@ -10,9 +10,10 @@
 //! A file may contain only completions. A transaction may then have begun at any time after the
 //! previous completion of its process. A `fail` without an invocation is skipped in any file.
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::vec::Vec;
 
 use super::taken::Part;
+use crate::indexed::IndexedMap;
 use crate::{
     Error, EventKind, Moment, OperationId, ProcessId,
     history::in_time::Clock,
@@ -33,7 +34,7 @@ pub(super) struct Gatherer {
     /// Whether a wrong number of steps is an [`Error::StepsDiffer`].
     counts_steps: bool,
     builder: Builder,
-    open: BTreeMap<ProcessId, Open>,
+    open: IndexedMap<ProcessId, Open>,
     unnamed: Option<Open>,
     unnamed_count: u64,
     position: u64,
@@ -41,7 +42,7 @@ pub(super) struct Gatherer {
     /// Whether the first event was a completion without a call.
     has_no_calls: bool,
     /// For a file without calls, the last completion of each process.
-    last: BTreeMap<ProcessId, u64>,
+    last: IndexedMap<ProcessId, u64>,
 }
 
 impl Gatherer {
@@ -49,13 +50,13 @@ impl Gatherer {
         Self {
             counts_steps,
             builder: Builder::new(),
-            open: BTreeMap::new(),
+            open: IndexedMap::new(),
             unnamed: None,
             unnamed_count: 0,
             position: 0,
             clock: Clock::default(),
             has_no_calls: false,
-            last: BTreeMap::new(),
+            last: IndexedMap::new(),
         }
     }
 

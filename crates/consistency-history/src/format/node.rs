@@ -70,7 +70,7 @@ impl Node<'_> {
             Tree::Set(nodes) => {
                 let values = nodes.iter().map(|node| node.value(cursor, texts));
                 let mut values: Vec<Value> = values.collect::<Result<_, _>>()?;
-                values.sort();
+                values.sort_unstable();
                 Value::List(values.into())
             }
             Tree::Map(entries) => match entries.as_slice() {

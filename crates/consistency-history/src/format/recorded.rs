@@ -1,6 +1,6 @@
 //! The parsed content of a file: single operations or transactions, as the first event determines.
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::vec::Vec;
 
 use super::{
     Format,
@@ -10,6 +10,7 @@ use super::{
     taken::{Part, Read, Sink, Taken, only_events},
     timeless,
 };
+use crate::indexed::IndexedMap;
 use crate::{
     Error, Event, EventKind, Function, History, ProcessId, Value,
     history::{Lines, Marks, in_time::Clock, table::EventTable},
@@ -50,7 +51,7 @@ pub(super) struct Events {
 #[derive(Debug, Default)]
 struct Selection {
     /// The line of each open call, and whether it is kept.
-    open: BTreeMap<ProcessId, (u64, bool)>,
+    open: IndexedMap<ProcessId, (u64, bool)>,
     clock: Clock,
 }
 

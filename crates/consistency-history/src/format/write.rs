@@ -1,10 +1,11 @@
 //! Writer for the JSON Lines format. Parsing its output gives the same history.
 
-use alloc::{collections::BTreeMap, string::String, vec::Vec};
+use alloc::{string::String, vec::Vec};
 use core::fmt::{self, Write};
 
 use objects::write_json_text;
 
+use crate::indexed::IndexedMap;
 use crate::{
     Error, Event, EventKind, History, OperationId, ProcessId,
     transactions::{Ending, MicroOperation, Transaction, Transactions},
@@ -92,7 +93,7 @@ pub fn write_transactions(history: &Transactions) -> Result<String, Error> {
     }
     moments.sort_unstable();
     let mut text = String::new();
-    let mut open: BTreeMap<ProcessId, usize> = BTreeMap::new();
+    let mut open: IndexedMap<ProcessId, usize> = IndexedMap::new();
     for (_, is_end, id) in moments {
         let Some(transaction) = history.get(OperationId(id)) else {
             continue;

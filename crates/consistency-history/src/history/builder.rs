@@ -4,7 +4,6 @@
 //! the key of its last call. For each event it keeps the line, in about one byte.
 
 use alloc::{
-    collections::BTreeMap,
     string::{String, ToString},
     vec::Vec,
 };
@@ -13,6 +12,7 @@ use super::{
     Lines, Operations,
     record::{completion, found_of},
 };
+use crate::indexed::IndexedMap;
 use crate::{
     Completion, Error, Event, EventKind, Function, Model, Moment, Notation, Operation, ProcessId,
     Value,
@@ -47,7 +47,7 @@ pub struct OperationsBuilder<'m, M: Notation> {
     model: &'m M,
     operations: Operations<M>,
     /// The index in `calls` for each process. It is reused for the next call.
-    places: BTreeMap<ProcessId, usize>,
+    places: IndexedMap<ProcessId, usize>,
     calls: Vec<Call>,
     lines: Lines,
     position: u64,
@@ -70,7 +70,7 @@ impl<'m, M: Notation> OperationsBuilder<'m, M> {
         Self {
             model,
             operations: Vec::new(),
-            places: BTreeMap::new(),
+            places: IndexedMap::new(),
             calls: Vec::new(),
             lines: Lines::new(),
             position: 0,

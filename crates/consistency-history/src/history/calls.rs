@@ -1,8 +1,9 @@
 //! Inferred invocations for a file that records only completions.
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::vec::Vec;
 
 use super::{Event, EventKind, Lines, keys::asks, table::EventTable};
+use crate::indexed::IndexedMap;
 use crate::order::Arrange;
 use crate::{Error, ProcessId, Value};
 
@@ -26,7 +27,7 @@ pub(super) fn with_calls(table: EventTable, lines: Lines) -> Result<(EventTable,
         return Ok((table, lines));
     }
     let mut placed: Vec<Placed> = Vec::with_capacity(table.len().saturating_mul(2));
-    let mut last: BTreeMap<ProcessId, u64> = BTreeMap::new();
+    let mut last: IndexedMap<ProcessId, u64> = IndexedMap::new();
     for (number, event) in table.iter().enumerate() {
         let place = (number as u64).saturating_add(1).saturating_mul(2);
         let line = lines.get(number).unwrap_or(0);

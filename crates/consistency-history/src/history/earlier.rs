@@ -12,15 +12,13 @@
 //! before any change of it had returned. If no operation removes it, a pre-existing element is
 //! always present: unless every read shows it, it is not pre-existing.
 
-use alloc::{
-    collections::{BTreeMap, BTreeSet},
-    vec::Vec,
-};
+use alloc::vec::Vec;
 
 use once_cell::race::OnceBox;
 
 use super::{Event, EventKind, Function, History, keys::asks};
-use crate::{Value, order::set_of};
+use crate::Value;
+use crate::indexed::{IndexedMap, IndexedSet};
 
 /// A value, and the key of its object.
 type Place = (Option<Value>, Value);
@@ -89,7 +87,7 @@ impl History {
 
     /// The returns of takes whose value no operation had begun to put in.
     fn taken_before_they_were_put(&self) -> Vec<u32> {
-        let (mut put, mut taken) = (BTreeSet::<Place>::new(), Vec::new());
+        let (mut put, mut taken) = (IndexedSet::<Place>::new(), Vec::new());
         for (place, event) in self.table.iter().enumerate() {
             match event.kind {
                 EventKind::Invoke if !asks(&event.function) => {
@@ -109,9 +107,9 @@ impl History {
     }
 
     /// The elements of sets that may have been there before.
-    fn earlier_elements(&self) -> BTreeSet<Place> {
-        let mut elements: BTreeMap<Place, Element> = BTreeMap::new();
-        let mut reads: BTreeMap<Option<Value>, usize> = BTreeMap::new();
+    fn earlier_elements(&self) -> IndexedSet<Place> {
+        let mut elements: IndexedMap<Place, Element> = IndexedMap::new();
+        let mut reads: IndexedMap<Option<Value>, usize> = IndexedMap::new();
         for [call_place, end_place] in self.pairs.iter().copied() {
             let (Some(call), answer) = self.answered(call_place, end_place) else {
                 continue;
@@ -123,7 +121,7 @@ impl History {
                 };
                 let count = reads.entry(call.key.clone()).or_default();
                 *count = count.saturating_add(1);
-                for value in set_of(values.iter().cloned()) {
+                for value in IndexedSet::from_iter(values.iter().cloned()) {
                     let element = elements.entry((call.key.clone(), value)).or_default();
                     element.reads = element.reads.saturating_add(1);
                     element.seen = element.seen.min(call_place);

@@ -217,7 +217,7 @@ impl Notation for Set {
         match (&input.call, &ok.value) {
             (SetCall::Read, Value::List(values)) => {
                 let mut values = values.to_vec();
-                values.sort();
+                values.sort_unstable();
                 Ok(SetOutput::Values(values))
             }
             (SetCall::Read, _) => Err("a list of values"),

@@ -7,9 +7,10 @@
 //! So forgetting only removes constraints, and a violation in the remainder is a violation of the
 //! whole history.
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::vec::Vec;
 
 use super::{Builder, Micro, MicroKind, MicroOperation, Transactions};
+use crate::indexed::IndexedMap;
 use crate::{Moment, OperationId};
 
 /// The writers of a value: whether a kept or a forgotten transaction wrote it, and whether it aborted.
@@ -35,7 +36,7 @@ impl Writers {
 
 /// The history of these transactions alone. They must be ascending, and keep that order. O(history · log(core)).
 pub(super) fn keep_only(history: &Transactions, core: &[OperationId]) -> Transactions {
-    let mut wanted: BTreeMap<(u32, u32), Writers> = BTreeMap::new();
+    let mut wanted: IndexedMap<(u32, u32), Writers> = IndexedMap::new();
     for id in core {
         for micro in history.micros_of(id.0) {
             match micro.kind {

@@ -8,9 +8,10 @@
 //! and the explanation, because its edges are valid for every stronger level. So an anomaly has the
 //! same name whichever level was requested.
 
-use alloc::{boxed::Box, collections::BTreeSet, vec::Vec};
+use alloc::{boxed::Box, vec::Vec};
 
 use super::{Transactions, budget::Stop, check::decide, restrict::keep_only};
+use crate::indexed::IndexedSet;
 use crate::{Anomaly, Consistency, Limits, OperationId, UnknownReason};
 
 /// The largest core that is shrunk.
@@ -73,7 +74,7 @@ pub(super) fn shrink(
 
 /// These transactions, and the writers of the values they read.
 pub(super) fn with_writers(history: &Transactions, core: &[OperationId]) -> Vec<OperationId> {
-    let mut wanted: BTreeSet<(u32, u32)> = BTreeSet::new();
+    let mut wanted: IndexedSet<(u32, u32)> = IndexedSet::new();
     for id in core {
         for micro in history.micros_of(id.0) {
             wanted.insert((micro.key, micro.value));

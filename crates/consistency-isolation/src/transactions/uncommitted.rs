@@ -13,6 +13,7 @@ use super::{
     graph::{Arc, Graph},
     rules,
 };
+use crate::indexed::IndexedMap;
 use crate::{Anomaly, Edge, OperationId, Reason};
 
 /// The longest list read of a key.
@@ -35,7 +36,7 @@ pub(super) fn decide(
     budget: &mut Budget<'_>,
 ) -> Result<Vec<OperationId>, Stop> {
     let is_committed = |it: u32| history.ending(it) == Some(Ending::Committed);
-    let mut lists: BTreeMap<u32, Longest> = BTreeMap::new();
+    let mut lists: IndexedMap<u32, Longest> = IndexedMap::new();
     let mut writers: BTreeMap<(u32, u32), u32> = BTreeMap::new();
     for reader in 0..history.len() as u32 {
         let micros = history.micros_of(reader as usize);

@@ -14,13 +14,10 @@
 //! The real-time levels also require that no transaction precedes one that had returned before it
 //! was called. Under strong snapshot isolation those are within the horizon.
 
-use alloc::{
-    collections::{BTreeMap, BTreeSet},
-    vec,
-    vec::Vec,
-};
+use alloc::{collections::BTreeMap, vec, vec::Vec};
 
 use super::{Ending, Header, Micro, MicroKind, Transactions};
+use crate::indexed::{IndexedMap, IndexedSet};
 use crate::order::map_of;
 use crate::{Consistency, Error, OperationId};
 
@@ -180,7 +177,7 @@ fn sessions(history: &Transactions, places: &[u32], count: usize) -> Result<Vec<
 /// Read uncommitted: the longest list read of each key holds its committed writers in their order.
 fn versions_in_order(history: &Transactions, places: &[u32]) -> Result<(), Error> {
     let mut written: BTreeMap<(u32, u32), u32> = BTreeMap::new();
-    let mut longest: BTreeMap<u32, (usize, Micro)> = BTreeMap::new();
+    let mut longest: IndexedMap<u32, (usize, Micro)> = IndexedMap::new();
     for (operation, header) in history.headers().iter().enumerate() {
         let micros = history.micros_of(operation).iter();
         for micro in micros.filter(|_| header.ending == Ending::Committed) {
@@ -228,7 +225,7 @@ fn reads(
         if history.ending(operation.0 as u32) != Some(Ending::Committed) {
             continue;
         }
-        let mut own: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
+        let mut own: IndexedMap<u32, Vec<u32>> = IndexedMap::new();
         for micro in history.micros_of(operation.0) {
             let (mut mine, line) = (own.get(&micro.key), lines.get(micro.key as usize));
             if let Some(values) = mine.filter(|_| is_lenient) {
@@ -409,7 +406,7 @@ impl Case<'_> {
             let Some(next) = next.filter(|next| *next < read.reader) else {
                 continue;
             };
-            let mut seen = BTreeSet::from([read.reader]);
+            let mut seen = IndexedSet::from_iter([read.reader]);
             let mut queue = vec![read.reader];
             while let Some(place) = queue.pop() {
                 let start = self.reads.partition_point(|read| read.reader < place);
@@ -493,7 +490,7 @@ impl Case<'_> {
 /// For one reader: the writers it has seen, as the latest of them for each key that it reads.
 struct Seen<'a> {
     case: &'a Case<'a>,
-    sources: BTreeSet<u32>,
+    sources: IndexedSet<u32>,
     latest: BTreeMap<u32, u32>,
 }
 
@@ -501,7 +498,7 @@ impl<'a> Seen<'a> {
     fn new(case: &'a Case<'a>, reads: &[Read]) -> Self {
         Self {
             case,
-            sources: BTreeSet::new(),
+            sources: IndexedSet::new(),
             latest: map_of(reads.iter().map(|read| (read.key, 0))),
         }
     }

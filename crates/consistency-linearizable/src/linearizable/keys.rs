@@ -1,6 +1,6 @@
 //! Partitioning of a history by key, so that keys can be checked sequentially or in parallel.
 
-use alloc::{boxed::Box, collections::BTreeMap, vec::Vec};
+use alloc::{boxed::Box, vec::Vec};
 use core::fmt;
 
 use super::{
@@ -10,6 +10,7 @@ use super::{
     search::{Outcome, Search},
     shrink, tally,
 };
+use crate::indexed::IndexedMap;
 use crate::{Model, Operation, OperationId, Shape};
 
 /// The algorithm that decided a key.
@@ -162,7 +163,7 @@ pub fn split_by_key<'a, M: Model>(
     model: &'a M,
     history: &'a [Operation<M::Input, M::Output>],
 ) -> Keys<'a, M> {
-    let mut keys: BTreeMap<M::Key, Vec<OperationId>> = BTreeMap::new();
+    let mut keys: IndexedMap<M::Key, Vec<OperationId>> = IndexedMap::new();
     for (place, operation) in history.iter().enumerate() {
         let operations = keys.entry(model.key(&operation.input)).or_default();
         operations.push(OperationId(place));

@@ -1,8 +1,7 @@
 //! Verifier for linearizations. It shares no code with the search.
 
-use alloc::collections::BTreeSet;
-
 use super::Linearization;
+use crate::indexed::IndexedSet;
 use crate::{Completion, Error, Model, Operation, OperationId, source::Source};
 
 /// Verifies a linearization against the definition: no operation appears twice, no failed one
@@ -44,7 +43,7 @@ pub fn replay_source<M: Model>(
     history: &dyn Source<M>,
     witness: &Linearization<M::Key>,
 ) -> Result<(), Error> {
-    let mut keys = BTreeSet::new();
+    let mut keys = IndexedSet::new();
     let mut is_placed = alloc::vec![false; history.count()];
     for (key, order) in &witness.orders {
         let is_first_order_of_key = keys.insert(key);

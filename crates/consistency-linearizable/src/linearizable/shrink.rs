@@ -66,10 +66,10 @@ pub(super) fn shrink<M: Model>(
         shrinker.attempt(rest, steps_max, keep_going)
     });
     let mut forgotten: Vec<_> = shrinker.rest(&core).into_iter().map(|(_, id, _)| id).collect();
-    forgotten.sort();
+    forgotten.sort_unstable();
     let mut operations: Vec<_> =
         core.iter().filter_map(|place| Some(object.required.get(*place)?.id)).collect();
-    operations.sort();
+    operations.sort_unstable();
     Violation {
         key: partition.key.clone(),
         operations,

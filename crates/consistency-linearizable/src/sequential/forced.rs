@@ -8,7 +8,7 @@
 //! O(n log n) time and O(n) memory for any number of processes. It may miss an edge, which the search then learns.
 
 use alloc::{
-    collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque},
+    collections::{BTreeSet, BinaryHeap, VecDeque},
     vec,
     vec::Vec,
 };
@@ -19,6 +19,7 @@ use super::{
     graph::{Graph, NONE},
 };
 use crate::UnknownReason;
+use crate::indexed::IndexedMap;
 
 const ROUNDS_MAX: usize = 24;
 /// The most writes of a key that the rule looks at for one vertex.
@@ -325,7 +326,7 @@ impl<'a> Forced<'a> {
         edges: &mut Vec<u32>,
     ) -> u64 {
         // For each visited vertex its step towards the target.
-        let mut onward: BTreeMap<u32, Step> = BTreeMap::new();
+        let mut onward: IndexedMap<u32, Step> = IndexedMap::new();
         let mut queue = VecDeque::from([target]);
         while let Some(vertex) = queue.pop_front().filter(|_| !onward.contains_key(&source)) {
             for step in self.predecessors[vertex as usize].iter().filter(|it| is_usable(it)) {

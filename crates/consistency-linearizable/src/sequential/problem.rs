@@ -2,6 +2,7 @@
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
+use crate::indexed::{IndexedMap, IndexedSet};
 use crate::order::Arrange;
 use crate::{Completion, Model, NotCheckable, Operation, OperationId, ProcessId, intern::Interner};
 
@@ -142,7 +143,7 @@ impl<'a, M: Model> Problem<'a, M> {
             }
         }
         for process in &self.processes {
-            let mut own: BTreeMap<u32, Process<'a, M>> = BTreeMap::new();
+            let mut own: IndexedMap<u32, Process<'a, M>> = IndexedMap::new();
             let mut openings = process.openings.iter().peekable();
             for after in 0..=process.required.len() as u32 {
                 while let Some(opening) = openings.next_if(|opening| opening.after <= after) {
@@ -181,7 +182,7 @@ impl<'a, M: Model> Problem<'a, M> {
     }
 
     fn add(&mut self, mut process: Process<'a, M>) {
-        let mut seen = alloc::collections::BTreeSet::new();
+        let mut seen = IndexedSet::new();
         for operation in process.required.iter_mut().rev() {
             operation.is_last_of_key = seen.insert(operation.key);
         }
@@ -199,30 +200,32 @@ impl<'a, M: Model> Problem<'a, M> {
 pub(super) fn by_process<I, O>(
     history: &[Operation<I, O>],
 ) -> Result<Vec<Vec<OperationId>>, NotCheckable> {
-    let mut processes: BTreeMap<ProcessId, Vec<OperationId>> = BTreeMap::new();
+    let mut processes: IndexedMap<ProcessId, Vec<OperationId>> = IndexedMap::new();
     for (place, operation) in history.iter().enumerate() {
         if !matches!(operation.completion, Completion::Fail { .. }) {
             let own = processes.entry(operation.process).or_default();
             own.push(OperationId(place));
         }
     }
-    for (process, own) in &mut processes {
+    let mut ordered = Vec::with_capacity(processes.len());
+    for (process, mut own) in processes {
         let call = |id: OperationId| history.get(id.0).map_or(0, |it| it.call.position);
         own.arrange_by_key(|id| (call(*id), *id));
         let (mut open_until, mut tick) = (0, None);
-        for id in own {
+        for id in &own {
             let Some(operation) = history.get(id.0) else {
                 continue;
             };
             // Within one tick of the clock the order of the calls is that of the process.
             let is_at_once = tick.is_some() && operation.call.time_ns == tick;
             if operation.call.position < open_until && !is_at_once {
-                return Err(NotCheckable::ProcessOverlaps { process: *process, operation: *id });
+                return Err(NotCheckable::ProcessOverlaps { process, operation: *id });
             }
             if let Completion::Ok { at, .. } = operation.completion {
                 (open_until, tick) = (operation.return_position(), at.time_ns);
             }
         }
+        ordered.push(own);
     }
-    Ok(processes.into_values().collect())
+    Ok(ordered)
 }

@@ -1,7 +1,8 @@
 //! Verifier for witnesses of sequential consistency. It shares no code with the search.
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::vec::Vec;
 
+use crate::indexed::IndexedMap;
 use crate::order::Arrange;
 use crate::{Completion, Error, Model, Operation, OperationId, ProcessId};
 
@@ -36,18 +37,16 @@ pub fn replay_sequential<M: Model>(
     order: &[OperationId],
 ) -> Result<(), Error> {
     // The operations that each process has yet to place, the next one last.
-    let mut to_come: BTreeMap<ProcessId, Vec<(u64, OperationId)>> = BTreeMap::new();
+    let mut to_come: IndexedMap<ProcessId, Vec<(u64, OperationId)>> = IndexedMap::new();
     for (place, operation) in history.iter().enumerate().rev() {
         if let Completion::Ok { .. } = operation.completion {
             let own = to_come.entry(operation.process).or_default();
             own.push((operation.call.position, OperationId(place)));
         }
     }
-    for own in to_come.values_mut() {
-        own.arrange_by(|a, b| b.cmp(a));
-    }
+    to_come.for_each_mut(|_, own| own.arrange_by(|a, b| b.cmp(a)));
     let mut is_placed: Vec<bool> = history.iter().map(|_| false).collect();
-    let mut states: BTreeMap<M::Key, M::State> = BTreeMap::new();
+    let mut states: IndexedMap<M::Key, M::State> = IndexedMap::new();
     for &id in order {
         let (Some(operation), Some(placed)) = (history.get(id.0), is_placed.get_mut(id.0)) else {
             return Err(Error::WitnessStranger { operation: id });

@@ -22,15 +22,13 @@
 //! The processes are tried in the order of the calls of their next operations, so a linearizable history leads to a
 //! witness with little backtracking.
 
-use alloc::{
-    collections::{BTreeMap, VecDeque},
-    vec::Vec,
-};
+use alloc::{collections::VecDeque, vec::Vec};
 
 use super::{
     problem::{Opening, Problem, Process, Required},
     tree::Tree,
 };
+use crate::indexed::IndexedMap;
 use crate::{
     Limits, Model, OperationId, UnknownReason,
     intern::Interner,
@@ -478,7 +476,7 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
     /// The operations of the frames. In each class, members are taken in the order in which they became possible.
     fn order(&self) -> Vec<OperationId> {
         let mut order = Vec::with_capacity(self.frames.len());
-        let mut ready: BTreeMap<u32, VecDeque<OperationId>> = BTreeMap::new();
+        let mut ready: IndexedMap<u32, VecDeque<OperationId>> = IndexedMap::new();
         let mut places: Vec<Place<'_, '_, M>> = Vec::new();
         for process in &self.problem.processes {
             let mut place = Place::new(process);
@@ -520,7 +518,7 @@ impl<'p, 'h, M: Model> Place<'p, 'h, M> {
         }
     }
 
-    fn open(&mut self, ready: &mut BTreeMap<u32, VecDeque<OperationId>>) {
+    fn open(&mut self, ready: &mut IndexedMap<u32, VecDeque<OperationId>>) {
         let count = self.count;
         while let Some(opening) = self.openings.next_if(|opening| opening.after <= count) {
             let members = ready.entry(opening.class).or_default();

@@ -1,11 +1,9 @@
 //! Shrinking and explanation of a violation of sequential consistency.
 
-use alloc::{
-    collections::{BTreeMap, BTreeSet},
-    vec::Vec,
-};
+use alloc::vec::Vec;
 
 use super::{problem::Problem, search::Search};
+use crate::indexed::{IndexedMap, IndexedSet};
 use crate::order::Arrange;
 use crate::{
     Anomaly, Completion, Edge, Limits, Model, Operation, OperationId, ProcessId, Reason, Role,
@@ -64,7 +62,7 @@ fn edges<M: Model>(
     core: &[OperationId],
 ) -> Vec<Edge> {
     let mut edges = Vec::new();
-    let mut latest: BTreeMap<ProcessId, OperationId> = BTreeMap::new();
+    let mut latest: IndexedMap<ProcessId, OperationId> = IndexedMap::new();
     let mut by_call: Vec<OperationId> = core.to_vec();
     by_call.arrange_by_key(|id| (history.get(id.0).map(|it| it.call.position), *id));
     for id in by_call {
@@ -85,8 +83,8 @@ fn reads<M: Model>(
     history: &[Operation<M::Input, M::Output>],
     core: &[OperationId],
 ) -> Vec<Edge> {
-    let mut writers: BTreeMap<(M::Key, &Value), Vec<OperationId>> = BTreeMap::new();
-    let mut unclear: BTreeSet<M::Key> = BTreeSet::new();
+    let mut writers: IndexedMap<(M::Key, &Value), Vec<OperationId>> = IndexedMap::new();
+    let mut unclear: IndexedSet<M::Key> = IndexedSet::new();
     for (place, operation) in history.iter().enumerate() {
         if matches!(operation.completion, Completion::Fail { .. }) {
             continue;

@@ -16,7 +16,7 @@
 //!
 //! Time is O(n · k) for k sessions that read the same key. Memory is O(n) plus the clocks of one key.
 
-use alloc::{collections::BTreeMap, vec, vec::Vec};
+use alloc::{vec, vec::Vec};
 use core::ops::ControlFlow;
 
 use super::{
@@ -27,6 +27,7 @@ use super::{
     rules,
     visibility::Covers,
 };
+use crate::indexed::IndexedMap;
 use crate::order::Arrange;
 use crate::{Limits, UnknownReason};
 
@@ -151,7 +152,7 @@ struct OneKey<'a> {
     local: Graph,
     covers: Covers,
     /// For each session that read a version of the key, its reads in their order.
-    readers: BTreeMap<u32, Vec<Reading>>,
+    readers: IndexedMap<u32, Vec<Reading>>,
 }
 
 /// A read of a version, with the versions of the key that its session had read by then.
@@ -163,7 +164,7 @@ struct Reading {
 impl<'a> OneKey<'a> {
     fn new(graph: &'a Graph, key: u32, nodes: &'a [u32]) -> Self {
         let local = graph.keep(nodes);
-        Self { covers: Covers::new(&local), graph, nodes, key, local, readers: BTreeMap::new() }
+        Self { covers: Covers::new(&local), graph, nodes, key, local, readers: IndexedMap::new() }
     }
 
     fn walk(

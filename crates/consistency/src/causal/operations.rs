@@ -1,8 +1,7 @@
 //! Conversion of single operations to a *flat history*, the input of these checkers: one
 //! transaction for each operation, with the same [`OperationId`](crate::OperationId).
 
-use alloc::collections::BTreeMap;
-
+use crate::indexed::IndexedMap;
 use crate::{
     CasRegister, Completion, KeyValue, KvInput, KvOutput, Model, NotCheckable, Operation,
     OperationId, ProcessId, Register, RegisterCall, RegisterInput, RegisterOutput, Value,
@@ -176,7 +175,7 @@ pub fn of_operations<M: ReadWrite>(
     operations: &[Operation<M::Input, M::Output>],
 ) -> Result<Transactions, NotCheckable> {
     let mut builder = Builder::new();
-    let mut called: BTreeMap<ProcessId, u64> = BTreeMap::new();
+    let mut called: IndexedMap<ProcessId, u64> = IndexedMap::new();
     for (place, operation) in operations.iter().enumerate() {
         let position = operation.call.position;
         if called.insert(operation.process, position) > Some(position) {

@@ -10,7 +10,7 @@
 //! - monotonic reads: for each key and each writer, the greatest reach of the versions read;
 //! - monotonic writes: for each writer, the greatest reach of the versions read, over all keys.
 
-use alloc::{collections::BTreeMap, vec, vec::Vec};
+use alloc::{vec, vec::Vec};
 
 use super::{
     Certificate,
@@ -20,6 +20,7 @@ use super::{
     rules,
 };
 use crate::UnknownReason;
+use crate::indexed::IndexedMap;
 
 /// The guarantees that compare only writes of one session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +39,7 @@ pub(super) fn examine(
         graph,
         per_key: Remembered::new(graph.keys_count),
         per_session: Remembered::new(graph.sessions_count),
-        per_pair: BTreeMap::new(),
+        per_pair: IndexedMap::new(),
         next: Vec::new(),
     };
     if guarantee == Guarantee::MonotonicWrites {
@@ -105,7 +106,7 @@ struct Sessions<'a> {
     graph: &'a Graph,
     per_key: Remembered,
     per_session: Remembered,
-    per_pair: BTreeMap<(u32, u32), Seen>,
+    per_pair: IndexedMap<(u32, u32), Seen>,
     next: Vec<u32>,
 }
 

@@ -1,18 +1,15 @@
 //! Inference of the initial state of an object that was used before its history began, such as a
 //! server in the second run of a test.
 
-use alloc::{
-    collections::{BTreeMap, BTreeSet},
-    vec,
-    vec::Vec,
-};
+use alloc::{vec, vec::Vec};
 
 use super::reads_and_writes::ReadsAndWrites;
+use crate::indexed::{IndexedMap, IndexedSet};
 use crate::{
     Completion, Consistency, Error, History, InUse, KvInput, Limits, Model as _, Object,
     ObjectInput, OperationId, Operations, RegisterCall, RegisterInput, Value, Verdict,
     causal::{self, ReadWrite as _},
-    order::set_of,
+    order::Arrange,
     value::without_end,
 };
 
@@ -27,7 +24,7 @@ const QUESTIONS_MAX: u32 = 1_000;
 #[derive(Default)]
 struct Beginning {
     /// The first call of a write of each value.
-    written: BTreeMap<Value, u64>,
+    written: IndexedMap<Value, u64>,
     /// The return and the value of each read.
     reads: Vec<(u64, Value)>,
 }
@@ -36,7 +33,7 @@ impl Beginning {
     /// The value of the first read that no write explains; else that of the first read, which a write may explain too.
     fn value(self) -> Option<Value> {
         let Self { written, mut reads } = self;
-        reads.sort();
+        reads.arrange();
         let is_explained =
             |end: &u64, value: &Value| written.get(value).is_some_and(|call| call < end);
         let stranger = reads.iter().find(|(end, value)| !is_explained(end, value));
@@ -118,10 +115,10 @@ impl Object {
         if !self.has_reads_and_writes() {
             return Ok(Some(Vec::new()));
         }
-        let evidence = set_of(evidence.iter().map(|id| id.0));
+        let evidence = IndexedSet::from_iter(evidence.iter().map(|id| id.0));
         let known = evidence.iter().filter_map(|number| history.operation(self, *number));
         let known = known.collect::<Result<Operations<Self>, Error>>()?;
-        let keys = set_of(known.iter().map(|it| self.key(&it.input)));
+        let keys = IndexedSet::from_iter(known.iter().map(|it| self.key(&it.input)));
         // Every other update may have happened at any time after its call, or never.
         let mut operations: Operations<Self> = Vec::new();
         for number in 0..history.operations_count() {
@@ -204,15 +201,15 @@ impl Object {
     fn possible_beginnings(
         &self,
         operations: &Operations<Self>,
-    ) -> BTreeMap<Option<Value>, BTreeSet<Value>> {
+    ) -> IndexedMap<Option<Value>, IndexedSet<Value>> {
         let model = ReadsAndWrites(self);
-        let mut keys: BTreeMap<Option<Value>, BTreeSet<Value>> = BTreeMap::new();
-        let mut tails: BTreeMap<Option<Value>, Vec<Value>> = BTreeMap::new();
+        let mut keys: IndexedMap<Option<Value>, IndexedSet<Value>> = IndexedMap::new();
+        let mut tails: IndexedMap<Option<Value>, Vec<Value>> = IndexedMap::new();
         for operation in operations {
             let key = self.key(&operation.input);
             let values = keys.entry(key.clone()).or_insert_with(|| {
                 let unnamed = Value::from("a value from before the history");
-                set_of([Value::Nil, unnamed])
+                IndexedSet::from_iter([Value::Nil, unnamed])
             });
             // A swap that may have happened leads from a first value that no answer shows. Only the first calls can.
             if let Some(expected) =
@@ -232,7 +229,7 @@ impl Object {
         for (key, tails) in tails {
             let Some(values) = keys.get_mut(&key) else { continue };
             let mut open: Vec<Value> = values.iter().cloned().collect();
-            let (mut heads, mut shortest) = (BTreeSet::new(), BTreeSet::new());
+            let (mut heads, mut shortest) = (IndexedSet::new(), IndexedSet::new());
             while let Some(text) = open.pop() {
                 let shorter = tails.iter().filter_map(|tail| without_end(&text, tail));
                 let shorter: Vec<Value> = shorter.collect();
@@ -271,7 +268,7 @@ impl Object {
     /// The value of each key before the history, as far as a read shows it.
     fn first_values(&self, history: &History) -> Result<Vec<(Option<Value>, Value)>, Error> {
         let model = ReadsAndWrites(self);
-        let mut keys: BTreeMap<Option<Value>, Beginning> = BTreeMap::new();
+        let mut keys: IndexedMap<Option<Value>, Beginning> = IndexedMap::new();
         for number in 0..history.operations_count() {
             let Some(operation) = history.operation(self, number).transpose()? else {
                 continue;

@@ -3,9 +3,10 @@
 //! The checkers argue with edges of a graph, and with "never written" for every initial value. A report shows the recorded
 //! values, and tells an anomaly within one transaction in one step.
 
-use alloc::{collections::BTreeMap, format, string::String, vec};
+use alloc::{format, string::String, vec};
 
 use super::steps::{name, result};
+use crate::indexed::IndexedMap;
 use crate::{
     Anomaly, Edge, OperationId, Reason, Value,
     transactions::{Ending, INTERNAL, MicroOperation, NON_REPEATABLE, Transactions},
@@ -37,7 +38,7 @@ pub(super) fn retold(history: &Transactions, anomaly: &Anomaly) -> Anomaly {
 
 /// The sentence about two reads of one key with different results, and with no write of the transaction between them.
 fn read_twice(id: OperationId, steps: &[MicroOperation]) -> Option<String> {
-    let mut last: BTreeMap<&Value, &MicroOperation> = BTreeMap::new();
+    let mut last: IndexedMap<&Value, &MicroOperation> = IndexedMap::new();
     steps.iter().filter(|step| !step.is_unrecorded()).find_map(|step| {
         let before = last.insert(step.key(), step)?;
         (!before.is_write() && !step.is_write() && before != step).then(|| {
@@ -55,7 +56,7 @@ fn read_twice(id: OperationId, steps: &[MicroOperation]) -> Option<String> {
 
 /// The sentence about a read of a register that does not return the transaction's own last write.
 fn own_write_missed(id: OperationId, steps: &[MicroOperation]) -> Option<String> {
-    let mut written: BTreeMap<&Value, &Value> = BTreeMap::new();
+    let mut written: IndexedMap<&Value, &Value> = IndexedMap::new();
     steps.iter().find_map(|step| match step {
         MicroOperation::Write { key, value } => written.insert(key, value).and(None),
         MicroOperation::Read { key, value: Some(read) } => {

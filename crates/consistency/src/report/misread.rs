@@ -13,9 +13,10 @@ mod counter;
 mod given;
 mod lock;
 
-use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
+use alloc::{format, string::String, vec::Vec};
 
 use super::object::View;
+use crate::indexed::IndexedMap;
 use crate::order::Arrange;
 use crate::value::in_words;
 use crate::{Completion, EventKind, Function, Notation, OperationId, Shape, Value, Violation};
@@ -77,7 +78,7 @@ fn generated_twice<M: Notation>(
     view: &View<'_, M>,
     violation: &Violation<M::Key>,
 ) -> Option<Misread> {
-    let mut given: BTreeMap<Value, OperationId> = BTreeMap::new();
+    let mut given: IndexedMap<Value, OperationId> = IndexedMap::new();
     violation.operations.iter().find_map(|id| {
         let operation = view.history.operation(id.0)?;
         let value = view.model.write_output(&operation.input, operation.completion.output()?).1;
@@ -106,7 +107,7 @@ fn never_put<M: Notation>(
     members: &dyn Fn() -> Vec<usize>,
 ) -> Option<Misread> {
     let initial = view.model.initial(&violation.key);
-    let mut seen: BTreeMap<Value, Seen> = BTreeMap::new();
+    let mut seen: IndexedMap<Value, Seen> = IndexedMap::new();
     let mut readers: Vec<(Value, OperationId)> = Vec::new();
     for id in &violation.operations {
         let Some(operation) = view.history.operation(id.0) else {
@@ -264,7 +265,7 @@ fn overwritten<M: Notation>(
     let mut writes: Vec<&Step> = steps.iter().filter(|step| step.wrote.is_some()).collect();
     // By value, in the order of their calls: each with the latest return so far.
     writes.arrange_by_key(|write| write.call);
-    let mut of_value: BTreeMap<&Value, Vec<(u64, &Step)>> = BTreeMap::new();
+    let mut of_value: IndexedMap<&Value, Vec<(u64, &Step)>> = IndexedMap::new();
     for write in &writes {
         let all = of_value.entry(write.wrote.as_ref()?).or_default();
         let latest = all.last().map(|(_, latest)| *latest).filter(|it| it.end > write.end);

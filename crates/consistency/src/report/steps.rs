@@ -1,12 +1,12 @@
 //! Transactions in words: one line each, reduced to the steps and list elements that an argument uses.
 
 use alloc::{
-    collections::BTreeSet,
     format,
     string::{String, ToString},
     vec::Vec,
 };
 
+use crate::indexed::IndexedSet;
 use crate::{
     Edge, OperationId, Reason, Value,
     transactions::{Ending, MicroOperation, Transaction, Transactions},
@@ -67,7 +67,7 @@ pub(super) fn used_steps(
 /// The parts of one transaction that an argument refers to.
 #[derive(Default)]
 struct Uses {
-    keys: BTreeSet<Value>,
+    keys: IndexedSet<Value>,
     /// The sentences about the transaction, with a space before and after each word.
     sentences: Vec<String>,
     /// Whether one of them has its key only in its text.
@@ -115,7 +115,7 @@ fn path(edge: &Edge) -> Vec<OperationId> {
 
 /// The keys that one transaction writes and the other touches.
 fn conflicts(writer: &Transaction, other: &Transaction) -> impl Iterator<Item = Value> {
-    let mut touched = BTreeSet::new();
+    let mut touched = IndexedSet::new();
     touched.extend(other.steps.iter().map(MicroOperation::key));
     let writes = writer.steps.iter().filter(|step| step.is_write());
     writes.map(MicroOperation::key).filter(move |key| touched.contains(key)).cloned()

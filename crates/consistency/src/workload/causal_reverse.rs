@@ -5,24 +5,25 @@
 //! with keys has a set of values for each key. No read has to contain a write that failed or timed
 //! out.
 
-use alloc::{collections::BTreeMap, format, vec::Vec};
+use alloc::{format, vec::Vec};
 
 use super::{Faults, PlainOperation};
-use crate::order::{Arrange, set_of};
+use crate::indexed::{IndexedMap, IndexedSet};
+use crate::order::Arrange;
 use crate::{Completion, Function, OperationId, Value};
 
 /// The writes of one key.
 #[derive(Default)]
 struct Writes<'a> {
     /// By value: the position of the call, and the operation.
-    called: BTreeMap<&'a Value, (u64, usize)>,
+    called: IndexedMap<&'a Value, (u64, usize)>,
     /// The returns, ascending, each with its value and operation.
     returned: Vec<(u64, &'a Value, usize)>,
 }
 
 /// O(n log n) for n operations and values read.
 pub(super) fn check(operations: &[PlainOperation], found: &mut Faults) {
-    let mut keys: BTreeMap<&Option<Value>, Writes<'_>> = BTreeMap::new();
+    let mut keys: IndexedMap<&Option<Value>, Writes<'_>> = IndexedMap::new();
     for (place, operation) in operations.iter().enumerate() {
         if operation.input.function == Function::Read {
             continue;
@@ -36,9 +37,7 @@ pub(super) fn check(operations: &[PlainOperation], found: &mut Faults) {
         }
         writes.called.entry(value).or_insert((call, place));
     }
-    for writes in keys.values_mut() {
-        writes.returned.arrange_by_key(|(end, ..)| *end);
-    }
+    keys.for_each_mut(|_, writes| writes.returned.arrange_by_key(|(end, ..)| *end));
     for (place, operation) in operations.iter().enumerate() {
         let (Function::Read, Some(Value::List(values))) =
             (&operation.input.function, operation.completion.output())
@@ -55,7 +54,7 @@ pub(super) fn check(operations: &[PlainOperation], found: &mut Faults) {
         };
         let before = writes.returned.partition_point(|(end, ..)| end < last_call);
         let before = writes.returned.get(..before).unwrap_or_default();
-        let seen = set_of(values.iter());
+        let seen = IndexedSet::from_iter(values.iter());
         let mut missing = before.iter().filter(|(_, value, _)| !seen.contains(value));
         let Some((_, value, earlier)) = missing.next() else {
             continue;

@@ -4,7 +4,6 @@
 //! indeterminate one may or may not.
 
 use alloc::{
-    collections::BTreeMap,
     format,
     string::{String, ToString},
     vec,
@@ -12,6 +11,7 @@ use alloc::{
 };
 
 use super::{Faults, PlainOperation};
+use crate::indexed::IndexedMap;
 use crate::order::Arrange;
 use crate::{Completion, Function, OperationId, ProcessId, Value};
 
@@ -41,8 +41,8 @@ pub(super) fn last_reads(
     finals: &[OperationId],
     found: &mut Faults,
 ) {
-    let mut counters: BTreeMap<&Option<Value>, Adds> = BTreeMap::new();
-    let mut last: BTreeMap<ProcessId, usize> = BTreeMap::new();
+    let mut counters: IndexedMap<&Option<Value>, Adds> = IndexedMap::new();
+    let mut last: IndexedMap<ProcessId, usize> = IndexedMap::new();
     for (place, operation) in operations.iter().enumerate() {
         last.insert(operation.process, place);
         let adds = counters.entry(&operation.input.key).or_default();
@@ -63,7 +63,7 @@ pub(super) fn last_reads(
         let end = end.unwrap_or(&operation.call).position;
         adds.last_end = adds.last_end.max(end);
     }
-    let mut sums: BTreeMap<&Option<Value>, Sums> = BTreeMap::new();
+    let mut sums: IndexedMap<&Option<Value>, Sums> = IndexedMap::new();
     if !finals.is_empty() {
         last.clear();
     }
@@ -111,8 +111,8 @@ pub(super) fn bounds(operations: &[PlainOperation], found: &mut Faults) {
         }
     }
     moments.arrange_by_key(|(position, is_end, _)| (*position, *is_end));
-    let mut counters: BTreeMap<&Option<Value>, Span> = BTreeMap::new();
-    let mut returned: BTreeMap<usize, Sum> = BTreeMap::new();
+    let mut counters: IndexedMap<&Option<Value>, Span> = IndexedMap::new();
+    let mut returned: IndexedMap<usize, Sum> = IndexedMap::new();
     for (_, is_end, place) in moments {
         let Some(operation) = operations.get(place) else {
             continue;

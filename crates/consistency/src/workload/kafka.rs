@@ -22,13 +22,10 @@
 //! A poll without a recorded result may have returned any message whose send had been called. So such a message is neither
 //! `unseen` nor lost, but undecided, and the next poll of that consumer may continue anywhere further on.
 
-use alloc::{
-    collections::{BTreeMap, BTreeSet},
-    format,
-    vec::Vec,
-};
+use alloc::{collections::BTreeMap, format, vec::Vec};
 
 use super::{Faults, PlainOperation};
+use crate::indexed::{IndexedMap, IndexedSet};
 use crate::{Completion, OperationId, ProcessId, Value};
 
 const SEND: &str = "a list of steps [send key message]";
@@ -134,12 +131,12 @@ fn key_of(key: &Value) -> Value {
 #[derive(Default)]
 struct Log<'a> {
     /// The messages at each offset, each with an operation that showed it there.
-    offsets: BTreeMap<i64, Vec<(&'a Value, OperationId)>>,
-    sends: BTreeMap<&'a Value, OperationId>,
+    offsets: IndexedMap<i64, Vec<(&'a Value, OperationId)>>,
+    sends: IndexedMap<&'a Value, OperationId>,
     /// The return of the first poll that answered each message, and this poll.
-    polls: BTreeMap<&'a Value, (u64, OperationId)>,
+    polls: IndexedMap<&'a Value, (u64, OperationId)>,
     /// The first and the last place of each message among all offsets that have one.
-    places: BTreeMap<&'a Value, (usize, usize)>,
+    places: IndexedMap<&'a Value, (usize, usize)>,
 }
 
 impl<'a> Log<'a> {
@@ -168,7 +165,7 @@ impl<'a> Log<'a> {
 
 /// `unrecorded` are the operations without a recorded result, ascending.
 pub(super) fn check(operations: &[PlainOperation], unrecorded: &[OperationId], found: &mut Faults) {
-    let mut logs: BTreeMap<Value, Log<'_>> = BTreeMap::new();
+    let mut logs: IndexedMap<Value, Log<'_>> = IndexedMap::new();
     let mut has_subscribed = false;
     for (place, operation) in operations.iter().enumerate() {
         let id = OperationId(place);
@@ -199,13 +196,13 @@ pub(super) fn check(operations: &[PlainOperation], unrecorded: &[OperationId], f
     let is_polled = logs.values().any(|log| !log.polls.is_empty());
     let blind = unrecorded.iter().filter_map(|id| operations.get(id.0)).filter(|it| has_poll(it));
     let blind_until = blind.filter_map(end_position).max();
-    for (key, log) in &mut logs {
+    logs.for_each_mut(|key, log| {
         log.number();
         offsets(key, log, found);
         if is_polled {
             messages(key, log, operations, blind_until, found);
         }
-    }
+    });
     order(operations, &logs, has_subscribed, unrecorded, found);
 }
 
@@ -241,7 +238,7 @@ fn answers(operation: &PlainOperation) -> Vec<(&Value, Vec<Entry<'_>>, bool)> {
 
 /// Each offset has one message, and each message one offset.
 fn offsets(key: &Value, log: &Log<'_>, found: &mut Faults) {
-    let mut before: BTreeMap<&Value, (i64, OperationId)> = BTreeMap::new();
+    let mut before: IndexedMap<&Value, (i64, OperationId)> = IndexedMap::new();
     for (offset, messages) in &log.offsets {
         if let [(one, first), (other, second), ..] = messages.as_slice() {
             found.add("inconsistent-offsets", &[*first, *second], || {
@@ -326,14 +323,14 @@ type Last<'a> = BTreeMap<(Value, bool), (Option<&'a Value>, OperationId)>;
 /// Producers and consumers go on where they were.
 fn order(
     operations: &[PlainOperation],
-    logs: &BTreeMap<Value, Log<'_>>,
+    logs: &IndexedMap<Value, Log<'_>>,
     has_subscribed: bool,
     unrecorded: &[OperationId],
     found: &mut Faults,
 ) {
-    let mut processes: BTreeMap<ProcessId, Last<'_>> = BTreeMap::new();
+    let mut processes: IndexedMap<ProcessId, Last<'_>> = IndexedMap::new();
     // The last poll without a recorded result of each process.
-    let mut blind: BTreeMap<ProcessId, OperationId> = BTreeMap::new();
+    let mut blind: IndexedMap<ProcessId, OperationId> = IndexedMap::new();
     for (place, operation) in operations.iter().enumerate() {
         let id = OperationId(place);
         if unrecorded.binary_search(&id).is_ok() && has_poll(operation) {
@@ -344,7 +341,7 @@ fn order(
         let has_ended = !matches!(operation.completion, Completion::Fail { .. });
         if matches!(operation.input.function.name(), "assign" | "subscribe") && has_ended {
             let keys = list(&operation.input.value).unwrap_or_default();
-            let keys: BTreeSet<Value> = keys.iter().map(key_of).collect();
+            let keys: IndexedSet<Value> = keys.iter().map(key_of).collect();
             last.retain(|(key, _), _| keys.contains(key));
             continue;
         }

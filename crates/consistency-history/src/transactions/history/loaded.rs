@@ -1,26 +1,23 @@
 //! Inference of initial values, for registers and lists that were populated before the first
 //! transaction.
 
-use alloc::{
-    collections::{BTreeMap, BTreeSet},
-    vec,
-    vec::Vec,
-};
+use alloc::{vec, vec::Vec};
 
 use super::{Ending, Header, Micro, MicroKind, Transactions};
+use crate::indexed::{IndexedMap, IndexedSet};
 use crate::{Anomaly, Consistency, Value};
 
 /// The first calls of transactions that write.
 struct Writes {
     /// By key and value.
-    of_values: BTreeMap<(u32, u32), u64>,
+    of_values: IndexedMap<(u32, u32), u64>,
     /// By key.
-    of_keys: BTreeMap<u32, u64>,
+    of_keys: IndexedMap<u32, u64>,
 }
 
 impl Writes {
     fn of(history: &Transactions) -> Self {
-        let (mut of_values, mut of_keys) = (BTreeMap::new(), BTreeMap::new());
+        let (mut of_values, mut of_keys) = (IndexedMap::new(), IndexedMap::new());
         for (place, header) in history.headers.iter().enumerate() {
             let call = header.call.position;
             for micro in history.micros_of(place).iter().filter(|micro| micro.is_write()) {
@@ -46,7 +43,7 @@ impl Writes {
 }
 
 /// By key and value: when its writes had returned, `u64::MAX` if one may still take effect.
-type Returned = BTreeMap<(u32, u32), u64>;
+type Returned = IndexedMap<(u32, u32), u64>;
 
 fn returned<'a>(writes: impl Iterator<Item = (&'a Header, Micro)>) -> Returned {
     let mut returned = Returned::new();
@@ -266,7 +263,7 @@ impl Transactions {
             MicroKind::Read => is_open(read.value),
             MicroKind::ReadPrefix | MicroKind::ReadStrange => {
                 let list = self.list(read);
-                let distinct: BTreeSet<u32> = list.iter().copied().collect();
+                let distinct: IndexedSet<u32> = list.iter().copied().collect();
                 distinct.len() < list.len() || list.iter().any(|value| is_open(*value))
             }
             _ => false,

@@ -1,9 +1,10 @@
 //! The original results of reads, for reports. The checkers see a read of an initial value as
 //! "never written", and a list without its initial elements.
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::vec::Vec;
 
 use super::{Ending, MicroKind, MicroOperation, Transaction, Transactions};
+use crate::indexed::IndexedMap;
 use crate::{OperationId, Value};
 
 /// The parts of reads that were removed because they are initial values.
@@ -14,7 +15,7 @@ pub(super) struct Originals {
     /// The indices of the reads of lists that lost their initial elements.
     shortened: Vec<u32>,
     /// The initial elements, by key.
-    heads: BTreeMap<u32, Vec<u32>>,
+    heads: IndexedMap<u32, Vec<u32>>,
 }
 
 impl Originals {

@@ -1,12 +1,13 @@
 //! Explanation of a dependency cycle: a named anomaly with a reason for each edge.
 
-use alloc::{collections::BTreeSet, vec::Vec};
+use alloc::vec::Vec;
 
 use super::{
     constraints::{Constraints, is_snapshot_isolation},
     name::{name, name_with_snapshots},
     step::{Besides, Forced, Kind, Step, key_of},
 };
+use crate::indexed::IndexedSet;
 use crate::{
     Anomaly, Edge, OperationId, Reason, Rule, Value,
     transactions::{
@@ -54,7 +55,7 @@ pub(crate) fn of_cycle(
 ) -> Anomaly {
     let mut steps = steps(constraints, arcs);
     settle_follows(facts, &mut steps);
-    let (lemmas, known) = (Vec::new(), BTreeSet::new());
+    let (lemmas, known) = (Vec::new(), IndexedSet::new());
     let mut explainer = Explainer { facts, constraints, graph, lemmas, known };
     let edges: Vec<Edge> = steps.iter().map(|step| explainer.edge(*step)).collect();
     let rule = if constraints.nodes.is_split() {
@@ -147,7 +148,7 @@ struct Explainer<'e, 'f, 'a> {
     /// The steps on which those of the cycle rest.
     lemmas: Vec<Edge>,
     /// The forced arcs that are explained.
-    known: BTreeSet<u32>,
+    known: IndexedSet<u32>,
 }
 
 impl Explainer<'_, '_, '_> {

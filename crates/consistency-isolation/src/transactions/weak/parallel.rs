@@ -18,6 +18,7 @@ use super::{
     arcs::{FORCED, Ground, KINDS},
     reading::{INITIAL, Read, Reading},
 };
+use crate::indexed::{IndexedMap, IndexedSet};
 use crate::{
     UnknownReason,
     transactions::{
@@ -139,12 +140,12 @@ impl Fault {
 /// The writers of each key in a commit order.
 struct Lines {
     place_of: Vec<u32>,
-    writers: BTreeMap<u32, Vec<u32>>,
+    writers: IndexedMap<u32, Vec<u32>>,
 }
 
 impl Lines {
     fn new(history: &Transactions, reading: &Reading, order: &[u32]) -> Self {
-        let mut lines = Self { place_of: vec![0; history.len()], writers: BTreeMap::new() };
+        let mut lines = Self { place_of: vec![0; history.len()], writers: IndexedMap::new() };
         for (place, transaction) in (1..).zip(order) {
             if let Some(slot) = lines.place_of.get_mut(*transaction as usize) {
                 *slot = place;
@@ -234,7 +235,7 @@ impl Lines {
         budget: &mut Budget<'_>,
     ) -> Result<bool, Stop> {
         let end = self.place(target);
-        let mut seen = alloc::collections::BTreeSet::from([source]);
+        let mut seen = IndexedSet::from_iter([source]);
         let mut queue = vec![source];
         while let Some(node) = queue.pop() {
             let mut next: Vec<u32> = certain.out(node).map(|arc| arc.target).collect();

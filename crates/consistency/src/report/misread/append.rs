@@ -7,7 +7,7 @@ use alloc::{collections::BTreeSet, vec, vec::Vec};
 
 use super::{Misread, only_a_failed_one};
 use crate::report::object::View;
-use crate::{Completion, Function, Notation, OperationId, Value, value::in_words};
+use crate::{Completion, Function, Notation, OperationId, Value, order::set_of, value::in_words};
 
 /// The most pairs of a place in a text and a length of a piece.
 const WORK_MAX: usize = 1 << 20;
@@ -39,7 +39,7 @@ pub(super) fn found<M: Notation>(
             pieces.insert(piece);
         }
     }
-    let pieces: BTreeSet<&str> = pieces.iter().map(AsRef::as_ref).collect();
+    let pieces: BTreeSet<&str> = set_of(pieces.iter().map(AsRef::as_ref));
     readers.iter().find_map(|(value, reader)| {
         let Value::Text(text) = value else { return None };
         if consists_of(text, &pieces)? {
@@ -64,7 +64,7 @@ pub(super) fn found<M: Notation>(
 
 /// Whether this text is a row of such pieces. `None` where that takes too long.
 fn consists_of(text: &str, pieces: &BTreeSet<&str>) -> Option<bool> {
-    let lengths: BTreeSet<usize> = pieces.iter().map(|piece| piece.len()).collect();
+    let lengths = set_of(pieces.iter().map(|piece| piece.len()));
     if text.len().saturating_mul(lengths.len()) > WORK_MAX {
         return None;
     }
