@@ -135,7 +135,7 @@ pub enum Error {
     /// Timestamps decrease, so the file is a concatenation of several logs, but some event has no
     /// timestamp by which to sort it.
     #[error(
-        "line {line}: the time falls here, and not every event has one, so the order of the events is unknown"
+        "line {line}: timestamps decrease here, and not every event has one, so the order of the events is unknown"
     )]
     TimeFalls {
         /// Line of the first event whose timestamp is less than an earlier one.
@@ -187,7 +187,7 @@ pub enum Error {
         operation: OperationId,
     },
     /// `replay`: the witness names an operation that the history does not contain under that key.
-    #[error("the witness names operation {operation}, which has no place there")]
+    #[error("the witness names operation {operation}, which does not belong to that key or history")]
     WitnessStranger {
         /// The operation.
         operation: OperationId,
@@ -199,7 +199,7 @@ pub enum Error {
         operation: OperationId,
     },
     /// `replay`: the witness contains a failed operation, which never happened.
-    #[error("the witness holds operation {operation}, which failed")]
+    #[error("the witness contains operation {operation}, which failed")]
     WitnessFailed {
         /// The operation.
         operation: OperationId,
@@ -237,7 +237,7 @@ pub enum Error {
         operation: OperationId,
     },
     /// `replay`: the model does not allow this input and output in the state reached.
-    #[error("the model refuses operation {operation} where the witness places it")]
+    #[error("the model rejects operation {operation} where the witness places it")]
     WitnessIllegal {
         /// The operation.
         operation: OperationId,

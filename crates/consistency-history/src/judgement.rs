@@ -65,7 +65,7 @@ pub enum NotCheckable {
     /// Two writes wrote one value to one key, so a read of it does not identify its writer. (Causal consistency with
     /// repeated values is NP-complete: Bouajjani and others 2017.)
     #[error(
-        "the value {value} is written to {key} more than once, so a read of it has no one writer"
+        "the value {value} is written to {key} more than once, so a read of it has no unique writer"
     )]
     WrittenTwice {
         /// The key.
@@ -75,7 +75,7 @@ pub enum NotCheckable {
     },
     /// A process has two operations open at once, so it has no program order.
     #[error(
-        "process {process} calls operation {operation} while an earlier one of it is open, so it has no order of its own"
+        "process {process} calls operation {operation} while an earlier one of it is open, so it has no program order"
     )]
     ProcessOverlaps {
         /// The process.
@@ -108,7 +108,7 @@ pub enum NotCheckable {
     NeverQuiet,
     /// The model covers only reads and writes, and this operation is something else.
     #[error(
-        "operation {operation} is neither a read nor a write, and this model speaks of these only"
+        "operation {operation} is neither a read nor a write, and this model applies only to those"
     )]
     NotReadOrWrite {
         /// The operation.
@@ -116,7 +116,7 @@ pub enum NotCheckable {
     },
     /// A transaction of several steps, but the model covers single operations: at most one read, then at most one
     /// write.
-    #[error("operation {operation} has several steps, and this model speaks of single operations")]
+    #[error("operation {operation} has several steps, and this model applies only to single operations")]
     SeveralSteps {
         /// The operation.
         operation: OperationId,

@@ -40,7 +40,7 @@ const THIN_AIR: Rule = Rule {
 };
 const RESURRECTED: Rule = Rule {
     name: "lost-overwrite",
-    about: "a key ends with a value that was overwritten by somebody who knew it",
+    about: "a key ends with a value that was overwritten by a session that had observed it",
 };
 
 /// The values on which all reads agree; see [`convergence`].

@@ -314,7 +314,7 @@ const fn is_interrupted<W>(judgement: &Judgement<W>) -> bool {
 
 const LINEARIZABLE: Rule = Rule {
     name: "not-linearizable",
-    about: "no order of all operations on an object, within real time, gives these answers",
+    about: "no order of all operations on an object respects real time and explains these results",
 };
 
 fn linearizable<M: Model>(

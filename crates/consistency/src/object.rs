@@ -35,7 +35,7 @@ impl Object {
     /// let bank = Object::named("bank", Value::map([("alice".into(), 10.into())]))?;
     /// assert!(matches!(bank, Object::Bank(_)));
     /// let refused = Object::named("bank", Value::Nil).unwrap_err();
-    /// assert_eq!(refused.to_string(), "a bank begins with a map of whole numbers, not with null");
+    /// assert_eq!(refused.to_string(), "a bank begins with a map of integers, not with null");
     /// # Ok::<(), consistency::Error>(())
     /// ```
     pub fn named(name: &str, initial: Value) -> Result<Self, Error> {
@@ -56,14 +56,14 @@ impl Object {
             Counter::NAME => match initial {
                 Value::Nil => Self::Counter(Counter::new(0)),
                 Value::Int(number) => Self::Counter(Counter::new(number)),
-                _ => return Err(refused(Counter::NAME, "a whole number")),
+                _ => return Err(refused(Counter::NAME, "an integer")),
             },
             Mutex::NAME => Self::Mutex(Mutex),
             OwnedMutex::NAME => Self::OwnedMutex(OwnedMutex),
             Bank::NAME => {
                 let balances = balances(&initial);
                 let balances =
-                    balances.ok_or_else(|| refused(Bank::NAME, "a map of whole numbers"))?;
+                    balances.ok_or_else(|| refused(Bank::NAME, "a map of integers"))?;
                 Self::Bank(Bank::new(balances))
             }
             _ => {

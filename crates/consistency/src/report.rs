@@ -216,7 +216,7 @@ impl Report {
         if more > 0 {
             lines.push(format!("… and {} more", grouped(more)));
         }
-        let sentence = "An order that explains every answer begins so:".into();
+        let sentence = "A valid order begins with:".into();
         self.section("The order", [sentence], lines);
         self.orders.push(Order {
             label: String::new(),
@@ -233,7 +233,7 @@ impl Report {
         line: &dyn Fn(OperationId) -> String,
     ) {
         let rule = format!("{}: {}.", anomaly.rule.name, anomaly.rule.about);
-        self.section("The rule it breaks", [rule], Vec::new());
+        self.section("Violated rule", [rule], Vec::new());
         let smallest = if anomaly.is_minimal {
             "Without any one of these, the rest would hold."
         } else {
@@ -283,4 +283,4 @@ impl Section {
 }
 
 /// The heading of the operations of the evidence.
-const EVIDENCE: &str = "The operations that convict it";
+const EVIDENCE: &str = "Operations that show the violation";

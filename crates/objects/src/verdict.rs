@@ -152,9 +152,9 @@ impl core::fmt::Display for UnknownReason {
             Self::Interrupted => "interrupted",
             Self::MemoryBound => "memory bound reached",
             Self::StepBound => "step bound reached",
-            Self::OutputDecides => "an answer that decides the next state came late",
-            Self::NoOrderFound => "no order of the versions was found, and none was excluded",
-            Self::BeginningOpen => "no read shows how the objects of the evidence began",
+            Self::OutputDecides => "a result that determines the next state arrived too late",
+            Self::NoOrderFound => "no valid version order was found, but one may exist",
+            Self::BeginningOpen => "no read determines the initial state of the objects involved",
             Self::TooManyOperations => "too many operations to try every order",
         })
     }

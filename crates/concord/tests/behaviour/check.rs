@@ -142,16 +142,16 @@ fn an_explanation_names_rule_operations_longest_order_and_what_is_blocked() {
     for part in [
         "Not linearizable",
         "A  line 1     process 0 write 1 -> ok 1",
-        "The longest order that goes well",
+        "The longest valid order",
         "Then the object is in the state 2",
-        "this state does not give that answer",
+        "this result is impossible in this state",
         "How it was decided",
     ] {
         assert!(ran.out.contains(part), "{part}: {}", ran.out);
     }
     let ran = check(&here, "h.jsonl", HOLDS, &["--model", "register", "--explain"]);
     assert_eq!(ran.code, 0, "{ran:?}");
-    assert!(ran.out.contains("begins so") && ran.out.contains("line 1     process 0 write 3"));
+    assert!(ran.out.contains("begins with") && ran.out.contains("line 1     process 0 write 3"));
 }
 
 #[test]

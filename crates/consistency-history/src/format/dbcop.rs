@@ -229,16 +229,16 @@ fn step(
     else {
         return Err(cursor.error(node.offset, EVENT));
     };
-    let key = held(cursor, variable, "a variable, a whole number from 0", texts)?;
+    let key = held(cursor, variable, "a variable, a non-negative integer", texts)?;
     let step = match (is_write, &version.tree) {
         (false, Tree::Nil) => MicroOperation::Read { key, value: Some(Value::Nil) },
         (false, _) => {
-            let value = held(cursor, version, "a version, a whole number from 0", texts)?;
+            let value = held(cursor, version, "a version, a non-negative integer", texts)?;
             let value = Some(value);
             MicroOperation::Read { key, value }
         }
         (true, _) => {
-            let value = held(cursor, version, "a version, a whole number from 0", texts)?;
+            let value = held(cursor, version, "a version, a non-negative integer", texts)?;
             MicroOperation::Write { key, value }
         }
     };

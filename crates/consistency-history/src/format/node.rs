@@ -53,7 +53,7 @@ impl Node<'_> {
 
     /// The value that this node represents. The reader bounds its depth.
     pub(super) fn value(&self, cursor: &Cursor<'_>, texts: &mut Texts) -> Result<Value, Error> {
-        let expected = "nil, a truth value, a 64-bit whole number, text, or a list or map of these";
+        let expected = "nil, a boolean, a 64-bit integer, a string, or a list or map of these";
         Ok(match &self.tree {
             Tree::Nil => Value::Nil,
             Tree::Bool(value) => Value::Bool(*value),
@@ -116,7 +116,7 @@ impl Node<'_> {
         self.value(cursor, texts).unwrap_or_else(|_| Value::from("details left out"))
     }
 
-    /// This node as a whole number from 0.
+    /// This node as a non-negative integer.
     pub(super) fn natural(&self) -> Option<u64> {
         match self.tree {
             Tree::Int(number) => u64::try_from(number).ok(),
@@ -249,7 +249,7 @@ fn read_hex(hex: &str) -> Option<Value> {
     Some(Value::from_bytes(&bytes?))
 }
 
-/// The number with these digits: a whole number of 64 bits, or opaque.
+/// The number with these digits: an integer of 64 bits, or opaque.
 pub(super) fn number(digits: &str) -> Tree<'static> {
     if let Ok(number) = digits.parse() {
         return Tree::Int(number);

@@ -20,16 +20,16 @@ pub(super) fn line(cursor: &mut Cursor<'_>) -> Result<Taken, Error> {
     }
     cursor.bump();
     cursor.expect(b'(', "(")?;
-    let key = natural(cursor, "a key, a whole number from 0")?;
+    let key = natural(cursor, "a key, a non-negative integer")?;
     cursor.expect(b',', ",")?;
-    let value = natural(cursor, "a value, a whole number from 0")?;
+    let value = natural(cursor, "a value, a non-negative integer")?;
     cursor.expect(b',', ",")?;
-    let session = natural(cursor, "a session, a whole number from 0")?;
+    let session = natural(cursor, "a session, a non-negative integer")?;
     cursor.expect(b',', ",")?;
     let transaction = if cursor.peek() == Some(b'-') {
         aborted(cursor)?
     } else {
-        natural(cursor, "a transaction, a whole number from -1")?
+        natural(cursor, "a transaction, an integer of at least -1")?
     };
     cursor.expect(b')', ")")?;
     cursor.take_while(|byte| matches!(byte, b' ' | b'\t' | b'\r'));
@@ -53,7 +53,7 @@ fn aborted(cursor: &mut Cursor<'_>) -> Result<i64, Error> {
     if digits == "1" {
         Ok(-1)
     } else {
-        Err(cursor.error(start, "a transaction, a whole number from -1"))
+        Err(cursor.error(start, "a transaction, an integer of at least -1"))
     }
 }
 

@@ -118,7 +118,7 @@ pub(super) fn time_ns(
     if matches!(node.tree, Tree::Nil | Tree::Int(..0)) {
         return Ok(None);
     }
-    let refuse = || cursor.error(node.offset, "nanoseconds, a whole number from 0");
+    let refuse = || cursor.error(node.offset, "nanoseconds, a non-negative integer");
     let (time_ns, is_in_seconds) = match (node.natural(), &node.tree) {
         (Some(nanoseconds), _) => (nanoseconds, false),
         (None, Tree::Opaque) => (seconds(cursor.word_at(node.offset)).ok_or_else(refuse)?, true),

@@ -255,7 +255,7 @@ impl Notation for Bank {
             Value::Map(entries) => entries.iter().filter(has_balance).map(balance).collect(),
             _ => None,
         };
-        balances.map(BankOutput::Balances).ok_or("a map of accounts and whole numbers")
+        balances.map(BankOutput::Balances).ok_or("a map of accounts and integers")
     }
 
     fn can_refuse(&self, input: &BankInput) -> bool {

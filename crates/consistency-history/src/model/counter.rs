@@ -141,7 +141,7 @@ impl Notation for Counter {
         let call = match (&invoke.function, &invoke.value) {
             (Function::Read | Function::Get, _) => CounterCall::Read,
             (Function::Add, Value::Int(number)) => CounterCall::Add(*number),
-            (Function::Add, _) => return Err("a whole number to add"),
+            (Function::Add, _) => return Err("an integer to add"),
             _ => return Err("add or read"),
         };
         Ok(CounterInput { key: invoke.key.clone(), call })
@@ -152,7 +152,7 @@ impl Notation for Counter {
             (CounterCall::Add(_), Value::Bool(false)) => Err("no answer, or that it was added"),
             (CounterCall::Add(_), _) => Ok(CounterOutput::Done),
             (CounterCall::Read, Value::Int(number)) => Ok(CounterOutput::Value(*number)),
-            (CounterCall::Read, _) => Err("a whole number"),
+            (CounterCall::Read, _) => Err("an integer"),
         }
     }
 

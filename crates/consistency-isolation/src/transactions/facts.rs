@@ -79,7 +79,7 @@ pub(super) struct Facts<'a> {
     pub(super) is_list: Vec<bool>,
     /// Each of them violates the level, whatever the order.
     pub(super) faults: Vec<Fault>,
-    /// The first value that was read and has no one writer. The order is unknown then.
+    /// The first value that was read and has no unique writer. The order is unknown then.
     pub(super) ambiguous: Option<NotCheckable>,
     /// The keys passed to [`Self::pass_over`].
     passed_over: Vec<bool>,

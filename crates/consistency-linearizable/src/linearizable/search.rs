@@ -151,7 +151,7 @@ impl<'a, M: Model> Search<'a, M> {
         }
     }
 
-    /// How far an order goes that is judged by the next operation alone. A search that looks ahead abandons orders that
+    /// Longest valid order that is judged by the next operation alone. A search that looks ahead abandons orders that
     /// could go on for a while.
     pub(super) fn stuck_at_once(self, stuck: Stuck, keep_going: &mut dyn FnMut() -> bool) -> Stuck {
         if self.ahead.is_none() {

@@ -13,7 +13,7 @@ use crate::{
 
 const SEQUENTIAL: Rule = Rule {
     name: "sequential",
-    about: "no one order of all operations keeps the order of each process",
+    about: "no order of all operations respects program order and explains the results",
 };
 
 pub(super) fn shrink<M: Model>(

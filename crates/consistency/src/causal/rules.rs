@@ -21,7 +21,7 @@ pub(super) const WRITE_CO_READ: Rule = Rule {
 };
 pub(super) const CYCLIC_CF: Rule = Rule {
     name: "cyclic-cf",
-    about: "the reads leave no one order in which concurrent writes could win",
+    about: "the reads leave no single order in which concurrent writes could win",
 };
 pub(super) const WRITE_HB_INIT_READ: Rule = Rule {
     name: "write-hb-init-read",
@@ -29,7 +29,7 @@ pub(super) const WRITE_HB_INIT_READ: Rule = Rule {
 };
 pub(super) const CYCLIC_HB: Rule = Rule {
     name: "cyclic-hb",
-    about: "no one order of the causal past explains all reads of one process",
+    about: "no single order of the causal past explains all reads of one process",
 };
 pub(super) const WRITE_PRAM_INIT_READ: Rule = Rule {
     name: "write-pram-init-read",
@@ -37,7 +37,7 @@ pub(super) const WRITE_PRAM_INIT_READ: Rule = Rule {
 };
 pub(super) const CYCLIC_PRAM: Rule = Rule {
     name: "cyclic-pram",
-    about: "no one order of all writes that keeps each process's own explains all reads of one process",
+    about: "no single order of all writes that respects program order explains all reads of one process",
 };
 pub(super) const READ_YOUR_WRITES: Rule = Rule {
     name: "read-your-writes",

@@ -48,7 +48,7 @@ impl ModelMap {
         if let Some(convergence) = &self.convergence {
             let [answer, how] = answer(convergence, Source::Check, named, &|found| {
                 let reads: usize = found.keys.iter().map(|key| key.reads.len()).sum();
-                format!("{} behind the last write agree", counted(reads, "read"))
+                format!("{} after the last write agree", counted(reads, "read"))
             });
             lines.push(["convergence".into(), answer, how]);
         }
@@ -123,7 +123,7 @@ fn proof(proof: &Proof, level: Consistency) -> String {
         Proof::Causal(Certificate::Views(views)) => {
             format!("an order for each of {}", counted(views.len(), "process"))
         }
-        Proof::Causal(_) => "no read breaks it".into(),
+        Proof::Causal(_) => "no read violates it".into(),
         Proof::Stronger => "a stronger model holds".into(),
     }
 }

@@ -81,7 +81,7 @@ impl Report {
                 Self::new(title, Finding::Unknown, headline)
             }
             Judgement::NotCheckable(reason) => {
-                let headline = format!("Whether the replicas agree cannot be told: {reason}.");
+                let headline = format!("Convergence cannot be checked: {reason}.");
                 Self::new(title, Finding::Unknown, headline)
             }
         };

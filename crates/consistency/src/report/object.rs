@@ -208,9 +208,9 @@ impl Report {
         let mut report = match verdict {
             Verdict::Holds(order) => {
                 let headline = match history.count() {
-                    1 => "Linearizable: the operation can have its answer.".into(),
+                    1 => "Linearizable: the result of the operation is valid.".into(),
                     _ => format!(
-                        "Linearizable: one order of the {count} operations, within real time, gives every answer."
+                        "Linearizable: an order of the {count} operations respects real time and explains every result."
                     ),
                 };
                 let mut report = Self::new(title, Finding::Holds, headline);
@@ -224,9 +224,9 @@ impl Report {
                     let beginning = ids.get(..ORDER_LINES_MAX).unwrap_or(ids);
                     let more = ids.len().saturating_sub(beginning.len());
                     let sentence = match order.orders.len() {
-                        0 | 1 => "An order that explains every answer begins so:".into(),
+                        0 | 1 => "A valid order begins with:".into(),
                         keys => format!(
-                            "Each of the {} keys has an order that explains its answers. That of the first begins so:",
+                            "Each of the {} keys has a valid order. That of the first key begins with:",
                             grouped(keys)
                         ),
                     };
@@ -300,7 +300,7 @@ impl Report {
                 (Finding::Unknown, headline)
             }
             Judgement::NotCheckable(reason) => {
-                let headline = format!("Whether it is {level} cannot be told: {reason}.");
+                let headline = format!("The history cannot be checked for {level}: {reason}.");
                 (Finding::Unknown, headline)
             }
         };
@@ -329,9 +329,9 @@ const NOT_UNIQUE: &str = "The identifiers are not unique.";
 
 fn not_linearizable(count: usize) -> String {
     match count {
-        1 => "Not linearizable: the operation cannot have its answer.".into(),
+        1 => "Not linearizable: the result of the operation is impossible.".into(),
         _ => format!(
-            "Not linearizable: no order of the {} operations, within real time, gives these answers.",
+            "Not linearizable: no order of the {} operations respects real time and explains these results.",
             grouped(count)
         ),
     }
@@ -396,27 +396,27 @@ impl<M: Notation> View<'_, M> {
         };
         let start = longest.len().saturating_sub(ORDER_LINES_MAX);
         let (place, end) = match (longest.len(), start) {
-            (0, _) => ("The longest order that goes well is empty.".into(), ""),
+            (0, _) => ("The longest valid order is empty.".into(), ""),
             (count, 0) => {
-                (format!("The longest order that goes well{of_key} has {}:", operations(count)), "")
+                (format!("The longest valid order{of_key} has {}:", operations(count)), "")
             }
             (count, _) => (
-                format!("The longest order that goes well{of_key} has {}.", operations(count)),
+                format!("The longest valid order{of_key} has {}.", operations(count)),
                 "It ends so:",
             ),
         };
         let sentences = [place, end.into()].into_iter().filter(|it| !it.is_empty());
         let ending = longest.get(start..).unwrap_or_default();
-        report.section("How far an order goes", sentences, self.lines(ending));
+        report.section("Longest valid order", sentences, self.lines(ending));
 
         let state = self.state_after(&violation.key, longest);
         let then = match &state {
             Some(state) => format!(
-                "Then the object is in the state {}. Of these one must come next, since everything else was called \
+                "Then the object is in the state {}. One of these must come next, since everything else was called \
                  after one of them had returned, and none can:",
                 self.model.write_state(state)
             ),
-            None => "Of these one must come next, and none can:".into(),
+            None => "One of these must come next, and none can:".into(),
         };
         let lines = violation.blocked.iter().map(|id| {
             let place = core.iter().position(|core| core == id);
@@ -436,8 +436,8 @@ impl<M: Notation> View<'_, M> {
         };
         let output = operation.completion.output();
         match self.model.step(state, &operation.input, output) {
-            Some(_) => format!("{line}: it can, but then no order goes further"),
-            None => format!("{line}: this state does not give that answer"),
+            Some(_) => format!("{line}: possible, but the order cannot be extended after it"),
+            None => format!("{line}: this result is impossible in this state"),
         }
     }
 }

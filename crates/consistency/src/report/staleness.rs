@@ -34,7 +34,7 @@ impl Report {
                 Vec::new(),
             ),
             Judgement::NotCheckable(reason) => {
-                (Finding::Unknown, format!("The staleness cannot be told: {reason}."), Vec::new())
+                (Finding::Unknown, format!("Staleness cannot be checked: {reason}."), Vec::new())
             }
         };
         let mut report = Self::new(title, finding, headline);

@@ -49,7 +49,7 @@ impl Report {
                 (Finding::Unknown, headline)
             }
             Judgement::NotCheckable(reason) => {
-                let headline = format!("Whether they are {level} cannot be told: {reason}.");
+                let headline = format!("The transactions cannot be checked for {level}: {reason}.");
                 (Finding::Unknown, headline)
             }
         };

@@ -18,7 +18,7 @@ impl Report {
     pub fn workload(title: &str, history: &History, workload: Workload, found: &Faults) -> Self {
         let (finding, headline) = match found.holds() {
             Some(true) => {
-                let headline = format!("No fault in {} answers.", grouped(found.judged));
+                let headline = format!("No violation in {} responses.", grouped(found.judged));
                 (Finding::Holds, headline)
             }
             None if found.undecided > 0 => {
@@ -29,7 +29,7 @@ impl Report {
                 (Finding::Unknown, headline)
             }
             None => {
-                let headline = "No answer shows whether the rules were kept.".into();
+                let headline = "No response could be checked.".into();
                 (Finding::Unknown, headline)
             }
             Some(false) => {

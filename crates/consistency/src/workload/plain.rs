@@ -49,7 +49,7 @@ impl Notation for Plain {
             (Workload::PnCounter | Workload::CounterBounds, "read") => {}
             (Workload::PnCounter | Workload::CounterBounds, "add") => {
                 if !matches!(invoke.value, Value::Int(_)) {
-                    return Err("a whole number to add");
+                    return Err("an integer to add");
                 }
             }
             (Workload::PnCounter | Workload::CounterBounds, _) => return Err("add or read"),
@@ -73,7 +73,7 @@ impl Notation for Plain {
         match self.0 {
             Workload::PnCounter | Workload::CounterBounds => match (&input.function, &ok.value) {
                 (Function::Read, Value::Int(_)) => {}
-                (Function::Read, _) => return Err("a whole number"),
+                (Function::Read, _) => return Err("an integer"),
                 (_, Value::Bool(false)) => return Err("no answer, or that it was added"),
                 _ => {}
             },

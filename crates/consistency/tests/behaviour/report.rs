@@ -50,9 +50,9 @@ fn a_violation_is_explained_by_its_core_the_longest_order_and_what_is_blocked() 
         "A  line 1     process 0 write 1 -> ok 1",
         "B  line 3     process 0 write 2 -> ok 2",
         "C  line 6     process 2 read -> ok 1",
-        "The longest order that goes well has",
+        "The longest valid order has",
         "none can",
-        "process 2 read -> ok 1: this state does not give that answer",
+        "process 2 read -> ok 1: this result is impossible in this state",
     ] {
         assert!(text.contains(part), "{part}: {text}");
     }
@@ -64,7 +64,7 @@ fn what_holds_shows_the_beginning_of_its_order() {
     let report = report(1, 2);
     assert_eq!(report.finding(), Finding::Holds);
     let text = report.explain();
-    assert!(text.contains("begins so"), "{text}");
+    assert!(text.contains("begins with"), "{text}");
     assert!(text.contains("line 1     process 0 write 1 -> ok 1"), "{text}");
     assert!(report.evidence().is_empty());
 }

@@ -104,22 +104,22 @@ impl Phenomenon {
     pub(crate) const fn rule(self, besides: Besides) -> Rule {
         let about = match self {
             Self::Contradiction => "a session whose order contradicts real time",
-            Self::WriteCycle => "a circle of transactions that overwrite one another",
+            Self::WriteCycle => "a cycle of transactions that overwrite one another",
             Self::InformationFlow => {
-                "a circle of transactions that read from or overwrite one another"
+                "a cycle of transactions that read from or overwrite one another"
             }
             Self::LostUpdate => {
                 "two writers of one key, one of which replaces the other's write without having seen it"
             }
             Self::SingleAntidependency => {
-                "a circle of dependencies and one missed write: a write missed that comes before its reader"
+                "a cycle of dependencies and one missed write: a write missed that comes before its reader"
             }
             Self::LongFork => "two readers that see two writes in different orders",
             Self::NonadjacentAntidependencies => {
-                "a circle of dependencies and several missed writes, no two of them in a row"
+                "a cycle of dependencies and several missed writes, no two of them in a row"
             }
             Self::WriteSkew => "two transactions that each miss what the other writes",
-            Self::Antidependencies => "a circle of dependencies and missed writes",
+            Self::Antidependencies => "a cycle of dependencies and missed writes",
         };
         Rule { name: self.name(besides), about }
     }

@@ -37,7 +37,7 @@ pub(super) fn found<M: Notation>(view: &View<'_, M>, members: &[usize]) -> Optio
     let twice = twice.map(|both| said(both, "got the lock, and no release was open"));
     twice.or_else(|| {
         let both = pair(&releases, &acquires)?;
-        Some(said(both, "gave the lock back, and no acquire was open"))
+        Some(said(both, "released the lock, and no acquire was open"))
     })
 }
 

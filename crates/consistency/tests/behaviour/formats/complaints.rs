@@ -16,7 +16,7 @@ const COMPLAINTS: [(&str, Format, &str); 45] = [
     (
         "{\"process\":0,\"type\":\"ok\",\"f\":\"read\",\"value\":1.5}",
         Format::JsonLines,
-        "1:45 nil, a truth value, a 64-bit whole number, text, or a list or map of these; 1.5",
+        "1:45 nil, a boolean, a 64-bit integer, a string, or a list or map of these; 1.5",
     ),
     (
         "{\"process\":0,\"type\":\"ok\",\"f\":\"read\"} {}",
@@ -26,7 +26,7 @@ const COMPLAINTS: [(&str, Format, &str); 45] = [
     (
         "{\"process\":0,\"type\":\"ok\",\"f\":\"read\",\"time\":0.5e1}",
         Format::JsonLines,
-        "1:44 nanoseconds, a whole number from 0; 0.5e1",
+        "1:44 nanoseconds, a non-negative integer; 0.5e1",
     ),
     ("[{:process 0 :type :ok", Format::JepsenEdn, "1:23 an EDN value; the end"),
     (
@@ -55,15 +55,15 @@ const COMPLAINTS: [(&str, Format, &str); 45] = [
         "1:1 at least one line process<tab>:type<tab>:f<tab>value; only",
     ),
     ("w(1,2,3)", Format::Plume, "1:8 ,; )"),
-    ("\nr(0,x,0,0)", Format::Plume, "2:5 a value, a whole number from 0; x"),
-    ("r(0,1,-1,0)", Format::Plume, "1:7 a session, a whole number from 0; -1"),
-    ("r(0,1,1,-2)", Format::Plume, "1:9 a transaction, a whole number from -1; -2"),
+    ("\nr(0,x,0,0)", Format::Plume, "2:5 a value, a non-negative integer; x"),
+    ("r(0,1,-1,0)", Format::Plume, "1:7 a session, a non-negative integer; -1"),
+    ("r(0,1,1,-2)", Format::Plume, "1:9 a transaction, an integer of at least -1; -2"),
     ("a(0,1,1,2)", Format::Plume, "1:1 r(key,value,session,transaction) or w(…); a(0"),
     ("r(0,1,1,2) r(0,1,1,2)", Format::Plume, "1:12 the end of the line; r(0"),
     (
         "r(99999999999999999999,1,1,2)",
         Format::Plume,
-        "1:3 a key, a whole number from 0; 99999999999999999999",
+        "1:3 a key, a non-negative integer; 99999999999999999999",
     ),
     ("w 1", Format::Sessions, "1:4 a value; the end"),
     ("w 1\n2", Format::Sessions, "1:4 a value; the end of the line"),
@@ -84,7 +84,7 @@ const COMPLAINTS: [(&str, Format, &str); 45] = [
     (
         "[[{\"events\":[[\"w\",0,-1]],\"committed\":true}]]",
         Format::DbcopJson,
-        "1:21 a version, a whole number from 0; -1",
+        "1:21 a version, a non-negative integer; -1",
     ),
     ("[[{\"events\":[],\"committed\":1}]]", Format::DbcopJson, "1:28 true or false; 1"),
     (

@@ -188,7 +188,7 @@ fn a_name_or_an_initial_value_that_does_not_fit_is_refused() {
     let name = "list".into();
     assert_eq!(refused("list", Value::Nil), Error::UnknownModel { name });
     let error = refused("counter", "many".into()).to_string();
-    assert_eq!(error, r#"a counter begins with a whole number, not with "many""#);
+    assert_eq!(error, r#"a counter begins with an integer, not with "many""#);
     for initial in [Value::Nil, Value::map([("a".into(), "much".into())])] {
         let error = refused("bank", initial);
         assert!(matches!(error, Error::InitialValue { model: "bank", .. }));

@@ -445,7 +445,7 @@ fn objects_refuse_what_is_not_theirs_and_say_what_they_expect() {
             other => panic!("{other:?}"),
         }
     };
-    assert_eq!(refused("{:process 0 :type :invoke :f :add :value [1]}"), "a whole number to add");
+    assert_eq!(refused("{:process 0 :type :invoke :f :add :value [1]}"), "an integer to add");
     assert_eq!(refused("{:process 0 :type :invoke :f :write :value 1}"), "add or read");
     let bank = Bank::new([("a".into(), 1)]);
     let strange = event(EventKind::Invoke, Function::Transfer, Value::Nil, None);
