@@ -318,7 +318,7 @@ impl Key<'_> {
         !siblings.is_empty() && siblings.iter().all(|it| written.contains(it))
     }
 
-    /// Refuses a final value if a session that knew it overwrote it. `write` is its one write; `None` stands for the
+    /// Rejects a final value if a session that knew it overwrote it. `write` is its one write; `None` stands for the
     /// initial value, which every session knows.
     fn not_overwritten(&self, read: &Step, write: Option<&Step>) -> Result<(), Box<Anomaly>> {
         let mut who_knows: IndexedSet<u32> = IndexedSet::new();

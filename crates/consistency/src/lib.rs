@@ -1,3 +1,8 @@
+//! [checking]: crate::docs::checking
+//! [history-formats]: crate::docs::history_formats
+//! [definitions]: crate::definitions
+//! [guarantees]: crate::docs::guarantees
+//!
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
@@ -37,7 +42,7 @@ pub use diagram::{page, space_time};
 pub use stores::{QuorumSystem, crdt, eventual, partial, registers, strong};
 
 #[cfg(any(doc, doctest))]
-pub mod checking;
+pub mod docs;
 
 pub mod definitions;
 

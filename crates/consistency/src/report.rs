@@ -1,8 +1,8 @@
-//! Reports of verdicts: an explanation as text, and a page with a diagram of the history.
+//! Reports on verdicts: a text explanation, and an HTML report with a diagram of the history.
 //!
-//! A [`Report`] is made from a history and its verdict, and holds all data that is shown. So the text in a terminal and
-//! the page in a browser agree. The page is one file that contains its styles, its script and its data. It makes no
-//! network request, and its policy forbids any. The same report gives the same bytes.
+//! A [`Report`] is built from a history and its verdict, and holds all data that is shown, so the
+//! text and the HTML agree. The HTML report is one deterministic file with its styles, script and
+//! data. Its Content Security Policy forbids network requests.
 //!
 //! In the diagram time runs to the right. Each process has a lane, and an operation is a bar from its call to its
 //! return. The bar of an operation that may take effect later, or never, fades out. The operations of the evidence are
@@ -131,7 +131,7 @@ impl Report {
         });
     }
 
-    /// Adds a more general result in front of this one: another finding and headline, and a first section.
+    /// Prepends a more general result: a new verdict, a new headline and a first section.
     pub fn lead(
         &mut self,
         finding: Finding,
@@ -146,7 +146,8 @@ impl Report {
         self.sections.rotate_right(1);
     }
 
-    /// Gives the page another word in front of its headline, such as the strongest model that a history keeps.
+    /// Sets the label before the headline of the HTML report, such as the strongest model that
+    /// holds.
     ///
     /// ```
     /// use consistency::report::Report;

@@ -11,7 +11,7 @@ const POWERS: [u64; 8] = [1, 10, 100, 1_000, 10_000, 100_000, 1_000_000, 10_000_
 /// Any number of so many digits fits 64 bits.
 const DIGITS_MAX: usize = 18;
 
-/// The whole number with which these bytes begin, and its length. `None` for none, for one of more than 18 digits or with
+/// The integer with which these bytes begin, and its length. `None` for none, for one of more than 18 digits or with
 /// a superfluous zero in front.
 #[inline(always)]
 pub(super) fn number(bytes: &[u8]) -> Option<(i64, usize)> {

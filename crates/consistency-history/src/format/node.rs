@@ -12,7 +12,7 @@ use alloc::{
 use super::cursor::Cursor;
 use crate::{Error, Value};
 
-/// Deeper values are refused, so that no input can exhaust the stack.
+/// Deeper values are rejected, so that no input can exhaust the stack.
 pub(super) const DEPTH_MAX: usize = 64;
 
 #[derive(Clone, Debug)]
@@ -249,7 +249,7 @@ fn read_hex(hex: &str) -> Option<Value> {
     Some(Value::from_bytes(&bytes?))
 }
 
-/// The number with these digits: an integer of 64 bits, or opaque.
+/// The number with these digits: a 64-bit integer, or opaque.
 pub(super) fn number(digits: &str) -> Tree<'static> {
     if let Ok(number) = digits.parse() {
         return Tree::Int(number);

@@ -98,7 +98,7 @@ impl<F: FnMut(Taken) -> Result<(), Error>> Sink for F {
     }
 }
 
-/// Passes on an event of a single operation, and refuses transactions.
+/// Passes on an event of a single operation, and rejects transactions.
 pub(super) fn only_events(
     taken: Taken,
     take: &mut dyn FnMut(u64, Event) -> Result<(), Error>,

@@ -69,7 +69,7 @@ impl<'a> Budget<'a> {
         if (self.keep_going)() { Ok(()) } else { Err(Stop::Unknown(UnknownReason::Interrupted)) }
     }
 
-    /// Refuses an allocation above the memory bound.
+    /// Rejects an allocation above the memory bound.
     pub(super) const fn claim(&self, bytes: usize) -> Result<(), Stop> {
         if bytes > self.bytes_max {
             return Err(Stop::Unknown(UnknownReason::MemoryBound));

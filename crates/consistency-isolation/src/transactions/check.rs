@@ -63,7 +63,7 @@ pub fn check(
     if !judgement.anomaly().is_some_and(is_open) {
         return judgement;
     }
-    // Other evidence may convict however the rows began.
+    // Other evidence may show a violation for any initial values.
     let certain = history.without_open_reads(level);
     match with_beginning(&certain, level, limits, keep_going) {
         Judgement::Violated(anomaly) if !certain.rests_on_beginning(&anomaly, level) => {
@@ -97,7 +97,7 @@ const BYTES_MAX: usize = 1 << 26;
 /// Decides a level without the order of sessions, by its form with them: each transaction has a session of its own.
 ///
 /// Most histories keep both forms or neither, and a few long sessions are quicker to check than many short ones. So the
-/// form with sessions is checked first, and its order is a witness of both. If it is violated, its evidence mostly convicts
+/// form with sessions is checked first, and its order is a witness of both. If it is violated, its evidence usually refutes
 /// without sessions too. A short history is checked again as a whole all the same: then the evidence is the same for every
 /// assignment of its transactions to processes.
 fn plain(
@@ -152,7 +152,7 @@ fn judge(
 }
 
 /// Asks snapshot isolation about a history in which parallel snapshot isolation found neither an order nor a cycle. An
-/// order of the stronger level is a witness of both. Its evidence is small, and may convict the weaker one too.
+/// order of the stronger level is a witness of both. Its evidence is small, and may refute the weaker one too.
 fn by_stronger(
     history: &Transactions,
     level: Consistency,

@@ -376,7 +376,7 @@ impl<'a> Generator<'a> {
             let earlier = steps.get(..place).unwrap_or_default();
             self.named(*step, earlier, draft.ending)
         });
-        // A transaction that was just invoked is open, so this call cannot be refused.
+        // A transaction that was just invoked is open, so this call cannot fail.
         let _ = builder.complete(id, draft.ending, Some(Moment::at(end)), named);
     }
 

@@ -84,7 +84,7 @@ pub(super) fn keep_only(history: &Transactions, core: &[OperationId]) -> Transac
             micros.iter().filter_map(|micro| step(history, &own, *micro, &is_kept)).collect();
         let place = builder.invoke(history.process(header.session), header.call);
         let end = Moment { position: header.end_position, time_ns: header.end_time_ns };
-        // A transaction that was just invoked is open, so this call cannot be refused.
+        // A transaction that was just invoked is open, so this call cannot fail.
         let _ = builder.complete(place, header.ending, Some(end), steps);
     }
     builder.finish()

@@ -197,7 +197,7 @@ pub fn of_operations<M: ReadWrite>(
             }
         };
         let steps = steps(model, &operation.input, access);
-        // It was invoked above and is completed only once, so this call cannot be refused.
+        // It was invoked above and is completed only once, so this call cannot fail.
         let refused = builder.complete(id, ending, at, steps);
         debug_assert_eq!(refused, Ok(()), "a transaction is completed once");
     }

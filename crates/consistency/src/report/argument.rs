@@ -1,7 +1,7 @@
-//! The argument against a history of transactions, in the terms of its file.
+//! The explanation of an isolation violation, with the values as the file recorded them.
 //!
-//! The checkers argue with edges of a graph, and with "never written" for every initial value. A report shows the recorded
-//! values, and tells an anomaly within one transaction in one step.
+//! The checkers use graph edges, and "never written" for every initial value. A report shows the
+//! recorded values, and describes an anomaly within one transaction in one step.
 
 use alloc::{format, string::String, vec};
 

@@ -1,4 +1,4 @@
-//! Reports on convergence: whether the replicas agree in the end.
+//! Reports on convergence.
 
 use alloc::{
     collections::BTreeMap,
@@ -19,9 +19,10 @@ use crate::{Converged, FinalAnswer, Judgement, Notation, Operation, OperationId,
 const KEYS_MAX: usize = 8;
 
 impl Report {
-    /// A report on a judgement of [`convergence`](crate::convergence), with the last answers of all processes
-    /// ([`final_answers`](crate::final_answers)). If these differ, it shows which processes do, and since which line. `lines`
-    /// gives the line in the file for an event, by position.
+    /// A report on the result of [`convergence`](crate::convergence), with the last reads of all
+    /// processes ([`final_answers`](crate::final_answers)). If these differ, it shows for which
+    /// processes, and since which line. `lines` maps the position of an event to its line in the
+    /// file.
     #[must_use]
     pub fn convergence<M: Notation>(
         title: &str,

@@ -1,10 +1,12 @@
-//! Why an operation of the evidence cannot have its answer, in one sentence.
+//! One-sentence diagnoses of why a result in the evidence is impossible.
 //!
-//! The evidence of a search is a set of operations, and its reader has to find the contradiction. Two kinds are found here,
-//! from the operations of one key, beside those of its parts for locks, counters, sets and queues:
+//! The evidence of a search is only a set of operations. This module finds two kinds of
+//! contradictions among the operations of one key; its submodules find those of locks, counters,
+//! sets and queues:
 //!
-//! - *Never put*: no operation that can have happened put the value there. Often the recorder is wrong and not the store, so
-//!   the sentence names the usual causes: another type, or a timeout that was written as a `fail`.
+//! - *Never put*: no operation that may have happened wrote the value. The cause is often the
+//!   recorder and not the store, so the sentence names the usual mistakes: a different type, or a
+//!   timeout that was recorded as a `fail`.
 //! - *Overwritten*: every write of the value had returned before another write was called, and that one had returned before
 //!   the read was called. This is a proof by itself, also for values that repeat.
 

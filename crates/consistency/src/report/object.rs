@@ -21,7 +21,7 @@ use crate::{
     Violation, value::in_words,
 };
 
-/// One operation in words: `process 1 read x -> ok 3`.
+/// Formats one operation: `process 1 read x -> ok 3`.
 ///
 /// ```
 /// use consistency::{ProcessId, Recorder, Register, RegisterInput, RegisterOutput, Value};
@@ -263,8 +263,8 @@ impl Report {
         report
     }
 
-    /// The report of [`Report::linearizable`] on some keys of a history of `count` operations: its headline is about the
-    /// whole history, which a violated key refutes.
+    /// Adapts a [`Report::linearizable`] on some keys to a whole history of `count` operations. One
+    /// violated key refutes the whole history.
     #[must_use]
     pub fn within(mut self, count: usize) -> Self {
         if self.finding == Finding::Violated && self.headline != NOT_UNIQUE {

@@ -1,4 +1,5 @@
-//! Transactions in words: one line each, reduced to the steps and list elements that an argument uses.
+//! Formatting of transactions: one line each, reduced to the steps and list elements that an
+//! explanation uses.
 
 use alloc::{
     format,

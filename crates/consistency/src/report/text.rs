@@ -1,4 +1,4 @@
-//! Numbers and letters of the text.
+//! Formatting of numbers and labels in reports.
 
 use alloc::{format, string::String, vec};
 

@@ -1,4 +1,4 @@
-//! Reports on sets that may be late.
+//! Reports on eventually consistent sets.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},

@@ -1,4 +1,4 @@
-//! Reports on workloads with rules of their own.
+//! Reports on Maelstrom and Jepsen workloads.
 
 use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 

@@ -1,4 +1,4 @@
-//! Each argument against a level of isolation, checked step by step by separate code.
+//! Explanations of isolation violations, verified edge by edge by independent code.
 
 mod campaign;
 mod proof;

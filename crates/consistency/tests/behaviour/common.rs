@@ -1,4 +1,4 @@
-//! The definition of linearizability, tried out literally, and random small histories.
+//! Brute-force linearizability oracle, and random small histories.
 #![allow(dead_code, reason = "each test program uses its own part")]
 
 use std::collections::BTreeMap;

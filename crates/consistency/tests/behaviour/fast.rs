@@ -1,4 +1,4 @@
-//! Sets, queues, stacks and priority queues, and the checks of distinct values that need no search.
+//! The log-linear checkers, and the models of sets, queues, stacks and priority queues.
 
 mod generators;
 mod limits;

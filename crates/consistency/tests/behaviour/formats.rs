@@ -1,4 +1,4 @@
-//! The formats: fixtures, places of complaints, round trips, reading in pieces, and that no input panics.
+//! History formats: fixtures, error locations, round trips, streaming, and malformed input.
 
 mod complaints;
 mod hostile;

@@ -1,6 +1,6 @@
-//! One test program for the whole crate: the generic checkers are compiled once.
+//! One test binary for all checkers, so that their generic code is compiled once.
 //!
-//! Each module holds one subject. `common` has the definition of linearizability, tried out literally.
+//! Each module covers one subject. `common` has the brute-force linearizability oracle.
 
 mod arguments;
 mod causal;

@@ -1,3 +1,3 @@
-//! The map of all models, and the lattice that they form.
+//! `ModelMap`, and the implications between models.
 
 mod survey;

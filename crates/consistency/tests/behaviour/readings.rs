@@ -1,4 +1,4 @@
-//! What the notation of a history leaves open, and how it is read. Each case was met by a user of a history checker.
+//! Interpretation of ambiguous notation in histories. Users of history checkers met each case.
 
 use consistency::{
     Consistency, Error, Format, Function, History, KeyPlace, Limits, Object, Recorded, Value,

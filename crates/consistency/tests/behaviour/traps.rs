@@ -1,4 +1,4 @@
-//! One test for each trap that checkers of this kind have fallen into.
+//! Known pitfalls of linearizability checkers, one test each.
 
 use consistency::{
     CasRegister, Completion, Error, Event, EventKind, Format, Function, History, KeyValue, KvInput,
@@ -379,7 +379,7 @@ fn a_model_refuses_functions_and_values_it_does_not_have() {
     assert!(matches!(refused, Err(Error::Notation { expected: "a key", .. })));
 }
 
-/// The verifier is worth something only if it refuses.
+/// The verifier must reject invalid witnesses.
 #[test]
 fn replay_refuses_every_kind_of_wrong_witness() {
     let history = [

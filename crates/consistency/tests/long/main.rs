@@ -1,5 +1,5 @@
-//! The checkers beside the definitions of their models, tried out literally on every small history and on thousands of
-//! random ones; and large histories.
+//! The checkers against brute-force oracles, on all small histories and on thousands of random
+//! ones; and large histories.
 
 #[path = "../behaviour/common.rs"]
 mod common;

@@ -1,4 +1,4 @@
-//! The guarantees of the crate, in one test program. The tests of `checker` and `cap-model` compare its verdicts with those of
-//! `checker`.
+//! Tests of the brute-force checker. Those of `consistency` and `cap-model` compare it with the
+//! faster checkers.
 
 mod every_order;

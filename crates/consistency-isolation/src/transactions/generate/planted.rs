@@ -171,7 +171,7 @@ impl Draft {
                 },
             }
         });
-        // A transaction that was just invoked is open, so this call cannot be refused.
+        // A transaction that was just invoked is open, so this call cannot fail.
         let _ = builder.complete(id, self.ending, Some(Moment::at(position)), steps);
     }
 }

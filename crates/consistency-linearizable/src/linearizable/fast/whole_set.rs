@@ -214,7 +214,7 @@ fn latest(bound: Point, item: Item) -> Point {
 }
 
 /// The operation that ended too early, and the read that was called after that and must precede it. An add that was called
-/// after that convicts by its call alone, which the evidence always has. Two adds are ordered by a read that contains only
+/// after that shows the violation by its call alone, which the evidence always has. Two adds are ordered by a read that contains only
 /// the first.
 fn contradiction(item: Item, (_, cause): Point, between: Option<&Read>) -> Vec<OperationId> {
     let cause = cause.filter(|cause| cause.is_read);

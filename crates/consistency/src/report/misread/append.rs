@@ -1,7 +1,8 @@
-//! Texts that grow by appends: a read shows a piece that only a failed operation wrote.
+//! Diagnosis for appended strings: a read contains a piece that only a failed operation wrote.
 //!
-//! Each text that a key holds is a row of pieces, each written by an operation that may have happened. So a text that no such
-//! row gives, and one with the piece of a failed operation does, convicts that failure.
+//! Each value of a key is a concatenation of pieces, each written by an operation that may have
+//! happened. If a string has no such decomposition, but has one with the piece of a failed
+//! operation, that operation took effect.
 
 use alloc::{collections::BTreeSet, vec, vec::Vec};
 

@@ -1,4 +1,5 @@
-//! Counters: a read outside of what the adds allow, or one that goes back although nothing was taken away.
+//! Diagnosis for counters: a read outside the range that the adds allow, or a decrease without a
+//! negative add.
 
 use alloc::{format, vec::Vec};
 

@@ -1,7 +1,9 @@
-//! Sets and queues: an element that a read misses, a value that was given twice, and one that overtook another.
+//! Diagnosis for sets and queues: a missing element, a value that was returned twice, or a FIFO
+//! violation.
 //!
-//! Each is a proof by itself. A value that was put in and that nothing can have taken out is there. A value that was put in once
-//! is given once. In a queue, the value that was put in first is given first.
+//! Each is a proof by itself. A value that was inserted and cannot have been removed is present. A
+//! value that was inserted once is returned at most once. A queue returns values in insertion
+//! order.
 
 use alloc::{format, vec::Vec};
 

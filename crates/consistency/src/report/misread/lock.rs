@@ -1,4 +1,5 @@
-//! Locks: two acquires that got the lock without a release between them, or two releases without an acquire.
+//! Diagnosis for locks: two successful acquires without a release between them, or two releases
+//! without an acquire.
 //!
 //! Two operations take effect within the span from the first call to the last return of both. If no operation of the other kind
 //! was open in that span, none lies between the two, in whatever order they happened.

@@ -1,4 +1,4 @@
-//! Random violations, each with an argument that separate code checks.
+//! Random isolation violations, whose explanations independent code verifies.
 
 use std::collections::BTreeMap;
 

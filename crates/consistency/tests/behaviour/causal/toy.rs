@@ -1,4 +1,4 @@
-//! Small histories, and a short way to write them.
+//! A compact notation for small histories.
 #![allow(dead_code, reason = "each test program uses its own part")]
 
 use consistency::causal::{Certificate, check};

@@ -1,4 +1,4 @@
-//! Generated histories are what their settings say.
+//! Generated histories match their settings.
 
 use std::collections::BTreeSet;
 

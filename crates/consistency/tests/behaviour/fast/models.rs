@@ -1,4 +1,4 @@
-//! The models step by step, and their written form.
+//! The transitions of the models, and their notation in files.
 
 use consistency::{
     Event, EventKind, FifoQueue, Format, Function, History, Limits, Model, Notation, PoolInput,

@@ -1,4 +1,4 @@
-//! One test for each rule of the fast checks: the smallest history that the rule is there for.
+//! The smallest history for each rule of the log-linear checkers.
 
 use consistency::{
     CasRegister, Checked, Completion, FifoQueue, KeyValue, KvInput, KvOutput, Limits, Method,

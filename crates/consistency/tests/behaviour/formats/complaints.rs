@@ -1,4 +1,4 @@
-//! Where and how malformed files are refused.
+//! The location and the message of each parse error.
 
 use consistency::{Error, Format, parse, parse_recorded};
 

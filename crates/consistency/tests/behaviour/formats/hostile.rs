@@ -1,4 +1,4 @@
-//! No input panics, and what is written is read back.
+//! No input causes a panic, and written histories parse back.
 
 use consistency::{
     CasRegister, Event, EventKind, Format, Function, History, KeyValue, ProcessId, Recorded, Value,

@@ -1,4 +1,4 @@
-//! Single operations: what each format's fixture says.
+//! The fixtures of the formats for single operations.
 
 use consistency::{
     CasRegister, Completion, Format, History, KeyValue, KvInput, Limits, OperationId, RegisterCall,

@@ -1,4 +1,4 @@
-//! Fixtures of all formats, and files that are read in pieces.
+//! Fixtures of all formats, and helpers that parse them in chunks.
 #![allow(dead_code, reason = "each test program uses its own part")]
 
 use consistency::{Error, Format, Recorded, RecordedReader};

@@ -1,4 +1,4 @@
-//! However a file is cut, it reads the same.
+//! Parsing does not depend on chunk boundaries.
 
 use consistency::{
     CasRegister, Error, Event, Format, KeyValue, Notation, Operations, OperationsBuilder, Reader,

@@ -1,4 +1,4 @@
-//! Transactions whose begin and end are events.
+//! Transactions with separate invocation and completion events.
 
 use consistency::{
     Error, Format, OperationId, parse, parse_recorded,

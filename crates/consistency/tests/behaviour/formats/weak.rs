@@ -1,4 +1,4 @@
-//! The formats of weak-isolation tools, against what their own loaders make of them.
+//! The formats of weak-isolation tools, compared with the behaviour of their own parsers.
 
 use consistency::{
     Format, OperationId,

@@ -1,4 +1,4 @@
-//! Histories in a few letters, and random ones.
+//! A compact notation for transaction histories, and random histories.
 #![allow(dead_code, reason = "each test program uses its own part")]
 
 use std::collections::BTreeMap;

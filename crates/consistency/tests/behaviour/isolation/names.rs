@@ -1,4 +1,4 @@
-//! What an anomaly is called, and whether each of its sentences is true: the smallest histories that were told wrongly.
+//! Regression tests for the names and explanations of anomalies.
 
 use consistency::{
     Anomaly,

@@ -1,4 +1,4 @@
-//! What the map shows, and what it does when a check cannot answer.
+//! The rows of a `ModelMap`, including those of undecided checks.
 
 use consistency::transactions::{Builder, Ending, MicroOperation};
 use consistency::{
@@ -71,7 +71,7 @@ fn what_holds_at_the_top_takes_one_check() {
     assert!(map.anomalies().is_empty());
 }
 
-/// What a polynomial check convicts is not searched.
+/// A model that a polynomial check refutes is not searched.
 #[test]
 fn a_violated_weaker_model_convicts_sequential_consistency_without_its_search() {
     let history = in_turn(&[(0, "x", Ok(1)), (0, "x", Ok(2)), (1, "x", Err(2)), (1, "x", Err(1))]);

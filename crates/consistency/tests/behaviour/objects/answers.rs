@@ -1,4 +1,4 @@
-//! The answers of clients: "no", nothing, and values that no correct object gives.
+//! Client responses: rejections, missing results, and impossible values.
 
 use consistency::report::Report;
 use consistency::{

@@ -1,4 +1,4 @@
-//! Every model behind one type: the verdicts are those of the models themselves.
+//! `Object` gives the same verdicts as the models that it wraps.
 
 use consistency::causal::ReadWrite;
 use consistency::{

@@ -1,4 +1,4 @@
-//! Objects that were in use before their history: no beginning that explains it is overlooked.
+//! Unknown initial states: no initial state that explains a history is overlooked.
 
 use std::collections::BTreeSet;
 
@@ -338,7 +338,7 @@ fn transactions_campaign(rounds: u32, seed: u64) -> [u32; 3] {
                     counts[0] += 1;
                 }
                 Judgement::Holds(_) => {
-                    // Weaker than one order; and a list that lost its beginning is not convicted.
+                    // Weaker than one order; and a list that lost its beginning is not a violation.
                     let is_weak = level == Consistency::ReadCommitted || has_list;
                     assert!(is_weak || is_explained(), "{level} holds: {committed:#?}");
                     counts[1] += 1;

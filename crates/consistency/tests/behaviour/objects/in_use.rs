@@ -1,4 +1,4 @@
-//! Queues and stacks that were in use before their history: they allow what some first contents explain, and nothing else.
+//! Queues and stacks with unknown initial contents allow exactly what some contents explain.
 
 use consistency::{
     Completion, FifoQueue, Format, InUse, Limits, Model, PoolCall, PoolInput, PoolOutput,

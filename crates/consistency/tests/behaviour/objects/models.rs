@@ -1,4 +1,4 @@
-//! The models against the definition of linearizability, and what stands in files.
+//! The models against the definition of linearizability, and their notation in files.
 
 use std::collections::BTreeMap;
 
@@ -404,7 +404,7 @@ fn a_transfer_that_failed_observed_something_only_when_it_was_for_want_of_money(
     let negative = Value::list(["negative".into(), "a".into(), (-1).into()]);
     assert_eq!(fail(Some(negative)), refused);
     assert_eq!(fail(Some("timeout".into())), None);
-    // The refused transfer would have been possible.
+    // The rejected transfer would have been possible.
     let history = round_trips(&bank, [(input, BankOutput::Refused)]);
     let operations = history.operations(&bank).expect("a bank's");
     let verdict = check_linearizable(&bank, &operations, &Limits::default(), &mut || true);

@@ -1,4 +1,4 @@
-//! Sets that may be late: the fates of elements one by one, and all of them against a plain reading of the definition.
+//! Eventually consistent sets: each element status, and a comparison with the definition.
 
 use consistency::{
     ElementFate, OperationId, Operations, ProcessId, Recorder, Set, SetInput, SetOutput, Value,

@@ -1,4 +1,4 @@
-//! Workloads with rules of their own, on events as Maelstrom and Jepsen write them.
+//! The checkers for Maelstrom and Jepsen workloads, on events as those tools write them.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The definition of sequential consistency, tried out literally.
+//! Brute-force oracle for sequential consistency.
 
 use std::collections::BTreeMap;
 

@@ -59,7 +59,7 @@ pub(crate) fn counters_agree(rounds: u64) {
     assert!(held > rounds / 10 && held < rounds - rounds / 10, "{held}");
 }
 
-/// Low and negative balances, banks with overdrafts, stale reads and wrong refusals.
+/// Low and negative balances, banks with overdrafts, stale reads and wrong rejections.
 pub(crate) fn banks_agree(rounds: u64) {
     let mut g = Gen::from_size_and_seed(64, 32);
     let mut held = 0;

@@ -1,4 +1,4 @@
-//! Generated histories keep the model they were made for, and what is planted is found at the model that forbids it.
+//! Generated histories satisfy their level, and planted anomalies are found at the right level.
 
 use consistency::transactions::{Plan, Planted, check, generate, verify};
 use consistency::{Consistency, Judgement, Limits};

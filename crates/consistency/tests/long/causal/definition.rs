@@ -1,4 +1,4 @@
-//! The definitions, tried out literally: orders are searched for, nothing is derived.
+//! Brute-force oracles for the causal models.
 
 use consistency::Consistency;
 use consistency::transactions::Ending;

@@ -1,4 +1,4 @@
-//! Histories that are long enough for conflicts to be left out, and for most versions to be read no more.
+//! Long histories on few keys, which exercise the pruning of conflicts and of unread versions.
 
 use consistency::causal::{Certificate, verify};
 use consistency::{Consistency, Judgement, OperationId};

@@ -1,4 +1,4 @@
-//! Sets that are read whole: each value is judged by the reads that contain it and those that miss it.
+//! The log-linear checker for grow-only sets whose reads return all elements.
 
 use consistency::{
     Limits, ProcessId, Recorder, Set, SetInput, SetOutput, Value, Verdict, check_linearizable,

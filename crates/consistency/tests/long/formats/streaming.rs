@@ -1,4 +1,5 @@
-//! However a file is cut, it reads the same: every fixture at every byte, and elements of many pieces.
+//! Parsing does not depend on chunk boundaries: every fixture split at every byte, and long
+//! elements.
 
 use consistency::{Error, Format, Recorded, RecordedReader, parse_recorded};
 

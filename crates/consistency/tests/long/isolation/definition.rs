@@ -1,4 +1,4 @@
-//! The definitions, tried out literally: every choice of indeterminate transactions, every order, every snapshot.
+//! Brute-force oracles for the isolation levels: all indeterminate outcomes, orders and snapshots.
 
 use std::collections::BTreeMap;
 

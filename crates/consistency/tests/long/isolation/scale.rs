@@ -1,4 +1,4 @@
-//! Large histories: figures by hand, and that nothing overflows a stack.
+//! Large histories: manual measurements, and absence of stack overflows.
 
 use std::fs;
 

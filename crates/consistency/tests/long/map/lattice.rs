@@ -1,4 +1,4 @@
-//! What every pair of answers must satisfy.
+//! The implications that every pair of results must satisfy.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
