@@ -187,7 +187,9 @@ pub enum Error {
         operation: OperationId,
     },
     /// `replay`: the witness names an operation that the history does not contain under that key.
-    #[error("the witness names operation {operation}, which does not belong to that key or history")]
+    #[error(
+        "the witness names operation {operation}, which does not belong to that key or history"
+    )]
     WitnessStranger {
         /// The operation.
         operation: OperationId,

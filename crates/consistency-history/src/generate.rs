@@ -14,9 +14,9 @@
 //! assert_eq!(history.len(), 1_000);
 //! ```
 
-pub(crate) mod chance;
 mod numbers;
 mod object;
+pub(crate) mod rng;
 mod run;
 mod settings;
 mod store;

@@ -3,7 +3,6 @@
 mod builder;
 mod calls;
 mod drains;
-mod earlier;
 mod event;
 pub(crate) mod in_time;
 mod keys;
@@ -12,6 +11,7 @@ mod marks;
 mod open;
 mod outcome;
 pub(crate) mod positions;
+mod preexisting;
 mod record;
 mod recorder;
 #[doc(hidden)]

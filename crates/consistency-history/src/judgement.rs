@@ -116,7 +116,9 @@ pub enum NotCheckable {
     },
     /// A transaction of several steps, but the model covers single operations: at most one read, then at most one
     /// write.
-    #[error("operation {operation} has several steps, and this model applies only to single operations")]
+    #[error(
+        "operation {operation} has several steps, and this model applies only to single operations"
+    )]
     SeveralSteps {
         /// The operation.
         operation: OperationId,

@@ -47,7 +47,7 @@ pub use format::{
 
 pub mod generate;
 #[doc(hidden)]
-pub use generate::chance::Chance;
+pub use generate::rng::Rng;
 
 #[doc(hidden)]
 pub mod indexed;

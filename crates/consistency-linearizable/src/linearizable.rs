@@ -1,11 +1,11 @@
 //! Linearizability checker: looks for a total order of the operations that respects real-time order
 //! and the sequential specification.
 
-mod ahead;
 mod attempt;
 mod fast;
 mod grow;
 mod keys;
+mod lookahead;
 mod memo;
 mod partition;
 mod replay;

@@ -53,20 +53,20 @@
 
 mod certificate;
 mod conflict;
-mod flaw;
-mod follow;
 mod graph;
-mod linear;
 mod model;
 mod operations;
 pub(crate) mod order;
 mod rules;
 mod sessions;
 mod shrink;
+mod topological;
 mod verify;
 mod view;
+mod violation;
 mod visibility;
 mod watched;
+mod writes_follow_reads;
 
 use alloc::boxed::Box;
 

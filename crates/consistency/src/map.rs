@@ -17,7 +17,7 @@
 //! overlapping), real-time order does not contain session order. Then these two imply nothing, and
 //! each model is checked separately.
 
-mod show;
+mod display;
 mod timeout;
 
 use alloc::{boxed::Box, vec::Vec};

@@ -1,7 +1,7 @@
 //! [`Object`]: an enum of all built-in models, with precompiled checkers.
 
 mod any;
-mod before;
+mod initial_state;
 mod keys;
 mod reads_and_writes;
 
@@ -62,8 +62,7 @@ impl Object {
             OwnedMutex::NAME => Self::OwnedMutex(OwnedMutex),
             Bank::NAME => {
                 let balances = balances(&initial);
-                let balances =
-                    balances.ok_or_else(|| refused(Bank::NAME, "a map of integers"))?;
+                let balances = balances.ok_or_else(|| refused(Bank::NAME, "a map of integers"))?;
                 Self::Bank(Bank::new(balances))
             }
             _ => {

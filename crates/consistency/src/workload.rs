@@ -8,12 +8,12 @@ mod causal_reverse;
 mod counter;
 mod echo;
 mod kafka;
-mod plain;
+mod untyped;
 
 use alloc::{collections::BTreeMap, string::String, vec::Vec};
 
-pub(crate) use plain::Plain;
-use plain::PlainOperation;
+pub(crate) use untyped::Plain;
+use untyped::PlainOperation;
 
 use crate::{Error, History, OperationId};
 

@@ -4,14 +4,14 @@ use alloc::vec::Vec;
 
 use super::{
     Settings,
-    chance::Chance,
     object::{Distortion, Object},
+    rng::Rng,
 };
 use crate::{BankInput, BankOutput, CounterCall, CounterInput, CounterOutput, Value};
 
 /// An amount from 1 to 5.
-fn amount(chance: &mut Chance) -> i64 {
-    chance.below(5) as i64 + 1
+fn amount(rng: &mut Rng) -> i64 {
+    rng.below(5) as i64 + 1
 }
 
 #[derive(Default)]
@@ -21,9 +21,9 @@ impl Object for CounterObject {
     type Input = CounterInput;
     type Output = CounterOutput;
 
-    fn ask(&mut self, chance: &mut Chance, _: &Settings) -> CounterInput {
-        match chance.below(2) {
-            0 => CounterInput::add(amount(chance)),
+    fn ask(&mut self, rng: &mut Rng, _: &Settings) -> CounterInput {
+        match rng.below(2) {
+            0 => CounterInput::add(amount(rng)),
             _ => CounterInput::read(),
         }
     }
@@ -38,7 +38,7 @@ impl Object for CounterObject {
 
     fn distort(
         &self,
-        _: &mut Chance,
+        _: &mut Rng,
         _: &CounterInput,
         output: &CounterOutput,
         _: Option<&CounterOutput>,
@@ -57,13 +57,13 @@ impl Object for BankObject {
     type Input = BankInput;
     type Output = BankOutput;
 
-    fn ask(&mut self, chance: &mut Chance, _: &Settings) -> BankInput {
-        if chance.below(2) == 0 {
+    fn ask(&mut self, rng: &mut Rng, _: &Settings) -> BankInput {
+        if rng.below(2) == 0 {
             return BankInput::Read;
         }
-        let source = chance.below(self.0.len());
-        let target = (source + 1 + chance.below(self.0.len() - 1)) % self.0.len();
-        BankInput::transfer(source as i64, target as i64, amount(chance))
+        let source = rng.below(self.0.len());
+        let target = (source + 1 + rng.below(self.0.len() - 1)) % self.0.len();
+        BankInput::transfer(source as i64, target as i64, amount(rng))
     }
 
     fn answer(&mut self, input: &BankInput) -> BankOutput {
@@ -84,7 +84,7 @@ impl Object for BankObject {
 
     fn distort(
         &self,
-        chance: &mut Chance,
+        rng: &mut Rng,
         _: &BankInput,
         output: &BankOutput,
         _: Option<&BankOutput>,
@@ -93,7 +93,7 @@ impl Object for BankObject {
             return None;
         };
         let mut wrong = balances.clone();
-        wrong[chance.below(balances.len())].1 += amount(chance);
+        wrong[rng.below(balances.len())].1 += amount(rng);
         Some(Distortion::Instead(BankOutput::Balances(wrong)))
     }
 }

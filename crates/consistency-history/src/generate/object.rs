@@ -6,7 +6,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{Settings, chance::Chance};
+use super::{Settings, rng::Rng};
 use crate::{
     PoolCall, PoolInput, PoolOutput, RegisterCall, RegisterInput, RegisterOutput, SetCall,
     SetInput, SetOutput, Value,
@@ -18,13 +18,13 @@ pub(super) trait Object {
     type Output: Clone;
 
     /// The next input of a client.
-    fn ask(&mut self, chance: &mut Chance, settings: &Settings) -> Self::Input;
+    fn ask(&mut self, rng: &mut Rng, settings: &Settings) -> Self::Input;
 
     /// Executes the operation.
     fn answer(&mut self, input: &Self::Input) -> Self::Output;
 
     /// Executes the operation of this client. Default: as for any other.
-    fn answer_client(&mut self, _: usize, _: &mut Chance, input: &Self::Input) -> Self::Output {
+    fn answer_client(&mut self, _: usize, _: &mut Rng, input: &Self::Input) -> Self::Output {
         self.answer(input)
     }
 
@@ -32,7 +32,7 @@ pub(super) trait Object {
     /// correct.
     fn distort(
         &self,
-        chance: &mut Chance,
+        rng: &mut Rng,
         input: &Self::Input,
         output: &Self::Output,
         other: Option<&Self::Output>,
@@ -51,29 +51,29 @@ pub(super) enum Distortion<O> {
 struct Fresh(i64);
 
 impl Fresh {
-    fn next(&mut self, chance: &mut Chance, settings: &Settings) -> i64 {
-        if self.0 > 0 && chance.per_mille(settings.repeated_per_mille) {
-            return self.known(chance);
+    fn next(&mut self, rng: &mut Rng, settings: &Settings) -> i64 {
+        if self.0 > 0 && rng.per_mille(settings.repeated_per_mille) {
+            return self.known(rng);
         }
         self.0 = self.0.saturating_add(1);
         self.0
     }
 
     /// A value that was used before, or 1.
-    fn known(&self, chance: &mut Chance) -> i64 {
-        let below = chance.below(usize::try_from(self.0).unwrap_or(usize::MAX));
+    fn known(&self, rng: &mut Rng) -> i64 {
+        let below = rng.below(usize::try_from(self.0).unwrap_or(usize::MAX));
         i64::try_from(below).unwrap_or(0).saturating_add(1)
     }
 
     /// A distance from 1 to [`NEAR`]. Small ones are more frequent.
-    fn step_back(chance: &mut Chance) -> i64 {
-        let width = chance.below(NEAR).saturating_add(1);
-        i64::try_from(chance.below(width)).unwrap_or(0).saturating_add(1)
+    fn step_back(rng: &mut Rng) -> i64 {
+        let width = rng.below(NEAR).saturating_add(1);
+        i64::try_from(rng.below(width)).unwrap_or(0).saturating_add(1)
     }
 
     /// One of the last `width` values, so that concurrent operations use the same ones.
-    fn recent(&self, chance: &mut Chance, width: usize) -> i64 {
-        let back = i64::try_from(chance.below(width)).unwrap_or(0);
+    fn recent(&self, rng: &mut Rng, width: usize) -> i64 {
+        let back = i64::try_from(rng.below(width)).unwrap_or(0);
         self.0.saturating_sub(back).max(1)
     }
 }
@@ -91,9 +91,9 @@ impl Object for RegisterObject {
     type Input = RegisterInput;
     type Output = RegisterOutput;
 
-    fn ask(&mut self, chance: &mut Chance, settings: &Settings) -> RegisterInput {
-        match chance.below(2) {
-            0 => RegisterInput::write(self.fresh.next(chance, settings)),
+    fn ask(&mut self, rng: &mut Rng, settings: &Settings) -> RegisterInput {
+        match rng.below(2) {
+            0 => RegisterInput::write(self.fresh.next(rng, settings)),
             _ => RegisterInput::read(),
         }
     }
@@ -110,7 +110,7 @@ impl Object for RegisterObject {
 
     fn distort(
         &self,
-        chance: &mut Chance,
+        rng: &mut Rng,
         _: &RegisterInput,
         output: &RegisterOutput,
         _: Option<&RegisterOutput>,
@@ -120,8 +120,8 @@ impl Object for RegisterObject {
         };
         let stale = match seen {
             // The previous value is often still correct.
-            Value::Int(seen) => seen.saturating_sub(Fresh::step_back(chance)),
-            _ => self.fresh.known(chance),
+            Value::Int(seen) => seen.saturating_sub(Fresh::step_back(rng)),
+            _ => self.fresh.known(rng),
         };
         let stale = if stale < 1 { Value::Nil } else { stale.into() };
         Some(Distortion::Instead(RegisterOutput::Value(stale)))
@@ -138,11 +138,11 @@ impl Object for SetObject {
     type Input = SetInput;
     type Output = SetOutput;
 
-    fn ask(&mut self, chance: &mut Chance, settings: &Settings) -> SetInput {
-        match chance.below(4) {
-            0 => SetInput::add(self.fresh.next(chance, settings)),
-            1 => SetInput::remove(self.fresh.recent(chance, NEAR)),
-            _ => SetInput::contains(self.fresh.recent(chance, NEAR)),
+    fn ask(&mut self, rng: &mut Rng, settings: &Settings) -> SetInput {
+        match rng.below(4) {
+            0 => SetInput::add(self.fresh.next(rng, settings)),
+            1 => SetInput::remove(self.fresh.recent(rng, NEAR)),
+            _ => SetInput::contains(self.fresh.recent(rng, NEAR)),
         }
     }
 
@@ -167,7 +167,7 @@ impl Object for SetObject {
 
     fn distort(
         &self,
-        _: &mut Chance,
+        _: &mut Rng,
         _: &SetInput,
         output: &SetOutput,
         _: Option<&SetOutput>,
@@ -232,10 +232,10 @@ impl Object for PoolObject {
     type Input = PoolInput;
     type Output = PoolOutput;
 
-    fn ask(&mut self, chance: &mut Chance, settings: &Settings) -> PoolInput {
-        match chance.below(2) {
+    fn ask(&mut self, rng: &mut Rng, settings: &Settings) -> PoolInput {
+        match rng.below(2) {
             0 => {
-                let number = self.fresh.next(chance, settings);
+                let number = self.fresh.next(rng, settings);
                 PoolInput::put(match self.inside {
                     // Odd numbers are negated, so that priorities do not only rise.
                     Inside::Greatest(..) if number % 2 == 1 => number.saturating_neg(),
@@ -258,13 +258,13 @@ impl Object for PoolObject {
 
     fn distort(
         &self,
-        chance: &mut Chance,
+        rng: &mut Rng,
         _: &PoolInput,
         output: &PoolOutput,
         other: Option<&PoolOutput>,
     ) -> Option<Distortion<PoolOutput>> {
         match (output, other) {
-            (PoolOutput::Taken(_), Some(PoolOutput::Taken(_))) if chance.below(2) == 0 => {
+            (PoolOutput::Taken(_), Some(PoolOutput::Taken(_))) if rng.below(2) == 0 => {
                 Some(Distortion::Exchange)
             }
             (PoolOutput::Taken(_), _) => Some(Distortion::Instead(PoolOutput::Empty)),

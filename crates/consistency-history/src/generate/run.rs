@@ -4,8 +4,8 @@ use alloc::vec::Vec;
 
 use super::{
     Settings,
-    chance::Chance,
     object::{Distortion, Object},
+    rng::Rng,
 };
 use crate::{Completion, Moment, Operation, ProcessId};
 
@@ -22,7 +22,7 @@ enum Client<O> {
 }
 
 pub(super) fn generate<O: Object>(mut object: O, settings: &Settings) -> History<O> {
-    let mut chance = Chance::new(settings.seed);
+    let mut rng = Rng::new(settings.seed);
     let mut history: History<O> = Vec::with_capacity(settings.operations);
     let mut clients: Vec<Client<O::Output>> = Vec::new();
     clients.resize_with(settings.clients.max(1), || Client::Idle);
@@ -30,7 +30,7 @@ pub(super) fn generate<O: Object>(mut object: O, settings: &Settings) -> History
     let mut names: Vec<ProcessId> = (0..processes).map(ProcessId).collect();
     let (mut position, mut idle) = (0, clients.len());
     while history.len() < settings.operations || idle < clients.len() {
-        let place = chance.below(clients.len());
+        let place = rng.below(clients.len());
         let (Some(client), Some(name)) = (clients.get_mut(place), names.get_mut(place)) else {
             break;
         };
@@ -42,7 +42,7 @@ pub(super) fn generate<O: Object>(mut object: O, settings: &Settings) -> History
         *client = match core::mem::replace(client, Client::Idle) {
             Client::Idle if history.len() == settings.operations => Client::Idle,
             Client::Idle => {
-                let input = object.ask(&mut chance, settings);
+                let input = object.ask(&mut rng, settings);
                 history.push(Operation {
                     process: *name,
                     call: moment(),
@@ -50,16 +50,16 @@ pub(super) fn generate<O: Object>(mut object: O, settings: &Settings) -> History
                     completion: Completion::Info { at: None },
                 });
                 idle = idle.saturating_sub(1);
-                let is_unknown = chance.per_mille(settings.unknown_per_mille);
+                let is_unknown = rng.per_mille(settings.unknown_per_mille);
                 let operation = history.len().saturating_sub(1);
-                match (is_unknown, chance.below(2)) {
+                match (is_unknown, rng.below(2)) {
                     (true, 0) => Client::Gone,
                     _ => Client::Called(operation, !is_unknown),
                 }
             }
             Client::Called(operation, is_heard_of) => match history.get(operation) {
                 Some(called) => {
-                    let output = object.answer_client(place, &mut chance, &called.input);
+                    let output = object.answer_client(place, &mut rng, &called.input);
                     match is_heard_of {
                         true => Client::Answered(operation, output),
                         false => Client::Gone,
@@ -83,15 +83,15 @@ pub(super) fn generate<O: Object>(mut object: O, settings: &Settings) -> History
         };
     }
     for _ in 0..settings.faults {
-        distort(&object, &mut history, settings.faults_from, &mut chance);
+        distort(&object, &mut history, settings.faults_from, &mut rng);
     }
     history
 }
 
 /// Replaces one output at or after `from` by a wrong one. Some outputs have no wrong alternative.
-fn distort<O: Object>(object: &O, history: &mut History<O>, from: usize, chance: &mut Chance) {
+fn distort<O: Object>(object: &O, history: &mut History<O>, from: usize, rng: &mut Rng) {
     let behind = history.len().saturating_sub(from);
-    let start = from.saturating_add(chance.below(behind));
+    let start = from.saturating_add(rng.below(behind));
     let is_ok = |it: &Operation<O::Input, O::Output>| it.completion.output().is_some();
     let mut places = (start..history.len()).chain(from..start);
     while let Some(place) = places.next() {
@@ -103,7 +103,7 @@ fn distort<O: Object>(object: &O, history: &mut History<O>, from: usize, chance:
         };
         let other = places.clone().find(|it| history.get(*it).is_some_and(is_ok));
         let other_output = other.and_then(|it| history.get(it)?.completion.output());
-        match object.distort(chance, &operation.input, output, other_output) {
+        match object.distort(rng, &operation.input, output, other_output) {
             None => {}
             Some(Distortion::Instead(wrong)) => return set_output(history, place, wrong),
             Some(Distortion::Exchange) => {

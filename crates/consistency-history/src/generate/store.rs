@@ -4,8 +4,8 @@ use alloc::{vec, vec::Vec};
 
 use super::{
     Settings,
-    chance::Chance,
     object::{Distortion, Object},
+    rng::Rng,
 };
 use crate::{KvInput, KvOutput, Value};
 
@@ -45,9 +45,9 @@ impl Object for StoreObject {
     type Input = KvInput;
     type Output = KvOutput;
 
-    fn ask(&mut self, chance: &mut Chance, _: &Settings) -> KvInput {
-        let key = chance.below(self.versions.len()) as i64;
-        if chance.below(2) == 0 {
+    fn ask(&mut self, rng: &mut Rng, _: &Settings) -> KvInput {
+        let key = rng.below(self.versions.len()) as i64;
+        if rng.below(2) == 0 {
             return KvInput::get(key);
         }
         self.last_value += 1;
@@ -63,12 +63,12 @@ impl Object for StoreObject {
         KvOutput::Done
     }
 
-    fn answer_client(&mut self, client: usize, chance: &mut Chance, input: &KvInput) -> KvOutput {
+    fn answer_client(&mut self, client: usize, rng: &mut Rng, input: &KvInput) -> KvOutput {
         let KvInput::Get { key } = input else {
             self.seen[client] = self.length + 1;
             return self.answer(input);
         };
-        let length = self.length.saturating_sub(chance.below(self.lag.saturating_add(1)));
+        let length = self.length.saturating_sub(rng.below(self.lag.saturating_add(1)));
         self.seen[client] = length.max(self.seen[client]);
         self.read(key, self.seen[client])
     }
@@ -76,7 +76,7 @@ impl Object for StoreObject {
     /// The value of the key some ten writes for each client earlier.
     fn distort(
         &self,
-        _: &mut Chance,
+        _: &mut Rng,
         input: &KvInput,
         output: &KvOutput,
         _: Option<&KvOutput>,

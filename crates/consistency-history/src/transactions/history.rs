@@ -5,7 +5,7 @@
 //! the longest list read so far that extends the previous spine. A read of a prefix of the spine is
 //! stored as its length. Any other read (an incompatible order) is stored in full.
 
-mod loaded;
+mod initial_values;
 mod recorded;
 
 use alloc::{collections::BTreeMap, string::ToString, vec::Vec};

@@ -16,7 +16,7 @@
 
 mod fault;
 mod gather;
-mod judge;
+mod per_key;
 mod rows;
 mod scan;
 

@@ -17,10 +17,10 @@
 //! the search disagrees, it decides the whole history itself. So two independent algorithms support
 //! each violation. A linearizable history yields an order that `replay` can verify.
 
+mod cancellation;
 mod columns;
 mod distinct;
 mod finding;
-mod pace;
 mod priority_queue;
 mod queue;
 mod register;
@@ -42,9 +42,9 @@ use crate::{
     Model, Notation, Operation, OperationId, Shape,
     source::{Source as _, Typed},
 };
+use cancellation::Pace;
 use columns::{Collector, Columns, Ranks, Row};
 use finding::Finding;
-use pace::Pace;
 
 pub(super) use finding::Decision;
 

@@ -14,13 +14,13 @@
 //!    the optional one is left out.
 //! 5. *Memoization*: a configuration that a visited one covers is pruned ([`super::memo`]).
 //! 6. *Lookahead*: if every update that can precede a read only extends the state, and the state is
-//!    not a prefix of the result of that read, the configuration is pruned ([`super::ahead`]).
+//!    not a prefix of the result of that read, the configuration is pruned ([`super::lookahead`]).
 //!
 //! The search succeeds when all required operations are placed. Optional ones never have to be.
 
 use alloc::vec::Vec;
 
-use super::ahead::{Ahead, Shown};
+use super::lookahead::{Ahead, Shown};
 use super::{
     Limits, UnknownReason,
     memo::{Configuration, Memo},

@@ -6,7 +6,7 @@
 
 mod beam;
 mod bounds;
-mod ledger;
+mod increments;
 
 use alloc::{boxed::Box, vec::Vec};
 
@@ -16,7 +16,7 @@ use super::{
 use crate::order::Arrange;
 use crate::{Model, OperationId, Tally};
 use beam::{Beam, Progress};
-use ledger::{Bound, Effect, Item, Ledger, MAGNITUDE_MAX};
+use increments::{Bound, Effect, Increments, Item, MAGNITUDE_MAX};
 
 /// How often the beam is widened at one place before it gives up.
 const REPETITIONS_MAX: u32 = 4;
@@ -36,23 +36,23 @@ pub(super) fn decide<M: Model>(
     keep_going: &mut dyn FnMut() -> bool,
     search: &mut Fallback<'_, M::Key>,
 ) -> Option<Decision<M::Key>> {
-    let ledger = ledger_of(model, partition)?;
+    let increments = ledger_of(model, partition)?;
     if !keep_going() {
         return Some(Decision::Unknown(UnknownReason::Interrupted));
     }
-    let mut beam = Beam::new(&ledger);
+    let mut beam = Beam::new(&increments);
     let mut steps = Some(SEARCH_STEPS.min(limits.shrink_steps_max));
     loop {
         let suspects = match beam.run(limits, keep_going) {
             Ok(Progress::Order(order)) => {
-                let ids = order.into_iter().map(|item| OperationId(ledger.items[item].id));
+                let ids = order.into_iter().map(|item| OperationId(increments.items[item].id));
                 return Some(Decision::Holds(ids.collect()));
             }
             Ok(Progress::Stuck(suspects)) => suspects,
             Err(UnknownReason::MemoryBound) => return None,
             Err(reason) => return Some(Decision::Unknown(reason)),
         };
-        let core = suspects.into_iter().find_map(|suspect| bounds::refute(&ledger, suspect));
+        let core = suspects.into_iter().find_map(|suspect| bounds::refute(&increments, suspect));
         let repetitions = beam.widen();
         if let Some(steps) = steps.take_if(|_| core.is_some() || repetitions > 2) {
             match search(steps, keep_going) {
@@ -71,7 +71,7 @@ pub(super) fn decide<M: Model>(
 }
 
 /// `None` if an operation has no tally, or the numbers are too large. The required items have the partition's indices.
-fn ledger_of<M: Model>(model: &M, partition: &Partition<'_, M>) -> Option<Ledger> {
+fn ledger_of<M: Model>(model: &M, partition: &Partition<'_, M>) -> Option<Increments> {
     let mut room = i128::from(MAGNITUDE_MAX);
     let (mut required, mut optional) = (Vec::new(), Vec::new());
     for operation in &partition.required {
@@ -94,7 +94,7 @@ fn ledger_of<M: Model>(model: &M, partition: &Partition<'_, M>) -> Option<Ledger
         }
     }
     optional.arrange_by_key(|item| item.call);
-    Some(Ledger::new(required, optional))
+    Some(Increments::new(required, optional))
 }
 
 /// Takes the magnitude of its changes from `room`, which must stay positive.

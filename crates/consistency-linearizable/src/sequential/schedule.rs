@@ -440,15 +440,15 @@ impl Nogood {
 mod tests {
     use super::super::graph::{Access, Source};
     use super::*;
-    use crate::{Chance, Limits};
+    use crate::{Limits, Rng};
 
     /// Processes that each write one key and then read others. Few orders of the writes are forced, and many fail.
-    fn random(chance: &mut Chance) -> Vec<Access> {
-        let (keys, length) = (2 + chance.below(2), 2 + chance.below(2));
-        let processes = keys * (2 + chance.below(2));
+    fn random(rng: &mut Rng) -> Vec<Access> {
+        let (keys, length) = (2 + rng.below(2), 2 + rng.below(2));
+        let processes = keys * (2 + rng.below(2));
         let access = |index: usize| {
             let (process, is_write) = (index / length, index.is_multiple_of(length));
-            let writer = if is_write { process } else { chance.below(processes) };
+            let writer = if is_write { process } else { rng.below(processes) };
             let source =
                 if is_write { Source::Nothing } else { Source::Write((writer * length) as u32) };
             Access {
@@ -496,10 +496,10 @@ mod tests {
 
     #[test]
     fn the_search_without_forced_edges_agrees_with_the_one_with_them() {
-        let (mut chance, mut keep_going, mut conflicts) = (Chance::new(5), || true, 0);
+        let (mut rng, mut keep_going, mut conflicts) = (Rng::new(5), || true, 0);
         let mut budget = Budget::new(&Limits::default(), u64::MAX, &mut keep_going);
         for _ in 0..1_000 {
-            let accesses = random(&mut chance);
+            let accesses = random(&mut rng);
             let graph = Graph::new(&accesses, &Vec::from_iter(0..accesses.len()));
             let goals = (0..accesses.len() as u32).collect();
             let scheduler = Scheduler::new(&graph, &PLANS[3], goals, core::iter::empty());

@@ -2,12 +2,11 @@
 
 use super::{
     Certificate,
-    flaw::{Found, thin_air},
-    follow,
     graph::Graph,
     sessions::{self, Guarantee},
     view::{self, Kind},
-    visibility,
+    violation::{Found, thin_air},
+    visibility, writes_follow_reads,
 };
 use crate::{Consistency, Limits, UnknownReason, transactions::Transactions};
 
@@ -55,7 +54,7 @@ impl Model {
             }
             Self::View(kind) => view::examine_all(history, graph, kind, limits, keep_going),
             Self::Session(guarantee) => sessions::examine(graph, guarantee, keep_going),
-            Self::WritesFollowReads => follow::examine(graph, limits, keep_going),
+            Self::WritesFollowReads => writes_follow_reads::examine(graph, limits, keep_going),
         }
     }
 }

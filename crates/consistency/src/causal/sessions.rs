@@ -14,10 +14,10 @@ use alloc::{vec, vec::Vec};
 
 use super::{
     Certificate,
-    flaw::{Flaw, Found, Link, Why},
     graph::{Graph, INITIAL},
     order::{Chains, NONE, Pace},
     rules,
+    violation::{Flaw, Found, Link, Why},
 };
 use crate::UnknownReason;
 use crate::indexed::IndexedMap;

@@ -8,9 +8,9 @@
 use alloc::{format, string::String, vec::Vec};
 
 use super::{
-    flaw::{Flaw, Link, Why},
     graph::Graph,
     model::Model,
+    violation::{Flaw, Link, Why},
 };
 use crate::{
     Anomaly, Edge, Limits, OperationId, Reason, Value,

@@ -30,11 +30,12 @@ use alloc::{vec, vec::Vec};
 use super::{
     Certificate,
     conflict::{Conflict, compact},
-    flaw::{Flaw, Found, Link, Why, causes, shortest_cycle, stuck_cycle},
     graph::{Graph, INITIAL},
-    linear::linear,
     order::{Chains, NONE, Pace},
-    rules, visibility,
+    rules,
+    topological::linear,
+    violation::{Flaw, Found, Link, Why, causes, shortest_cycle, stuck_cycle},
+    visibility,
 };
 use crate::order::Arrange;
 use crate::{Limits, OperationId, ProcessId, UnknownReason, transactions::Transactions};

@@ -31,11 +31,11 @@ use core::ops::ControlFlow;
 use super::{
     Certificate,
     conflict::{Conflict, compact},
-    flaw::{Flaw, Found, Link, Why, causal_path, causes, shortest_cycle, stuck_cycle},
     graph::{Graph, INITIAL},
-    linear::linear,
     order::{Chains, NONE, Past, Stopped, walk},
     rules,
+    topological::linear,
+    violation::{Flaw, Found, Link, Why, causal_path, causes, shortest_cycle, stuck_cycle},
     watched::{Watch, Watched},
 };
 use crate::{Limits, UnknownReason};

@@ -2,7 +2,7 @@
 
 use alloc::{vec, vec::Vec};
 
-use super::{Entry, Facts, NONE, OutsideRead, Rows, View, judge::Judge, scan::Scan};
+use super::{Entry, Facts, NONE, OutsideRead, Rows, View, per_key::Judge, scan::Scan};
 use crate::{
     NotCheckable,
     transactions::{

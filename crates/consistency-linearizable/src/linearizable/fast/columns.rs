@@ -3,7 +3,7 @@
 
 use alloc::vec::Vec;
 
-use super::pace::Pace;
+use super::cancellation::Pace;
 use crate::{
     Completion, Model, Operation, OperationId, OperationOf, Role, Shape, UnknownReason, Value,
     intern::Interner,

@@ -3,7 +3,7 @@
 
 use alloc::{boxed::Box, vec, vec::Vec};
 
-use super::{finding::Decision, pace::Pace};
+use super::{cancellation::Pace, finding::Decision};
 use crate::order::Arrange;
 use crate::{Completion, Model, Operation, OperationId, Role, UnknownReason, Value, Violation};
 

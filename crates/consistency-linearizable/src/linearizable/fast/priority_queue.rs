@@ -18,9 +18,9 @@
 use alloc::vec::Vec;
 
 use super::{
+    cancellation::Pace,
     columns::{Columns, NONE},
     finding::{Finding, Points},
-    pace::Pace,
     spans::{Covered, Span, Spans, chain},
 };
 use crate::order::Arrange;

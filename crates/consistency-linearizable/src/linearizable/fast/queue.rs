@@ -21,9 +21,9 @@
 use alloc::{vec, vec::Vec};
 
 use super::{
+    cancellation::Pace,
     columns::{Columns, NONE},
     finding::Finding,
-    pace::Pace,
     spans::{Span, Spans},
 };
 use crate::UnknownReason;

@@ -19,9 +19,9 @@
 use alloc::{vec, vec::Vec};
 
 use super::{
+    cancellation::Pace,
     columns::{Columns, Kind, NONE, Row},
     finding::{Finding, Points},
-    pace::Pace,
 };
 use crate::UnknownReason;
 

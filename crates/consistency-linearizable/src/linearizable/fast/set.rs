@@ -20,9 +20,9 @@
 use alloc::{vec, vec::Vec};
 
 use super::{
+    cancellation::Pace,
     columns::{Columns, Kind, NEVER, NONE, Row},
     finding::{Finding, Points},
-    pace::Pace,
 };
 use crate::UnknownReason;
 

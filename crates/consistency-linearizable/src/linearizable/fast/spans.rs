@@ -19,9 +19,9 @@
 use alloc::{vec, vec::Vec};
 
 use super::{
+    cancellation::Pace,
     columns::{Columns, Kind, NEVER, NONE},
     finding::Finding,
-    pace::Pace,
 };
 use crate::UnknownReason;
 use crate::order::Arrange;

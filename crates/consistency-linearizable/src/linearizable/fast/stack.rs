@@ -27,9 +27,9 @@
 use alloc::{vec, vec::Vec};
 
 use super::{
+    cancellation::Pace,
     columns::{Columns, NEVER, NONE},
     finding::{Finding, Points},
-    pace::Pace,
     spans::{Span, Spans, chain},
     tree::{Counts, Greatest},
 };

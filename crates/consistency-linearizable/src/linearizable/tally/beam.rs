@@ -1,4 +1,4 @@
-//! Beam search for a linearization of a [`Ledger`]. It finds an order or gives up; it never proves
+//! Beam search for a linearization of a [`Increments`]. It finds an order or gives up; it never proves
 //! a violation.
 //!
 //! A depth-first search that takes one wrong update tries all subsets of the open updates before it returns to that choice.
@@ -15,7 +15,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::ledger::{Ceiling, Item, Ledger};
+use super::increments::{Ceiling, Increments, Item};
 use crate::{Limits, UnknownReason};
 
 /// The width of the beam, and the factor by which each repetition widens it.
@@ -93,7 +93,7 @@ pub(super) enum Progress {
 }
 
 pub(super) struct Beam<'a> {
-    ledger: &'a Ledger,
+    increments: &'a Increments,
     /// The mean magnitude of an update: the unit of distances.
     unit: i64,
     level: usize,
@@ -110,20 +110,20 @@ pub(super) struct Beam<'a> {
 }
 
 impl<'a> Beam<'a> {
-    pub(super) fn new(ledger: &'a Ledger) -> Self {
-        let changes = ledger.items.iter().flat_map(|it| &it.effect.changes);
-        let updates = ledger.items.iter().filter(|it| !it.effect.is_read()).count();
+    pub(super) fn new(increments: &'a Increments) -> Self {
+        let changes = increments.items.iter().flat_map(|it| &it.effect.changes);
+        let updates = increments.items.iter().filter(|it| !it.effect.is_read()).count();
         let magnitude: i64 = changes.map(|it| it.1.abs()).sum();
         Self {
-            ledger,
+            increments,
             unit: (magnitude / updates.max(1) as i64).max(1),
             level: 0,
-            prefixes: vec![Prefix::empty(ledger, &mut |_| {})],
+            prefixes: vec![Prefix::empty(increments, &mut |_| {})],
             trail: Vec::new(),
             saved: VecDeque::new(),
             stuck_level: 0,
             repetitions: 0,
-            tried: vec![0; ledger.items.len()],
+            tried: vec![0; increments.items.len()],
             expansions: 0,
         }
     }
@@ -154,9 +154,13 @@ impl<'a> Beam<'a> {
             }
             if extensions.is_empty() {
                 let best = &self.prefixes[0];
-                let soon = (best.next..self.ledger.required_count).take(best.open.len());
-                let suspects =
-                    best.open.iter().copied().chain(soon).chain(self.ledger.limiting(best.next));
+                let soon = (best.next..self.increments.required_count).take(best.open.len());
+                let suspects = best
+                    .open
+                    .iter()
+                    .copied()
+                    .chain(soon)
+                    .chain(self.increments.limiting(best.next));
                 return Ok(Progress::Stuck(suspects.collect()));
             }
             self.select(&mut extensions);
@@ -194,37 +198,38 @@ impl<'a> Beam<'a> {
     /// Lists the extensions of a prefix, with an estimate of their costs.
     fn expand(&mut self, index: usize, extensions: &mut Vec<Extension>) {
         self.expansions += 1;
-        let (ledger, prefix) = (self.ledger, &self.prefixes[index]);
-        let is_read = |item: &usize| ledger.items[*item].effect.is_read();
+        let (increments, prefix) = (self.increments, &self.prefixes[index]);
+        let is_read = |item: &usize| increments.items[*item].effect.is_read();
         let reads: Vec<usize> = prefix.open.iter().copied().filter(is_read).collect();
-        let ceiling = prefix.ceiling(ledger);
+        let ceiling = prefix.ceiling(increments);
         let mut vector = prefix.vector.clone();
         for update in prefix.open.iter().chain(&prefix.spare).copied() {
-            let effect = &ledger.items[update].effect;
+            let effect = &increments.items[update].effect;
             let tried =
-                core::mem::replace(&mut self.tried[ledger.classes[update]], self.expansions);
+                core::mem::replace(&mut self.tried[increments.classes[update]], self.expansions);
             if tried == self.expansions || effect.is_read() || !effect.fits(&prefix.vector) {
                 continue;
             }
             vector.copy_from_slice(&prefix.vector);
             effect.changes.iter().for_each(|(entry, change)| vector[*entry] += change);
-            let is_optional = update >= ledger.required_count;
+            let is_optional = update >= increments.required_count;
             if vector[0] > ceiling.entry
                 || (is_optional && prefix.optional_sum + effect.change(0) > ceiling.optional)
             {
                 continue;
             }
-            let mut cost = prefix.cost + prefix.cost_of(ledger, update);
+            let mut cost = prefix.cost + prefix.cost_of(increments, update);
             let mut hash = prefix.hash ^ hash_of(update);
             let (mut nearest, mut urgent) = (None, None);
             for read in &reads {
-                let effect = &ledger.items[*read].effect;
+                let effect = &increments.items[*read].effect;
                 let distance = effect.distance(&vector);
                 if distance == 0 {
                     cost -= READ_GAIN;
                     hash ^= hash_of(*read);
-                } else if effect.bounds.len() == ledger.entries_count {
-                    cost += (prefix.updates + READ_DUE - ledger.ranks[*read]).max(0) * OVERDUE_COST;
+                } else if effect.bounds.len() == increments.entries_count {
+                    cost +=
+                        (prefix.updates + READ_DUE - increments.ranks[*read]).max(0) * OVERDUE_COST;
                     nearest = Some(distance.min(nearest.unwrap_or(distance)));
                     urgent = urgent.or(Some(distance));
                 }
@@ -245,7 +250,7 @@ impl<'a> Beam<'a> {
         let mut prefixes = Vec::new();
         for extension in extensions.iter().filter(|it| seen.insert(it.hash)).take(width) {
             let mut prefix = self.prefixes[extension.prefix].clone();
-            prefix.extend(self.ledger, extension.update, &mut |_| {});
+            prefix.extend(self.increments, extension.update, &mut |_| {});
             self.trail.push((extension.update, prefix.last));
             prefix.last = self.trail.len() - 1;
             prefixes.push(prefix);
@@ -262,16 +267,16 @@ impl<'a> Beam<'a> {
             last = *before;
         }
         let mut order = Vec::new();
-        let mut prefix = Prefix::empty(self.ledger, &mut |item| order.push(item));
+        let mut prefix = Prefix::empty(self.increments, &mut |item| order.push(item));
         for update in updates.into_iter().rev() {
-            prefix.extend(self.ledger, update, &mut |item| order.push(item));
+            prefix.extend(self.increments, update, &mut |item| order.push(item));
         }
         order
     }
 
     fn bytes(&self) -> usize {
         let saved: usize = self.saved.iter().map(|it| it.prefixes.len()).sum();
-        let words = self.ledger.entries_count + self.prefixes[0].open.len() + SPARE_MAX;
+        let words = self.increments.entries_count + self.prefixes[0].open.len() + SPARE_MAX;
         let each = size_of::<Prefix>() + 2 * words * size_of::<usize>();
         (saved + 2 * self.prefixes.len()) * each + size_of_val(self.trail.as_slice())
     }
@@ -279,44 +284,45 @@ impl<'a> Beam<'a> {
 
 impl Prefix {
     /// The prefix without an update. `placed` is called with each of its reads.
-    fn empty(ledger: &Ledger, placed: &mut dyn FnMut(usize)) -> Self {
+    fn empty(increments: &Increments, placed: &mut dyn FnMut(usize)) -> Self {
         let mut prefix = Self {
-            vector: vec![0; ledger.entries_count],
+            vector: vec![0; increments.entries_count],
             open: Vec::new(),
             spare: Vec::new(),
             next: 0,
-            next_optional: ledger.required_count,
+            next_optional: increments.required_count,
             updates: 0,
             optional_sum: 0,
             cost: 0,
             hash: 0,
             last: ROOT,
         };
-        prefix.place_reads(ledger, placed);
+        prefix.place_reads(increments, placed);
         prefix
     }
 
     /// Places an update, and the reads that fit after it.
-    fn extend(&mut self, ledger: &Ledger, update: usize, placed: &mut dyn FnMut(usize)) {
-        self.cost += self.cost_of(ledger, update);
+    fn extend(&mut self, increments: &Increments, update: usize, placed: &mut dyn FnMut(usize)) {
+        self.cost += self.cost_of(increments, update);
         self.hash ^= hash_of(update);
-        for (entry, change) in &ledger.items[update].effect.changes {
+        for (entry, change) in &increments.items[update].effect.changes {
             self.vector[*entry] += change;
         }
-        let is_required = update < ledger.required_count;
+        let is_required = update < increments.required_count;
         self.updates += i64::from(is_required);
-        self.optional_sum += if is_required { 0 } else { ledger.items[update].effect.change(0) };
+        self.optional_sum +=
+            if is_required { 0 } else { increments.items[update].effect.change(0) };
         if is_required { &mut self.open } else { &mut self.spare }.retain(|it| *it != update);
         placed(update);
-        self.place_reads(ledger, placed);
+        self.place_reads(increments, placed);
     }
 
-    fn place_reads(&mut self, ledger: &Ledger, placed: &mut dyn FnMut(usize)) {
+    fn place_reads(&mut self, increments: &Increments, placed: &mut dyn FnMut(usize)) {
         loop {
-            self.admit(ledger);
+            self.admit(increments);
             let count = self.open.len();
             self.open.retain(|item| {
-                let effect = &ledger.items[*item].effect;
+                let effect = &increments.items[*item].effect;
                 let fits = effect.is_read() && effect.fits(&self.vector);
                 if fits {
                     self.cost -= READ_GAIN;
@@ -332,18 +338,19 @@ impl Prefix {
     }
 
     /// Opens the operations that were called before the first return of an unplaced one.
-    fn admit(&mut self, ledger: &Ledger) {
+    fn admit(&mut self, increments: &Increments) {
         let is_called = |item: &&Item, open: &[usize]| {
-            open.first().is_none_or(|first| item.call <= ledger.items[*first].end)
+            open.first().is_none_or(|first| item.call <= increments.items[*first].end)
         };
         while let Some(item) =
-            ledger.required().get(self.next).filter(|it| is_called(it, &self.open))
+            increments.required().get(self.next).filter(|it| is_called(it, &self.open))
         {
-            let index = self.open.partition_point(|other| ledger.items[*other].end <= item.end);
+            let index = self.open.partition_point(|other| increments.items[*other].end <= item.end);
             self.open.insert(index, self.next);
             self.next += 1;
         }
-        while ledger.items.get(self.next_optional).is_some_and(|it| is_called(&it, &self.open)) {
+        while increments.items.get(self.next_optional).is_some_and(|it| is_called(&it, &self.open))
+        {
             if self.spare.len() == SPARE_MAX {
                 self.spare.remove(0);
             }
@@ -352,21 +359,23 @@ impl Prefix {
         }
     }
 
-    fn cost_of(&self, ledger: &Ledger, update: usize) -> i64 {
-        let early = ledger.ranks[update] - self.updates;
-        if update < ledger.required_count {
+    fn cost_of(&self, increments: &Increments, update: usize) -> i64 {
+        let early = increments.ranks[update] - self.updates;
+        if update < increments.required_count {
             return early * DISORDER_COST;
         }
-        let cost = if ledger.ceilings.is_empty() { OPTIONAL_COST } else { RISING_OPTIONAL_COST };
+        let cost =
+            if increments.ceilings.is_empty() { OPTIONAL_COST } else { RISING_OPTIONAL_COST };
         cost + ((-early).clamp(AGES.0, AGES.1) - AGES.0) * AGE_COST
     }
 
     /// The sums beyond which an unplaced read can never fit.
-    fn ceiling(&self, ledger: &Ledger) -> Ceiling {
-        let Some(later) = ledger.ceilings.get(self.next) else {
+    fn ceiling(&self, increments: &Increments) -> Ceiling {
+        let Some(later) = increments.ceilings.get(self.next) else {
             return Ceiling::NONE;
         };
-        let reads = self.open.iter().map(|it| &ledger.items[*it].effect).filter(|it| it.is_read());
+        let reads =
+            self.open.iter().map(|it| &increments.items[*it].effect).filter(|it| it.is_read());
         let entry = reads.flat_map(|it| &it.bounds).map(|it| it.high).fold(later.entry, i64::min);
         Ceiling { entry, ..*later }
     }

@@ -9,33 +9,33 @@
 
 use alloc::vec::Vec;
 
-use super::ledger::{Bound, Item, Ledger};
+use super::increments::{Bound, Increments, Item};
 
 /// The number of reads that are tried as the base, latest first.
 const BASES_MAX: usize = 16;
 
 /// Required operations (ascending) whose results contradict this one, itself included, whatever became of the other updates.
 /// O(n) for each bound and base.
-pub(super) fn refute(ledger: &Ledger, suspect: usize) -> Option<Vec<usize>> {
-    let item = &ledger.items[suspect];
+pub(super) fn refute(increments: &Increments, suspect: usize) -> Option<Vec<usize>> {
+    let item = &increments.items[suspect];
     if item.effect.bounds.iter().any(|bound| bound.low > bound.high) {
         return Some([suspect].into());
     }
     let is_base = |base: &usize| {
-        let base = &ledger.items[*base];
+        let base = &increments.items[*base];
         base.effect.is_read() && base.end < item.call
     };
     let bases = (0..suspect).rev().filter(is_base).take(BASES_MAX).map(Some).chain([None]);
     let sides = item.effect.bounds.iter().flat_map(|bound| [(*bound, 1), (*bound, -1)]);
     let arguments = bases.flat_map(|base| {
-        sides.clone().map(move |(bound, sign)| Argument { ledger, suspect, base, bound, sign })
+        sides.clone().map(move |(bound, sign)| Argument { increments, suspect, base, bound, sign })
     });
     arguments.filter_map(|argument| argument.core()).min_by_key(Vec::len)
 }
 
 /// The claim that the entry, multiplied by `sign`, cannot rise far enough to meet the bound.
 struct Argument<'a> {
-    ledger: &'a Ledger,
+    increments: &'a Increments,
     suspect: usize,
     base: Option<usize>,
     bound: Bound,
@@ -45,7 +45,7 @@ struct Argument<'a> {
 impl Argument<'_> {
     /// The operations that the claim needs, if it is true.
     fn core(&self) -> Option<Vec<usize>> {
-        let items = &self.ledger.items;
+        let items = &self.increments.items;
         let (suspect, base) = (&items[self.suspect], self.base.map(|base| &items[base]));
         let start = match base {
             Some(base) => {

@@ -21,10 +21,10 @@ use core::ops::ControlFlow;
 
 use super::{
     Certificate,
-    flaw::{Flaw, Found, Link, Why, causal_path, causes, shortest_cycle, stuck_cycle},
     graph::{Graph, INITIAL},
     order::{Chains, Clock, NONE, Pace, Pages, Stopped, walk},
     rules,
+    violation::{Flaw, Found, Link, Why, causal_path, causes, shortest_cycle, stuck_cycle},
     visibility::Covers,
 };
 use crate::indexed::IndexedMap;

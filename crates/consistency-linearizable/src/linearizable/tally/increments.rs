@@ -33,7 +33,7 @@ pub(super) struct Item {
 }
 
 #[derive(Debug)]
-pub(super) struct Ledger {
+pub(super) struct Increments {
     /// The required operations by call, then the indeterminate updates by call.
     pub(super) items: Vec<Item>,
     pub(super) required_count: usize,
@@ -83,7 +83,7 @@ impl Effect {
     }
 }
 
-impl Ledger {
+impl Increments {
     /// Both lists are sorted by call.
     pub(super) fn new(mut items: Vec<Item>, optional: Vec<Item>) -> Self {
         let required_count = items.len();

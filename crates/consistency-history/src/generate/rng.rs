@@ -2,9 +2,9 @@
 
 #[derive(Clone, Copy, Debug)]
 #[doc(hidden)]
-pub struct Chance(u64);
+pub struct Rng(u64);
 
-impl Chance {
+impl Rng {
     #[doc(hidden)]
     pub const fn new(seed: u64) -> Self {
         Self(seed)
