@@ -7,6 +7,10 @@
 //! |---|---|---|
 //! | 0 | writes without keys, so sessions alone prevent duplicates | writes with keys, repeated at other nodes |
 //! | 1 | three fixed members | a fourth node is added, and any node is removed |
+//! | 2 | steps take no time | some steps are slow, also beyond the step limit |
+//!
+//! Comparing replicas limits a step to one entry. So a quarter of the seeds (8 to 15, modulo 32)
+//! compare nothing, and apply entries in batches as in production.
 //!
 //! A reply can depend on the log index and time, which no sequential model can predict. So
 //! linearizability is shown in two parts. The state counts its commands, every reply and read
@@ -27,7 +31,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use simulator::{Campaign, Environment, Specification};
+use simulator::{Campaign, Environment, SlowSteps, Specification};
 use transport::{Choose, Ended, RequestId};
 
 use crate::application::Build;
@@ -45,7 +49,7 @@ const RERUN_DELAY: Duration = Duration::from_millis(1_050);
 ///
 /// Each run has crashes, partitions, lost and repeated messages, slow disks, clock faults, retries,
 /// snapshots and leadership transfers; every second pair of seeds has membership changes. It checks
-/// linearizability, compares the replicas after every entry, and restores a snapshot after every
+/// linearizability, and for most seeds it compares the replicas and restores a snapshot after every
 /// entry. [`Simulation`] adds upgrades, and the [guide](crate::docs::testing) has an example.
 ///
 /// # Errors
@@ -172,25 +176,25 @@ where
         let unusable = RefCell::new(None);
 
         let campaign = Campaign::<Server>::open(scenario.nodes(), |node, _| scenario.first(node))
-            .environment(Environment::new().codec())
-            .operator(|| Operator::new(scenario, &report))
-            .compare_replicas(|server| {
-                let view = || View::of(server.machine(), &builds);
-                if server.machine().halt().is_some() {
-                    return view();
-                }
-                let mut views = views.borrow_mut();
-                let first = views.entry(server.machine().applied_index()).or_insert_with(view);
-                let own = view();
-                note_difference(first, &own);
-                own
-            })
-            .compare_snapshots(|server, index| {
-                let restored = View::restored(server.machine(), index, &builds);
-                note_difference(&View::of(server.machine(), &builds), &restored);
-                restored
-            });
+            .environment(environment(seed & 4 != 0))
+            .operator(|| Operator::new(scenario, &report));
         let campaign = if has_keys { campaign.retry_requests() } else { campaign };
+        let replica = |server: &Server| {
+            let view = || View::of(server.machine(), &builds);
+            if server.machine().halt().is_some() {
+                return view();
+            }
+            let mut views = views.borrow_mut();
+            let first = views.entry(server.machine().applied_index()).or_insert_with(view);
+            let own = view();
+            note_difference(first, &own);
+            own
+        };
+        let restored = |server: &Server, index| {
+            let restored = View::restored(server.machine(), index, &builds);
+            note_difference(&View::of(server.machine(), &builds), &restored);
+            restored
+        };
 
         let counts: Vec<_> = builds.iter().map(|build| build.count).collect();
         let read = Query(Arc::new(move |state| {
@@ -210,23 +214,35 @@ where
             *count += u64::from(*access == Access::Write);
             *count
         });
-        let result = campaign.prove(&counter, ask, hear, seed..seed + 1);
-        drop(campaign);
+        let hear = |event| {
+            let ended = outcome(event);
+            if let Some(Ended::Done(count)) = ended {
+                let writes = &mut report.borrow_mut().writes;
+                *writes = count.max(*writes);
+            }
+            ended
+        };
+        let seeds = seed..seed + 1;
+        let result = if seed & 24 == 8 {
+            campaign.prove(&counter, ask, hear, seeds)
+        } else {
+            let campaign = campaign.compare_replicas(replica).compare_snapshots(restored);
+            campaign.prove(&counter, ask, hear, seeds)
+        };
 
-        if let Some(reason) = unusable.into_inner() {
+        if let Some(reason) = unusable.take() {
             return Err(Violation::new(seed, "encoding", reason.to_string()));
         }
         let result = result.map_err(|it| Violation::new(seed, "inconclusive", it.to_string()))?;
         if let Some(failure) = result.failure {
-            return Err(Violation::of(*failure, part.into_inner()));
+            return Err(Violation::of(*failure, part.take()));
         }
         if let Some((_, reason)) = result.unknown.into_iter().next() {
             return Err(Violation::new(seed, "inconclusive", reason));
         }
-        let (mut report, views) = (report.into_inner(), views.into_inner());
+        let (mut report, views) = (report.take(), views.take());
         (report.seeds, report.operations) = (1, result.operations);
         report.faults = result.faults;
-        report.writes = views.values().next_back().map_or(0, View::count);
         Ok(Run { report, views })
     }
 }
@@ -244,7 +260,17 @@ enum Access {
     Write,
 }
 
-fn hear(event: Event) -> Option<Ended<u64>> {
+fn environment(has_slow_steps: bool) -> Environment<Server> {
+    let second = Duration::from_secs(1);
+    let environment = Environment::new().codec().late_duplicates(2 * second).unordered_resume();
+    if has_slow_steps {
+        environment.slow_steps(SlowSteps::new(second / 4).random(second, second / 3))
+    } else {
+        environment
+    }
+}
+
+fn outcome(event: Event) -> Option<Ended<u64>> {
     let Event::Ended(_, result) = event else {
         return None;
     };

@@ -120,10 +120,6 @@ impl<S: Service> View<S> {
             Self::of(&restored, builds).0
         }))
     }
-
-    pub(super) fn count(&self) -> u64 {
-        self.0.as_ref().map_or(0, |parts| parts.counted.count)
-    }
 }
 
 /// A view with an error equals none, so it is always reported.

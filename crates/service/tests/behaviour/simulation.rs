@@ -1,6 +1,7 @@
 //! `simulate` accepts a correct service, and names the cause of each injected bug.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ops::Range;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
@@ -80,14 +81,14 @@ fn violation<const BUG: u8>() -> Violation {
     simulate::<Bank<BUG>>(1, command).unwrap_err()
 }
 
-/// `CONCORD_SEEDS` lengthens the campaigns.
-fn seeds() -> u64 {
-    std::env::var("CONCORD_SEEDS").map_or(4, |seeds| seeds.parse().unwrap())
+/// Four seeds that contain each kind of scenario. `CONCORD_SEEDS` lengthens the campaigns.
+fn seeds() -> Range<u64> {
+    std::env::var("CONCORD_SEEDS").map_or(6..10, |seeds| 0..seeds.parse().unwrap())
 }
 
 #[test]
 fn a_correct_service_holds_under_faults_snapshots_and_membership_changes() {
-    let report = simulate::<Bank<CORRECT>>(seeds(), command).unwrap();
+    let report = Simulation::<Bank<CORRECT>>::new().run(seeds(), command).unwrap();
     println!("{report}");
     assert!(report.snapshots_loaded > 0 && report.membership_changes >= 4, "{report}");
 }
@@ -196,8 +197,8 @@ impl<const BUG: u8> Service for NewBank<BUG> {
     }
 }
 
-fn upgrade<const BUG: u8>(seeds: u64) -> Result<service::Report, Violation> {
-    Simulation::<NewBank<BUG>>::new().upgrade_from::<Flat>().run(0..seeds, |random| {
+fn upgrade<const BUG: u8>(seeds: Range<u64>) -> Result<service::Report, Violation> {
+    Simulation::<NewBank<BUG>>::new().upgrade_from::<Flat>().run(seeds, |random| {
         match random.below(8) {
             0 => NewCommand::Reset,
             1..4 => NewCommand::ChargeAnyone,
@@ -216,7 +217,7 @@ fn a_correct_upgrade_holds_under_faults_and_rollbacks() {
 #[test]
 fn a_new_field_without_a_version_is_named() {
     assert_names(
-        &upgrade::<UNDECLARED_FIELD>(4).unwrap_err(),
+        &upgrade::<UNDECLARED_FIELD>(0..8).unwrap_err(),
         "upgrade",
         &["unknown field `Deposit.fee`"],
     );
@@ -225,7 +226,7 @@ fn a_new_field_without_a_version_is_named() {
 #[test]
 fn a_result_that_changes_before_its_version_is_named() {
     assert_names(
-        &upgrade::<EARLY_BEHAVIOUR>(4).unwrap_err(),
+        &upgrade::<EARLY_BEHAVIOUR>(0..8).unwrap_err(),
         "divergence",
         &["`state.bank.total`"],
     );
