@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use service::{Config, Context, Error, Failure, Node, Reason, Service};
 use tempfile::TempDir;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const PATIENCE: Duration = Duration::from_secs(45);
 
 #[derive(Default, Deserialize, Serialize)]
 struct Store<const VERSION: u32 = 1> {
@@ -115,19 +115,17 @@ fn a_key_returns_the_first_reply_at_another_node_and_after_a_restart() {
 }
 
 #[test]
-fn a_node_joins_by_name_and_the_first_one_removes_itself() {
+fn a_node_joins_by_name_and_removes_itself() {
     let cluster = Cluster::new(1);
-    // Without a snapshot, the new node has the cluster identity from the first entry. Otherwise
-    // it learns that within a second, and the removal would have to wait.
-    let start = |id| Node::<Store>::start(cluster.config(id).snapshot_entries(1_000)).unwrap();
-    let [first, second] = [0, 1].map(start);
+    let [first, second] = [0, 1].map(|id| cluster.start(id));
     (0..25).for_each(|_| drop(first.write_blocking(Command::Increment)));
     first.add_blocking(1, cluster.address(1)).unwrap();
     assert_eq!(second.write_blocking(Command::Increment).unwrap(), "26");
-    first.remove_blocking(0).unwrap();
-    assert_eq!(first.stopped_blocking(), Err(Failure::Removed));
-    assert_eq!((count(&second), second.status().members.len()), (26, 1));
-    assert_eq!(Node::<Store>::start(cluster.config(0)).unwrap_err(), Failure::Removed);
+    assert_eq!(count(&second), 26);
+    second.remove_blocking(1).unwrap();
+    assert_eq!(second.stopped_blocking(), Err(Failure::Removed));
+    assert_eq!((count(&first), first.status().members.len()), (26, 1));
+    assert_eq!(Node::<Store>::start(cluster.config(1)).unwrap_err(), Failure::Removed);
 }
 
 #[test]
@@ -232,10 +230,8 @@ fn abandoned_requests_count_against_the_limit_until_they_end() {
     let mut cx = task::Context::from_waker(Waker::noop());
     assert!(pin!(node.read_stale(move |_| released.recv())).poll(&mut cx).is_pending());
     assert!(pin!(node.write(Command::Increment)).poll(&mut cx).is_pending());
-    assert_eq!(
-        node.write_blocking(Command::Increment),
-        Err(Error::NotExecuted(Reason::Overloaded))
-    );
+    let rejected = pin!(node.write(Command::Increment)).poll(&mut cx);
+    assert_eq!(rejected, task::Poll::Ready(Err(Error::NotExecuted(Reason::Overloaded))));
     drop(release);
     wait("the abandoned write", || node.read_blocking(|store| store.count) == Ok(1));
 }
