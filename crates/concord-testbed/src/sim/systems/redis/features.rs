@@ -21,6 +21,9 @@ const FRAME_BYTES_MAX: usize = COMMAND_BYTES_MAX + 2_200;
 /// How late a duplicate may arrive: several elections later.
 const DUPLICATE_DELAY_MAX: Duration = Duration::from_millis(1_500);
 
+/// The mean length of a long pause.
+const LONG_PAUSE: Duration = Duration::from_millis(600);
+
 /// How long a step may take without an election.
 const STEP_LIMIT: Duration = Duration::from_secs(2);
 
@@ -64,6 +67,8 @@ pub(crate) struct Features {
     /// The initial members know only this cluster version, until each is upgraded.
     pub(super) old_version: Option<u32>,
     pub(super) slow_steps: bool,
+    /// Pauses, if the fault plan has them, usually outlast an election.
+    pub(super) long_pauses: bool,
     /// Each step applies at most one entry.
     pub(super) always_yields: bool,
     pub(super) late_duplicates: bool,
@@ -79,7 +84,7 @@ impl Features {
             [2, 2, 2, 4, 2, 2].map(&mut one_in);
         let [large_values, membership, slow_steps, codec, is_quiet, is_old, is_narrow] =
             [6, 4, 4, 4, 6, 5, 4].map(&mut one_in);
-        let [polls, always_yields, late_duplicates] = [4, 6, 2].map(&mut one_in);
+        let [polls, always_yields, late_duplicates, long_pauses] = [4, 6, 2, 2].map(&mut one_in);
         let codec = codec || large_values && one_in(2);
         let drains = blocking && one_in(2);
         // Under LRU the leader takes part in the choice, so more can go wrong.
@@ -106,6 +111,7 @@ impl Features {
             membership,
             old_version: is_old.then(|| pick(choices, [4, 4, 3])),
             slow_steps,
+            long_pauses,
             always_yields,
             late_duplicates,
             link_bytes_per_s: is_narrow.then(|| pick(choices, [100_000, 30_000, 10_000])),
@@ -161,6 +167,9 @@ impl Features {
         let quiet_ns = nanos(Duration::from_secs(self.quiet_s));
         settings.chaos_ns = settings.chaos_ns.saturating_add(quiet_ns);
         settings.progress_ns = settings.progress_ns.saturating_mul(4);
+        if let Some(pauses) = settings.plan.pause.as_mut().filter(|_| self.long_pauses) {
+            pauses.length_ns = pauses.length_ns.max(nanos(LONG_PAUSE));
+        }
         let mut steps = SlowSteps::new(STEP_LIMIT);
         if self.slow_steps {
             steps = steps.random(Duration::from_secs(6), STEP_LIMIT * 5 / 4);
