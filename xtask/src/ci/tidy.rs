@@ -1,15 +1,19 @@
-//! The house rules that a machine can read, each a function from text to breaches.
+//! Conventions on files and text. Each rule is a function from text to its violations.
 //!
-//! | about | rule |
+//! | subject | rule |
 //! |---|---|
-//! | the top level | only the entries of [`TOP_LEVEL`], files with a dot, and `Cargo.lock` |
-//! | a member | README, both licences; the workspace's lints; never published |
+//! | the top level | only the entries of [`TOP_LEVEL`] and dotfiles |
+//! | a member | README and both licences; the workspace's lints; never published; at most [`CRATE_LINES_MAX`] lines in `src` |
 //! | a library's `lib.rs` | a table of contents; in the sans-IO layers with the denied lints |
-//! | a process around another | passes on all that its environment asks and says |
-//! | a Rust file | opens with what it is for, at most [`LINES_MAX`] lines, every exception explained |
-//! | every text | no path of one machine, no registry's host, no note to oneself |
-//! | the page of a crate | names only files of tests that are there; its first example is a whole program |
-//! | the front page | names both commands that the gate runs |
+//! | a process that wraps another | forwards every provided method that the environment calls |
+//! | a Rust file | has a module header and at most [`LINES_MAX`] lines; each lint exception has a reason; no `#[path]` leaves its crate |
+//! | every text | no machine path, registry host or to-do marker; standard terms |
+//! | a Markdown page | its links work |
+//! | the README of a crate | names only test files that exist; its first example is a complete program |
+//! | the top README | names both commands that CI runs |
+
+mod links;
+mod terms;
 
 use std::path::Path;
 
@@ -20,6 +24,8 @@ use crate::workspace::{Package, Workspace, read};
 const TOP_LEVEL: &[&str] = &["Cargo.lock", "Cargo.toml", "README.md", "benches", "crates", "xtask"];
 const MEMBER_FILES: &[&str] = &["LICENSE-APACHE", "LICENSE-MIT", "README.md"];
 const LINES_MAX: usize = 800;
+/// `clocks` is exempt: its wire formats and errors span all its types.
+const CRATE_LINES_MAX: usize = 17_000;
 
 /// Spaces are left out before these are looked for.
 const DENIED_IN_SANS_IO_LAYERS: &[&str] = &[
@@ -59,9 +65,11 @@ fn breaches(workspace: &Workspace) -> Result<(usize, Vec<String>), String> {
     for package in &workspace.packages {
         breaches.extend(member(&workspace.root, &files, package)?);
     }
+    let mut texts = links::Texts::new();
     for name in &files {
         let bytes = std::fs::read(workspace.root.join(name)).unwrap_or_default();
         // Fixtures may be binary; rules are about text.
+        texts.insert(name.clone(), std::str::from_utf8(&bytes).unwrap_or_default().to_owned());
         if let Ok(text) = std::str::from_utf8(&bytes) {
             let found = text_breaches(name, text);
             breaches.extend(found.into_iter().map(|breach| format!("{name}: {breach}")));
@@ -73,8 +81,34 @@ fn breaches(workspace: &Workspace) -> Result<(usize, Vec<String>), String> {
             }
         }
     }
+    breaches.extend(links::check(&texts));
+    breaches.extend(large_crates(&texts));
     breaches.extend(front_page(&read(&workspace.root.join("README.md")).unwrap_or_default()));
     Ok((files.len(), breaches))
+}
+
+fn large_crates(texts: &links::Texts) -> Vec<String> {
+    let mut lines = std::collections::BTreeMap::<&str, usize>::new();
+    for (name, text) in texts.iter().filter(|(name, _)| name.ends_with(".rs")) {
+        if let Some((member, _)) = name.split_once("/src/") {
+            *lines.entry(member).or_default() += text.lines().count();
+        }
+    }
+    lines.retain(|member, lines| *lines > CRATE_LINES_MAX && *member != "crates/clocks");
+    let say =
+        |(member, lines)| format!("{member}: {lines} lines in src, {CRATE_LINES_MAX} at most");
+    lines.into_iter().map(say).collect()
+}
+
+/// `#[path]` attributes that leave the crate of the file `name`.
+fn foreign_paths(name: &str, text: &str) -> Vec<String> {
+    let depth = name.strip_prefix("crates/").unwrap_or(name).matches('/').count().saturating_sub(1);
+    // An attribute in an inline module is relative to one more directory.
+    let leaves = |line: &&str| {
+        let inline = usize::from(line.starts_with(' '));
+        line.trim_start().starts_with("#[path") && line.matches("../").count() > depth + inline
+    };
+    text.lines().filter(leaves).map(|line| format!("{} leaves the crate", line.trim())).collect()
 }
 
 fn top_level(files: &[String]) -> Vec<String> {
@@ -155,10 +189,12 @@ fn text_breaches(name: &str, text: &str) -> Vec<String> {
     let mut breaches = Vec::new();
     if name != "Cargo.lock" && !name.contains("LICENSE") {
         breaches.extend(forbidden_words(text));
+        breaches.extend(terms::check(name, text));
     }
     if name.ends_with(".rs") {
         breaches.extend(opening(text));
         breaches.extend(length(text));
+        breaches.extend(foreign_paths(name, text));
         breaches.extend(unexplained(text));
         if name.contains("/src/") {
             breaches.extend(silent_wrappers(text));
@@ -272,6 +308,29 @@ mod tests {
 
     fn strings(names: &[&str]) -> Vec<String> {
         names.iter().map(ToString::to_string).collect()
+    }
+
+    #[test]
+    fn a_crate_with_too_many_lines_is_rejected() {
+        let file = |name: &str| (name.to_owned(), "\n".repeat(CRATE_LINES_MAX / 2 + 1));
+        let names = [
+            "crates/a/src/a.rs",
+            "crates/a/src/b/c.rs",
+            "crates/b/src/a.rs",
+            "crates/b/tests/a.rs",
+        ];
+        assert_eq!(
+            large_crates(&names.map(file).into()),
+            ["crates/a: 17002 lines in src, 17000 at most"]
+        );
+    }
+
+    #[test]
+    fn a_path_attribute_into_another_crate_is_rejected() {
+        let count = |path| {
+            foreign_paths("crates/a/tests/long/main.rs", &format!("#[path = \"{path}\"]")).len()
+        };
+        assert_eq!([count("../../src/a.rs"), count("../../../b/tests/a.rs")], [0, 1]);
     }
 
     #[test]

@@ -1,0 +1,140 @@
+//! Links in Markdown: they work on a git host, and in rustdoc where a crate includes the page.
+//!
+//! Rustdoc cannot follow a relative path. A page that it shows therefore uses reference links for
+//! relative targets, and the including Rust file defines each label first, which takes precedence.
+
+use std::collections::BTreeMap;
+
+use super::terms::prose;
+
+/// The text of each file by its path from the root. Binary files are empty.
+pub(super) type Texts = BTreeMap<String, String>;
+
+/// A link whose target is a file of the repository, or a heading.
+struct Link<'a> {
+    line: usize,
+    /// `None` for an inline link.
+    label: Option<&'a str>,
+    target: &'a str,
+}
+
+pub(super) fn check(texts: &Texts) -> Vec<String> {
+    let mut failures = Vec::new();
+    for (name, text) in texts.iter().filter(|(name, _)| name.ends_with(".md")) {
+        let includers = includers(name, texts);
+        let lines: Vec<_> = prose(text.lines().enumerate()).collect();
+        for link in lines.iter().flat_map(|(line, text)| links(*line, text)) {
+            let in_rustdoc = || includers.iter().find_map(|it| in_rustdoc(&link, it, texts));
+            if let Some(failure) = on_git_host(&link, name, texts).or_else(in_rustdoc) {
+                failures.push(format!("{name}: line {}: {} {failure}", link.line, link.target));
+            }
+        }
+    }
+    failures
+}
+
+fn links(line: usize, text: &str) -> Vec<Link<'_>> {
+    let definition = text.strip_prefix('[').and_then(|rest| rest.split_once("]: "));
+    let definition = definition.map(|(label, target)| (Some(label), target.trim()));
+    let inline = text.split("](").skip(1).filter_map(|rest| Some((None, rest.split_once(')')?.0)));
+    let is_local = |(_, target): &(_, &str)| !target.contains("://");
+    let all = definition.into_iter().chain(inline).filter(is_local);
+    all.map(|(label, target)| Link { line, label, target }).collect()
+}
+
+fn on_git_host(link: &Link<'_>, page: &str, texts: &Texts) -> Option<&'static str> {
+    let (path, anchor) = link.target.split_once('#').unwrap_or((link.target, ""));
+    let path = if path.is_empty() { page.to_owned() } else { resolve(page, path) };
+    let directory = if path.is_empty() { String::new() } else { format!("{path}/") };
+    if !texts.contains_key(&path) && texts.keys().all(|name| !name.starts_with(&directory)) {
+        return Some("does not exist");
+    }
+    let text = texts.get(&path).or_else(|| texts.get(&format!("{directory}README.md")));
+    let has_anchor = text.is_some_and(|text| anchors(text).any(|own| own == anchor));
+    (!anchor.is_empty() && !has_anchor).then_some("has no such heading")
+}
+
+fn in_rustdoc(link: &Link<'_>, includer: &str, texts: &Texts) -> Option<&'static str> {
+    let defines = |name: &str| {
+        let text = link.label.zip(texts.get(name));
+        text.is_some_and(|(label, text)| text.contains(&format!("[{label}]: ")))
+    };
+    let is_overridden = defines(includer)
+        || included(includer, texts).any(|name| !name.ends_with(".md") && defines(&name));
+    (!link.target.starts_with('#') && !is_overridden)
+        .then_some("is broken in rustdoc: use a reference link that the Rust file defines first")
+}
+
+/// The Rust files that include a page as documentation.
+fn includers<'a>(page: &str, texts: &'a Texts) -> Vec<&'a str> {
+    let owner = page.split('/').take(2).collect::<Vec<_>>().join("/") + "/src/";
+    let sources = texts.keys().filter(|name| name.starts_with(&owner) && name.ends_with(".rs"));
+    let includes = |name: &&String| included(name, texts).any(|path| path == page);
+    sources.filter(includes).map(String::as_str).collect()
+}
+
+fn included<'a>(source: &'a str, texts: &'a Texts) -> impl Iterator<Item = String> + 'a {
+    let calls = texts[source].split("doc = include_str!(\"").skip(1);
+    calls.filter_map(move |rest| Some(resolve(source, rest.split_once('"')?.0)))
+}
+
+/// The path from the root of a path that is relative to a file.
+fn resolve(file: &str, relative: &str) -> String {
+    let mut parts: Vec<&str> = file.split('/').collect();
+    parts.pop();
+    for part in relative.split('/') {
+        match part {
+            "" | "." => {}
+            ".." if !parts.is_empty() => drop(parts.pop()),
+            _ => parts.push(part),
+        }
+    }
+    parts.join("/")
+}
+
+/// The anchors that a git host gives to the headings of a page.
+fn anchors(page: &str) -> impl Iterator<Item = String> {
+    let headings = page.lines().filter(|line| line.starts_with('#'));
+    headings.map(|line| {
+        let title = line.trim_start_matches('#').trim().to_lowercase();
+        let kept = title.chars().filter(|c| c.is_alphanumeric() || " -_".contains(*c));
+        kept.map(|c| if c == ' ' { '-' } else { c }).collect()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn failures(readme: &str, library: &str) -> Vec<String> {
+        let files = [
+            ("crates/a/README.md", readme),
+            ("crates/a/docs/guide.md", "# Guide\n## The `Log`, in short\n"),
+            ("crates/a/src/lib.rs", library),
+            ("crates/b/README.md", "# B\n"),
+        ];
+        check(&files.map(|(name, text)| (name.to_owned(), text.to_owned())).into())
+    }
+
+    #[test]
+    fn a_link_needs_its_file_and_its_heading() {
+        let good = "# A\n[x](docs/guide.md#the-log-in-short) [y](../b#b) [z](#a) `a[0](b)`\n";
+        assert_eq!(failures(good, ""), Vec::<String>::new());
+        assert_eq!(
+            failures("[x](docs/gide.md)\n\n[y]: ../b#c\n[z](https://example.org/a)", ""),
+            [
+                "crates/a/README.md: line 1: docs/gide.md does not exist",
+                "crates/a/README.md: line 3: ../b#c has no such heading"
+            ]
+        );
+    }
+
+    #[test]
+    fn a_page_in_rustdoc_needs_each_relative_link_overridden() {
+        let include = "#![doc = include_str!(\"../README.md\")]";
+        let overridden = format!("//! [guide]: crate::docs::guide\n{include}");
+        assert_eq!(failures("[guide]: docs/guide.md", &overridden), Vec::<String>::new());
+        assert_eq!(failures("[guide]: docs/guide.md", include).len(), 1);
+        assert_eq!(failures("[guide](docs/guide.md)", &overridden).len(), 1);
+    }
+}
