@@ -31,6 +31,8 @@ pub(super) fn check(name: &str, text: &str) -> Vec<String> {
     });
     let mut failures = Vec::new();
     for (line, text) in prose(lines) {
+        // A path such as `crate::Refusal` in a link is one word.
+        let text = text.replace("::", "_");
         let words = text.split(|c: char| !c.is_alphanumeric() && c != '_');
         let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
         let text = format!(" {} ", words.join(" ").to_lowercase());
@@ -73,7 +75,7 @@ mod tests {
 
     #[test]
     fn code_may_contain_it() {
-        let page = "`Config::folder` and `folder`\n```text\nthe folder\n```\nA subfolder.";
+        let page = "`Config::folder` and `folder`\n```text\nthe folder\n```\nA [subfolder](crate::Refusal).";
         assert_eq!(check("a.md", page), Vec::<String>::new());
     }
 }

@@ -15,7 +15,6 @@ use simulator::Violation;
 use super::commands::{LOCKS, TYPES};
 use super::coverage;
 use super::features::Features;
-use super::model::show;
 use crate::sim::situations::Situations;
 
 const REJECTED: &[u8] = b"-ERR script refused";
@@ -93,7 +92,7 @@ impl Effects {
         let named_before = std::mem::replace(&mut self.named, named);
         let is_exact = after.rules().0 >= 5;
         let violation = |rule, what: String| {
-            let entry = format!("entry {} `{}`", after.applied(), show(&command.calls));
+            let entry = format!("entry {} `{:.40}`", after.applied(), command.calls);
             if is_exact { Err(Violation::new(rule, format!("{entry} {what}"))) } else { Ok(()) }
         };
         for (key, left_ms) in &old {

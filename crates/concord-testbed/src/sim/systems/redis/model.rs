@@ -75,13 +75,6 @@ pub(super) struct Model {
     pub(super) situations: Situations,
 }
 
-/// A call as a line of text.
-pub(super) fn show(calls: &Calls) -> String {
-    let word = |word: &&[u8]| format!("{:.40}", word.escape_ascii().to_string());
-    let call = |call: Vec<&[u8]>| call.iter().map(word).collect::<Vec<_>>().join(" ");
-    calls.iter().map(call).collect::<Vec<_>>().join("; ")
-}
-
 /// The text that stands for a request in its calls.
 pub(super) fn tag(request: usize) -> String {
     format!("9{request:09}")
@@ -114,7 +107,7 @@ impl Asked {
     }
 
     fn violation(&self, rule: &str, what: &str) -> Violation {
-        Violation::new(rule, format!("`{}` at {} {what}", show(&self.calls), self.node))
+        Violation::new(rule, format!("`{:.40}` at {} {what}", self.calls, self.node))
     }
 }
 

@@ -19,7 +19,7 @@ use transport::NodeId;
 use super::coverage;
 use super::features::Features;
 use super::leases::Leases;
-use super::model::{Kind, Model, show};
+use super::model::{Kind, Model};
 use crate::sim::situations::Situations;
 use crate::sim::tally::Tally;
 
@@ -77,7 +77,7 @@ impl Past {
 /// The first difference of two states, as the commands of their snapshots show it.
 fn difference(state: &Machine, expected: &Machine) -> String {
     let lines = |machine: &Machine| -> Vec<String> {
-        let commands = machine.snapshot().map(|command| show(&command.calls));
+        let commands = machine.snapshot().map(|command| format!("{:.40}", command.calls));
         let totals =
             [format!("time {}", machine.time_ms()), format!("weight {}", machine.weight_bytes())];
         let lines =
