@@ -631,7 +631,7 @@ fn a_link_that_closes_on_a_message_that_cannot_be_decoded_says_why() {
     let hello: Hello = (1, "test".into(), TWO, ONE, 16 << 20);
     let (mut stream, _) = greet(&node, &frame(&hello));
     stream.write_all(&frame(&(7_u64, Vec::<u8>::new(), "a new field"))).unwrap();
-    let reason = "12 bytes too many".to_owned();
+    let reason = "12 trailing bytes".to_owned();
     let notice = notices.recv_timeout(Duration::from_secs(20));
     assert_eq!(notice, Ok(Notice::UndecodableMessage { peer: TWO, reason }));
     node.stop().unwrap();

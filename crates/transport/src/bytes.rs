@@ -1,4 +1,4 @@
-//! Byte strings that are shared, not copied.
+//! Reference-counted byte strings.
 
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -7,10 +7,10 @@ use core::borrow::Borrow;
 use core::fmt;
 use core::ops::Deref;
 
-/// An immutable byte string; a clone shares the memory.
+/// An immutable byte string whose clones share one allocation.
 ///
-/// Through serde it travels as one run of bytes. (A `Vec<u8>` would travel element by element,
-/// several times slower.)
+/// It is serialized as a single serde byte string. A `Vec<u8>` is serialized element by element,
+/// which is several times slower.
 ///
 /// ```
 /// use transport::Bytes;
@@ -43,7 +43,8 @@ impl AsRef<[u8]> for Bytes {
     }
 }
 
-// Equality, order and hash are those of the slice, so maps keyed by `Bytes` can be asked by slice.
+// Equality, order and hash match those of the slice, so a map keyed by `Bytes` supports lookup by
+// slice.
 impl Borrow<[u8]> for Bytes {
     fn borrow(&self) -> &[u8] {
         &self.0
@@ -121,7 +122,7 @@ mod with_serde {
             Ok(Bytes::from(bytes))
         }
 
-        // Text formats have no byte strings and write numbers. A length hint is not trusted.
+        // Text formats encode bytes as a sequence of numbers. The length hint is not trusted.
         fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Bytes, A::Error> {
             let mut bytes = Vec::new();
             while let Some(byte) = seq.next_element()? {

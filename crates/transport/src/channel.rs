@@ -1,4 +1,4 @@
-//! A network in memory: one bounded channel per node.
+//! An in-memory transport with one bounded channel per node.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::sync::{Arc, Weak};
@@ -16,11 +16,11 @@ use crossbeam_channel::{
 
 use crate::{Envelope, NodeId, ReceiveError, SendError, Transport};
 
-/// One node of a network in memory. It may move to a thread of its own.
+/// One node's endpoint of an in-memory network. It can be moved to another thread.
 ///
-/// Every node has one queue for what its peers send, and one for what it sends itself, each of the
-/// same capacity. Envelopes of one source to one target keep their order; none is lost or repeated.
-/// A node is disconnected by dropping its endpoint.
+/// Each node has two queues of equal capacity: one for messages from peers and one for messages to
+/// itself. Delivery is FIFO per source and target, without loss or duplication. Dropping an
+/// endpoint disconnects its node.
 ///
 /// ```
 /// use core::num::NonZeroUsize;
@@ -40,7 +40,7 @@ use crate::{Envelope, NodeId, ReceiveError, SendError, Transport};
 /// ```
 pub struct ChannelEndpoint<M> {
     node: NodeId,
-    // The node's own sender is not among them: it would keep the inbox connected for ever.
+    // Excludes the node's own sender, which would keep the inbox connected forever.
     peers: BTreeMap<NodeId, Sender<Envelope<M>>>,
     inbox: Receiver<Envelope<M>>,
     to_self: VecDeque<Envelope<M>>,
@@ -48,11 +48,11 @@ pub struct ChannelEndpoint<M> {
     capacity: NonZeroUsize,
     /// Present from the first waker until the endpoint notices that the last one was dropped.
     wakes: Option<(Receiver<()>, Weak<Signal>)>,
-    /// Every peer has left, and the inbox is empty.
+    /// Every peer has disconnected, and the inbox is empty.
     is_alone: bool,
 }
 
-/// The sending end of the wake-ups. Its channel holds one, so they coalesce and none is lost.
+/// The sender of wake-ups. Its channel has capacity 1, so wake-ups coalesce and none is lost.
 struct Signal(Sender<()>);
 
 impl Wake for Signal {
@@ -63,8 +63,11 @@ impl Wake for Signal {
 }
 
 impl<M> ChannelEndpoint<M> {
-    /// A network of these nodes, in ascending order, each once. Every queue holds `capacity`
-    /// envelopes, allocated here: O(nodes · capacity) memory, O(nodes²) handles.
+    /// Creates a fully connected network, and returns one endpoint per distinct node, in ascending
+    /// order.
+    ///
+    /// Each queue is preallocated for `capacity` envelopes. The network uses O(nodes · capacity)
+    /// memory and O(nodes²) channel handles.
     #[must_use]
     pub fn network(nodes: impl IntoIterator<Item = NodeId>, capacity: NonZeroUsize) -> Vec<Self> {
         let nodes: BTreeSet<NodeId> = nodes.into_iter().collect();
@@ -92,11 +95,14 @@ impl<M> ChannelEndpoint<M> {
         inboxes.into_iter().map(endpoint).collect()
     }
 
-    /// A handle with which any thread makes the current or the next [`receive_timeout`](Transport::receive_timeout) return `None`
-    /// instead of waiting. Call it after queueing other work for the node's thread, such as a request.
+    /// Returns a handle with which any thread can make the current or next
+    /// [`receive_timeout`](Transport::receive_timeout) return `None` immediately.
     ///
-    /// A waker counts as a peer: the endpoint reports [`ReceiveError::Disconnected`] only when all peers and all wakers are gone
-    /// and no wake-up is pending. So a node without peers can still wait for requests and timers.
+    /// Use the waker after queueing other work, such as a request, for the node's thread.
+    ///
+    /// A waker counts as a peer: the endpoint reports [`ReceiveError::Disconnected`] only when all
+    /// peers and all wakers are gone and no wake-up is pending. So a node without peers can still
+    /// wait for requests and timers.
     ///
     /// ```
     /// use std::{num::NonZeroUsize, thread, time::Duration};
@@ -120,13 +126,13 @@ impl<M> ChannelEndpoint<M> {
         signal.into()
     }
 
-    /// The node whose endpoint this is.
+    /// The ID of this endpoint's node.
     #[must_use]
     pub const fn node(&self) -> NodeId {
         self.node
     }
 
-    /// The other nodes of the network, in ascending order, also those that have left.
+    /// The other nodes of the network in ascending order, including disconnected ones.
     pub fn peers(&self) -> impl ExactSizeIterator<Item = NodeId> + '_ {
         self.peers.keys().copied()
     }
@@ -170,7 +176,7 @@ impl<M> Transport for ChannelEndpoint<M> {
     }
 
     fn try_receive(&mut self) -> Result<Option<Envelope<M>>, ReceiveError> {
-        // The two queues take turns, so that a node that talks to itself still hears its peers.
+        // Alternate between the queues, so that messages to self cannot starve those from peers.
         if self.to_self_next
             && let Some(envelope) = self.to_self.pop_front()
         {
@@ -202,7 +208,8 @@ impl<M> Transport for ChannelEndpoint<M> {
                 Err(RecvTimeoutError::Disconnected) => Err(ReceiveError::Disconnected),
             };
         };
-        // A disconnected channel is always ready. It ends one wait, and is left out of the later ones.
+        // A disconnected channel is always ready. It ends one wait, and is left out of the later
+        // ones.
         let has_wakers = if self.is_alone {
             wakes.recv_timeout(timeout) != Err(RecvTimeoutError::Disconnected)
         } else {

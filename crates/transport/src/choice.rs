@@ -1,13 +1,15 @@
-//! Choices: the only door through which randomness enters a process.
+//! Random choices: the only source of randomness for a process.
 
 use alloc::vec::Vec;
 
-/// A source of choices: a seed in the simulator, a branch in the explorer, the operating system in
-/// the runtime.
+/// A source of random choices.
+///
+/// The simulator draws them from a seed, the model checker branches on them, and the runtime takes
+/// them from the operating system.
 pub trait Choose {
-    /// Picks a number in `0..n`. Zero is the benign choice, the one a shrinker prefers.
+    /// Returns a number in `0..n`, or 0 if `n` is 0 or 1.
     ///
-    /// `n` of 0 or 1 leaves nothing to choose: the answer is 0.
+    /// By convention 0 is the benign choice, which shrinking prefers.
     fn choose(&mut self, n: u64) -> u64;
 }
 
@@ -17,7 +19,7 @@ impl<C: Choose + ?Sized> Choose for &mut C {
     }
 }
 
-/// Choices written down in advance, for tests and transcripts; after the last one, zero.
+/// A fixed sequence of choices for tests and transcripts. It returns 0 once it is exhausted.
 ///
 /// ```
 /// use transport::{Choose, Scripted};
@@ -33,7 +35,7 @@ pub struct Scripted {
 }
 
 impl Scripted {
-    /// Answers with these numbers, each reduced modulo `n`, then with zeros.
+    /// Creates a source that returns these numbers, each modulo `n`, and then zeros.
     pub fn new(script: impl IntoIterator<Item = u64>) -> Self {
         Self { script: script.into_iter().collect(), next: 0 }
     }
@@ -47,13 +49,14 @@ impl Choose for Scripted {
     }
 }
 
-/// Choices from a seed: the same seed gives the same choices, on every platform and in every release.
+/// Pseudorandom choices. A seed produces the same sequence on every platform and in every release.
 ///
-/// For tests, simulations and randomised timeouts. Not for secrets.
+/// It is intended for tests, simulations and randomized timeouts, and is not cryptographically
+/// secure.
 ///
 /// The generator is SplitMix64 (Steele, Lea and Flood: *Fast splittable pseudorandom number
-/// generators*, OOPSLA 2014). A choice in `0..n` is the high word of the product with `n`; its bias is
-/// below `n / 2^64`.
+/// generators*, OOPSLA 2014). A choice in `0..n` is the high word of the product with `n`; its bias
+/// is below `n / 2^64`.
 ///
 /// ```
 /// use transport::{Choose, Seeded};
@@ -67,7 +70,7 @@ pub struct Seeded {
 }
 
 impl Seeded {
-    /// The choices of this seed. Neighbouring seeds give unrelated choices.
+    /// Creates a generator. Adjacent seeds produce unrelated sequences.
     #[must_use]
     pub const fn new(seed: u64) -> Self {
         Self { state: seed }

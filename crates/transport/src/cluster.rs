@@ -1,20 +1,20 @@
-//! A cluster in memory that you drive by hand: for tests, examples and teaching.
+//! A manually driven in-memory cluster for tests, examples and teaching.
 //!
-//! [`Cluster`] steps any process that can [`Recover`]. Its verbs tell a story: a node times out,
-//! messages arrive, a link is cut, a node crashes and comes back. For seeded faults by the thousand,
-//! delays and shrunk counterexamples use the crate `simulator`, which runs the same process.
+//! [`Cluster`] runs any process that implements [`Recover`]. Its methods script a scenario: a node
+//! times out, messages arrive, a link fails, a node crashes and restarts. For randomized fault
+//! injection, network delays and shrinking, run the same process in the `simulator` crate.
 //!
-//! # Rules
+//! # Behaviour
 //!
-//! 1. *Nothing moves unless a verb moves it.* Messages lie on the [`wire`](Cluster::wire) in the order
-//!    in which they were sent, and all nodes share one clock, which stands still.
-//! 2. *Disks* sync at once, or when told: see [`Cluster::sync_at_once`].
-//! 3. *Timers.* A process that sets a deadline in the past wants to wake as soon as the messages at
-//!    hand are delivered; [`settle`](Cluster::settle) and [`flush`](Cluster::flush) wake it. A timer
-//!    that the clock has passed waits for [`wake`](Cluster::wake), [`tick`](Cluster::tick) or
-//!    [`run`](Cluster::run).
-//! 4. *Everything ends.* A verb takes a limited number of steps, and then returns
-//!    [`ClusterError::Endless`]. Nothing is lost by that: the next verb goes on.
+//! 1. *The cluster changes only during a method call.* Messages wait in [`wire`](Cluster::wire) in
+//!    the order in which they were sent. All nodes share one clock, which advances only on request.
+//! 2. *Disks* sync immediately or on request: see [`Cluster::sync_at_once`].
+//! 3. *Timers.* A process that sets a deadline in the past asks to be woken once the pending
+//!    messages are delivered; [`settle`](Cluster::settle) and [`flush`](Cluster::flush) do that.
+//!    Any other timer fires only in [`wake`](Cluster::wake), [`tick`](Cluster::tick) or
+//!    [`run`](Cluster::run), even if it has expired.
+//! 4. *Every method terminates.* A call that reaches the step limit returns
+//!    [`ClusterError::Endless`]. No input is lost, and the next call continues from there.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::string::ToString;
@@ -36,7 +36,7 @@ pub use monitor::Monitor;
 mod node;
 pub use node::{Node, Nodes};
 
-/// A cluster in memory. Nothing in it moves unless you say so.
+/// A manually driven in-memory cluster. See the [module documentation](self).
 ///
 /// ```
 /// # use core::convert::Infallible;
@@ -83,26 +83,25 @@ pub use node::{Node, Nodes};
 /// # Ok::<(), transport::cluster::ClusterError>(())
 /// ```
 pub struct Cluster<P: Recover, M = ()> {
-    /// The messages under way, oldest first. Remove one to lose it, push a copy to repeat it, swap two
-    /// to reorder them.
+    /// The messages in flight, oldest first. Edit the queue to drop, duplicate or reorder them.
     pub wire: VecDeque<Envelope<P::Message>>,
-    /// Hears of everything that happens.
+    /// The observer of all steps, messages, events and crashes.
     pub monitor: M,
     nodes: Nodes<P>,
     now: Time,
     /// Directed links on which messages are lost.
     cuts: BTreeSet<(NodeId, NodeId)>,
     syncs_at_once: bool,
-    /// Messages delivered since the nodes that want to wake were last asked.
+    /// Messages delivered since the last check for immediate wake-ups.
     delivered: usize,
     steps_max: u64,
     steps_left: u64,
 }
 
-/// Making a cluster.
+/// Construction.
 impl<P: Recover> Cluster<P> {
-    /// A cluster of these nodes, each with its configuration, an empty disk and the time zero. They are
-    /// down until you [`start`](Self::start) them.
+    /// Creates a cluster at time zero, with empty disks. The nodes are down until you call
+    /// [`start`](Self::start).
     pub fn new(
         nodes: impl IntoIterator<Item = NodeId>,
         mut config: impl FnMut(NodeId) -> P::Config,
@@ -123,9 +122,9 @@ impl<P: Recover> Cluster<P> {
     }
 }
 
-/// Settings, before the start.
+/// Settings to apply before the start.
 impl<P: Recover, M> Cluster<P, M> {
-    /// Draws the choices of the nodes from this seed. Default: 1.
+    /// Sets the seed for the nodes' random choices. Default: 1.
     #[must_use]
     pub fn with_seed(mut self, seed: u64) -> Self {
         let mut seeds = Seeded::new(seed);
@@ -135,14 +134,14 @@ impl<P: Recover, M> Cluster<P, M> {
         self
     }
 
-    /// Lets one verb take this many steps before it counts as endless. Default: 100,000.
+    /// Sets the step limit of one method call. Default: 100,000.
     #[must_use]
     pub const fn with_steps_max(mut self, steps_max: u64) -> Self {
         self.steps_max = steps_max;
         self
     }
 
-    /// Reports everything that happens to `monitor`.
+    /// Attaches a [`Monitor`].
     #[must_use]
     pub fn with_monitor<N: Monitor<P>>(self, monitor: N) -> Cluster<P, N> {
         Cluster {
@@ -159,15 +158,15 @@ impl<P: Recover, M> Cluster<P, M> {
     }
 }
 
-/// Looking at it.
+/// Inspection.
 impl<P: Recover, M> Cluster<P, M> {
-    /// The process of a node that is up.
+    /// The process of a node, or `None` if the node is down or unknown.
     #[must_use]
     pub fn process(&self, node: NodeId) -> Option<&P> {
         self.nodes.get(&node)?.process()
     }
 
-    /// The process of a node that must be up: [`process`](Self::process) for use with `?`.
+    /// Like [`process`](Self::process), but returns a `Result`.
     ///
     /// # Errors
     ///
@@ -182,7 +181,7 @@ impl<P: Recover, M> Cluster<P, M> {
         self.nodes.get(&node).map_or(&[], Node::events)
     }
 
-    /// Takes the events of a node out.
+    /// Removes and returns the events of a node.
     pub fn take_events(&mut self, node: NodeId) -> Vec<P::Event> {
         let node = self.nodes.get_mut(&node);
         node.map(|node| mem::take(&mut node.events)).unwrap_or_default()
@@ -203,7 +202,7 @@ impl<P: Recover, M> Cluster<P, M> {
 
 /// Links.
 impl<P: Recover, M> Cluster<P, M> {
-    /// Cuts the link between two nodes, both ways. A message that would arrive over it is lost.
+    /// Cuts the link between two nodes in both directions. Messages on it are dropped at delivery.
     pub fn cut(&mut self, a: NodeId, b: NodeId) {
         self.cut_one_way(a, b);
         self.cut_one_way(b, a);
@@ -224,12 +223,12 @@ impl<P: Recover, M> Cluster<P, M> {
         }
     }
 
-    /// Every link works again.
+    /// Restores all links.
     pub fn heal(&mut self) {
         self.cuts.clear();
     }
 
-    /// Takes the messages from one node to another off the wire, oldest first.
+    /// Removes and returns the messages in flight from `source` to `target`, oldest first.
     pub fn take(&mut self, source: NodeId, target: NodeId) -> Vec<P::Message> {
         let mut taken = Vec::new();
         for envelope in mem::take(&mut self.wire) {
@@ -243,9 +242,9 @@ impl<P: Recover, M> Cluster<P, M> {
     }
 }
 
-/// Inputs. The nodes answer on the wire and with events.
+/// Inputs.
 impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
-    /// The client of a node asks something.
+    /// Submits a client request to a node.
     ///
     /// # Errors
     ///
@@ -258,8 +257,7 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         self.step(node, Input::Request(request))
     }
 
-    /// A node hears a message that was never sent. Returns its answers to the supposed sender. For
-    /// tests that speak for a peer.
+    /// Injects a message as if a peer had sent it, and returns the node's replies to that peer.
     ///
     /// # Errors
     ///
@@ -278,7 +276,8 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         outcome.map(|()| answers)
     }
 
-    /// A node takes any input, whether the rules allow it now or not.
+    /// Steps a node with an arbitrary input, even one that the contract does not allow at this
+    /// point.
     ///
     /// # Errors
     ///
@@ -291,8 +290,10 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         self.take_input(node, input)
     }
 
-    /// Delivers the message at this place of the wire; the oldest has place 0. It is lost if its link
-    /// is cut, or if its target is down or waits too long for its disk.
+    /// Delivers the message at index `place` of [`wire`](Self::wire), where 0 is the oldest.
+    ///
+    /// The message is dropped if its link is cut, or if its target is down or under disk
+    /// backpressure.
     ///
     /// # Errors
     ///
@@ -304,7 +305,7 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         self.arrive(envelope.ok_or(ClusterError::NoMessage { place, under_way })?)
     }
 
-    /// Delivers every message, and every answer to it, until the wire is empty. No node wakes.
+    /// Delivers messages, including replies, until none is in flight. Wakes no node.
     ///
     /// # Errors
     ///
@@ -317,8 +318,8 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         Ok(())
     }
 
-    /// Delivers every message, and wakes the nodes that want to wake as soon as that is done, until
-    /// all is quiet. The clock stands still.
+    /// Delivers messages and immediate wake-ups until the cluster is quiescent. The clock does not
+    /// advance.
     ///
     /// # Errors
     ///
@@ -329,8 +330,8 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         Ok(())
     }
 
-    /// Wakes the nodes that set a deadline in the past: one that gathers a batch writes it. Returns
-    /// whether there was one.
+    /// Wakes the nodes that set a deadline in the past, so that they write their batches. Returns
+    /// whether any node was woken.
     ///
     /// # Errors
     ///
@@ -343,20 +344,21 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
 
 /// Time.
 impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
-    /// Time passes. No node wakes, no message arrives.
+    /// Advances the clock without waking nodes or delivering messages.
     pub fn advance(&mut self, duration: Duration) {
         self.now = self.now + duration;
     }
 
-    /// Sets the wall clock of a node, which goes on from there. Without this it shows the time since the cluster began, as
-    /// the steady clocks do.
+    /// Sets the wall clock of a node, which advances from that value. By default it equals the
+    /// monotonic clock.
     pub fn set_wall(&mut self, node: NodeId, wall: Time) {
         if let Some(node) = self.nodes.get_mut(&node) {
             node.wall = (self.now, wall);
         }
     }
 
-    /// Time moves to the deadline of this node, unless it is past, and only this node wakes.
+    /// Advances the clock to this node's deadline, if that is in the future, and wakes only this
+    /// node.
     ///
     /// # Errors
     ///
@@ -367,8 +369,8 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         self.step(node, Input::Wake)
     }
 
-    /// Time moves to the next deadline, and every node that is due wakes. Returns whether there was
-    /// one.
+    /// Advances the clock to the earliest deadline and wakes every node that is due. Returns
+    /// whether there was a deadline.
     ///
     /// # Errors
     ///
@@ -378,7 +380,7 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         self.tick_until(Time::MAX)
     }
 
-    /// Lets this much time pass: timers run, and messages arrive at once.
+    /// Runs the cluster for `duration`. Timers fire, and messages arrive without delay.
     ///
     /// # Errors
     ///
@@ -391,11 +393,12 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         Ok(())
     }
 
-    /// Lets time pass until `holds`: timers run, and messages arrive at once.
+    /// Runs the cluster until `holds` returns `true`. Timers fire, and messages arrive without
+    /// delay.
     ///
     /// # Errors
     ///
-    /// [`ClusterError::Idle`] if nothing can happen any more; [`ClusterError::Contract`] or
+    /// [`ClusterError::Idle`] if no message or timer remains; [`ClusterError::Contract`] or
     /// [`ClusterError::Endless`].
     pub fn run_until(&mut self, mut holds: impl FnMut(&Self) -> bool) -> Result<(), ClusterError> {
         self.begin();
@@ -410,13 +413,13 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
 
 /// Disks and crashes.
 impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
-    /// Whether records are durable as soon as a step has written them, as they are by default. If not,
-    /// they wait for [`sync`](Self::sync).
+    /// Sets whether records become durable immediately (the default), or only in
+    /// [`sync`](Self::sync).
     pub const fn sync_at_once(&mut self, at_once: bool) {
         self.syncs_at_once = at_once;
     }
 
-    /// Makes every record of a node durable. What waited for them leaves.
+    /// Makes all records of a node durable, and releases the effects that waited for them.
     ///
     /// # Errors
     ///
@@ -437,7 +440,7 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         self.catch_up(node)
     }
 
-    /// A node stops. Its disk keeps every durable record, and the first `kept` of the others.
+    /// Crashes a node. Its disk keeps every durable record and the first `kept` of the others.
     ///
     /// # Errors
     ///
@@ -460,7 +463,7 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         Ok(())
     }
 
-    /// Changes the configuration with which a node comes back the next time.
+    /// Sets the configuration that a node uses at its next restart.
     ///
     /// # Errors
     ///
@@ -471,8 +474,8 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         Ok(())
     }
 
-    /// A node stops, and its disk holds these records instead of its own: none after the loss of a
-    /// disk, or a log that a test has written.
+    /// Stops a node and replaces its log with `records`. An empty list simulates the loss of a
+    /// disk.
     ///
     /// # Errors
     ///
@@ -497,11 +500,11 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         Ok(())
     }
 
-    /// A node comes back with what its disk holds. One that is up goes on.
+    /// Restarts a node from its disk. Does nothing if the node is running.
     ///
     /// # Errors
     ///
-    /// The node is unknown, or its process refuses the records; [`ClusterError::Contract`] or
+    /// The node is unknown, or recovery fails; [`ClusterError::Contract`] or
     /// [`ClusterError::Endless`].
     pub fn restart(&mut self, node: NodeId) -> Result<(), ClusterError> {
         let state = self.nodes.get_mut(&node);

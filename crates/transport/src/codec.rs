@@ -1,4 +1,4 @@
-//! Codecs: values to bytes and back, within limits.
+//! Codecs: serialization with size limits.
 
 use alloc::format;
 use alloc::string::ToString;
@@ -13,10 +13,10 @@ use crate::{EncodingError, FrameError};
 
 mod body;
 
-/// Turns values into bytes and back. What a [`Framing`](crate::Framing) puts into a frame's body.
+/// Serializes and deserializes the frame bodies of a [`Framing`](crate::Framing).
 ///
-/// A codec answers for hostile bytes: decoding never panics, and allocates no more than in
-/// proportion to the bytes at hand, whatever lengths those claim.
+/// A codec must tolerate untrusted input: decoding never panics, and its allocations are
+/// proportional to the input size, regardless of the lengths that the input declares.
 ///
 /// ```
 /// use transport::{Bincode, Codec};
@@ -31,8 +31,8 @@ pub trait Codec {
     ///
     /// # Errors
     ///
-    /// [`FrameError::Oversized`] if it takes more than `bytes_max` bytes, of which no more than
-    /// `bytes_max` are written; [`FrameError::Unencodable`]. `out` is then as long as before.
+    /// [`FrameError::Oversized`] if the encoding exceeds `bytes_max` bytes (no more than that are
+    /// ever written), or [`FrameError::Unencodable`]. On error, `out` has its original length.
     fn encode<T: Serialize + ?Sized>(
         &self,
         value: &T,
@@ -48,19 +48,20 @@ pub trait Codec {
     fn decode<T: DeserializeOwned>(&self, bytes: &[u8]) -> Result<T, FrameError>;
 }
 
-/// bincode 2 in its standard configuration: little-endian, integers of variable length.
+/// The bincode 2 codec in its standard configuration: little-endian, with variable-length integers.
 ///
-/// The bytes are those of `bincode::serde` with `bincode::config::standard()`. Decoding is stricter
-/// than there, because the bytes may come from a stranger:
+/// The encoding is identical to that of `bincode::serde` with `bincode::config::standard()`.
+/// Decoding is stricter, because the input may be untrusted:
 ///
-/// - no length is believed beyond the bytes that are left, so a claim of 2⁶⁰ elements allocates
-///   nothing for them;
-/// - values nest at most 128 deep, so recursive types cannot exhaust the stack;
-/// - at most 65,536 elements of a body may take no byte at all (`Vec<()>`), so no claim becomes an
-///   endless loop.
+/// - A declared length is trusted only up to the remaining input, so a length of 2⁶⁰ causes no
+///   large allocation.
+/// - Values nest at most 128 levels deep, so recursive types cannot overflow the stack.
+/// - A body may contain at most 65,536 zero-sized elements (as in `Vec<()>`), so a declared length
+///   cannot cause an unbounded loop.
 ///
 /// Like bincode itself it does not support serde's `flatten`, `untagged`, internally tagged enums
-/// and fields that are skipped in one direction or by a condition. [`verify`](Self::verify) detects them.
+/// and fields that are skipped in one direction or by a condition. [`verify`](Self::verify) detects
+/// them.
 ///
 /// ```
 /// use transport::{Bincode, Codec, FrameError};
@@ -72,13 +73,15 @@ pub trait Codec {
 pub struct Bincode;
 
 impl Bincode {
-    /// Checks that the encoding of `value` can be decoded again, and that decoding consumes all of it.
+    /// Checks that the encoding of `value` can be decoded again, and that decoding consumes all of
+    /// it.
     ///
-    /// It encodes twice and decodes once. Values may nest 112 deep here, so that they still decode inside a message.
+    /// It encodes twice and decodes once. Values may nest 112 deep here, so that they still decode
+    /// inside a message.
     ///
     /// # Errors
     ///
-    /// The cause, with the serde attributes that typically lead to it.
+    /// The error names the cause, and the serde attributes that typically lead to it.
     ///
     /// ```
     /// use transport::{Bincode, EncodingError};
@@ -99,8 +102,8 @@ impl Bincode {
             _ => EncodingError::Unserializable,
         })?;
         let decoded: T = body::decode_with_margin(&bytes)?;
-        // With a skipped field, the bytes may happen to be those of another value. Lengths are compared because the order of a
-        // hash map differs between two equal values.
+        // With a skipped field, the bytes may happen to be those of another value. Lengths are
+        // compared because the order of a hash map differs between two equal values.
         match write(&decoded, &mut bytes, 0) {
             Ok(again) if again == len => Ok(()),
             _ => Err(EncodingError::Mismatch),
@@ -108,7 +111,7 @@ impl Bincode {
     }
 }
 
-/// Appends at most `bytes_max` bytes of the encoding, and returns its whole length.
+/// Appends at most `bytes_max` bytes of the encoding, and returns its full length.
 #[inline]
 fn write<T: Serialize + ?Sized>(
     value: &T,
@@ -154,7 +157,7 @@ fn reason_of(error: &EncodeError) -> alloc::string::String {
     }
 }
 
-/// Writes up to a limit and counts beyond it, so that an error can tell the whole length.
+/// Writes up to a limit and counts beyond it, so that an error can report the full length.
 struct LimitedWriter<'a> {
     out: &'a mut Vec<u8>,
     left: usize,

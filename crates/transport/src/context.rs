@@ -1,4 +1,4 @@
-//! The context of a step: the clocks, the choices and the outbox.
+//! The context of a step: clocks, random choices and the outbox.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -11,10 +11,10 @@ use crate::{
 
 /// The environment as a process sees it during one step.
 ///
-/// *Persist before send* is the default: [`send`](Self::send) and [`emit`](Self::emit) wait until
-/// every record persisted so far is durable. There are two doors around it:
-/// [`send_early`](Self::send_early) waits for nothing, [`send_after`](Self::send_after) for the
-/// records it names.
+/// *Persist before send* is the default: messages from [`send`](Self::send) and events from
+/// [`emit`](Self::emit) are held until every record persisted so far is durable. There are two
+/// alternatives: [`send_early`](Self::send_early) waits for no record, and
+/// [`send_after`](Self::send_after) waits only for the records up to a given token.
 ///
 /// ```
 /// use transport::{Context, Effect, Effects, Input, NodeId, Process, Scripted, Time, Token};
@@ -56,7 +56,7 @@ pub struct Context<'a, P: Process> {
 }
 
 impl<'a, P: Process> Context<'a, P> {
-    /// Made by an environment, for one step.
+    /// Creates the context for one step. Environments call this.
     pub fn new(
         now: Time,
         wall: Time,
@@ -66,23 +66,25 @@ impl<'a, P: Process> Context<'a, P> {
         Self { now, wall, choices, effects, warnings: None, monitor: None, owner: 0 }
     }
 
-    /// Collects the [warnings](Self::warn) of this step in `warnings`. Without this call they are discarded.
+    /// Collects the [warnings](Self::warn) of this step in `warnings`. Without this call they are
+    /// discarded.
     #[must_use]
     pub const fn with_warnings(mut self, warnings: &'a mut Vec<Warning>) -> Self {
         self.warnings = Some(warnings);
         self
     }
 
-    /// Lets `monitor` answer the questions about long steps. Without this call, steps count as taking no time.
+    /// Attaches the monitor that reports on long steps. Without one, steps appear to take no time.
     #[must_use]
     pub const fn with_monitor(mut self, monitor: &'a dyn StepMonitor) -> Self {
         self.monitor = Some(monitor);
         self
     }
 
-    /// Reports a problem to the operator. It waits for no record, and passes through wrappers by itself.
+    /// Reports a problem to the operator. A warning waits for no record, and wrappers need not
+    /// forward it.
     ///
-    /// A process warns when a problem arises, not in every step while it lasts.
+    /// Warn once when a problem arises, not in every step while it lasts.
     #[cold]
     pub fn warn(&mut self, warning: Warning) {
         if let Some(warnings) = &mut self.warnings {
@@ -90,23 +92,24 @@ impl<'a, P: Process> Context<'a, P> {
         }
     }
 
-    /// This node's monotonic clock. It never goes back, and it may run fast or slow.
+    /// This node's monotonic clock. It never decreases, but may run fast or slow.
     #[must_use]
     pub const fn now(&self) -> Time {
         self.now
     }
 
-    /// This node's wall clock. It may jump either way: for showing to people, and for hybrid clocks
-    /// that bound it.
+    /// This node's wall clock, which may jump in either direction. Use it for display, or in a
+    /// hybrid logical clock that bounds the drift.
     #[must_use]
     pub const fn wall(&self) -> Time {
         self.wall
     }
 
-    /// A number in `0..n`, from the environment's choices. Zero is the benign one.
+    /// Returns a random number in `0..n` from the environment. By convention 0 is the benign
+    /// choice.
     ///
-    /// Choose before sending, in a statement of its own: `cx.send(to, f(cx.choose(n)))` would borrow
-    /// the context twice.
+    /// Choose before sending, in a statement of its own: `cx.send(to, f(cx.choose(n)))` would
+    /// borrow the context twice.
     pub fn choose(&mut self, n: u64) -> u64 {
         self.choices.choose(n)
     }
@@ -117,73 +120,85 @@ impl<'a, P: Process> Context<'a, P> {
         self.effects.push(Effect::Send { to, message, after });
     }
 
-    /// Sends `message` to `to` at once. Only for what a crash may make untrue without harm.
+    /// Sends `message` to `to` without waiting for the disk. Use it only if the message is harmless
+    /// even when a crash loses the preceding records.
     pub fn send_early(&mut self, to: NodeId, message: P::Message) {
         let after = Token::NONE;
         self.effects.push(Effect::Send { to, message, after });
     }
 
-    /// Sends `message` to `to` once every record up to `after` is durable: for what depends on no
-    /// later record. A message like this can overtake one that was sent before it and waits longer.
+    /// Sends `message` to `to` once every record up to `after` is durable.
+    ///
+    /// Use it for a message that depends on no later record. It can overtake an earlier message
+    /// that waits for later records.
     pub fn send_after(&mut self, to: NodeId, message: P::Message, after: Token) {
         self.effects.push(Effect::Send { to, message, after });
     }
 
-    /// Tells the local client once every record persisted so far is durable.
+    /// Emits an event to the local client once every record persisted so far is durable.
     pub fn emit(&mut self, event: P::Event) {
         let after = self.effects.last_token();
         self.effects.push(Effect::Emit { event, after });
     }
 
-    /// Tells the local client at once. Only for what no crash can make untrue: a refusal, say.
+    /// Emits an event without waiting for the disk. Use it only for an event that no crash can
+    /// invalidate, such as a rejection.
     pub fn emit_early(&mut self, event: P::Event) {
         let after = Token::NONE;
         self.effects.push(Effect::Emit { event, after });
     }
 
-    /// Tells the local client once every record up to `after` is durable.
+    /// Emits an event once every record up to `after` is durable.
     pub fn emit_after(&mut self, event: P::Event, after: Token) {
         self.effects.push(Effect::Emit { event, after });
     }
 
-    /// Appends `record` to this node's log; [`Input::Durable`](crate::Input::Durable) with the
-    /// returned token, or a later one, says when it is safe.
+    /// Appends `record` to this node's write-ahead log, and returns its token.
+    ///
+    /// The record is durable once [`Input::Durable`](crate::Input::Durable) reports that token or a
+    /// later one.
     pub fn persist(&mut self, record: P::Record) -> Token {
         let token = self.effects.next_token();
         self.effects.push(Effect::Persist { token, record });
         token
     }
 
-    /// Appends a record that stands for everything before `keep_from`: once it is durable the
-    /// environment may forget older records.
+    /// Appends a checkpoint: a record that supersedes all records before `keep_from`. Once it is
+    /// durable, the environment may delete those records.
     pub fn checkpoint(&mut self, record: P::Record, keep_from: Token) -> Token {
         let token = self.effects.next_token();
         self.effects.push(Effect::Checkpoint { token, record, keep_from });
         token
     }
 
-    /// The newest token this node has named: what an effect emitted now would wait for. In the step
-    /// of [`Input::Start`](crate::Input::Start), before anything is persisted, that is the newest
-    /// record the process recovered from, and durable.
+    /// The latest token assigned on this node, which [`send`](Self::send) and [`emit`](Self::emit)
+    /// would wait for.
+    ///
+    /// In the [`Input::Start`](crate::Input::Start) step, before anything is persisted, it is the
+    /// token of the latest recovered record, which is durable.
     #[must_use]
     pub fn last_token(&self) -> Token {
         self.effects.last_token()
     }
 
-    /// Continues the tokens of a process that recovered from records up to `newest`. It changes nothing
-    /// when the environment resumed the outbox, as it should. A process that calls this in each step
-    /// is safe even with a new outbox: no effect waits for a record that the disk already has.
+    /// Ensures that new tokens follow `newest`, the token of the latest recovered record.
+    ///
+    /// This has no effect if the environment resumed the outbox, as it should. A process that calls
+    /// it in every step is safe even with a fresh outbox: no new record reuses a token that is
+    /// already on disk.
     #[inline]
     pub fn resume_after(&mut self, newest: Token) {
         self.effects.advance(newest);
     }
 
-    /// Steps a process inside this one. Its effects gather in `inner`, with the same clocks and
-    /// choices, and with tokens that continue this node's; the wrapper drains them and
-    /// [`forward`](Self::forward)s what it does not keep for itself.
+    /// Steps an inner process on behalf of a *wrapper*, a process that contains another.
     ///
-    /// The wrapper persists its own records before this call or after it has forwarded the drained
-    /// effects, never between: so tokens stay in order.
+    /// The inner process shares this context's clocks and random choices. Its effects are collected
+    /// in `inner`, with tokens that continue this node's sequence. The wrapper drains them and
+    /// calls [`forward`](Self::forward) for each one that it does not consume.
+    ///
+    /// To keep tokens in order, the wrapper must persist its own records either before this call or
+    /// after forwarding the drained effects, never in between.
     pub fn nested<Q: Process>(
         &mut self,
         inner: &mut Effects<Q>,
@@ -193,8 +208,9 @@ impl<'a, P: Process> Context<'a, P> {
         self.step_in(inner, self.owner, step);
     }
 
-    /// As [`nested`](Self::nested), for one of several processes that share the log of this node and do not wait for
-    /// each other's records. `newest` is the newest record of this one, and `group` its number.
+    /// Like [`nested`](Self::nested), for one of several processes that share this node's log but
+    /// do not wait for each other's records. `newest` is the latest token of this process, and
+    /// `group` is its ID.
     pub(crate) fn nested_apart<Q: Process>(
         &mut self,
         inner: &mut Effects<Q>,
@@ -226,26 +242,31 @@ impl<'a, P: Process> Context<'a, P> {
         self.effects.adopt_marks(inner);
     }
 
-    /// Appends an effect with its token and gate as they are.
+    /// Appends an effect without changing its tokens.
     ///
-    /// A [keepalive](Self::keep_alive) of a [nested](Self::nested) process stays one if the wrapper passes all messages of that
-    /// process through this call, in order, and sends its own with the other calls.
+    /// A [keepalive](Self::keep_alive) of a [nested](Self::nested) process stays marked if the
+    /// wrapper forwards all messages of that process in order, and uses the other methods for its
+    /// own messages.
     pub fn forward(&mut self, effect: EffectOf<P>) {
         self.effects.forward(effect);
     }
 }
 
-/// Long steps. These calls pass through wrappers by themselves. The example of [`Keepalives`](crate::Keepalives) has a mark.
+/// Long steps. Wrappers need not forward these calls. See [`Keepalives`](crate::Keepalives) for an
+/// example.
 impl<P: Process> Context<'_, P> {
-    /// For how long the environment repeats keepalives during a step. Zero: it does not, or steps take no time there.
+    /// How long the environment retransmits keepalives during a step. Zero if it does not, or if
+    /// its steps take no time.
     #[must_use]
     #[inline]
     pub fn step_limit(&self) -> Duration {
         self.monitor.map_or(Duration::ZERO, StepMonitor::step_limit)
     }
 
-    /// As [`send_after`](Self::send_after), and marks the message: during later long steps the environment repeats it at least
-    /// once in each `interval`. It replaces this process's earlier keepalive for `to`.
+    /// Like [`send_after`](Self::send_after), and also marks the message as a keepalive.
+    ///
+    /// During later long steps, the environment retransmits it at least once per `interval`. It
+    /// replaces this process's previous keepalive for `to`.
     pub fn keep_alive(
         &mut self,
         to: NodeId,
@@ -259,7 +280,8 @@ impl<P: Process> Context<'_, P> {
         self.send_after(to, message, after);
     }
 
-    /// Ends the repeats of all messages that this process has marked so far, from the end of this step on.
+    /// Cancels all keepalives that this process has marked so far, with effect from the end of this
+    /// step.
     pub fn withdraw_keepalives(&mut self) {
         if !self.step_limit().is_zero() {
             self.effects.withdraw(self.owner);
@@ -273,8 +295,8 @@ impl<P: Process> Context<'_, P> {
         self.monitor.map_or(Duration::ZERO, StepMonitor::busy_time)
     }
 
-    /// The time by which to judge whether a peer is silent: [`now`](Self::now), or an earlier one while messages may still be
-    /// waiting behind a long step.
+    /// The time to use for failure detection: [`now`](Self::now), or an earlier time while messages
+    /// may still be queued behind a long step.
     #[must_use]
     #[inline]
     pub fn caught_up_to(&self) -> Time {
@@ -282,16 +304,22 @@ impl<P: Process> Context<'_, P> {
         since.map_or(self.now, |since| since.min(self.now))
     }
 
-    /// Whether this step has taken long. A process with several pieces of work then leaves the rest to a later step, so that the
-    /// limit applies to each piece. Like a choice, the answer is an input: a process is correct for every sequence of answers.
+    /// Whether this step has run long enough that the process should defer its remaining work.
+    ///
+    /// Yielding makes the [step limit](Self::step_limit) apply to each piece of work separately.
+    /// Like a random choice, the result is an input: a process must be correct for every sequence
+    /// of results.
     #[must_use]
     #[inline]
     pub fn should_yield(&self) -> bool {
         self.monitor.is_some_and(StepMonitor::should_yield)
     }
 
-    /// Names the log entry that is applied next, or `None` afterwards, so that the environment can report it if the step hangs
-    /// or the node fails. `is_recovered`: the entry was in the log at the start, so it may have ended the previous run.
+    /// Declares the log entry that is about to be applied, or `None` when done, so that the
+    /// environment can report it if the step hangs or the node fails.
+    ///
+    /// `is_recovered` means that the entry was in the log at startup, so it may have caused the
+    /// previous crash.
     #[inline]
     pub fn applying(&self, index: Option<u64>, is_recovered: bool) {
         if let Some(monitor) = self.monitor {

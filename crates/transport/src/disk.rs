@@ -1,17 +1,17 @@
-//! A node's log in memory: which records are durable, which are buffered, and which survive a crash.
+//! A simulated write-ahead log: tracks which records are buffered, durable or lost in a crash.
 //!
-//! 1. A record is buffered when it is persisted. One sync at a time covers all that is buffered when
-//!    it starts; when it ends, these records are durable.
-//! 2. A crash keeps every durable record and some first part of the buffered ones.
-//! 3. A durable checkpoint stands before the records from its `keep_from` on; older records and
-//!    older checkpoints are gone.
+//! 1. A persisted record is buffered. At most one sync is in progress. It covers the records that
+//!    were buffered when it started, and makes them durable when it finishes.
+//! 2. A crash preserves every durable record and a prefix of the buffered ones.
+//! 3. A durable checkpoint is stored first, followed by the records from its `keep_from` on. Older
+//!    records and checkpoints are deleted.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use crate::{GateError, Stored, Token};
 
-/// The disk of one node in an environment that keeps everything in memory.
+/// An in-memory write-ahead log for one node, with simulated syncs, crashes and checkpoints.
 ///
 /// ```
 /// use transport::{Disk, Token};
@@ -31,7 +31,7 @@ use crate::{GateError, Stored, Token};
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Disk<R> {
     durable: Vec<Stored<R>>,
-    /// The `keep_from` of the durable checkpoint, which stands first.
+    /// The `keep_from` of the durable checkpoint, which is stored first.
     checkpoint: Option<Token>,
     durable_to: Token,
     buffered: VecDeque<Buffered<R>>,
@@ -57,11 +57,12 @@ impl<R> Disk<R> {
         }
     }
 
-    /// Buffers a record; a checkpoint says from which token on older records are still needed.
+    /// Buffers a record. For a checkpoint, `keep_from` is the oldest token that is still needed.
     ///
     /// # Errors
     ///
-    /// [`GateError::TokenTaken`]: the token is not above the one before. Nothing is buffered.
+    /// [`GateError::TokenTaken`] if the token does not exceed the previous one. Nothing is
+    /// buffered.
     pub fn append(
         &mut self,
         token: Token,
@@ -78,7 +79,8 @@ impl<R> Disk<R> {
         Ok(())
     }
 
-    /// Starts a sync of all that is buffered; `false` when there is nothing, or one is under way.
+    /// Starts a sync of all buffered records. Returns `false` if there are none, or if a sync is in
+    /// progress.
     pub fn start_sync(&mut self) -> bool {
         let Some(last) = self.buffered.back() else {
             return false;
@@ -90,7 +92,7 @@ impl<R> Disk<R> {
         true
     }
 
-    /// Ends the sync under way: up to the token returned everything is durable.
+    /// Completes the current sync, and returns the token up to which all records are durable.
     pub fn finish_sync(&mut self) -> Token {
         if let Some(sync_to) = self.sync_to.take() {
             while self.buffered.front().is_some_and(|next| next.stored.token <= sync_to) {
@@ -100,18 +102,19 @@ impl<R> Disk<R> {
         self.durable_to
     }
 
-    /// Makes the oldest buffered record durable, whether a sync is under way or not, and returns it.
+    /// Makes the oldest buffered record durable and returns it, whether or not a sync is in
+    /// progress.
     pub fn sync_next(&mut self) -> Option<&Stored<R>> {
         if self.buffered.is_empty() {
             return None;
         }
         self.harden();
-        // A checkpoint stands first, any other record last.
+        // A checkpoint is stored first, any other record last.
         let newest = self.durable.last();
         newest.filter(|stored| stored.token == self.durable_to).or(self.durable.first())
     }
 
-    /// A crash that loses the last `lost` records of those not durable.
+    /// Simulates a crash that loses the last `lost` buffered records.
     pub fn crash(&mut self, lost: usize) {
         self.sync_to = None;
         while self.buffered.len() > lost {
@@ -120,29 +123,29 @@ impl<R> Disk<R> {
         self.buffered.clear();
     }
 
-    /// How many records are not durable.
+    /// The number of records that are not durable.
     #[must_use]
     pub fn unsynced(&self) -> usize {
         self.buffered.len()
     }
 
-    /// Up to which token everything is durable.
+    /// The token up to which all records are durable.
     #[must_use]
     #[inline]
     pub const fn durable_to(&self) -> Token {
         self.durable_to
     }
 
-    /// Whether a record up to `token` is not durable yet: the fact behind [`durable_to`](Self::durable_to),
-    /// read from the buffer.
+    /// Whether any record up to `token` is still buffered. It inspects the buffer, independently of
+    /// [`durable_to`](Self::durable_to).
     #[must_use]
     #[inline]
     pub fn has_unsynced_up_to(&self, token: Token) -> bool {
         self.buffered.front().is_some_and(|next| next.stored.token <= token)
     }
 
-    /// The log as [`Recover`](crate::Recover) reads it: the newest durable checkpoint, if there is one,
-    /// then the durable records from its `keep_from` on.
+    /// The log as [`Recover`](crate::Recover) reads it: the newest durable checkpoint, if there is
+    /// one, then the durable records from its `keep_from` on.
     #[must_use]
     pub fn durable(&self) -> &[Stored<R>] {
         &self.durable
@@ -153,7 +156,7 @@ impl<R> Disk<R> {
         self.checkpoint.unwrap_or_default()
     }
 
-    /// A durable record that is still needed; of the checkpoint, also the first older record that it needs.
+    /// Finds a durable record that is still needed, with its `keep_from` if it is the checkpoint.
     pub(crate) fn find(&self, token: Token) -> Option<(&R, Option<Token>)> {
         let (first, rest) = self.durable.split_first()?;
         if first.token == token {

@@ -1,7 +1,8 @@
 //! The event loop of one node, for any process and any [`Transport`].
 //!
-//! A [`Driver`] owns a process, its outbox and its durability [`Gate`], and keeps the rules of an environment that
-//! [`Process`] states. It is sans-IO: the caller provides the time, the disk and the thread.
+//! A [`Driver`] owns a process, its outbox and its durability barrier ([`Gate`]), and implements
+//! the environment rules of [`Process`]. It is sans-IO: the caller provides the time, the disk and
+//! the thread.
 //!
 //! # Transitions
 //!
@@ -10,16 +11,18 @@
 //! | the first input of any kind | | steps `Start` before it |
 //! | [`request`](Driver::request), [`receive`](Driver::receive) | [`has_room`](Driver::has_room) | steps the input |
 //! | | no room | returns the request; drops the message |
-//! | [`durable`](Driver::durable) | the record was handed out | releases the effects that waited for it, and steps `Durable` |
+//! | [`durable`](Driver::durable) | the record was returned to the caller | releases the effects that waited for it, and steps `Durable` |
 //! | [`wake`](Driver::wake) | the deadline has passed | steps `Wake` |
 //! | any input | the deadline has passed, and [`INPUTS_PER_WAKE`](crate::INPUTS_PER_WAKE) inputs came in a row | steps `Wake` after it |
-//! | any step | the process reuses a token | the driver stops for good, and hands out only the error |
+//! | any step | the process reuses a token | the driver stops permanently, and returns only the error |
 //!
 //! # Invariants
 //!
-//! - Effects are handed out in the order in which they pass the gate, and never before their records are durable.
+//! - Effects are returned in the order in which they pass the gate, and never before their records
+//!   are durable.
 //! - The monotonic time that the process sees never decreases.
-//! - Effects that wait for the disk or for the caller are bounded, apart from those of wake-ups and acknowledgements.
+//! - Effects that wait for the disk or for the caller are bounded, apart from those of wake-ups and
+//!   acknowledgements.
 //! - [`pump`](Driver::pump) blocks only while the caller has nothing to do.
 //!
 //! # The loop
@@ -74,8 +77,9 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! A loop whose network is not a [`Transport`] calls [`receive`](Driver::receive), [`wake`](Driver::wake) and
-//! [`next_effect`](Driver::next_effect) instead, and sleeps until [`deadline`](Driver::deadline).
+//! A loop whose network is not a [`Transport`] calls [`receive`](Driver::receive),
+//! [`wake`](Driver::wake) and [`next_effect`](Driver::next_effect) instead, and sleeps until
+//! [`deadline`](Driver::deadline).
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -96,7 +100,7 @@ mod pump;
 /// How many effects may wait for the caller before the driver takes no more messages and requests.
 const READY_MAX: usize = 4_096;
 
-/// Runs one process by the rules of the contract. The [module](self) shows the loop.
+/// The event loop state of one node. The [module documentation](self) shows the loop.
 pub struct Driver<P: Process> {
     node: NodeId,
     process: P,
@@ -108,7 +112,7 @@ pub struct Driver<P: Process> {
     now: Now,
     /// Inputs since the process was last woken or idle.
     stepped: usize,
-    /// The newest record that was handed out, and the newest one whose sync was requested.
+    /// The latest record returned to the caller, and the latest one whose sync was requested.
     written_to: Token,
     sync_to: Token,
     is_started: bool,
@@ -119,7 +123,8 @@ pub struct Driver<P: Process> {
 }
 
 impl<P: Recover> Driver<P> {
-    /// Rebuilds the process of `node` from its durable records; a new node has none. See [`new`](Self::new) for `seed`.
+    /// Rebuilds the process of `node` from its durable records; a new node has none. See
+    /// [`new`](Self::new) for `seed`.
     ///
     /// # Errors
     ///
@@ -136,11 +141,12 @@ impl<P: Recover> Driver<P> {
 }
 
 impl<P: Process> Driver<P> {
-    /// Drives a process that has not started, with the outbox that [`Recover::resume`] returned. If messages or records have
-    /// a size limit, call [`Process::fit`] first.
+    /// Drives a process that has not started, with the outbox that [`Recover::resume`] returned. If
+    /// messages or records have a size limit, call [`Process::fit`] first.
     ///
-    /// `seed` decides the random choices of the process, such as election timeouts. It must differ between nodes and between
-    /// starts of one node: a server takes it from the operating system.
+    /// `seed` determines the random choices of the process, such as election timeouts. It must
+    /// differ between nodes and between restarts, so a server should take it from the operating
+    /// system.
     #[must_use]
     pub fn new(node: NodeId, process: P, effects: Effects<P>, seed: u64) -> Self {
         let durable_to = effects.last_token();
@@ -162,7 +168,8 @@ impl<P: Process> Driver<P> {
         }
     }
 
-    /// Sets the limits of the gate before the first input, for example with [`Gate::with_bytes_max`].
+    /// Sets the limits of the gate before the first input, for example with
+    /// [`Gate::with_bytes_max`].
     #[must_use]
     pub fn with_gate(mut self, configure: impl FnOnce(Gate<P>) -> Gate<P>) -> Self {
         self.gate = configure(self.gate);
@@ -173,7 +180,8 @@ impl<P: Process> Driver<P> {
     ///
     /// # Errors
     ///
-    /// The driver has no [room](Self::has_room). The error returns the request, which was not executed.
+    /// The driver has no [room](Self::has_room). The error returns the request, which was not
+    /// executed.
     pub fn request(
         &mut self,
         request: P::Request,
@@ -186,7 +194,8 @@ impl<P: Process> Driver<P> {
         Ok(())
     }
 
-    /// Steps a message from a peer. Without [room](Self::has_room) the message is dropped, as a network may do.
+    /// Steps a message from a peer. Without [room](Self::has_room) the message is dropped, as a
+    /// network may do.
     pub fn receive(&mut self, from: NodeId, message: P::Message, now: impl Into<Now>) {
         if self.has_room() {
             self.input(Input::Message { from, message }, now.into());
@@ -195,11 +204,12 @@ impl<P: Process> Driver<P> {
         }
     }
 
-    /// Reports that every record up to `token` is durable. A repeated or outdated report has no effect.
+    /// Reports that every record up to `token` is durable. A repeated or outdated report has no
+    /// effect.
     ///
     /// # Errors
     ///
-    /// [`DriverError::NotWritten`]: the driver has not handed out that record.
+    /// [`DriverError::NotWritten`] if the driver has not yet returned that record to the caller.
     pub fn durable(&mut self, token: Token, now: impl Into<Now>) -> Result<(), DriverError> {
         if token > self.written_to {
             return Err(DriverError::NotWritten { token });
@@ -212,14 +222,14 @@ impl<P: Process> Driver<P> {
         Ok(())
     }
 
-    /// Wakes the process if its deadline has passed. Call it whenever no other input is at hand.
+    /// Wakes the process if its deadline has passed. Call it whenever no other input is pending.
     pub fn wake(&mut self, now: impl Into<Now>) {
         self.advance(now.into());
         self.wake_if_due(false);
         self.stepped = 0;
     }
 
-    /// The next effect to carry out. Take all of them after every batch of inputs.
+    /// Returns the next effect to execute. Drain all effects after every batch of inputs.
     ///
     /// # Errors
     ///
@@ -233,7 +243,8 @@ impl<P: Process> Driver<P> {
         Ok(effect)
     }
 
-    /// When to call [`wake`](Self::wake), on the monotonic clock; `None` if the process waits only for inputs.
+    /// When to call [`wake`](Self::wake), on the monotonic clock; `None` if the process waits only
+    /// for inputs.
     #[must_use]
     pub fn deadline(&self) -> Option<Time> {
         if !self.is_started {
@@ -242,8 +253,10 @@ impl<P: Process> Driver<P> {
         self.process.deadline().filter(|&deadline| deadline < Time::MAX)
     }
 
-    /// Whether the driver takes another request or message. It does not while the [gate](Gate::has_room) is full, while 4,096
-    /// effects wait for the caller, and after [`DriverError::Contract`].
+    /// Whether the driver accepts another request or message.
+    ///
+    /// It does not while the [gate](Gate::has_room) is full, while 4,096 effects wait for the
+    /// caller, or after [`DriverError::Contract`].
     #[must_use]
     pub fn has_room(&self) -> bool {
         self.failure.is_none() && self.gate.has_room() && self.ready.len() < READY_MAX
@@ -255,8 +268,8 @@ impl<P: Process> Driver<P> {
         &self.process
     }
 
-    /// How many messages were dropped: incoming ones without room or for another node, and outgoing ones that the transport
-    /// rejected.
+    /// The number of dropped messages: incoming ones that found no room or were addressed to
+    /// another node, and outgoing ones that the transport rejected.
     #[must_use]
     pub const fn dropped(&self) -> u64 {
         self.dropped

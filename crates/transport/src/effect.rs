@@ -1,4 +1,4 @@
-//! Effects: what a step asks its environment to do, in the order it asked.
+//! Effects: the ordered outputs of a step, and the outbox that collects them.
 
 use alloc::boxed::Box;
 use alloc::vec::{self, Vec};
@@ -6,10 +6,10 @@ use alloc::vec::{self, Vec};
 use crate::keepalive::{Mark, Marks, Owner};
 use crate::{NodeId, Process, Token};
 
-/// One thing a step asks of the environment.
+/// An action that a step requests from the environment.
 ///
-/// `after` is the durability gate: the environment may release the effect only when every record up
-/// to that token is durable. [`Token::NONE`] means at once.
+/// The environment may execute a message or event only when every record up to its token `after` is
+/// durable. [`Token::NONE`] means immediately.
 ///
 /// ```
 /// use transport::{Effect, NodeId, Token};
@@ -19,7 +19,7 @@ use crate::{NodeId, Process, Token};
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub enum Effect<M, E, R> {
-    /// Hand `message` to the network.
+    /// Send a message to a peer.
     Send {
         /// The receiver.
         to: NodeId,
@@ -28,7 +28,7 @@ pub enum Effect<M, E, R> {
         /// The record that must be durable first.
         after: Token,
     },
-    /// Tell the local client.
+    /// Deliver an event to the local client.
     Emit {
         /// The event.
         event: E,
@@ -37,18 +37,18 @@ pub enum Effect<M, E, R> {
     },
     /// Append a record to the node's log.
     Persist {
-        /// The record's name, answered later by [`Input::Durable`](crate::Input::Durable).
+        /// The record's token, which [`Input::Durable`](crate::Input::Durable) later acknowledges.
         token: Token,
         /// The record.
         record: R,
     },
     /// Append a record that replaces all records before `keep_from`, once it is durable.
     Checkpoint {
-        /// The record's name.
+        /// The record's token.
         token: Token,
         /// The record.
         record: R,
-        /// The first older record that is still needed.
+        /// The oldest record that is still needed.
         keep_from: Token,
     },
 }
@@ -58,8 +58,8 @@ pub type EffectOf<P> =
     Effect<<P as Process>::Message, <P as Process>::Event, <P as Process>::Record>;
 
 impl<M, E, R> Effect<M, E, R> {
-    /// The record that must be durable before the effect is carried out. A record waits for none:
-    /// [`Token::NONE`].
+    /// The token up to which records must be durable before this effect is executed.
+    /// [`Token::NONE`] for records and checkpoints.
     #[must_use]
     #[inline]
     pub const fn after(&self) -> Token {
@@ -69,8 +69,8 @@ impl<M, E, R> Effect<M, E, R> {
         }
     }
 
-    /// Rewraps what the effect carries; targets, tokens and gates stay. How a wrapper lifts the
-    /// effects of the process inside it.
+    /// Maps the payload, and preserves the receiver and all tokens. A wrapper uses this to convert
+    /// the effects of its inner process.
     pub fn map<M2, E2, R2>(
         self,
         message_map: impl FnOnce(M) -> M2,
@@ -92,10 +92,10 @@ impl<M, E, R> Effect<M, E, R> {
     }
 }
 
-/// The outbox of a step: owned by the caller, drained after the step and used again, so that a
-/// steady state allocates nothing.
+/// The outbox: a buffer for the effects of a step.
 ///
-/// It also holds the node's last token, so one `Effects` belongs to one node.
+/// The caller drains it after each step and reuses it, so that steps allocate nothing in a steady
+/// state. It also tracks the node's latest token, so each node needs its own.
 ///
 /// ```
 /// # use transport::{Context, Effect, Effects, Input, NodeId, Process, Scripted, Time};
@@ -125,26 +125,27 @@ pub struct Effects<P: Process> {
 }
 
 impl<P: Process> Effects<P> {
-    /// An empty outbox of a node without records.
+    /// Creates the outbox of a node without records.
     #[must_use]
     pub const fn new() -> Self {
         Self::resume(Token::NONE)
     }
 
-    /// An empty outbox of a node that recovered, with the token of the newest record that survived:
-    /// it is durable, so an effect gated on it leaves at once. A token whose record a crash took is
-    /// named again.
+    /// Creates the outbox of a recovered node, given the token of its latest surviving record.
+    ///
+    /// That record is durable, so effects that depend on it are released immediately. The tokens of
+    /// records lost in the crash are reused.
     #[must_use]
     pub const fn resume(last_token: Token) -> Self {
         Self { list: Vec::new(), last_token, taken_to: Token::NONE, marks: None }
     }
 
-    /// Takes the effects out, in order; the memory stays.
+    /// Removes the effects in order, and keeps the allocation.
     pub fn drain(&mut self) -> vec::Drain<'_, EffectOf<P>> {
         self.list.drain(..)
     }
 
-    /// Appends an effect as it is. The newest token follows its record.
+    /// Appends an effect unchanged. A record also advances the latest token.
     pub fn push(&mut self, effect: EffectOf<P>) {
         if let Effect::Persist { token, .. } | Effect::Checkpoint { token, .. } = &effect {
             self.last_token = self.last_token.max(*token);
@@ -152,20 +153,20 @@ impl<P: Process> Effects<P> {
         self.list.push(effect);
     }
 
-    /// Makes `last_token` the newest token, if it is newer. How a wrapper keeps the tokens of the
-    /// process inside it in step with its own.
+    /// Raises the latest token to at least `last_token`. A wrapper uses this to keep the tokens of
+    /// its inner process in line with its own.
     #[inline]
     pub fn advance(&mut self, last_token: Token) {
         self.last_token = self.last_token.max(last_token);
     }
 
-    /// The newest token named.
+    /// The latest assigned token.
     #[must_use]
     pub const fn last_token(&self) -> Token {
         self.last_token
     }
 
-    /// The name of the next record.
+    /// The token of the next record.
     #[inline]
     pub(crate) fn next_token(&self) -> Token {
         self.last_token.max(self.taken_to).next()
@@ -177,8 +178,8 @@ impl<P: Process> Effects<P> {
         self.last_token.max(self.taken_to)
     }
 
-    /// Makes this the outbox of a process whose newest record is `last_token`, in a log in which others have taken the
-    /// tokens up to `taken_to`.
+    /// Makes this the outbox of a process whose newest record is `last_token`, in a log in which
+    /// others have taken the tokens up to `taken_to`.
     pub(crate) const fn share(&mut self, last_token: Token, taken_to: Token) {
         (self.last_token, self.taken_to) = (last_token, taken_to);
     }
@@ -227,7 +228,8 @@ impl<P: Process> Effects<P> {
         self.marks.take().map(|marks| *marks)
     }
 
-    /// Whether the step may have changed the keepalives, so that [`Keepalives::update`](crate::Keepalives::update) has work.
+    /// Whether the step may have changed the keepalives, so that
+    /// [`Keepalives::update`](crate::Keepalives::update) has work.
     #[must_use]
     #[inline]
     pub const fn has_marks(&self) -> bool {
@@ -240,13 +242,13 @@ impl<P: Process> Effects<P> {
         &self.list
     }
 
-    /// How many effects wait.
+    /// The number of buffered effects.
     #[must_use]
     pub fn len(&self) -> usize {
         self.list.len()
     }
 
-    /// Whether none waits.
+    /// Whether no effect is buffered.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.list.is_empty()
@@ -273,8 +275,8 @@ where
     }
 }
 
-// A wrapper that is cloned, hashed or compared holds its inner outbox, which is empty between
-// steps: only the newest token tells two of them apart.
+// A wrapper that is cloned, hashed or compared contains its inner outbox. That is empty between
+// steps, so only the latest token distinguishes two of them.
 impl<P: Process> Clone for Effects<P> {
     fn clone(&self) -> Self {
         Self::resume(self.last_token)

@@ -1,10 +1,11 @@
-//! Encoding errors: why a value would not survive being written to a disk or a link and read back.
+//! Encoding errors: values that do not survive a serialization round trip.
 
 use thiserror::Error;
 
-/// Why a value does not survive encoding and decoding: the result of [`Limits::verify`](crate::Limits::verify).
+/// A failed serialization round trip, as reported by [`Limits::verify`](crate::Limits::verify).
 ///
-/// The codec of the crate `runtime` is bincode, which stores neither field names nor types. Some serde attributes need both.
+/// The codec of the crate `runtime` is bincode, which stores neither field names nor types. Some
+/// serde attributes need both.
 ///
 /// ```
 /// let error = transport::EncodingError::UnknownLength;
@@ -19,10 +20,10 @@ pub enum EncodingError {
         "its type needs a self-describing format, which bincode is not (`serde_json::Value`, `#[serde(tag)]`, `#[serde(untagged)]`)"
     )]
     NotSelfDescribing,
-    /// The value contains a map or a sequence that does not announce its length.
+    /// The value contains a map or sequence of unknown length.
     #[error("bincode needs the length of each map and sequence in advance (`#[serde(flatten)]`)")]
     UnknownLength,
-    /// Decoding reads other bytes than encoding wrote, or rejects them.
+    /// Decoding rejects the encoded bytes, or reads different bytes than encoding wrote.
     #[error(
         "decoding does not read what encoding wrote (`skip_serializing_if`, `skip_serializing`, `skip_deserializing`, or a custom `Deserialize` that rejects the value)"
     )]

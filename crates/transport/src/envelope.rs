@@ -1,15 +1,4 @@
-//! The other half of the contract: how messages travel.
-//!
-//! # Rules a transport keeps
-//!
-//! 1. *Bounded*: a full queue refuses with [`SendError::Full`]. Nothing waits for room in secret.
-//! 2. *Nothing lost in silence*: a refused envelope comes back inside the error.
-//! 3. *Drained*: what was accepted before the other side went is received before the disconnection
-//!    is seen.
-//! 4. *Not forged*: a node sends under its own name only.
-//!
-//! An accepted envelope may still be lost, repeated or reordered by the network behind it: see the
-//! rules of an environment in [`Process`](crate::Process).
+//! The transport contract: envelopes, the `Transport` trait and its errors.
 
 use core::time::Duration;
 
@@ -35,7 +24,21 @@ pub struct Envelope<M> {
     pub message: M,
 }
 
-/// One node's access to a network. Rules: see the top of this file's page, or the crate page.
+/// One node's interface to a network.
+///
+/// # Rules for a transport
+///
+/// 1. **Bounded.** A full queue rejects an envelope with [`SendError::Full`]. There is no hidden
+///    buffering or blocking.
+/// 2. **No silent rejection.** The error returns the rejected envelope.
+/// 3. **Drained.** Envelopes accepted before a peer disconnected are received before the
+///    disconnection is reported.
+/// 4. **No forgery.** A node can send only under its own ID.
+///
+/// The underlying network may still lose, duplicate or reorder an accepted envelope: see
+/// environment rule 6 of [`Process`](crate::Process).
+///
+/// # Example
 ///
 /// ```
 /// use transport::{Envelope, NodeId, SendError, Transport};
@@ -56,37 +59,37 @@ pub trait Transport {
     /// The messages between the nodes.
     type Message;
 
-    /// Hands an envelope to the network. Never waits.
+    /// Sends an envelope without blocking.
     ///
     /// # Errors
     ///
-    /// The envelope comes back, with the reason; it was not and will not be delivered.
+    /// The error returns the envelope, which was not and will not be delivered.
     fn send(
         &mut self,
         envelope: Envelope<Self::Message>,
     ) -> Result<(), SendError<Envelope<Self::Message>>>;
 
-    /// The next envelope for this node, or `None` if there is none yet. Never waits.
+    /// Returns the next envelope without blocking, or `None` if there is none yet.
     ///
     /// # Errors
     ///
-    /// [`ReceiveError::Disconnected`] once every envelope is received and none can come.
+    /// [`ReceiveError::Disconnected`] once all envelopes have been received and no more can arrive.
     fn try_receive(&mut self) -> Result<Option<Envelope<Self::Message>>, ReceiveError>;
 
-    /// The next envelope for this node, waiting for it up to `timeout`; then `None`. A transport may offer a way to end the
-    /// wait early, also with `None`.
+    /// Waits up to `timeout` for the next envelope, and returns `None` if none arrives. A transport
+    /// may offer a way to interrupt the wait, which also returns `None`.
     ///
     /// # Errors
     ///
-    /// [`ReceiveError::Disconnected`] once every envelope is received and none can come; a waiting
-    /// call learns it at once.
+    /// [`ReceiveError::Disconnected`] once all envelopes have been received and no more can arrive.
+    /// A blocked call returns it immediately.
     fn receive_timeout(
         &mut self,
         timeout: Duration,
     ) -> Result<Option<Envelope<Self::Message>>, ReceiveError>;
 }
 
-/// Why a send was refused, with what was refused.
+/// A failed send. It contains the rejected value.
 ///
 /// ```
 /// use transport::SendError;
@@ -97,13 +100,13 @@ pub trait Transport {
 #[derive(Clone, Debug, Eq, Error, PartialEq)]
 #[non_exhaustive]
 pub enum SendError<T> {
-    /// The target's queue has no room now: try again later, or drop it.
+    /// The target's queue is full. Retry later, or drop the envelope.
     #[error("the target's queue is full")]
     Full(T),
     /// The network has no such node.
     #[error("the target is unknown")]
     UnknownTarget(T),
-    /// The target has left for good.
+    /// The target has disconnected permanently.
     #[error("the target has disconnected")]
     Disconnected(T),
     /// The envelope names another node as its source.
@@ -112,7 +115,7 @@ pub enum SendError<T> {
 }
 
 impl<T> SendError<T> {
-    /// The refused envelope.
+    /// Returns the rejected envelope.
     pub fn into_inner(self) -> T {
         match self {
             Self::Full(refused)
@@ -123,7 +126,7 @@ impl<T> SendError<T> {
     }
 }
 
-/// Why nothing can be received any more.
+/// A failed receive.
 ///
 /// ```
 /// assert_eq!(transport::ReceiveError::Disconnected.to_string(), "every peer has disconnected");
@@ -131,7 +134,7 @@ impl<T> SendError<T> {
 #[derive(Clone, Copy, Debug, Eq, Error, PartialEq)]
 #[non_exhaustive]
 pub enum ReceiveError {
-    /// Every peer has left, and everything they sent is received.
+    /// Every peer has disconnected, and all their envelopes have been received.
     #[error("every peer has disconnected")]
     Disconnected,
 }

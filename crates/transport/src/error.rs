@@ -1,10 +1,10 @@
-//! Why bytes are not a frame, or a value cannot be one.
+//! Errors of frame encoding and decoding.
 
 use alloc::string::String;
 
 use thiserror::Error;
 
-/// Why bytes are not a frame, or a value cannot become one. Lengths are in bytes.
+/// An error in encoding or decoding a frame. Lengths are in bytes.
 ///
 /// ```
 /// use transport::{Bincode, FrameError, Framing};
@@ -15,56 +15,56 @@ use thiserror::Error;
 #[derive(Clone, Debug, Eq, Error, PartialEq)]
 #[non_exhaustive]
 pub enum FrameError {
-    /// The bytes end before the frame does. On a stream: wait for more.
-    #[error("the frame is cut off: {have} bytes of at least {needed}")]
+    /// The input ends before the frame does. On a stream, wait for more bytes.
+    #[error("the frame is truncated: {have} bytes of at least {needed}")]
     Truncated {
-        /// The bytes that the frame needs, as far as they are known yet.
+        /// The length of the frame, as far as it is known yet.
         needed: usize,
-        /// The bytes at hand.
+        /// The length of the input.
         have: usize,
     },
     /// The body is longer than the limit. Nothing was allocated for it.
     #[error("a body of {len} bytes; the limit is {max}")]
     Oversized {
-        /// The length of the body: claimed by the header, or of the value to encode.
+        /// The length of the body, as declared by the header or produced by encoding.
         len: u64,
         /// The limit.
         max: u64,
     },
-    /// The frame has a version that this code does not read.
+    /// The frame has an unsupported version.
     #[error("frame version {found}; this code reads version {expected}")]
     Version {
         /// The version in the frame.
         found: u8,
-        /// The version that is read here.
+        /// The supported version.
         expected: u8,
     },
-    /// The checksum in the header is not that of the rest of the frame.
-    #[error("checksum {found:#010x} in the header, {expected:#010x} by the bytes")]
+    /// The checksum does not match the frame.
+    #[error("checksum {found:#010x} in the header, but {expected:#010x} was computed")]
     Checksum {
         /// The checksum in the header.
         found: u32,
-        /// The checksum of the other bytes of the frame.
+        /// The computed checksum.
         expected: u32,
     },
-    /// The body is not a value of the wanted type.
+    /// The body is not a valid encoding of the requested type.
     #[error("byte {offset} of the body: {reason}")]
     Malformed {
-        /// How much of the body had been read.
+        /// The offset in the body at which decoding failed.
         offset: usize,
-        /// The reason, for people.
+        /// A human-readable reason.
         reason: String,
     },
     /// Bytes follow where the frame, or the value in its body, should end.
-    #[error("{count} bytes too many")]
+    #[error("{count} trailing bytes")]
     TrailingBytes {
-        /// How many.
+        /// The number of extra bytes.
         count: usize,
     },
-    /// The value has no encoding: a sequence of unknown length, for example.
+    /// The value cannot be encoded, for example because it contains a sequence of unknown length.
     #[error("no encoding for this value: {reason}")]
     Unencodable {
-        /// The reason, for people.
+        /// A human-readable reason.
         reason: String,
     },
 }

@@ -1,4 +1,4 @@
-//! Frames: one value on a wire or a disk, with its length, a version and a checksum.
+//! Framing: length-prefixed, versioned and checksummed values for networks and disks.
 //!
 //! # Layout
 //!
@@ -9,15 +9,14 @@
 //! | 5..9 | checksum, `u32`, little-endian |
 //! | 9.. | the body |
 //!
-//! The checksum is CRC-32/ISO-HDLC (the one of IEEE 802.3, gzip and PNG: polynomial `0x04C11DB7`
-//! reflected, start and final exclusive-or all ones) of every byte but its own four: length,
-//! version, body.
+//! The checksum is CRC-32/ISO-HDLC, as in IEEE 802.3, gzip and PNG (polynomial `0x04C11DB7`,
+//! reflected, initial value and final XOR all ones). It covers the length, the version and the
+//! body.
 //!
 //! # Checks, in this order
 //!
-//! 1. version, 2. length against the limit, 3. enough bytes, 4. checksum, 5. the body.
-//!
-//! The version is looked at first because another version may mean the rest differently.
+//! Version, length against the limit, completeness, checksum, body. The version comes first because
+//! another version may interpret the remaining bytes differently.
 
 use alloc::vec::Vec;
 
@@ -32,7 +31,9 @@ use header::{HEADER_BYTES, VERSION, seal, split};
 mod reader;
 pub use reader::FrameReader;
 
-/// Puts values into frames and takes them out again, within a limit on the body.
+/// Encodes and decodes checksummed frames, with a limit on the body size.
+///
+/// `crates/runtime/docs/formats.md` specifies the format.
 ///
 /// ```
 /// use transport::{Bincode, Framing};
@@ -52,23 +53,24 @@ pub struct Framing<C> {
 }
 
 impl<C> Framing<C> {
-    /// The bytes of a frame before its body.
+    /// The size of the frame header.
     pub const HEADER_BYTES: usize = HEADER_BYTES;
-    /// The version of the frames written and read here.
+    /// The version of the frame format.
     pub const VERSION: u8 = VERSION;
 
-    /// Frames with bodies of at most `body_bytes_max` bytes. Both ends must agree on it.
+    /// Creates a framing for bodies of at most `body_bytes_max` bytes. Both ends must use the same
+    /// limit.
     pub const fn new(codec: C, body_bytes_max: u32) -> Self {
         Self { codec, body_bytes_max }
     }
 
-    /// A reader of a stream of such frames.
+    /// Creates a stream reader with the same limit.
     #[must_use]
     pub const fn reader(&self) -> FrameReader {
         FrameReader::new(self.body_bytes_max)
     }
 
-    /// The longest body, in bytes.
+    /// The maximum body size in bytes.
     #[must_use]
     pub const fn body_bytes_max(&self) -> u32 {
         self.body_bytes_max
@@ -76,12 +78,13 @@ impl<C> Framing<C> {
 }
 
 impl<C: Codec> Framing<C> {
-    /// Appends `value` as one frame to `out`, and returns the frame's length in bytes. The caller
-    /// owns `out` and reuses it: an encoding that fits allocates nothing.
+    /// Appends `value` to `out` as one frame, and returns the frame's length in bytes. It does not
+    /// allocate if `out` has enough capacity.
     ///
     /// # Errors
     ///
-    /// [`FrameError::Oversized`], [`FrameError::Unencodable`]. `out` is then as long as before.
+    /// [`FrameError::Oversized`] or [`FrameError::Unencodable`]. On error, `out` has its original
+    /// length.
     pub fn encode<T: Serialize + ?Sized>(
         &self,
         value: &T,
@@ -100,7 +103,7 @@ impl<C: Codec> Framing<C> {
         outcome
     }
 
-    /// Decodes the one frame that `bytes` are.
+    /// Decodes `bytes`, which must contain exactly one frame.
     ///
     /// # Errors
     ///
@@ -125,7 +128,7 @@ impl<C: Codec> Framing<C> {
         Ok((self.codec.decode(body)?, rest))
     }
 
-    /// Decodes a body that a [`FrameReader`] has found.
+    /// Decodes a body returned by a [`FrameReader`].
     ///
     /// # Errors
     ///

@@ -1,13 +1,14 @@
-//! The durability gate: an effect leaves a node once the records it depends on are durable.
+//! The durability barrier: holds each effect until the records that it depends on are durable.
 //!
-//! 1. A record passes at once. Its token is above every token that the gate has seen.
-//! 2. A send or an event passes at once when its records are durable. Otherwise it waits until an
-//!    acknowledgement covers them.
-//! 3. Effects that leave together keep their order, and so do effects with the same `after`. One with
-//!    a lower `after` may overtake one with a higher.
-//! 4. An acknowledgement takes effect when everything that it releases has been taken.
-//! 5. What waits and what is not durable yet is bounded, each by number and by size: a process whose disk
-//!    hangs would otherwise fill the memory, although nothing of what it sends waits for the disk.
+//! 1. A record passes immediately. Its token must exceed every token that the gate has seen.
+//! 2. A message or event passes immediately if its records are durable. Otherwise it is held until
+//!    an acknowledgement covers them.
+//! 3. Effects that are released together keep their order, and so do effects with the same `after`.
+//!    An effect with a lower `after` may overtake one with a higher `after`.
+//! 4. An acknowledgement takes effect once the caller has consumed all effects that it releases.
+//! 5. Held effects and non-durable records are both bounded, by count and by size. Otherwise a
+//!    process with a hung disk could exhaust memory, even if none of its messages waits for the
+//!    disk.
 
 use alloc::collections::VecDeque;
 use core::fmt;
@@ -17,12 +18,11 @@ use thiserror::Error;
 
 use crate::{Effect, EffectOf, Process, Token};
 
-/// Decides which effects of a node may be carried out now, and keeps the others until the disk has
-/// caught up. Every environment needs one for each node.
+/// The durability barrier of one node: holds messages and events until their records are durable.
 ///
-/// The environment hands each effect of a step to [`pass`](Self::pass), and each finished sync to
-/// [`durable`](Self::durable). Both return effects to carry out. Before a step it asks
-/// [`has_room`](Self::has_room) whether the node may take another message or request.
+/// The environment calls [`pass`](Self::pass) for each effect of a step, and
+/// [`durable`](Self::durable) for each completed fsync. Both return the effects to execute. Before
+/// it steps a message or request, the environment checks [`has_room`](Self::has_room).
 ///
 /// ```
 /// # use transport::{Context, Input, Process, Time};
@@ -51,24 +51,24 @@ pub struct Gate<P: Process> {
     waiting: VecDeque<EffectOf<P>>,
     /// Whether a later effect may wait for an earlier record.
     is_disordered: bool,
-    /// The newest record that is not durable, with its size, and those before it. A single one, the usual
-    /// case, needs no memory of its own.
+    /// The newest record that is not durable, with its size, and those before it. A single one, the
+    /// usual case, needs no memory of its own.
     last_unwritten: Option<(Token, usize)>,
     unwritten: VecDeque<(Token, usize)>,
     waiting_max: usize,
-    /// The sizes of what waits and of what is not durable.
+    /// The total size of held effects and non-durable records.
     bytes: usize,
     bytes_max: usize,
     weigh: fn(&EffectOf<P>) -> usize,
 }
 
-/// How a process or its environment breaks the rules of tokens.
+/// A violation of the token order by a process or its environment.
 #[derive(Clone, Debug, Eq, Error, PartialEq)]
 #[non_exhaustive]
 pub enum GateError {
-    /// A record has a token that is not above all earlier ones. The usual cause is an outbox that was
-    /// not resumed after a recovery: see [`Effects::resume`](crate::Effects::resume).
-    #[error("a record is named {token}, but {newest} is already taken")]
+    /// A record's token does not exceed all earlier tokens. The usual cause is an outbox that was
+    /// not resumed after recovery: see [`Effects::resume`](crate::Effects::resume).
+    #[error("a record has token {token}, which does not exceed the latest token {newest}")]
     TokenTaken {
         /// The token of the record.
         token: Token,
@@ -78,18 +78,17 @@ pub enum GateError {
 }
 
 impl<P: Process> Gate<P> {
-    /// How many effects may wait before [`has_room`](Self::has_room) says no, unless
-    /// [`with_waiting_max`](Self::with_waiting_max) sets another limit.
+    /// The default for [`with_waiting_max`](Self::with_waiting_max).
     pub const WAITING_MAX: usize = 65_536;
 
-    /// The gate of a node without records.
+    /// Creates the gate of a node without records.
     #[must_use]
     pub const fn new() -> Self {
         Self::resume(Token::NONE)
     }
 
-    /// The gate of a node that recovered, with the token of the newest record that survived. Give the
-    /// same token to [`Effects::resume`](crate::Effects::resume).
+    /// Creates the gate of a recovered node, given the token of its latest surviving record. Pass
+    /// the same token to [`Effects::resume`](crate::Effects::resume).
     #[must_use]
     pub const fn resume(durable_to: Token) -> Self {
         Self {
@@ -106,8 +105,10 @@ impl<P: Process> Gate<P> {
         }
     }
 
-    /// Sets how many bytes may wait, or not be durable yet, before [`has_room`](Self::has_room) says no.
-    /// `weigh` estimates the size of an effect, and must give the same answer for the same effect.
+    /// Sets the total size of held effects and non-durable records at which
+    /// [`has_room`](Self::has_room) returns `false`.
+    ///
+    /// `weigh` estimates the size of an effect in bytes, and must be deterministic.
     ///
     /// ```
     /// # use transport::{Context, Input, Process, Time};
@@ -138,24 +139,24 @@ impl<P: Process> Gate<P> {
         self
     }
 
-    /// Sets how many effects may wait, and how many records may not be durable yet, before
-    /// [`has_room`](Self::has_room) says no.
+    /// Sets the number of held effects, or of non-durable records, at which
+    /// [`has_room`](Self::has_room) returns `false`.
     #[must_use]
     pub const fn with_waiting_max(mut self, waiting_max: usize) -> Self {
         self.waiting_max = waiting_max;
         self
     }
 
-    /// Takes the next effect of the node. Returns it if it may be carried out now, and keeps it
-    /// otherwise. Records always come back: write them in this order.
+    /// Returns the effect if it may be executed now, and holds it otherwise.
     ///
-    /// A send or an event whose `after` is not above [`durable_to`](Self::durable_to) always comes back
-    /// and leaves no trace. A loop that feels the cost of moving it may skip the call.
+    /// Records are always returned, and must be written in that order. A message or event whose
+    /// `after` is at most [`durable_to`](Self::durable_to) is returned without changing the gate,
+    /// so a hot loop may skip the call for it.
     ///
     /// # Errors
     ///
-    /// [`GateError::TokenTaken`]. The record is dropped. Stop the node: what it sends afterwards may
-    /// depend on that record.
+    /// [`GateError::TokenTaken`]. The record is dropped. Stop the node, because its later messages
+    /// may depend on that record.
     #[inline]
     pub fn pass(&mut self, effect: EffectOf<P>) -> Result<Option<EffectOf<P>>, GateError> {
         match effect {
@@ -174,8 +175,8 @@ impl<P: Process> Gate<P> {
         Ok(Some(effect))
     }
 
-    /// Notes a record of this size that did not [`pass`](Self::pass): for an environment that feels the
-    /// cost of moving its records.
+    /// Registers a record by token and size. It is an alternative to [`pass`](Self::pass) that
+    /// avoids moving the record.
     ///
     /// # Errors
     ///
@@ -193,11 +194,11 @@ impl<P: Process> Gate<P> {
         Ok(())
     }
 
-    /// Acknowledges that every record up to `token` is durable. Yields the effects that waited for
-    /// them, in order: carry them out, then step [`Input::Durable`](crate::Input::Durable).
+    /// Acknowledges that every record up to `token` is durable, and yields the released effects in
+    /// order. Execute them, then step [`Input::Durable`](crate::Input::Durable).
     ///
-    /// Take them all. What is left in the iterator waits for the next acknowledgement, together with
-    /// what passes until then.
+    /// Consume the whole iterator. Otherwise the remaining effects are held until the next
+    /// acknowledgement, together with those passed in the meantime.
     pub fn durable(&mut self, token: Token) -> impl Iterator<Item = EffectOf<P>> {
         self.newest = self.newest.max(token);
         while let Some(&(written, bytes)) = self.unwritten.front()
@@ -212,29 +213,31 @@ impl<P: Process> Gate<P> {
         Released { token: token.max(self.durable_to), unseen: self.waiting.len(), gate: self }
     }
 
-    /// Up to which token every record is durable.
+    /// The token up to which all records are durable.
     #[must_use]
     pub const fn durable_to(&self) -> Token {
         self.durable_to
     }
 
-    /// How many effects wait for the disk.
+    /// The number of held effects.
     #[must_use]
     #[inline]
     pub fn waiting(&self) -> usize {
         self.waiting.len()
     }
 
-    /// How many records are not durable.
+    /// The number of records that are not durable.
     #[must_use]
     #[inline]
     pub fn unwritten(&self) -> usize {
         self.unwritten.len() + usize::from(self.last_unwritten.is_some())
     }
 
-    /// Whether the node may take another message or request. While it may not, the environment drops
-    /// messages to the node and holds requests back; acknowledgements and wake-ups go on. So peers and
-    /// clients cannot make more effects wait than the limit and those of one step.
+    /// Whether the node may accept another message or request.
+    ///
+    /// While this is `false`, the environment drops incoming messages and delays requests;
+    /// acknowledgements and wake-ups continue. Peers and clients can therefore exceed the limit by
+    /// at most the effects of one step.
     #[must_use]
     #[inline]
     pub fn has_room(&self) -> bool {
@@ -243,7 +246,8 @@ impl<P: Process> Gate<P> {
             && self.bytes < self.bytes_max
     }
 
-    /// Restores the order after `unseen` effects were not looked at. Whether `token` releases one.
+    /// Restores the queue order when `unseen` effects were not examined. Returns whether `token`
+    /// releases any effect.
     fn put_back(&mut self, unseen: usize, token: Token) -> bool {
         let is_released = |effect: &EffectOf<P>| effect.after() <= token;
         if self.is_disordered {
@@ -316,7 +320,8 @@ where
     }
 }
 
-// Two gates are equal if they treat every later effect alike. Their limits belong to the environment.
+// Two gates are equal if they treat every later effect alike. Their limits belong to the
+// environment.
 impl<P> PartialEq for Gate<P>
 where
     P: Process<Message: PartialEq, Event: PartialEq, Record: PartialEq>,

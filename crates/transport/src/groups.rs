@@ -1,18 +1,21 @@
-//! Many processes on one node, with one log, one set of links and one thread: the shards of a store, say.
+//! Process groups: many processes, such as the shards of a store, on one node with a shared log.
 //!
-//! [`Groups`] is a process itself, so it runs in a [`Cluster`](crate::cluster::Cluster), the simulator and the runtime. Its
-//! messages, requests, events and records are those of the processes inside it, each with the number of its group.
+//! [`Groups`] multiplexes one write-ahead log, one set of links and one thread, as in multi-Raft.
+//! It is itself a process, so it runs in a [`Cluster`](crate::cluster::Cluster), the simulator and
+//! the runtime. Its messages, requests, events and records are those of the inner processes, tagged
+//! with a group ID.
 //!
-//! # Rules
+//! # Guarantees
 //!
-//! 1. *Each group behaves as if it were alone.* It recovers from the records that a log of its own would have, and its
-//!    messages wait for its own records only.
-//! 2. *One sync serves all groups*, because they share one log.
-//! 3. *No group holds up the log.* The records of a group that rarely writes move to the end of the log from time to time,
-//!    so that its beginning can be freed: see `src/groups/log.rs`. A node keeps a copy of every record that is still
-//!    needed. This costs little if a record shares its memory with the process, as those of `raft-core` do.
-//! 4. *A number is used once.* A group that was closed never returns to the same node, because that node has forgotten
-//!    what its member had promised. It keeps a record of a few bytes for each closed group.
+//! 1. *Groups are isolated.* Each recovers from the same records as it would with a private log,
+//!    and its messages wait only for its own records.
+//! 2. *One fsync serves all groups*, because they share the log.
+//! 3. *No group blocks log truncation.* Compaction periodically moves the live records of idle
+//!    groups to the end of the log. For this the node keeps a copy of every live record in memory,
+//!    which is cheap if records share their data with the process, as those of `raft-core` do.
+//! 4. *Group IDs are not reused.* A closed group cannot be reopened on the same node, because the
+//!    node has discarded the group's durable state, such as its votes. A tombstone of a few bytes
+//!    remains for each closed group.
 //!
 //! ```
 //! # use core::convert::Infallible;
@@ -69,7 +72,7 @@ mod config;
 pub use config::Config;
 
 mod log;
-use log::{Kind, Place, Places};
+use log::{Kind, Places, Slot};
 
 mod parts;
 pub use parts::{Event, GroupId, Message, Record, Refusal, Request};
@@ -77,21 +80,22 @@ pub use parts::{Event, GroupId, Message, Record, Refusal, Request};
 mod recovery;
 pub use recovery::RecoverError;
 
-/// The most bytes that a group adds to a record or message: a tag, its number, and two tokens.
+/// The maximum overhead per record or message: a tag, the group ID and two tokens.
 const RECORD_BYTES: usize = 32;
 
-/// Many processes on one node. See the page of the [module](self).
+/// A process that runs many processes on one node. See the [module documentation](self).
 pub struct Groups<P: Recover> {
     members: BTreeMap<GroupId, Member<P>>,
     closed: BTreeSet<GroupId>,
-    places: Places,
+    slots: Places,
     weigh: fn(&P::Record) -> usize,
     verify: Verify<P::Record>,
-    /// Groups that wrote, each with its newest record of that step, until they know that it is durable.
+    /// The latest token of each step in which a group wrote, until the group is notified that it is
+    /// durable.
     unsynced: VecDeque<(Token, GroupId)>,
     durable_to: Token,
-    /// Groups that want to wake, the earliest first. A deadline that was past counts from the step that set it, and a
-    /// number tells equal ones apart, so that groups take turns.
+    /// The wake-up queue, earliest first. A deadline in the past counts from the step that set it,
+    /// and a sequence number breaks ties, so that groups take turns.
     due: BTreeMap<(Time, u64), GroupId>,
     /// How many deadlines were set.
     deadlines: u64,
@@ -115,7 +119,7 @@ struct Member<P: Recover> {
     /// Of the checkpoints so far, the highest `keep_from`.
     keep_from: Token,
     deadline: Option<Time>,
-    /// Its place in the queue of [`Groups::due`].
+    /// Its key in [`Groups::due`].
     due: Option<(Time, u64)>,
 }
 
@@ -138,17 +142,17 @@ impl<P: Recover> Groups<P> {
         self.closed.contains(&group)
     }
 
-    /// How many messages were ignored because this node has no such group. Some are normal while a group is opened or
-    /// closed.
+    /// The number of messages ignored because this node has no such group. A few are normal while a
+    /// group is being opened or closed.
     #[must_use]
     pub const fn ignored(&self) -> u64 {
         self.ignored
     }
 
-    /// The size of the shared log, as the configuration weighs it.
+    /// The size of the shared log, as estimated by [`Config::weigh`].
     #[must_use]
     pub const fn log_bytes(&self) -> usize {
-        self.places.bytes()
+        self.slots.bytes()
     }
 }
 
@@ -252,7 +256,7 @@ impl<P: Recover<Record: Clone>> Groups<P> {
         }
     }
 
-    /// `true`: the group is new here.
+    /// Returns whether the group is new on this node.
     fn open(&mut self, group: GroupId, config: &P::Config) -> Result<bool, Refusal> {
         if self.closed.contains(&group) {
             return Err(Refusal::Closed);
@@ -280,7 +284,7 @@ impl<P: Recover<Record: Clone>> Groups<P> {
             self.closed.insert(group);
             let at = cx.persist(Record::Closed { group });
             let kind = Kind::Closed;
-            self.places.wrote(Place { at, group, kind, bytes: 0 });
+            self.slots.wrote(Slot { at, group, kind, bytes: 0 });
         }
         cx.emit(Event::Closed { group });
     }
@@ -349,7 +353,7 @@ impl<P: Recover<Record: Clone>> Groups<P> {
             member.newest = token;
             let bytes = (self.weigh)(&record);
             let (at, kind) = (token, Kind::Named(token));
-            self.places.wrote(Place { at, group, kind, bytes });
+            self.slots.wrote(Slot { at, group, kind, bytes });
             // Tokens of one outbox grow, so the disk takes the record.
             let _ = member.disk.append(token, record.clone(), keep_from);
             let record = match keep_from {
@@ -365,13 +369,13 @@ impl<P: Recover<Record: Clone>> Groups<P> {
         self.schedule(group, is_wake, cx.now());
     }
 
-    /// Gives a group its place in the queue for wake-ups, after it was stepped.
+    /// Updates a group's position in the wake-up queue after a step.
     fn schedule(&mut self, group: GroupId, is_wake: bool, now: Time) {
         let Some(member) = self.members.get_mut(&group) else {
             return;
         };
         let deadline = member.process.deadline().filter(|&due| due < Time::MAX);
-        // One whose turn has come keeps it, even if it asks for another time that is past.
+        // A group that is due keeps its position, even if it sets another deadline in the past.
         let is_past = |deadline: Option<Time>| deadline.is_some_and(|deadline| deadline <= now);
         let keeps_turn = is_past(member.due.map(|(due, _)| due)) && is_past(deadline);
         let is_hasty = is_past(deadline) && (is_wake || deadline != member.deadline);
@@ -393,24 +397,24 @@ impl<P: Recover<Record: Clone>> Groups<P> {
 
 /// The shared log.
 impl<P: Recover<Record: Clone>> Groups<P> {
-    /// Moves living records away from the beginning of the log, and frees it.
+    /// Moves live records from the start of the log to its end, and truncates the log.
     fn free(&mut self, cx: &mut Context<'_, Self>) {
-        self.places.begin();
-        while let Some(place) = self.places.next(self.durable_to) {
-            if let Some(record) = self.living(&place) {
+        self.slots.begin();
+        while let Some(slot) = self.slots.next(self.durable_to) {
+            if let Some(record) = self.live(&slot) {
                 let at = cx.persist(record);
-                self.places.moved(place, at);
+                self.slots.moved(slot, at);
             }
         }
-        if let Some(first) = self.places.end(cx.last_token().next()) {
+        if let Some(first) = self.slots.end(cx.last_token().next()) {
             cx.checkpoint(Record::Freed, first);
         }
     }
 
-    /// The record of a place, to be written anew; `None`: nobody needs it any more.
-    fn living(&self, place: &Place) -> Option<Record<P::Record>> {
-        let group = place.group;
-        let token = match place.kind {
+    /// The record to rewrite for a slot, or `None` if it is obsolete.
+    fn live(&self, slot: &Slot) -> Option<Record<P::Record>> {
+        let group = slot.group;
+        let token = match slot.kind {
             Kind::Named(token) => token,
             Kind::Closed => return Some(Record::Closed { group }),
             Kind::Dead => return None,

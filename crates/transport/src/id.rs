@@ -1,10 +1,10 @@
-//! Names: of nodes, of client requests, of points in a node's record log.
+//! Identifiers: node IDs, request IDs and log sequence numbers.
 
 use core::fmt;
 
-/// A node of the system, by number.
+/// The ID of a node.
 ///
-/// Plain and `Copy`: a set of nodes is a sorted slice, an address book is somebody else's map.
+/// It is a plain number. Mapping IDs to network addresses is up to the environment.
 ///
 /// ```
 /// use transport::NodeId;
@@ -21,9 +21,9 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// A client's name for one of its requests, echoed in every event that answers it.
+/// The ID of a client request, echoed in every event that responds to it.
 ///
-/// The client chooses it and keeps it unique among the requests that one process holds at a time.
+/// The client chooses it, and must keep it unique among the outstanding requests of one process.
 ///
 /// ```
 /// use transport::RequestId;
@@ -39,11 +39,10 @@ impl fmt::Display for RequestId {
     }
 }
 
-/// A place in one node's record log: the name of a persisted record.
+/// A log sequence number: identifies a record in one node's write-ahead log.
 ///
-/// Tokens of one node grow and may skip numbers (a wrapper may take some for
-/// records of its own). [`Token::NONE`] stands before every record, so "durable up to `NONE`" is
-/// always true.
+/// The tokens of a node increase, and may have gaps where a wrapper wrote its own records.
+/// [`Token::NONE`] precedes every record, so the log is always durable up to `NONE`.
 ///
 /// ```
 /// use transport::Token;
@@ -54,10 +53,10 @@ impl fmt::Display for RequestId {
 pub struct Token(pub u64);
 
 impl Token {
-    /// The place before the first record.
+    /// The position before the first record.
     pub const NONE: Self = Self(0);
 
-    /// The token after this one. Saturates: at one record a nanosecond that takes 584 years.
+    /// The next token. It saturates, which would take 584 years at one record per nanosecond.
     #[must_use]
     pub const fn next(self) -> Self {
         Self(self.0.saturating_add(1))

@@ -1,4 +1,4 @@
-//! Keepalives: messages that the environment repeats while their sender is in a long step.
+//! Keepalives: messages that the environment retransmits while their sender is in a long step.
 //!
 //! | a message | when | then |
 //! |---|---|---|
@@ -7,7 +7,8 @@
 //! | is repeated | the node is busy, within the limit, and the message's records are durable | twice in each of its intervals |
 //! | loses its mark | [`Context::withdraw_keepalives`](crate::Context::withdraw_keepalives), or a crash | |
 //!
-//! Only a message that was sent is ever repeated, and the contract allows duplicates. So safety never depends on the marks.
+//! Only a message that was sent is ever repeated, and the contract allows duplicates. So safety
+//! never depends on the marks.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -18,7 +19,8 @@ use crate::{Effect, Effects, NodeId, Process, Time, Token};
 /// The shortest pause between two repeats of a message.
 const PAUSE_MIN: Duration = Duration::from_millis(1);
 
-/// The process that owns a mark, where several share a node: 0, or derived from the number of a group.
+/// The process that owns a mark, where several share a node: 0, or derived from the number of a
+/// group.
 pub(crate) type Owner = u64;
 
 /// The marks of one outbox. Most steps have none.
@@ -69,9 +71,10 @@ impl Marks {
     }
 }
 
-/// The marked messages of one node, each stored as a `T`. An environment with a [`StepMonitor`](crate::StepMonitor) keeps one.
+/// The keepalive messages of one node, each stored as a `T`.
 ///
-/// It holds one message for each peer of each group.
+/// An environment with a [`StepMonitor`](crate::StepMonitor) has one for each node. It holds at
+/// most one message per peer and group.
 ///
 /// ```
 /// # use transport::{Context, Input, Process, StepMonitor};
@@ -114,7 +117,8 @@ struct Keepalive<T> {
 }
 
 impl<T> Keepalives<T> {
-    /// Applies the marks and withdrawals of a step. Call it before the effects are drained. `store` copies a message.
+    /// Applies the marks and withdrawals of a step. Call it before the effects are drained. `store`
+    /// copies a message.
     pub fn update<P: Process>(
         &mut self,
         effects: &mut Effects<P>,
@@ -146,8 +150,8 @@ impl<T> Keepalives<T> {
         }
     }
 
-    /// The messages to repeat at `now`, for a node that has been busy since `began` and whose records are durable up to
-    /// `durable_to`.
+    /// Returns the messages to retransmit at `now`, for a node that has been busy since `began` and
+    /// whose records are durable up to `durable_to`.
     pub fn take_due(
         &mut self,
         began: Time,
@@ -164,7 +168,8 @@ impl<T> Keepalives<T> {
         })
     }
 
-    /// How often [`take_due`](Self::take_due) must be called while the node is busy. `None`: nothing is marked.
+    /// The interval at which to call [`take_due`](Self::take_due) while the node is busy, or `None`
+    /// if no message is marked.
     #[must_use]
     pub fn pause(&self) -> Option<Duration> {
         (!self.marked.is_empty()).then_some(self.pause)

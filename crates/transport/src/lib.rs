@@ -1,3 +1,9 @@
+//! [contract]: Process
+//! [environments]: crate::docs::environments
+//! [guarantees]: crate::docs::guarantees
+//! [messages]: crate::docs::messages
+//! [testing]: crate::docs::testing
+//!
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
@@ -20,16 +26,33 @@ pub use channel::ChannelEndpoint;
 
 pub mod cluster;
 
+mod cluster_identity;
+pub use cluster_identity::{Founding, Standing};
+
+mod cluster_version;
+pub use cluster_version::Rules;
+
 #[cfg(feature = "codec")]
 mod codec;
 #[cfg(feature = "codec")]
 pub use codec::{Bincode, Codec};
 
+mod completion;
+pub use completion::{Ended, Ends};
+
 mod context;
 pub use context::Context;
 
+mod describe;
+#[doc(hidden)]
+pub use describe::Describe as Words;
+pub use describe::{Describe, Summary};
+
 mod disk;
 pub use disk::Disk;
+
+#[cfg(any(doc, doctest))]
+pub mod docs;
 
 pub mod driver;
 pub use driver::Driver;
@@ -39,9 +62,6 @@ pub use effect::{Effect, EffectOf, Effects};
 
 mod encoding;
 pub use encoding::EncodingError;
-
-mod ends;
-pub use ends::{Ended, Ends};
 
 mod envelope;
 pub use envelope::{Envelope, ReceiveError, SendError, Transport};
@@ -73,12 +93,6 @@ pub use limits::{LimitError, Limits};
 mod process;
 pub use process::{INPUTS_PER_WAKE, Input, Process, Recover, Stored, is_wake_due};
 
-mod rules;
-pub use rules::Rules;
-
-mod standing;
-pub use standing::{Founding, Standing};
-
 mod step_monitor;
 pub use step_monitor::StepMonitor;
 
@@ -96,6 +110,3 @@ mod weakness;
 pub use weakness::weakness;
 #[cfg(feature = "weaken")]
 pub use weakness::with_weakness;
-
-mod words;
-pub use words::{Summary, Words};

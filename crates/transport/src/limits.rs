@@ -1,4 +1,4 @@
-//! The limits of an environment, as it reports them to a process.
+//! Size limits that an environment imposes on messages and records.
 
 use core::fmt;
 
@@ -9,7 +9,7 @@ use crate::EncodingError;
 /// Checks that a value survives encoding and decoding.
 pub(crate) type Verify<R> = fn(&R) -> Result<(), EncodingError>;
 
-/// How long the messages and records of a process may be: [`Process::fit`](crate::Process::fit) receives it.
+/// The size limit for messages and records, as passed to [`Process::fit`](crate::Process::fit).
 ///
 /// ```
 /// use transport::Limits;
@@ -23,7 +23,7 @@ pub struct Limits<R> {
     verify: Option<Verify<R>>,
 }
 
-/// A limit that was set for the process contradicts one that was set for its environment.
+/// A conflict between an explicit limit of a process and an explicit limit of its environment.
 ///
 /// ```
 /// let error = transport::LimitError { limit: "command_bytes_max", bytes: 100, bytes_max: 60 };
@@ -32,30 +32,33 @@ pub struct Limits<R> {
 #[derive(Clone, Copy, Debug, Eq, Error, PartialEq)]
 #[error("{limit} needs {bytes} bytes, and {bytes_max} are allowed")]
 pub struct LimitError {
-    /// The limit of the process.
+    /// The name of the process's limit.
     pub limit: &'static str,
-    /// The longest message or record that it leads to.
+    /// The size of the largest message or record that this limit allows.
     pub bytes: usize,
-    /// The longest that the environment carries.
+    /// The largest size that the environment supports.
     pub bytes_max: usize,
 }
 
 impl<R> Limits<R> {
-    /// No message and no record may take more bytes. The limit is a default of the environment.
+    /// Creates a limit of `bytes_max` bytes per message or record, marked as the environment's
+    /// default.
     #[must_use]
     pub const fn new(bytes_max: usize) -> Self {
         Self { bytes_max, is_chosen: false, measure: None, verify: None }
     }
 
-    /// Says that a program has set the limit. Limits of the process that do not fit are an error then. Otherwise they
-    /// follow it.
+    /// Marks the limit as set explicitly by the application.
+    ///
+    /// A conflicting explicit limit of the process is then an error. Otherwise the process lowers
+    /// its limit to fit.
     #[must_use]
     pub const fn chosen(mut self) -> Self {
         self.is_chosen = true;
         self
     }
 
-    /// Says how many bytes a record takes.
+    /// Sets the function that measures the size of a record in bytes.
     #[must_use]
     pub const fn measured_by(mut self, measure: fn(&R) -> usize) -> Self {
         self.measure = Some(measure);
@@ -69,32 +72,33 @@ impl<R> Limits<R> {
         self
     }
 
-    /// The limits for a process inside this one, whose messages and records become `bytes` longer.
+    /// The limits for an inner process, whose messages and records the wrapper enlarges by `bytes`.
     #[must_use]
     pub const fn inside<Q>(&self, bytes: usize) -> Limits<Q> {
         let bytes_max = self.bytes_max.saturating_sub(bytes);
         Limits { bytes_max, is_chosen: self.is_chosen, measure: None, verify: None }
     }
 
-    /// The most bytes of a message or a record.
+    /// The maximum size of a message or record in bytes.
     #[must_use]
     pub const fn bytes_max(&self) -> usize {
         self.bytes_max
     }
 
-    /// Whether a program has set the limit.
+    /// Whether the application set the limit explicitly.
     #[must_use]
     pub const fn is_chosen(&self) -> bool {
         self.is_chosen
     }
 
-    /// The size of a record, if the environment can tell.
+    /// The size of a record, if the environment can measure it.
     #[must_use]
     pub fn measure(&self, record: &R) -> Option<usize> {
         self.measure.map(|measure| measure(record))
     }
 
-    /// Checks that a record can be decoded again. An environment that does not encode accepts every record.
+    /// Checks that a record can be decoded again. An environment that does not encode accepts every
+    /// record.
     ///
     /// # Errors
     ///

@@ -1,48 +1,70 @@
-//! The contract: a protocol is a deterministic state machine, and an environment steps it.
+//! The process contract: a protocol is a deterministic state machine that an environment steps.
 //!
-//! # Rules a process keeps
-//!
-//! 1. *Deterministic*: the same inputs and choices give the same effects on every platform.
-//! 2. *Total*: no input panics. What cannot be done is refused with an event; a refused request was
-//!    not executed.
-//! 3. *Ends*: every request gets exactly one final event, unless its process crashes first. Events
-//!    that implement [`Ends`](crate::Ends) say which they are. Stopping a node counts as a crash, unless the
-//!    process implements [`Process::shut_down`].
-//! 4. *Bounded*: queues, loops and memory have limits that the configuration names.
-//!
-//! # Rules an environment keeps
-//!
-//! 1. `Input::Start` comes first, once, after construction or recovery.
-//! 2. Effects are carried out in order. A gated effect waits for its records; effects with the same
-//!    gate keep their order. One with a lower gate may overtake one with a higher: a process whose
-//!    links must be FIFO numbers its messages, or raises their gates.
-//! 3. `Input::Durable(token)` means that every record up to `token` survives a crash. The token may
-//!    be one that a wrapper named, above the process's own. What a process recovered from is durable
-//!    without saying so. A sync that fails is never retried: the process is stopped.
-//! 4. A crash keeps every durable record and perhaps some first part of the others, in order.
-//! 5. `Input::Wake` comes when local time has reached `deadline()`; it may come late or twice, never
-//!    early. A deadline that is already past means "as soon as the inputs at hand are stepped, at most
-//!    [`INPUTS_PER_WAKE`] of them", which is how a process gathers a batch.
-//! 6. Messages may be lost, repeated, delayed and reordered. They are not forged.
-//! 7. What waits for a disk is bounded by the environment, in number and in bytes: while too many effects
-//!    of a node are gated, or too many of its records are not durable, it drops messages to that node, as
-//!    a network may, and holds its requests back. A process need not count them.
-//! 8. A step may take long. An environment with a [`StepMonitor`](crate::StepMonitor) repeats the messages that the process has
-//!    marked with [`Context::keep_alive`] meanwhile, so that peers can tell a busy node from a dead one.
-//!
-//! A [`Gate`](crate::Gate) keeps rules 2 and 7 for one node.
+//! The documentation of [`Process`] is the authoritative text of the rules.
 
 use alloc::vec::Vec;
 
 use crate::{Context, Effects, Founding, LimitError, Limits, NodeId, Rules, Standing, Time, Token};
 
-/// How many inputs an environment steps at most before it wakes a process whose deadline is past.
-/// Without a limit, a queue that is never empty would starve heartbeats and batches.
+/// The maximum number of inputs that an environment steps before it wakes a process whose deadline
+/// has passed.
 ///
-/// A step takes microseconds, a heartbeat interval tens of milliseconds.
+/// Without this limit, an input queue that never empties would starve heartbeats and batches. The
+/// limit adds little delay: a step takes microseconds, and a heartbeat interval is tens of
+/// milliseconds.
 pub const INPUTS_PER_WAKE: usize = 256;
 
-/// A protocol as a state machine: inputs in, effects out, nothing else.
+/// A protocol as a deterministic, sans-IO state machine: it takes inputs and returns effects.
+///
+/// An *environment*, such as a simulator, a model checker or a runtime, calls [`step`](Self::step)
+/// and executes the effects. These rules are the contract between the two.
+///
+/// # Rules for a process
+///
+/// 1. **Deterministic.** The same inputs and [random choices](Context::choose) produce the same
+///    effects on every platform.
+/// 2. **Total.** No input causes a panic. A request that cannot be executed is rejected with an
+///    event, and a rejected request was not executed.
+/// 3. **Complete.** Every request gets exactly one final event, unless the process crashes first.
+///    An event type identifies its final events by implementing [`Ends`](crate::Ends). Stopping a
+///    node counts as a crash, unless the process implements [`shut_down`](Self::shut_down).
+/// 4. **Bounded.** Queues, loops and memory have limits, which the configuration specifies.
+///
+/// # Rules for an environment
+///
+/// A process appends *records* to the write-ahead log of its node. Each record has a [`Token`], its
+/// log sequence number. Each outgoing message or event has a token [`after`](crate::Effect::after),
+/// and depends on all records up to that token.
+///
+/// 1. **Start.** [`Input::Start`] is the first input after construction or recovery, and occurs
+///    only once.
+/// 2. **Order of effects.** Effects are executed in order, except that a message or event is held
+///    until the records that it depends on are durable. Effects with the same `after` keep their
+///    order. An effect with a lower `after` may overtake one with a higher `after`, so a process
+///    that needs FIFO links must number its messages or raise their `after`.
+/// 3. **Durability.** [`Input::Durable`] with a token means that every record up to that token
+///    survives a crash. The token may belong to a [wrapping process](Context::nested), and so
+///    exceed all tokens of the inner process. The records from which a process recovered are
+///    durable without such a notification. A failed fsync is never retried: the environment stops
+///    the process.
+/// 4. **Crashes.** A crash preserves every durable record and a prefix, possibly empty, of the
+///    remaining records, in log order.
+/// 5. **Timers.** [`Input::Wake`] is delivered when the local time has reached the
+///    [`deadline`](Self::deadline). It may be late or duplicated, but is never early. If the
+///    deadline has already passed, the environment first steps the pending inputs, at most
+///    [`INPUTS_PER_WAKE`] of them. A process uses this to collect a batch.
+/// 6. **Network.** Messages may be lost, duplicated, delayed and reordered. They are never forged.
+/// 7. **Backpressure.** The environment bounds everything that waits for the disk, by count and by
+///    size. While a node has too many held effects, or too many records that are not durable, the
+///    environment drops messages to that node, as a network may, and delays its requests. The
+///    process does not need to count them.
+/// 8. **Long steps.** A step may take a long time. During such a step, an environment with a
+///    [`StepMonitor`](crate::StepMonitor) retransmits the messages that the process has marked with
+///    [`Context::keep_alive`], so that peers can distinguish a busy node from a failed one.
+///
+/// [`Gate`](crate::Gate) implements rules 2 and 7 for one node.
+///
+/// # Example
 ///
 /// ```
 /// use transport::{Context, Effects, Input, NodeId, Process, Scripted, Time};
@@ -87,59 +109,77 @@ pub trait Process: Sized {
     type Message;
     /// The requests of the local client.
     type Request;
-    /// The answers to the local client.
+    /// The events for the local client: responses and notifications.
     type Event;
     /// The records that must survive a crash.
     type Record;
 
-    /// The newest [`Rules`] by which this build can execute its log.
+    /// The highest cluster version that this build supports. See [`Rules`].
     const RULES: u32 = 0;
 
-    /// Takes one input and writes its effects into `cx`. Never panics, never blocks.
+    /// Handles one input and writes the resulting effects to `cx`. Must not panic or block.
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>);
 
-    /// When the process next wants [`Input::Wake`], on its own monotonic clock; `None`: not at all.
-    /// The environment asks after every step. [`Time::MAX`] is never reached: say `None` instead.
+    /// The time of the next [`Input::Wake`] on the node's monotonic clock, or `None` for no timer.
+    ///
+    /// The environment calls this after every step. [`Time::MAX`] is never reached: return `None`
+    /// instead.
     fn deadline(&self) -> Option<Time>;
 
-    /// Learns the limits of the environment: called at most once, before [`Input::Start`]. A process with limits of its
-    /// own lowers them as far as needed, so that it never sends or stores what cannot be carried. A wrapper passes
-    /// the call on.
+    /// Adapts the process to the size limits of the environment.
+    ///
+    /// It is called at most once, before [`Input::Start`]. The process lowers its own limits as
+    /// needed, so that it never sends or stores a value that is too large for the environment. A
+    /// wrapper forwards the call.
     ///
     /// # Errors
     ///
-    /// A limit that the program has set for the process contradicts one that it has set for the environment.
+    /// A limit that the application set explicitly for the process conflicts with one that it set
+    /// explicitly for the environment.
     fn fit(&mut self, limits: Limits<Self::Record>) -> Result<(), LimitError> {
         let _ = limits;
         Ok(())
     }
 
-    /// As [`fit`](Self::fit), with the functions that measure and verify *messages*: for a process whose messages carry
-    /// values of the user that no record contains. A wrapper with the same messages passes the call on.
+    /// Like [`fit`](Self::fit), but with functions that measure and verify messages.
+    ///
+    /// Implement it if messages carry application values that appear in no record. A wrapper with
+    /// the same message type forwards the call.
     fn fit_messages(&mut self, limits: Limits<Self::Message>) {
         let _ = limits;
     }
 
-    /// The last call before a node exits, whether it was stopped or has failed: the process emits a final event for each open
-    /// request, and for each of the `queued` ones, which were accepted but never stepped.
+    /// Completes the outstanding requests. This is the last call before a node exits, whether it
+    /// was stopped or has failed.
     ///
-    /// It may come without [`Input::Start`], or after a step has panicked. The environment delivers only events that wait for no
-    /// further record, and discards all other effects. A wrapper passes the call on.
+    /// The process emits a final event for each request in progress, and for each request in
+    /// `queued`, which the environment accepted but never stepped.
+    ///
+    /// The call may occur without a preceding [`Input::Start`], or after a step has panicked. The
+    /// environment delivers only the events that wait for no further record, and discards all other
+    /// effects. A wrapper forwards the call.
     fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
         let _ = (queued, cx);
     }
 
-    /// The rules of the log that bind others. The environment asks after every step, before it carries out its effects.
+    /// The cluster versions that this node has advertised and activated.
+    ///
+    /// The environment calls this after every step, before it executes the effects of that step.
     fn rules(&self) -> Rules {
         Rules::default()
     }
 
-    /// This node's view of its cluster. The environment asks between steps, a few times a second.
+    /// The cluster identity and membership known to this node.
+    ///
+    /// The environment calls this between steps, a few times per second.
     fn standing(&self) -> Standing {
         Standing::default()
     }
 
-    /// How the cluster is founded. The environment asks together with [`standing`](Self::standing), and a wrapper passes on both.
+    /// The bootstrap configuration of the cluster.
+    ///
+    /// The environment calls this together with [`standing`](Self::standing). A wrapper forwards
+    /// both calls.
     fn founding(&self) -> Founding {
         Founding::default()
     }
@@ -147,7 +187,7 @@ pub trait Process: Sized {
 
 /// One input of a [`Process`].
 pub enum Input<P: Process> {
-    /// The process begins, newly made or recovered.
+    /// The first input after construction or recovery.
     Start,
     /// A message from a peer.
     Message {
@@ -198,38 +238,41 @@ where
     }
 }
 
-/// A record that survived, with its name.
+/// A record in the write-ahead log, with its token.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Stored<R> {
-    /// The name it was persisted under.
+    /// The token under which the record was persisted.
     pub token: Token,
     /// The record.
     pub record: R,
 }
 
-/// A process that can be rebuilt from what a crash left.
+/// A process that can be rebuilt from its write-ahead log after a crash.
 pub trait Recover: Process {
-    /// The decisions of the operator: peers, timeouts, limits.
+    /// The operator's configuration, such as peers, timeouts and limits.
     type Config;
-    /// Why these records cannot be a process.
+    /// The error that recovery returns.
     type Error: core::error::Error;
 
-    /// Rebuilds the process. No records: a new node.
+    /// Rebuilds the process from `records`. Without records, it creates a new node.
     ///
-    /// `records` come in log order: the newest durable checkpoint, if any, then the records from
-    /// its `keep_from` on, without the checkpoint itself.
+    /// `records` starts with the latest durable checkpoint, if there is one. The other records
+    /// follow in log order, from the checkpoint's `keep_from` on. The checkpoint is not repeated
+    /// among them.
     ///
     /// # Errors
     ///
-    /// The configuration is not usable, or the records are not a log this process could have
-    /// written. Nothing is repaired by guessing.
+    /// The configuration is invalid, or this process could not have written these records. An
+    /// implementation must not guess at a repair.
     fn recover(
         config: &Self::Config,
         records: Vec<Stored<Self::Record>>,
     ) -> Result<Self, Self::Error>;
 
-    /// Rebuilds the process together with its outbox, whose tokens continue those of the records.
-    /// Give the outbox's [`last_token`](Effects::last_token) to [`Gate::resume`](crate::Gate::resume).
+    /// Rebuilds the process and creates its outbox, whose tokens continue after those of `records`.
+    ///
+    /// Pass the outbox's [`last_token`](Effects::last_token) to
+    /// [`Gate::resume`](crate::Gate::resume).
     ///
     /// # Errors
     ///
@@ -260,15 +303,18 @@ pub trait Recover: Process {
         config: &Self::Config,
         records: Vec<Stored<Self::Record>>,
     ) -> Result<(Self, Effects<Self>), Self::Error> {
-        // A checkpoint stands first, whatever its token.
+        // A checkpoint comes first, regardless of its token.
         let newest = records.iter().map(|stored| stored.token).max();
         let process = Self::recover(config, records)?;
         Ok((process, Effects::resume(newest.unwrap_or_default())))
     }
 }
 
-/// Whether the environment has to wake a process now, rather than step its next input: rule 5.
-/// `stepped` inputs were taken since the last wake-up, and `is_more` tells whether another is at hand.
+/// Whether the environment must wake a process before it steps another input (environment rule 5 of
+/// [`Process`]).
+///
+/// `stepped` is the number of inputs since the last wake-up, and `is_more` is whether another input
+/// is pending.
 ///
 /// ```
 /// use transport::{INPUTS_PER_WAKE, Time, is_wake_due};

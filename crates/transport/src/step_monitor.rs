@@ -1,17 +1,17 @@
-//! The step monitor: what an environment in which steps take time tells a process about them.
+//! The step monitor: informs a process about long steps.
 
 use core::time::Duration;
 
 use crate::Time;
 
-/// The source of the [`Context`](crate::Context)'s answers about long steps, for environments. Each method is documented there.
+/// The environment's implementation of the long-step methods of [`Context`](crate::Context).
 ///
-/// An environment whose limit is not zero keeps three rules:
+/// An environment with a non-zero step limit follows three rules:
 ///
-/// 1. While a node is busy, it repeats the node's [`Keepalives`](crate::Keepalives), until the limit has passed since it last
-///    carried out effects.
-/// 2. Inputs that arrive meanwhile wait, within a bound.
-/// 3. It carries out the effects of a long step before it takes another input.
+/// 1. While a node is busy, it retransmits the node's [`Keepalives`](crate::Keepalives), for at
+///    most the step limit since it last executed effects.
+/// 2. It queues the inputs that arrive in the meantime, up to a bound.
+/// 3. It executes the effects of a long step before it steps another input.
 ///
 /// ```
 /// use std::time::Duration;
@@ -31,8 +31,8 @@ pub trait StepMonitor {
         Duration::ZERO
     }
 
-    /// The time since which inputs may have been waiting behind long steps; `None`: the node has caught up. See
-    /// [`Context::caught_up_to`](crate::Context::caught_up_to).
+    /// The time since which inputs may have been queued behind long steps, or `None` if the node
+    /// has caught up. See [`Context::caught_up_to`](crate::Context::caught_up_to).
     fn backlog_since(&self) -> Option<Time> {
         None
     }

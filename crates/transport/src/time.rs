@@ -1,4 +1,4 @@
-//! Time as an argument: nanoseconds on one node's clock.
+//! Time: nanoseconds on one node's clock, passed to each step as an argument.
 
 use core::fmt;
 use core::ops::Add;
@@ -24,7 +24,7 @@ pub struct Time(u64);
 impl Time {
     /// The origin of the clock.
     pub const ZERO: Self = Self(0);
-    /// The end of the clock, some 584 years after its origin: as a deadline, "never".
+    /// The latest time, about 584 years after the origin. As a deadline it means "never".
     pub const MAX: Self = Self(u64::MAX);
 
     /// The time `nanos` nanoseconds after the origin.
@@ -45,7 +45,7 @@ impl Time {
         self.0
     }
 
-    /// How long after `earlier` this is; zero when it is not after it.
+    /// The time elapsed since `earlier`, or zero if `earlier` is later.
     #[must_use]
     pub const fn since(self, earlier: Self) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))

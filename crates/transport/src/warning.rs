@@ -1,9 +1,10 @@
-//! Warnings: problems that a process reports to its operator, because no request is affected directly.
+//! Warnings: problems that affect no request directly and are reported to the operator.
 
 use alloc::string::{String, ToString};
 use core::fmt;
 
-/// A problem that needs an operator, such as a snapshot that cannot be written. See [`Context::warn`](crate::Context::warn).
+/// A problem that needs an operator, such as a snapshot that cannot be written. See
+/// [`Context::warn`](crate::Context::warn).
 ///
 /// ```
 /// let warning = transport::Warning::new("snapshot-rejected", "a command is too large");
@@ -14,12 +15,12 @@ use core::fmt;
 pub struct Warning {
     /// A stable name that programs can match, in lower case with hyphens.
     pub kind: &'static str,
-    /// A description for people.
+    /// A human-readable description.
     pub message: String,
 }
 
 impl Warning {
-    /// A warning of this kind.
+    /// Creates a warning.
     pub fn new(kind: &'static str, message: impl fmt::Display) -> Self {
         Self { kind, message: message.to_string() }
     }

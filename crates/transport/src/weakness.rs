@@ -1,18 +1,21 @@
-//! Weaknesses: single guards of a protocol that an explorer can switch off, to show which disaster each of them prevents.
+//! Bug injection: lets a model checker disable one safety check, to show the failure that it
+//! prevents.
 
 #[cfg(feature = "weaken")]
 use core::cell::Cell;
 
 #[cfg(feature = "weaken")]
 std::thread_local! {
-    /// The weakness that this thread has, and whether a process has asked for it.
+    /// The bug injected on this thread, and whether a process has queried it.
     static PRESENT: Cell<(Option<&'static str>, bool)> = const { Cell::new((None, false)) };
 }
 
-/// Whether a process has this weakness: never, except inside `with_weakness` on the same thread.
+/// Whether the bug `name` is injected. It is `false` except inside `with_weakness` on the same
+/// thread.
 ///
-/// A protocol asks beside the guard that prevents it, and names it after what then goes wrong. Without the feature `weaken`
-/// the answer is the constant `false`, and the compiler removes the question.
+/// A protocol calls this at a safety check, and skips the check if it returns `true`. The name
+/// describes the resulting bug. Without the `weaken` feature the result is the constant `false`,
+/// and the compiler removes the call.
 ///
 /// ```
 /// use transport::weakness;
@@ -34,10 +37,13 @@ pub fn weakness(name: &'static str) -> bool {
     false
 }
 
-/// Runs something while the processes of this thread have a weakness. Also returns whether one of them asked for it: if none
-/// did, the name is misspelt, or nothing led to the guard.
+/// Calls `run` with the bug `name` injected into all processes on this thread.
 ///
-/// For explorers, tests and lessons. No process that serves clients runs inside.
+/// It also returns whether any process queried that name. If none did, the name is misspelled or
+/// the safety check was never reached.
+///
+/// It is intended for model checking, tests and teaching. Never use it in a process that serves
+/// clients.
 ///
 /// ```
 /// use transport::{weakness, with_weakness};
@@ -48,7 +54,7 @@ pub fn weakness(name: &'static str) -> bool {
 /// ```
 #[cfg(feature = "weaken")]
 pub fn with_weakness<T>(name: &'static str, run: impl FnOnce() -> T) -> (T, bool) {
-    /// Puts the earlier state back, also after a panic.
+    /// Restores the previous state, also after a panic.
     struct Back((Option<&'static str>, bool));
     impl Drop for Back {
         fn drop(&mut self) {

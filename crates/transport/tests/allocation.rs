@@ -1,4 +1,4 @@
-//! What is allocated, counted.
+//! Allocation counts of steps, gates and decoders.
 
 use allocation_counter::{AllocationInfo, measure};
 use transport::{Context, Effect, Effects, Gate, Input, NodeId, Process, Scripted, Time, Token};
@@ -136,7 +136,7 @@ mod codec {
     use serde::de::DeserializeOwned;
     use transport::{Bincode, Bytes, Codec, FrameError, FrameReader, Framing};
 
-    /// Encoded lengths that lie, followed by a few bytes.
+    /// Bodies with false length prefixes, followed by a few bytes.
     fn hostile_bodies() -> Vec<Vec<u8>> {
         let mut bodies = Vec::new();
         for claim in [4_096, 1 << 20, 1 << 32, 1 << 60, u64::MAX] {
@@ -150,7 +150,7 @@ mod codec {
         bodies
     }
 
-    /// The most bytes held at once while hostile bodies are refused, per byte of the body.
+    /// The peak memory used while rejecting malformed bodies, per byte of body.
     fn worst<T: DeserializeOwned>() -> u64 {
         let refused = |body: &Vec<u8>| {
             let mut outcome = None;

@@ -1,4 +1,4 @@
-//! The in-memory network: bounded, nothing lost, a clean end.
+//! The in-memory transport: bounded queues, no loss, and clean disconnection.
 #![cfg(feature = "std")]
 
 use std::num::NonZeroUsize;

@@ -1,4 +1,4 @@
-//! A cluster in memory: what each verb does, and that each one ends.
+//! The in-memory cluster: the effect and termination of each method.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -30,7 +30,7 @@ enum Act {
     /// Writes a record, and reports it once it is durable.
     Write(u64),
     WakeAt(Time),
-    /// Names a record with a token that is taken.
+    /// Persists a record with a token that is already in use.
     RepeatToken,
     Draw,
     BeStubborn,
@@ -192,7 +192,7 @@ fn a_cut_link_loses_what_would_arrive_over_it() -> Done {
     cluster.heal();
     cluster.partition(&[ONE, TWO]);
     cluster.request(ONE, Act::Send(TWO, 7))?;
-    // The link is whole again before this arrives.
+    // The link is restored before this arrives.
     cluster.request(THREE, Act::Send(ONE, 0))?;
     cluster.deliver(0)?;
     cluster.deliver(0)?;
@@ -230,7 +230,8 @@ fn a_crash_keeps_what_is_durable_and_a_first_part_of_the_rest() -> Done {
     assert!(cluster.process(ONE).is_none());
     cluster.restart(ONE)?;
     assert_eq!(cluster.process(ONE).map(|puppet| &puppet.records[..]), Some(&[1, 2][..]));
-    // The token of a lost record is used again, and its gate is closed until the new one is durable.
+    // The token of a lost record is used again, and its gate is closed until the new one is
+    // durable.
     cluster.request(ONE, Act::Write(5))?;
     assert_eq!(cluster.take_events(ONE), [Event::Written(1)]);
     cluster.sync(ONE)?;
@@ -366,7 +367,7 @@ fn misuse_and_broken_rules_are_errors() {
     let broken = ClusterError::Contract { node: TWO, error };
     assert_eq!(
         broken.to_string(),
-        "n2 breaks the contract: a record is named t1, but t1 is already taken"
+        "n2 violated the contract: a record has token t1, which does not exceed the latest token t1"
     );
     assert_eq!(cluster.request(TWO, Act::RepeatToken), Err(broken));
 }
@@ -388,7 +389,7 @@ fn a_seed_decides_every_choice() -> Done {
     Ok(())
 }
 
-/// Writes down what it hears.
+/// Records every callback.
 #[derive(Default)]
 struct Diary(Vec<String>);
 

@@ -1,4 +1,4 @@
-//! The contract's own types: gates, tokens, nesting, choices, times.
+//! The types of the contract: effects, tokens, nesting, random choices and time.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The driver keeps the rules of an environment, and never polls.
+//! The driver follows the environment rules, and never polls.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;

@@ -1,4 +1,4 @@
-//! What a frame is, byte by byte, and every way in which bytes fail to be one.
+//! The frame format, and the rejection of invalid frames.
 #![cfg(feature = "codec")]
 
 use std::collections::BTreeMap;

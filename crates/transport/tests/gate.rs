@@ -1,5 +1,4 @@
-//! The durability gate: nothing leaves before its records are durable, nothing is lost, and order is
-//! kept.
+//! The durability barrier: no effect is released early, lost or reordered.
 
 use quickcheck::quickcheck;
 use transport::{
@@ -37,7 +36,7 @@ const fn effect(number: u64, after: u64) -> EffectOf<Any> {
     Effect::Send { to, message, after }
 }
 
-/// What a node and its disk do, drawn: records written, effects sent, syncs ended.
+/// A random run of a node and its disk: writes, sends and syncs.
 struct Run {
     gate: Gate<Any>,
     newest: u64,
@@ -152,7 +151,10 @@ fn an_outbox_that_was_not_resumed_after_a_recovery_is_noticed() {
     let (token, newest) = (Token(1), Token(9));
     assert_eq!(error, Some(GateError::TokenTaken { token, newest }));
     let text = error.map(|error| error.to_string());
-    assert_eq!(text.as_deref(), Some("a record is named t1, but t9 is already taken"));
+    assert_eq!(
+        text.as_deref(),
+        Some("a record has token t1, which does not exceed the latest token t9")
+    );
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Many processes on one node: each behaves as if it were alone, and none holds up the log.
+//! Process groups: isolation between groups, and compaction of the shared log.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -16,7 +16,8 @@ const A: GroupId = GroupId(1);
 const B: GroupId = GroupId(2);
 const C: GroupId = GroupId(3);
 
-/// Writes what it is asked to, and remembers the records that it recovered from and those that it wrote.
+/// Writes what it is asked to, and remembers the records that it recovered from and those that it
+/// wrote.
 struct Notebook {
     recovered: Vec<Stored<u64>>,
     written: Vec<Written>,

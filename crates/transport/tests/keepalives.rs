@@ -62,7 +62,8 @@ impl Recover for Actor {
     }
 }
 
-/// Knows nothing of keepalives. It steps its process once for each list, and sends a message of its own before each effect.
+/// Knows nothing of keepalives. It steps its process once for each list, and sends a message of its
+/// own before each effect.
 struct Wrapper(Effects<Actor>);
 
 impl Process for Wrapper {

@@ -1,4 +1,4 @@
-//! Frames out of a stream that arrives in chunks of any size.
+//! Frame decoding from a stream with arbitrary chunk sizes.
 #![cfg(feature = "codec")]
 
 use quickcheck::quickcheck;

@@ -1,4 +1,4 @@
-//! The parts of a cluster's verbs: steps, and the execution of their effects.
+//! The stepping logic of a cluster: delivers inputs and executes effects.
 
 use alloc::vec::Vec;
 use core::mem;
@@ -7,12 +7,12 @@ use super::{Cluster, ClusterError, Monitor, Node};
 use crate::{Context, Effect, EffectOf, Envelope, INPUTS_PER_WAKE, Input, NodeId, Recover, Time};
 
 impl<P: Recover, M> Cluster<P, M> {
-    /// Begins a verb, which may take `steps_max` steps.
+    /// Resets the step budget at the start of a public method.
     pub(super) const fn begin(&mut self) {
         self.steps_left = self.steps_max;
     }
 
-    /// Asked before an input is taken from its place, so that nothing is lost when a verb gives up.
+    /// Called before an input is dequeued, so that no input is lost at the step limit.
     const fn check_steps(&self) -> Result<(), ClusterError> {
         if self.steps_left > 0 {
             return Ok(());
@@ -28,7 +28,7 @@ impl<P: Recover, M> Cluster<P, M> {
 }
 
 impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
-    /// Lets the next thing happen for which the clock need not move; `false`: there is none.
+    /// Performs the next action that needs no clock advance. Returns `false` if there is none.
     pub(super) fn turn(&mut self) -> Result<bool, ClusterError> {
         if self.delivered < INPUTS_PER_WAKE
             && let Some(envelope) = self.next_message()?
@@ -49,7 +49,8 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         Ok(self.wire.pop_front())
     }
 
-    /// Moves the clock to the next deadline, if that is not after `end`, and wakes who is due.
+    /// Advances the clock to the next deadline, unless that is after `end`, and wakes the due
+    /// nodes.
     pub(super) fn tick_until(&mut self, end: Time) -> Result<bool, ClusterError> {
         let next = self.nodes.values().filter_map(Node::deadline).min();
         let Some(next) = next.filter(|&next| next <= end) else {
@@ -82,7 +83,7 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         self.take_input(target, Input::Message { from, message })
     }
 
-    /// One step, and those that follow from a disk that syncs at once.
+    /// Steps one input, followed by any `Durable` inputs from a disk that syncs immediately.
     pub(super) fn take_input(&mut self, id: NodeId, input: Input<P>) -> Result<(), ClusterError> {
         self.step_once(id, input)?;
         self.catch_up(id)
@@ -140,7 +141,7 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         written.map_err(|error| ClusterError::Contract { node: id, error })
     }
 
-    /// Carries out a send or an event whose records are durable.
+    /// Executes a send or an event whose records are durable.
     fn carry_out(&mut self, source: NodeId, effect: EffectOf<P>) {
         match effect {
             Effect::Send { to: target, message, .. } => {
@@ -158,7 +159,8 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         }
     }
 
-    /// Makes at most `count` records durable and tells the node; `false`: there was none.
+    /// Makes at most `count` records durable and notifies the node. Returns `false` if there were
+    /// none.
     pub(super) fn sync_records(&mut self, id: NodeId, count: usize) -> Result<bool, ClusterError> {
         let has_some = |node: &Node<P>| node.process.is_some() && node.disk.unsynced() > 0;
         if count == 0 || !self.nodes.get(&id).is_some_and(has_some) {

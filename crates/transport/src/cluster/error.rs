@@ -1,4 +1,4 @@
-//! Why a verb of a cluster cannot be done.
+//! Errors of the in-memory cluster.
 
 use alloc::string::String;
 
@@ -6,60 +6,61 @@ use thiserror::Error;
 
 use crate::{GateError, NodeId};
 
-/// Why a [`Cluster`](super::Cluster) cannot do what it was told.
+/// An error from a [`Cluster`](super::Cluster) method.
 #[derive(Clone, Debug, Eq, Error, PartialEq)]
 #[non_exhaustive]
 pub enum ClusterError {
     /// The cluster has no such node.
     #[error("there is no node {node}")]
     UnknownNode {
-        /// The name used.
+        /// The requested node.
         node: NodeId,
     },
-    /// The node takes no input before it is started or restarted.
+    /// The node has crashed or has not been started.
     #[error("{node} is down")]
     Down {
         /// The node.
         node: NodeId,
     },
-    /// Too many effects of the node wait for its disk, so it takes no requests: sync it.
-    #[error("{node} waits for its disk and takes no requests")]
+    /// The node accepts no requests because too many effects wait for its disk. Sync it first.
+    #[error("{node} accepts no requests until its disk is synced")]
     Busy {
         /// The node.
         node: NodeId,
     },
-    /// No message lies at this place of the wire.
-    #[error("no message lies at place {place}; {under_way} are under way")]
+    /// No message in flight has this index.
+    #[error("there is no message at index {place}; {under_way} are in flight")]
     NoMessage {
-        /// The place asked for; the oldest message has place 0.
+        /// The requested index. The oldest message has index 0.
         place: usize,
-        /// How many messages are under way.
+        /// The number of messages in flight.
         under_way: usize,
     },
-    /// The process refuses its configuration or its records.
-    #[error("{node} does not recover: {reason}")]
+    /// The process rejected its configuration or its records.
+    #[error("{node} failed to recover: {reason}")]
     NotRecovered {
         /// The node.
         node: NodeId,
-        /// The process's own words.
+        /// The error message of the process.
         reason: String,
     },
-    /// The process breaks the contract.
-    #[error("{node} breaks the contract: {error}")]
+    /// The process violated the contract.
+    #[error("{node} violated the contract: {error}")]
     Contract {
         /// The node.
         node: NodeId,
-        /// Its fault.
+        /// The violation.
         #[source]
         error: GateError,
     },
-    /// The conversation, or a deadline that stays in the past, seems to have no end.
-    #[error("no end after {steps_max} steps; `with_steps_max` allows more")]
+    /// The call reached the step limit: the nodes keep exchanging messages, or a deadline stays in
+    /// the past.
+    #[error("still running after {steps_max} steps; raise the limit with `with_steps_max`")]
     Endless {
-        /// How many steps one verb may take.
+        /// The step limit of one call.
         steps_max: u64,
     },
-    /// Nothing is left to happen, and what was waited for has not come.
-    #[error("nothing is left to happen: no message is under way and no deadline is set")]
+    /// No message or timer remains, and the awaited condition does not hold.
+    #[error("the cluster is idle: no message is in flight and no deadline is set")]
     Idle,
 }

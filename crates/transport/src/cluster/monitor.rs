@@ -3,10 +3,10 @@
 use super::Nodes;
 use crate::{Envelope, NodeId, Recover, Stored};
 
-/// Hears of everything that happens in a [`Cluster`](super::Cluster), at the moment it happens. For
-/// invariants that must hold after every step: a monitor of a test simply asserts them.
+/// Callbacks that observe a running [`Cluster`](super::Cluster), typically to assert invariants
+/// after every step.
 ///
-/// Every method does nothing unless you write it. `()` monitors nothing.
+/// Every method does nothing by default, and `()` is the empty monitor.
 ///
 /// ```
 /// # use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
@@ -39,32 +39,32 @@ use crate::{Envelope, NodeId, Recover, Stored};
 /// # Ok::<(), transport::cluster::ClusterError>(())
 /// ```
 pub trait Monitor<P: Recover> {
-    /// `node` has taken a step, and what may leave at once has left.
+    /// Called after `node` has taken a step and its unblocked effects have been executed.
     fn stepped(&mut self, node: NodeId, nodes: &Nodes<P>) {
         let _ = (node, nodes);
     }
 
-    /// A message leaves its sender.
+    /// Called when a message leaves its sender.
     fn sent(&mut self, envelope: &Envelope<P::Message>, nodes: &Nodes<P>) {
         let _ = (envelope, nodes);
     }
 
-    /// The client of `node` hears an event.
+    /// Called when the client of `node` receives an event.
     fn emitted(&mut self, node: NodeId, event: &P::Event, nodes: &Nodes<P>) {
         let _ = (node, event, nodes);
     }
 
-    /// A record of `node` has become durable, by a sync or because a crash left it.
+    /// Called when a record of `node` becomes durable, through a sync or by surviving a crash.
     fn synced(&mut self, node: NodeId, stored: &Stored<P::Record>) {
         let _ = (node, stored);
     }
 
-    /// `node` has crashed. Its disk shows what it will recover from.
+    /// Called after `node` has crashed. Its disk holds the records that it will recover from.
     fn crashed(&mut self, node: NodeId, nodes: &Nodes<P>) {
         let _ = (node, nodes);
     }
 
-    /// `node` has recovered from its disk and not yet taken a step.
+    /// Called after `node` has recovered, before its first step.
     fn recovered(&mut self, node: NodeId, nodes: &Nodes<P>) {
         let _ = (node, nodes);
     }

@@ -1,4 +1,4 @@
-//! One node of a cluster: its process and what surrounds it.
+//! The state of one cluster node: process, configuration, disk and events.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -6,10 +6,10 @@ use core::fmt;
 
 use crate::{Disk, Effects, Gate, NodeId, Recover, Seeded, Time, Token};
 
-/// The nodes of a [`Cluster`](super::Cluster), by name.
+/// The nodes of a [`Cluster`](super::Cluster), by ID.
 pub type Nodes<P> = BTreeMap<NodeId, Node<P>>;
 
-/// One node of a [`Cluster`](super::Cluster), to look at.
+/// A read-only view of one node of a [`Cluster`](super::Cluster).
 pub struct Node<P: Recover> {
     pub(super) config: P::Config,
     /// `None` while the node is down.
@@ -19,9 +19,9 @@ pub struct Node<P: Recover> {
     pub(super) disk: Disk<P::Record>,
     pub(super) choices: Seeded,
     pub(super) events: Vec<P::Event>,
-    /// The time at which its wall clock was set, and to which time.
+    /// The monotonic time at which the wall clock was set, and the value that it was set to.
     pub(super) wall: (Time, Time),
-    /// The process set a deadline that was past already: it wakes once the inputs at hand are stepped.
+    /// The process set a deadline in the past, and is woken after the pending inputs.
     pub(super) wants_wake: bool,
 }
 
@@ -40,19 +40,19 @@ impl<P: Recover> Node<P> {
         }
     }
 
-    /// Its process; `None` while it is down.
+    /// The process, or `None` while the node is down.
     #[must_use]
     pub const fn process(&self) -> Option<&P> {
         self.process.as_ref()
     }
 
-    /// Its configuration.
+    /// The node's configuration.
     #[must_use]
     pub const fn config(&self) -> &P::Config {
         &self.config
     }
 
-    /// Its disk.
+    /// The node's disk.
     #[must_use]
     pub const fn disk(&self) -> &Disk<P::Record> {
         &self.disk
@@ -64,14 +64,14 @@ impl<P: Recover> Node<P> {
         &self.events
     }
 
-    /// When it has to wake; `None` while it is down or waits for nothing.
+    /// The next deadline, or `None` if the node is down or has no timer.
     #[must_use]
     pub fn deadline(&self) -> Option<Time> {
         let deadline = self.process.as_ref()?.deadline();
         deadline.filter(|&deadline| deadline < Time::MAX)
     }
 
-    /// Forgets everything but the disk, of which the records up to `durable_to` are left.
+    /// Discards all volatile state. The disk retains the records up to `durable_to`.
     pub(super) fn stop(&mut self, durable_to: Token) {
         self.process = None;
         self.effects = Effects::resume(durable_to);

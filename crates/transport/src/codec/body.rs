@@ -1,14 +1,14 @@
-//! A serde deserializer for bincode's standard format that believes no length.
+//! A serde deserializer for bincode's standard format that does not trust declared lengths.
 //!
-//! bincode's own trusts a claimed length in two places: strings and byte strings allocate it before
-//! they look at the input, and sequences hand it to the collection as a hint. Its limits are
-//! constants of a type, so they cannot follow a configuration. Here the input itself is the limit:
+//! bincode's deserializer trusts them in two places: strings and byte strings allocate the declared
+//! length before reading, and sequences pass it to the collection as a size hint. Its limits are
+//! type-level constants, so they cannot be configured at run time. Here the input is the limit:
 //! - strings and byte strings are borrowed from the input first, then copied;
 //! - the hint of a sequence or map is at most the number of bytes left;
 //! - values nest at most [`DEPTH_MAX`] deep;
-//! - at most [`EMPTY_ELEMENTS_MAX`] elements of a body may take no byte.
+//! - at most [`EMPTY_ELEMENTS_MAX`] elements of a body may be zero-sized.
 //!
-//! The numbers themselves are read by bincode's decoders, so the format has one source.
+//! Numbers are read by bincode's own decoders, so the format has a single definition.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -24,17 +24,17 @@ use serde::de::{
 
 use crate::{EncodingError, FrameError};
 
-/// How deep values may nest: a struct in a list in an option is three.
+/// The maximum nesting depth. A struct in a list in an option has depth 3.
 const DEPTH_MAX: u32 = 128;
 
-/// How many elements without bytes one body may hold, over all its sequences and maps.
+/// The maximum number of zero-sized elements in one body, over all its sequences and maps.
 const EMPTY_ELEMENTS_MAX: u32 = 1 << 16;
 
 /// The levels that messages and records may add around a value that was verified.
 const DEPTH_MARGIN: u32 = 16;
 
 const TOO_DEEP: &str = "values nest too deep";
-const NO_TYPES: &str = "the format does not name its types";
+const NO_TYPES: &str = "the format is not self-describing";
 
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, FrameError> {
     decode_to_depth(bytes, DEPTH_MAX)
@@ -77,7 +77,7 @@ fn reason_of(error: DecodeError) -> String {
     }
 }
 
-/// The bytes that are left. Unlike bincode's own reader, it tells how many.
+/// The remaining input. Unlike bincode's reader, it exposes its length.
 struct Rest<'de>(&'de [u8]);
 
 impl<'de> BorrowReader<'de> for Rest<'de> {
@@ -315,7 +315,7 @@ impl<'de> Elements<'_, 'de> {
         let input = &mut *self.value.input;
         if self.claimed && input.left() == left {
             let Some(empty_elements_left) = input.empty_elements_left.checked_sub(1) else {
-                return Err(DecodeError::Other("too many elements without bytes"));
+                return Err(DecodeError::Other("too many zero-sized elements"));
             };
             input.empty_elements_left = empty_elements_left;
         }

@@ -6,8 +6,8 @@ use crate::{GateError, NodeId, Process, ReceiveError, Time, Token};
 
 /// A reading of both clocks of a node.
 ///
-/// A single [`Time`] converts into both. That is enough for a process that never reads the wall clock, such as Raft or Paxos. A
-/// process with a hybrid logical clock needs the real wall time.
+/// A single [`Time`] converts into both. That is enough for a process that never reads the wall
+/// clock, such as Raft or Paxos. A process with a hybrid logical clock needs the real wall time.
 ///
 /// ```
 /// use std::time::{Instant, UNIX_EPOCH};
@@ -37,7 +37,8 @@ impl From<Time> for Now {
 /// A task for the caller of [`Driver::next_output`](super::Driver::next_output).
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub enum Output<E, R> {
-    /// Append a record to the write-ahead log. [`Disk::append`](crate::Disk::append) takes the same three values.
+    /// Append a record to the write-ahead log. [`Disk::append`](crate::Disk::append) takes the same
+    /// three values.
     Write {
         /// The token of the record, to be stored with it.
         token: Token,
@@ -46,8 +47,8 @@ pub enum Output<E, R> {
         /// For a checkpoint: once it is durable, records before this token may be deleted.
         keep_from: Option<Token>,
     },
-    /// Fsync the log, on this thread or another, then pass the token to [`Driver::durable`](super::Driver::durable). If the fsync
-    /// fails, stop the node.
+    /// Fsync the log, on this thread or another, then pass the token to
+    /// [`Driver::durable`](super::Driver::durable). If the fsync fails, stop the node.
     Sync(Token),
     /// Deliver an event to the local client.
     Event(E),
@@ -77,7 +78,7 @@ pub enum DriverError {
         /// The node of the driver.
         node: NodeId,
     },
-    /// A record was reported durable before the driver handed it out.
+    /// A record was reported durable before the driver returned it to the caller.
     #[error("the record {token} cannot be durable: it has not been written")]
     NotWritten {
         /// The reported token.

@@ -9,11 +9,13 @@ use crate::{Effect, Envelope, INPUTS_PER_WAKE, Process, SendError, Time, Transpo
 const WAIT_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
 impl<P: Process> Driver<P> {
-    /// Waits for a message or the deadline, steps the messages at hand, and wakes the process if it is due.
+    /// Waits for a message or the deadline, steps the pending messages, and wakes the process if it
+    /// is due.
     ///
-    /// One call takes at most [`INPUTS_PER_WAKE`] messages. It does not wait while [`next_output`](Self::next_output) has work, or
-    /// if room for requests has just become free. A thread that queues a request or completes an fsync ends the wait through the
-    /// transport, for example with `ChannelEndpoint::waker`, so the loop never polls.
+    /// One call takes at most [`INPUTS_PER_WAKE`] messages. It does not wait while
+    /// [`next_output`](Self::next_output) has work, or if room for requests has just become free. A
+    /// thread that queues a request or completes an fsync ends the wait through the transport, for
+    /// example with `ChannelEndpoint::waker`, so the loop never polls.
     ///
     /// # Errors
     ///
@@ -44,7 +46,8 @@ impl<P: Process> Driver<P> {
                 Ok(Some(_)) => self.count_dropped(),
                 Ok(None) => break,
                 Err(error) => {
-                    // The caller first handles what the last messages caused; the next call reports the error.
+                    // The caller first handles what the last messages caused; the next call reports
+                    // the error.
                     if taken == 0 {
                         outcome = Err(error.into());
                     }
@@ -56,10 +59,12 @@ impl<P: Process> Driver<P> {
         outcome
     }
 
-    /// Sends the messages that may leave, and returns the next task for the caller. Call it until it returns `None`.
+    /// Sends the released messages, and returns the next task for the caller. Call it until it
+    /// returns `None`.
     ///
-    /// A message that the transport rejects is [dropped](Self::dropped), as a network may do. [`Output::Sync`] comes after all
-    /// other outputs, so one fsync covers a whole batch, and messages that need no record leave before it.
+    /// A message that the transport rejects is [dropped](Self::dropped), as a network may do.
+    /// [`Output::Sync`] comes after all other outputs, so one fsync covers a whole batch, and
+    /// messages that need no record leave before it.
     ///
     /// # Errors
     ///

@@ -1,11 +1,11 @@
-//! The header of a frame: written, and checked against its body.
+//! Frame headers: encoding and validation.
 
 use crate::FrameError;
 
 /// Length, version and checksum.
 pub(super) const HEADER_BYTES: usize = 9;
 
-/// The only version there is. 0 and 255 stay unused, so that erased storage is no frame.
+/// The only version. 0 and 255 stay unused, so that erased storage is never a valid frame.
 pub(super) const VERSION: u8 = 1;
 
 /// Fills the header of a frame whose body is written.
@@ -14,7 +14,7 @@ pub(super) fn seal(frame: &mut [u8], body_bytes_max: u32) -> Result<usize, Frame
     let Some((header, body)) = frame.split_first_chunk_mut::<HEADER_BYTES>() else {
         return Err(FrameError::Truncated { needed: HEADER_BYTES, have: frame_len });
     };
-    // A codec that ignores its limit must not write a frame that its reader refuses.
+    // A codec that ignores its limit must not produce a frame that the reader rejects.
     let length = u32::try_from(body.len()).ok();
     let Some(length) = length.filter(|&length| length <= body_bytes_max) else {
         return Err(FrameError::Oversized {
@@ -30,7 +30,7 @@ pub(super) fn seal(frame: &mut [u8], body_bytes_max: u32) -> Result<usize, Frame
     Ok(frame_len)
 }
 
-/// Checks the first frame of `bytes`: its body, and the bytes after it.
+/// Validates the first frame of `bytes`, and returns its body and the bytes after it.
 pub(super) fn split(bytes: &[u8], body_bytes_max: u32) -> Result<(&[u8], &[u8]), FrameError> {
     let have = bytes.len();
     let frame_len = length(bytes, body_bytes_max)?;
@@ -47,8 +47,8 @@ pub(super) fn split(bytes: &[u8], body_bytes_max: u32) -> Result<(&[u8], &[u8]),
     if found == expected { Ok((body, rest)) } else { Err(FrameError::Checksum { found, expected }) }
 }
 
-/// The length of the first frame, header included, as far as it can be told: with less than four
-/// bytes that is the header alone. Refuses what no further byte can mend.
+/// The length of the first frame including its header, or the header size if fewer than four bytes
+/// are available. Rejects input that no further bytes can make valid.
 fn length(bytes: &[u8], body_bytes_max: u32) -> Result<usize, FrameError> {
     if let Some(&found) = bytes.get(4)
         && found != VERSION

@@ -1,21 +1,21 @@
-//! Frames out of a stream that arrives in chunks.
+//! Incremental frame decoding for byte streams.
 //!
-//! States: *open* (takes bytes, gives bodies) and *failed* (a frame was refused: the boundaries are
-//! lost, so every later call gives the same error). There is no way back.
+//! States: *open* (accepts bytes, returns bodies) and *failed*. After an invalid frame the frame
+//! boundaries are unknown, so every later call returns the same error.
 //!
-//! Invariants: unread bytes never exceed one frame of the greatest length, so a whole frame always
-//! fits; memory never exceeds two such frames, and never twice the bytes that have arrived.
+//! Invariants: unread bytes never exceed one maximum-size frame, so a complete frame always fits.
+//! Memory never exceeds two such frames, or twice the bytes received.
 
 use alloc::vec::Vec;
 
 use super::header::{HEADER_BYTES, split};
 use crate::FrameError;
 
-/// Finds frames in a stream of chunks: parts of frames, or many at once.
+/// Splits a byte stream into frames, regardless of chunk boundaries.
 ///
-/// Give it bytes with [`fill`](Self::fill) and take bodies with [`next_body`](Self::next_body) until
-/// there is none. It holds at most one frame of the greatest length, so a sender that is faster than
-/// its reader is held back. Each byte is copied O(1) times.
+/// Supply bytes with [`fill`](Self::fill), then call [`next_body`](Self::next_body) until it
+/// returns `None`. The reader buffers at most one maximum-size frame of unread bytes, which applies
+/// backpressure to a fast sender. Each byte is copied O(1) times.
 ///
 /// ```
 /// use transport::{Bincode, FrameError, Framing};
@@ -51,20 +51,20 @@ pub struct FrameReader {
 }
 
 impl FrameReader {
-    /// A reader of frames with bodies of at most `body_bytes_max` bytes. Allocates nothing yet.
+    /// Creates a reader for bodies of at most `body_bytes_max` bytes. Does not allocate.
     #[must_use]
     pub const fn new(body_bytes_max: u32) -> Self {
         Self { buffer: Vec::new(), start: 0, body_bytes_max, failure: None }
     }
 
-    /// Takes the first bytes of `chunk`, as many as there is room for, and returns how many.
+    /// Buffers as much of `chunk` as fits, and returns the number of bytes consumed.
     ///
-    /// It takes at least one byte of a chunk that is not empty, unless a whole frame waits in
+    /// It consumes at least one byte of a non-empty chunk, unless a complete frame is waiting for
     /// [`next_body`](Self::next_body).
     ///
     /// # Errors
     ///
-    /// The error with which `next_body` has failed.
+    /// The earlier error of `next_body`, if there was one.
     pub fn fill(&mut self, chunk: &[u8]) -> Result<usize, FrameError> {
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
@@ -73,7 +73,7 @@ impl FrameReader {
             usize::try_from(self.body_bytes_max).unwrap_or(usize::MAX).saturating_add(HEADER_BYTES);
         let room = frame_bytes_max.saturating_sub(self.unread().len());
         let (taken, _) = chunk.split_at_checked(room).unwrap_or((chunk, &[]));
-        // Moving at most one frame only after at least one was read keeps the copying O(1) a byte.
+        // At most one frame is moved, and only after one was read, so copying is O(1) per byte.
         let end = self.buffer.len().saturating_add(taken.len());
         if self.start == self.buffer.len() || end > frame_bytes_max.saturating_mul(2) {
             self.buffer.drain(..self.start);
@@ -95,12 +95,12 @@ impl FrameReader {
         }
     }
 
-    /// The body of the next whole frame, checked; `None` if its bytes have not all arrived.
+    /// Returns the validated body of the next frame, or `None` if that frame is incomplete.
     ///
     /// # Errors
     ///
-    /// [`FrameError::Version`], [`FrameError::Oversized`], [`FrameError::Checksum`]: each as soon as
-    /// it can be told. Where the next frame begins is then unknown, so the reader stays failed.
+    /// [`FrameError::Version`], [`FrameError::Oversized`] or [`FrameError::Checksum`], as soon as
+    /// it is detectable. The start of the next frame is then unknown, so the error is permanent.
     pub fn next_body(&mut self) -> Result<Option<&[u8]>, FrameError> {
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
@@ -119,12 +119,12 @@ impl FrameReader {
         }
     }
 
-    /// Says that the stream has ended.
+    /// Checks that the stream ended cleanly.
     ///
     /// # Errors
     ///
-    /// [`FrameError::Truncated`] if it ended inside a frame, [`FrameError::TrailingBytes`] if whole
-    /// frames were not taken, or the error that came before.
+    /// [`FrameError::Truncated`] if it ended inside a frame, [`FrameError::TrailingBytes`] if
+    /// complete frames remain unread, or the earlier error.
     pub fn finish(&self) -> Result<(), FrameError> {
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
@@ -137,7 +137,7 @@ impl FrameReader {
         Err(FrameError::TrailingBytes { count: unread.len() })
     }
 
-    /// How many bytes have arrived and not been given out.
+    /// The number of buffered bytes that have not been returned yet.
     #[must_use]
     pub fn unread_bytes(&self) -> usize {
         self.unread().len()

@@ -7,15 +7,16 @@ use super::GroupId;
 use crate::limits::Verify;
 use crate::{EncodingError, Recover};
 
-/// The groups of a node, and how much of the shared log may be out of date.
+/// The groups of a node, and the settings for compacting their shared log.
 ///
 /// | field | default | change it when |
 /// |---|---|---|
-/// | `weigh` | every record weighs nothing but its place, 32 bytes | records are longer than that: nearly always |
-/// | `verify` | no record is checked | records contain a serde type of your own: pass `Bincode::verify` |
-/// | `log_bytes` | 64 MiB | the log takes too much room on the disk (lower), or moving old records costs too much (higher) |
+/// | `weigh` | each record counts as 32 bytes | records are larger, which is nearly always |
+/// | `verify` | no record is checked | records contain your own serde types: pass `Bincode::verify` |
+/// | `log_bytes` | 64 MiB | the log uses too much disk space (lower it), or compaction costs too much (raise it) |
 ///
-/// The log holds at most about three times the living records, or `log_bytes` and a quarter if that is more.
+/// The log grows to at most about three times the size of the live records, or 1.25 × `log_bytes`
+/// if that is larger. Compaction writes at most about one extra record for each record written.
 pub struct Config<P: Recover> {
     pub(super) groups: BTreeMap<GroupId, P::Config>,
     pub(super) weigh: fn(&P::Record) -> usize,
@@ -24,8 +25,10 @@ pub struct Config<P: Recover> {
 }
 
 impl<P: Recover> Config<P> {
-    /// A node with these groups. A group of which the node has no records begins anew, and one that was closed stays away.
-    /// Of two configurations of one group, the last counts.
+    /// Creates a configuration with these groups.
+    ///
+    /// A group without records starts empty, and a closed group stays closed. If a group is listed
+    /// twice, the last entry applies.
     pub fn new(groups: impl IntoIterator<Item = (GroupId, P::Config)>) -> Self {
         Self {
             groups: groups.into_iter().collect(),
@@ -35,7 +38,7 @@ impl<P: Recover> Config<P> {
         }
     }
 
-    /// Sets how to estimate the bytes of a record.
+    /// Sets the function that estimates the size of a record in bytes.
     #[must_use]
     pub const fn weigh(mut self, weigh: fn(&P::Record) -> usize) -> Self {
         self.weigh = weigh;
@@ -43,15 +46,15 @@ impl<P: Recover> Config<P> {
     }
 
     /// Sets the function with which the groups check that a record can be decoded again: see
-    /// [`Limits::verify`](crate::Limits::verify). The environment cannot provide it, because it sees only the records of all
-    /// groups together.
+    /// [`Limits::verify`](crate::Limits::verify). The environment cannot provide it, because it
+    /// sees only the records of all groups together.
     #[must_use]
     pub const fn verify(mut self, verify: fn(&P::Record) -> Result<(), EncodingError>) -> Self {
         self.verify = verify;
         self
     }
 
-    /// Sets how large the log may grow before records that are out of date are removed from it.
+    /// Sets the log size at which compaction starts.
     #[must_use]
     pub const fn log_bytes(mut self, log_bytes: usize) -> Self {
         self.log_bytes = log_bytes;

@@ -1,15 +1,17 @@
-//! The places of living records in the shared log, and the work that frees its beginning.
+//! Compaction of the shared log.
 //!
-//! The log of a node is one row of records of all groups. The environment can only free its beginning, so one old record
-//! that is still needed would keep everything behind it. A *pass* therefore walks over the whole log once: it drops places
-//! whose record is dead, and moves living records to the end.
+//! The log interleaves the records of all groups. The environment can truncate only a prefix, so a
+//! single old live record would pin everything after it. A compaction *pass* therefore scans the
+//! whole log once: it drops obsolete records and moves live records to the end.
 //!
 //! # Invariants
 //!
-//! 1. Every living record has exactly one place, and the places stand in the order of the log.
-//! 2. A pass begins when the log has grown to twice the living records that the last one found, or to the size that the
-//!    configuration allows. So a record is moved about once for each time its size is written anew.
-//! 3. A step walks over at most [`PACE`] times the bytes that it has written, and one record more. No step is long.
+//! 1. Every live record has exactly one [`Slot`], and the slots are in log order.
+//! 2. A pass starts when the log reaches twice the live size found by the previous pass, or the
+//!    configured size if that is larger. So the bytes moved are about equal to the bytes written,
+//!    at most.
+//! 3. A step scans at most [`PACE`] times the bytes that it wrote, plus one record, so no step is
+//!    long.
 
 use alloc::collections::VecDeque;
 
@@ -19,12 +21,12 @@ use crate::Token;
 /// A pass ends before the log has grown by half.
 const PACE: usize = 4;
 
-/// The least cost of a place, so that empty records and dead ones are counted.
-const PLACE_BYTES: usize = 32;
+/// The minimum size of a slot, so that empty and obsolete records count too.
+const SLOT_BYTES: usize = 32;
 
-/// Where a living record lies.
+/// The slot of a record in the shared log.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) struct Place {
+pub(super) struct Slot {
     /// The record of the shared log.
     pub(super) at: Token,
     pub(super) group: GroupId,
@@ -35,9 +37,9 @@ pub(super) struct Place {
 /// The meaning of a record of the shared log.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Kind {
-    /// The record of the group with this name. It is alive while the group needs it.
+    /// The group's record with this token. It is live while the group needs it.
     Named(Token),
-    /// The group was closed: always alive.
+    /// The tombstone of a closed group, which is always live.
     Closed,
     /// No group needs it.
     Dead,
@@ -45,13 +47,13 @@ pub(super) enum Kind {
 
 #[derive(Clone, Debug)]
 pub(super) struct Places {
-    queue: VecDeque<Place>,
+    queue: VecDeque<Slot>,
     bytes: usize,
     /// The size at which the next pass begins.
     bytes_max: usize,
     bytes_min: usize,
     pass: Option<Pass>,
-    /// How far the work may go on in this step.
+    /// The remaining compaction budget of this step.
     credit: usize,
     /// The bytes that have left the beginning of the log since it was last freed.
     passed_bytes: usize,
@@ -59,9 +61,9 @@ pub(super) struct Places {
 
 #[derive(Clone, Copy, Debug)]
 struct Pass {
-    /// It ends behind this record.
+    /// The last record of the pass.
     end: Token,
-    living: usize,
+    live: usize,
 }
 
 impl Places {
@@ -77,16 +79,16 @@ impl Places {
         }
     }
 
-    /// Notes a new record, which pays for some of the work.
-    pub(super) fn wrote(&mut self, place: Place) {
-        self.credit = self.credit.saturating_add(cost(&place).saturating_mul(PACE));
-        self.push(place);
+    /// Registers a new record, which adds to the compaction budget.
+    pub(super) fn wrote(&mut self, slot: Slot) {
+        self.credit = self.credit.saturating_add(cost(&slot).saturating_mul(PACE));
+        self.push(slot);
     }
 
     /// Notes a record that was moved or recovered.
-    pub(super) fn push(&mut self, place: Place) {
-        self.bytes = self.bytes.saturating_add(cost(&place));
-        self.queue.push_back(place);
+    pub(super) fn push(&mut self, slot: Slot) {
+        self.bytes = self.bytes.saturating_add(cost(&slot));
+        self.queue.push_back(slot);
     }
 
     pub(super) const fn bytes(&self) -> usize {
@@ -97,40 +99,41 @@ impl Places {
     pub(super) fn begin(&mut self) {
         if self.pass.is_none() && self.bytes > self.bytes_max {
             let end = self.queue.back().map_or(Token::NONE, |last| last.at);
-            self.pass = Some(Pass { end, living: 0 });
+            self.pass = Some(Pass { end, live: 0 });
         }
     }
 
-    /// Takes the next place that the pass has to look at. `None`: the step has done enough, the disk has to catch up, or
-    /// there is no pass.
-    pub(super) fn next(&mut self, durable_to: Token) -> Option<Place> {
+    /// Returns the next slot of the pass. `None` if the budget is spent, the disk is behind, or no
+    /// pass is running.
+    pub(super) fn next(&mut self, durable_to: Token) -> Option<Slot> {
         let pass = self.pass?;
         let first = self.queue.front().copied();
-        let Some(place) = first.filter(|place| place.at <= pass.end) else {
+        let Some(slot) = first.filter(|slot| slot.at <= pass.end) else {
             self.pass = None;
-            self.bytes_max = self.bytes_min.max(pass.living.saturating_mul(2));
+            self.bytes_max = self.bytes_min.max(pass.live.saturating_mul(2));
             return None;
         };
-        if self.credit == 0 || place.at > durable_to {
+        if self.credit == 0 || slot.at > durable_to {
             return None;
         }
         self.queue.pop_front();
-        self.bytes = self.bytes.saturating_sub(cost(&place));
-        self.passed_bytes = self.passed_bytes.saturating_add(cost(&place));
-        self.credit = self.credit.saturating_sub(cost(&place));
-        Some(place)
+        self.bytes = self.bytes.saturating_sub(cost(&slot));
+        self.passed_bytes = self.passed_bytes.saturating_add(cost(&slot));
+        self.credit = self.credit.saturating_sub(cost(&slot));
+        Some(slot)
     }
 
-    /// The record of the last place taken was alive, and now lies `at` the end.
-    pub(super) fn moved(&mut self, place: Place, at: Token) {
+    /// Registers that the live record of `slot` was rewritten at the end of the log, with token
+    /// `at`.
+    pub(super) fn moved(&mut self, slot: Slot, at: Token) {
         if let Some(pass) = &mut self.pass {
-            pass.living = pass.living.saturating_add(cost(&place));
+            pass.live = pass.live.saturating_add(cost(&slot));
         }
-        self.push(Place { at, ..place });
+        self.push(Slot { at, ..slot });
     }
 
-    /// Ends the work of a step. Returns the first record that is still needed if it is time to free those before it;
-    /// `next` is the token of the next record.
+    /// Ends the work of a step. Returns the first record that is still needed if it is time to free
+    /// those before it; `next` is the token of the next record.
     pub(super) fn end(&mut self, next: Token) -> Option<Token> {
         self.credit = 0;
         let is_enough = self.pass.is_none() || self.passed_bytes >= self.bytes_min / 4;
@@ -142,6 +145,6 @@ impl Places {
     }
 }
 
-const fn cost(place: &Place) -> usize {
-    place.bytes.saturating_add(PLACE_BYTES)
+const fn cost(slot: &Slot) -> usize {
+    slot.bytes.saturating_add(SLOT_BYTES)
 }

@@ -1,13 +1,12 @@
-//! The messages, requests, events and records of [`Groups`](super::Groups): those of the processes, each with the
-//! number of its group.
+//! The messages, requests, events and records of [`Groups`](super::Groups), tagged with group IDs.
 
 use alloc::string::String;
 use core::fmt;
 
 use crate::{Ends, RequestId, Token};
 
-/// The number of a group. It is the same on every node that has a member of the group, and is never used again after
-/// the group was closed.
+/// The ID of a group. It is the same on all nodes of the group, and is never reused after the group
+/// is closed.
 ///
 /// ```
 /// use transport::groups::GroupId;
@@ -33,26 +32,30 @@ pub struct Message<M> {
     pub message: M,
 }
 
-/// A request to a node: `Q` is a request to one of its processes, and `C` the configuration of one.
+/// A request to a node. `Q` is the request type of the inner processes, and `C` their
+/// configuration.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub enum Request<Q, C> {
-    /// For the process of this group.
+    /// Forwards a request to the process of a group.
     Ask {
         /// The group.
         group: GroupId,
         /// The request.
         request: Q,
     },
-    /// Starts a member of a group. If the node has it already, nothing changes. Give the configuration to every later
-    /// [`recover`](crate::Recover::recover) too, until the group is closed.
+    /// Starts this node's member of a group, unless it is already running. Include the
+    /// configuration in every later [`recover`](crate::Recover::recover) call until the group is
+    /// closed.
     Open {
         /// The group.
         group: GroupId,
         /// The configuration of its process.
         config: C,
     },
-    /// Ends the process of a group and forgets its records. Its open requests get no answer, as after a crash. First make
-    /// sure that the group does not need this member: to the others it is a node that never returns. Remove its
+    /// Stops the process of a group and discards its records.
+    ///
+    /// Its outstanding requests get no response, as after a crash. To the other members this is a
+    /// permanent failure, so first make sure that the group does not need this member. Remove its
     /// configuration after [`Event::Closed`].
     Close {
         /// The group.
@@ -60,30 +63,30 @@ pub enum Request<Q, C> {
     },
 }
 
-/// An event of a node: `E` is an event of one of its processes, and `Q` a request to one.
+/// An event of a node. `E` and `Q` are the event and request types of the inner processes.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum Event<E, Q> {
-    /// Of the process of this group.
+    /// An event from the process of a group.
     Told {
         /// The group.
         group: GroupId,
         /// The event.
         event: E,
     },
-    /// There is no such group on this node. The request is handed back, and was not executed.
+    /// This node has no such group. The request is returned, and was not executed.
     Absent {
         /// The group.
         group: GroupId,
         /// The request.
         request: Q,
     },
-    /// The group runs, from now on or already.
+    /// The group was started, or was already running.
     Opened {
         /// The group.
         group: GroupId,
     },
-    /// The group does not run, and nothing has changed.
+    /// The request was rejected, and nothing has changed.
     Refused {
         /// The group.
         group: GroupId,
@@ -101,11 +104,11 @@ pub enum Event<E, Q> {
 #[derive(Clone, Debug, Eq, Hash, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Refusal {
-    /// The group was closed on this node, which has forgotten what its member had promised.
-    #[error("the group was closed on this node, and cannot return")]
+    /// The group was closed on this node, which has discarded its durable state.
+    #[error("the group was closed on this node and cannot be reopened")]
     Closed,
-    /// The process refuses its configuration.
-    #[error("the process refuses its configuration: {reason}")]
+    /// The process rejected its configuration.
+    #[error("the process rejected its configuration: {reason}")]
     Config {
         /// The error of the process.
         reason: String,
@@ -115,7 +118,7 @@ pub enum Refusal {
     Stopped,
 }
 
-/// Requests of different groups need different names here. A request that is handed back has none.
+/// Request IDs must be unique across groups. A returned request completes no ID.
 impl<E: Ends, Q> Ends for Event<E, Q> {
     fn ends(&self) -> Option<RequestId> {
         match self {
@@ -129,14 +132,14 @@ impl<E: Ends, Q> Ends for Event<E, Q> {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Record<R> {
-    /// A record of a group, named by the token of this one.
+    /// A record of a group. It has the same token in the group's log as in the shared log.
     Log {
         /// The group.
         group: GroupId,
         /// The record.
         record: R,
     },
-    /// A checkpoint of a group, named by the token of this record.
+    /// A checkpoint of a group. It has the same token in the group's log as in the shared log.
     Checkpoint {
         /// The group.
         group: GroupId,
@@ -145,22 +148,22 @@ pub enum Record<R> {
         /// The record.
         record: R,
     },
-    /// A record that stood at the beginning of the log, which is now free.
+    /// A live record that compaction moved to the end of the log.
     Moved {
         /// The group.
         group: GroupId,
-        /// The name of the record.
+        /// The original token of the record.
         token: Token,
-        /// Of a checkpoint, the first older record that is still needed.
+        /// For a checkpoint, the oldest record that is still needed.
         keep_from: Option<Token>,
         /// The record.
         record: R,
     },
-    /// The group has left this node for good.
+    /// The tombstone of a group that was closed on this node.
     Closed {
         /// The group.
         group: GroupId,
     },
-    /// Frees the beginning of the log.
+    /// A checkpoint that truncates the shared log.
     Freed,
 }

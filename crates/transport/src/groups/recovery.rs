@@ -1,25 +1,25 @@
-//! Rebuilding the groups of a node from the shared log.
+//! Recovery of all groups from the shared log.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use core::error::Error;
 
-use super::log::{Kind, Place, Places};
+use super::log::{Kind, Places, Slot};
 use super::{Config, GroupId, Groups, Member, Record};
 use crate::{Disk, Effects, Recover, Rules, Stored, Token};
 
-/// The reason why the groups of a node cannot be rebuilt. `E` is that of a process.
+/// An error in recovering the groups of a node. `E` is the recovery error of the inner processes.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RecoverError<E: Error + 'static> {
-    /// The node has records of a group without a configuration. Add its configuration, and close the group afterwards if it
-    /// shall not return.
+    /// The log has records of a group that is not configured. Add its configuration, then close the
+    /// group if it is not needed.
     #[error("the node has records of {group}, but no configuration for it")]
     NoConfig {
         /// The group.
         group: GroupId,
     },
-    /// The process of a group refuses its configuration or its records.
+    /// The process of a group rejected its configuration or its records.
     #[error("{group}: {error}")]
     Process {
         /// The group.
@@ -30,9 +30,9 @@ pub enum RecoverError<E: Error + 'static> {
     },
 }
 
-/// The record of a group, and its place in the shared log.
+/// A record of a group, and its position in the shared log.
 struct Found<R> {
-    place: usize,
+    slot: usize,
     keep_from: Option<Token>,
     record: R,
 }
@@ -48,7 +48,7 @@ where
         config: &Config<P>,
         records: Vec<Stored<Record<P::Record>>>,
     ) -> Result<Self, Self::Error> {
-        let mut places: Vec<Place> = Vec::new();
+        let mut slots: Vec<Slot> = Vec::new();
         let mut closed = BTreeMap::new();
         let mut found = BTreeMap::new();
         let mut durable_to = Token::NONE;
@@ -64,20 +64,20 @@ where
                 }
                 Record::Closed { group } => {
                     let (kind, bytes) = (Kind::Closed, 0);
-                    let older = closed.insert(group, places.len());
-                    bury(&mut places, older);
-                    places.push(Place { at, group, kind, bytes });
+                    let older = closed.insert(group, slots.len());
+                    bury(&mut slots, older);
+                    slots.push(Slot { at, group, kind, bytes });
                     continue;
                 }
                 Record::Freed => continue,
             };
             let (kind, bytes) = (Kind::Named(token), (config.weigh)(&record));
-            let place = places.len();
-            places.push(Place { at, group, kind, bytes });
-            let newer = Found { place, keep_from, record };
-            // A record that was moved may still stand at its old place too.
+            let slot = slots.len();
+            slots.push(Slot { at, group, kind, bytes });
+            let newer = Found { slot, keep_from, record };
+            // A moved record may still exist at its old position.
             let older = found.insert((group, token), newer);
-            bury(&mut places, older.map(|found| found.place));
+            bury(&mut slots, older.map(|found| found.slot));
         }
 
         let mut disks: BTreeMap<GroupId, Disk<P::Record>> = BTreeMap::new();
@@ -91,7 +91,7 @@ where
             disk.sync_next();
         }
         let mut members = BTreeMap::new();
-        // A closed group stays away, although its configuration may still be there.
+        // A closed group stays closed, even if it is still configured.
         let open = config.groups.iter();
         let open = open.filter(|(group, _)| !closed.contains_key(group));
         for (&group, config) in open {
@@ -104,11 +104,11 @@ where
             return Err(RecoverError::NoConfig { group });
         }
         let mut log = Places::new(config.log_bytes);
-        places.into_iter().for_each(|place| log.push(place));
+        slots.into_iter().for_each(|slot| log.push(slot));
         Ok(Self {
             members,
             closed: closed.into_keys().collect(),
-            places: log,
+            slots: log,
             weigh: config.weigh,
             verify: config.verify,
             unsynced: VecDeque::new(),
@@ -124,9 +124,9 @@ where
     }
 }
 
-/// Marks a place whose record stands at a later one too.
-fn bury(places: &mut [Place], place: Option<usize>) {
-    if let Some(place) = place.and_then(|place| places.get_mut(place)) {
-        place.kind = Kind::Dead;
+/// Marks a slot as obsolete because its record also exists at a later position.
+fn bury(slots: &mut [Slot], slot: Option<usize>) {
+    if let Some(slot) = slot.and_then(|slot| slots.get_mut(slot)) {
+        slot.kind = Kind::Dead;
     }
 }

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Links {
     nodes: u32,
-    /// One bit a link, in the order of [`Self::all`].
+    /// One bit per link, in the order of [`Self::all`].
     bits: u32,
 }
 
@@ -23,7 +23,7 @@ impl Links {
         })
     }
 
-    /// Whether the second node hears the first.
+    /// Whether the link from `from` to `to` works.
     pub fn has(self, from: u32, to: u32) -> bool {
         self.bits >> Self::place(self.nodes, from, to) & 1 == 1
     }
@@ -33,7 +33,7 @@ impl Links {
         Self::all(self.nodes).filter(move |&(from, to)| !self.has(from, to))
     }
 
-    /// Whether a node exchanges messages with so many others that they are a majority with it. `without` is down.
+    /// Whether some node has two-way links to a majority, counting itself, while `without` is down.
     pub fn has_hub(self, without: Option<u32>) -> bool {
         let is_up = |node: &u32| Some(*node) != without;
         let partners = |hub: u32| {
@@ -55,7 +55,7 @@ impl Links {
         reached.count_ones() == self.nodes
     }
 
-    /// The graph in which each node has the name that `names` gives it.
+    /// The graph with its nodes permuted by `names`.
     fn renamed(self, names: &[u32]) -> Self {
         let mut bits = 0;
         for (from, to) in Self::all(self.nodes).filter(|&(from, to)| self.has(from, to)) {
@@ -81,7 +81,7 @@ fn orders(nodes: u32) -> Vec<Vec<u32>> {
     orders
 }
 
-/// Every connected graph in which one node exchanges messages with a majority; of those that differ in names only, one.
+/// All connected graphs, up to isomorphism, in which some node has two-way links to a majority.
 pub fn graphs_with_a_hub(nodes: u32) -> Vec<Links> {
     let orders = orders(nodes);
     let mut is_known = vec![false; 1 << (nodes * (nodes - 1))];

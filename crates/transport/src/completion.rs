@@ -1,10 +1,11 @@
-//! The end of a request: which request an event is the last word on.
+//! Request completion: final events and request outcomes.
 
 use crate::RequestId;
 
-/// An event of a process, as far as everybody must understand it: rule 3 of
-/// [`Process`](crate::Process) says that each request gets exactly one final event, and this tells
-/// which events are final. Whoever counts them can hold any process to its word.
+/// Identifies the final event of a request.
+///
+/// Process rule 3 of [`Process`](crate::Process) requires exactly one final event per request. With
+/// this trait, an environment can check that rule for any process.
 ///
 /// ```
 /// use transport::{Ends, RequestId};
@@ -27,19 +28,20 @@ use crate::RequestId;
 /// assert_eq!(Event::LeaderChanged.ends(), None);
 /// ```
 pub trait Ends {
-    /// The request that this event ends, if it ends one. A refusal ends the request that was refused,
-    /// not an earlier one of the same name.
+    /// The request that this event completes, if any.
+    ///
+    /// A rejection completes the rejected request, not an earlier request with the same ID.
     fn ends(&self) -> Option<RequestId>;
 }
 
-/// The event of a process that tells its client nothing.
+/// The event type of a process that emits nothing.
 impl Ends for () {
     fn ends(&self) -> Option<RequestId> {
         None
     }
 }
 
-/// How a request ended, as its client has to know it.
+/// The outcome of a request, from the client's point of view.
 ///
 /// ```
 /// use transport::Ended;
@@ -48,10 +50,10 @@ impl Ends for () {
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum Ended<R> {
-    /// It was executed, with this reply.
+    /// The request was executed and produced this response.
     Done(R),
-    /// It was not executed and never will be.
+    /// The request was not executed and never will be.
     NotExecuted,
-    /// It may have been executed, or be executed yet.
+    /// The request may have been executed, or may still be executed later.
     Unknown,
 }

@@ -1,4 +1,4 @@
-//! Words: what nodes say, are asked and hold, as people read it.
+//! Human-readable descriptions of messages, requests, events and node state.
 
 use alloc::format;
 use alloc::string::String;
@@ -6,13 +6,13 @@ use core::fmt::{self, Debug};
 
 use crate::Process;
 
-/// A process in words, for the traces and diagrams of its runs.
+/// Formats the messages, requests, events and state of a process for traces and diagrams.
 ///
-/// Simulator and explorer record what happens to any process that has words. All items have defaults, which print the
-/// fields as `Debug` does, so an empty implementation is a beginning:
+/// The simulator and the model checker can trace any process that implements this trait. Every
+/// method has a default, which uses `Debug` or is empty, so an empty `impl` is enough to start.
 ///
 /// ```
-/// use transport::{Summary, Words};
+/// use transport::{Describe, Summary};
 /// # use transport::{Context, Input, Process, Time};
 /// # struct Counter { count: u64 }
 /// # #[derive(Debug)]
@@ -23,7 +23,7 @@ use crate::Process;
 /// #     fn deadline(&self) -> Option<Time> { None }
 /// # }
 ///
-/// impl Words for Counter {
+/// impl Describe for Counter {
 ///     fn message(Message::Add(count): &Message) -> String {
 ///         format!("add       {count}")
 ///     }
@@ -35,8 +35,8 @@ use crate::Process;
 /// assert_eq!(Counter::message(&Message::Add(2)), "add       2");
 /// assert_eq!(Counter::event(&()).as_deref(), Some("()"));
 /// ```
-pub trait Words: Process {
-    /// The text of a message. The first word is its kind, by which diagrams filter.
+pub trait Describe: Process {
+    /// Formats a message. The first word is the message kind, by which diagrams filter.
     #[must_use]
     fn message(message: &Self::Message) -> String
     where
@@ -45,7 +45,7 @@ pub trait Words: Process {
         format!("{message:?}")
     }
 
-    /// What the client of a node asks.
+    /// Formats a client request.
     #[must_use]
     fn request(request: &Self::Request) -> String
     where
@@ -54,8 +54,9 @@ pub trait Words: Process {
         format!("{request:?}")
     }
 
-    /// What a node tells its client, as a predicate: `answers r7: written`. `None`: nothing that
-    /// [`summary`](Self::summary) does not show.
+    /// Formats an event as a phrase that follows the node's name, such as `answers r7: written`.
+    ///
+    /// Returns `None` if the event adds nothing to the [`summary`](Self::summary).
     #[must_use]
     fn event(event: &Self::Event) -> Option<String>
     where
@@ -64,14 +65,14 @@ pub trait Words: Process {
         Some(format!("{event:?}"))
     }
 
-    /// The state of the node.
+    /// Summarizes the state of the node.
     #[must_use]
     fn summary(&self) -> Summary {
         Summary::default()
     }
 }
 
-/// The state of a node in words. Every part may be empty.
+/// A human-readable summary of a node's state. Any field may be empty.
 ///
 /// ```
 /// use transport::Summary;
@@ -87,23 +88,23 @@ pub trait Words: Process {
 /// ```
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub struct Summary {
-    /// The present role of the node: `a follower`.
+    /// The current role of the node, such as `a follower`.
     pub role: String,
-    /// How much the role stands out in a diagram, from 0 to [`LEADS`](Self::LEADS).
+    /// The visual emphasis of the role in a diagram, from 0 to [`LEADS`](Self::LEADS).
     pub rank: u8,
-    /// The round in which it has this role: `term 4`. A diagram gives each round a colour.
+    /// The current term or ballot, such as `term 4`. A diagram gives each round a colour.
     pub round: String,
-    /// Something else that a trace tells whenever it changes: `commits 5`.
+    /// A status that a trace prints whenever it changes, such as `commits 5`.
     pub news: String,
-    /// Everything else, on one short line.
+    /// The remaining state, on one short line.
     pub rest: String,
 }
 
 impl Summary {
-    /// The rank of a node that leads.
+    /// The rank of a leader.
     pub const LEADS: u8 = 3;
 
-    /// Role and round as a predicate, which a trace tells whenever one of them changes.
+    /// The role and round as a phrase, which a trace prints whenever either changes.
     #[must_use]
     pub fn headline(&self) -> Option<String> {
         let Self { role, round, .. } = self;

@@ -1,0 +1,76 @@
+//! Cluster identity: detects nodes that belong to different clusters or disagree on membership.
+
+use alloc::vec::Vec;
+
+use crate::NodeId;
+
+/// The cluster identity and membership known to one node.
+///
+/// Operators edit member lists, restore old data directories and reuse addresses. A production
+/// environment, such as the `runtime` crate, compares these values between peers and keeps
+/// conflicting nodes apart. The default value is exempt from the comparison, and suits a process
+/// that has no membership.
+///
+/// ```
+/// use transport::Standing;
+/// assert!(!Standing::default().is_founded);
+/// ```
+#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
+pub struct Standing {
+    /// The random cluster ID, or 0 if none is assigned yet.
+    pub cluster: u64,
+    /// The members according to the log, or to the configuration while the log is empty. An empty
+    /// list means that this node is waiting to be added.
+    pub members: Vec<NodeId>,
+    /// Whether this node's log has entries. Until it has, no replicated state depends on the node.
+    pub is_founded: bool,
+    /// The index of the last entry that `members` reflects: the higher index has the newer list. If
+    /// `reign` is set, all entries up to this index are committed.
+    pub commit: u64,
+    /// The current term and its leader, while a majority follows that leader. Also `None` while the
+    /// commit index of a restarted node is behind the entry that defines `members`.
+    pub reign: Option<(u64, NodeId)>,
+    /// Whether this node is or was a member, according to its own log.
+    pub was_member: bool,
+}
+
+/// The bootstrap configuration of a cluster, as returned by
+/// [`Process::founding`](crate::Process::founding).
+///
+/// ```
+/// use transport::{Founding, NodeId};
+/// let founding = Founding::new(vec![NodeId(1)], vec![NodeId(1)], false);
+/// assert!(!founding.waits_for_all && Founding::default().waits_for_all);
+/// ```
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+#[non_exhaustive]
+pub struct Founding {
+    /// The members listed in the first log entry, in ascending order. Empty if the node does not
+    /// have that entry. The environment stores them, and keeps nodes with different initial members
+    /// apart.
+    pub initial_members: Vec<NodeId>,
+    /// The members in this node's configuration, which an operator may have edited since the
+    /// bootstrap. Default: empty.
+    pub configured_members: Vec<NodeId>,
+    /// Whether a node with an empty log must have contacted each of [`Standing::members`] before it
+    /// starts. Default: `true`.
+    pub waits_for_all: bool,
+}
+
+impl Founding {
+    /// Creates a bootstrap configuration.
+    #[must_use]
+    pub const fn new(
+        initial_members: Vec<NodeId>,
+        configured_members: Vec<NodeId>,
+        waits_for_all: bool,
+    ) -> Self {
+        Self { initial_members, configured_members, waits_for_all }
+    }
+}
+
+impl Default for Founding {
+    fn default() -> Self {
+        Self::new(Vec::new(), Vec::new(), true)
+    }
+}
