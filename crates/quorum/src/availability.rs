@@ -1,13 +1,13 @@
-//! The probability that no quorum is left, when nodes and zones fail with known probabilities.
+//! Availability: the probability that no quorum is up, given node and zone failure probabilities.
 //!
-//! # Rules
+//! # Model
 //!
-//! 1. The failure probability `F_p` of Peleg and Wool (1995) and of Naor and Wool (1998), with a
-//!    probability for each node: that the nodes that are up contain no quorum.
-//! 2. Nodes fail independently. Zones do too, and a zone that fails takes all its nodes with it.
-//! 3. Every figure is a sum of products of the given probabilities and their complements: nothing is
-//!    subtracted, so 10^-12 is as precise as 0.1, to a few units of the last place for each node.
-//! 4. It is exact or refused. Nothing is sampled.
+//! 1. The result is the failure probability `F_p` of Peleg and Wool (1995) and Naor and Wool
+//!    (1998), generalized to a separate probability for each node.
+//! 2. Nodes fail independently, and so do zones. When a zone fails, all its nodes fail.
+//! 3. The result is a sum of products of the given probabilities and their complements. There is no
+//!    cancellation, so 10^-12 has the same relative error as 0.1: a few ulps per node.
+//! 4. Nothing is sampled. A computation that exceeds the work limit returns an error.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -18,8 +18,7 @@ use crate::frontier::{Budget, Frontier, SEARCH_MAX};
 use crate::system::Rule;
 use crate::{Expression, ExpressionError, QuorumError, QuorumSystem, Side};
 
-/// The most zones with an uncertain state. Zones that certainly fail, or certainly do not, are not
-/// counted.
+/// The maximum number of zones whose failure probability is strictly between 0 and 1.
 pub const ZONES_MAX: usize = 16;
 
 /// The limit for all states of the zones together, in steps of a pass.
@@ -29,15 +28,16 @@ const STEPS_MAX: usize = SEARCH_MAX * STATE_STEPS;
 const STATE_STEPS: usize = 32;
 
 impl<N: Clone + Debug> Expression<N> {
-    /// The probability that no quorum is up, when each node is down with the probability `failure_of`,
-    /// independently of the others (Naor and Wool 1998).
+    /// Returns the probability that no quorum is up, if each node fails independently with
+    /// probability `failure_of` (Naor and Wool 1998).
     ///
-    /// One pass when no node occurs twice, with the distribution of the number of parts that are up
-    /// (Poisson-binomial) for each choose: O(parts × needed). Otherwise a search.
+    /// A read-once expression takes one pass, which computes a Poisson binomial distribution for
+    /// each `choose` in O(operands × threshold). Other expressions need a bounded search.
     ///
     /// # Errors
     ///
-    /// A probability below 0, above 1 or not a number; [`Entangled`](ExpressionError::Entangled).
+    /// A probability is NaN or outside `0..=1`, or the search exceeds its limit
+    /// ([`Entangled`](ExpressionError::Entangled)).
     ///
     /// ```
     /// use quorum::{Expression, QuorumError};
@@ -50,18 +50,19 @@ impl<N: Clone + Debug> Expression<N> {
         self.unavailability_in_zones(failure_of, |_| None, &[])
     }
 
-    /// The same, when the nodes are in zones that fail as a whole. `zone_of` gives the zone of a
-    /// node, and `zone_failures` at that place the probability that the zone fails. While its zone
-    /// is up, a node is down with the probability `failure_of`. A node without a zone fails by
-    /// itself.
+    /// Like [`unavailability`](Self::unavailability), with correlated failures of whole zones.
     ///
-    /// Each combination of failed zones is evaluated: 2^zones times the cost of
-    /// [`unavailability`](Self::unavailability), and within one limit for all of them.
+    /// `zone_of` returns a node's zone as an index into `zone_failures`, which holds the failure
+    /// probability of each zone. `failure_of` is the failure probability of a node while its zone
+    /// is up. A node without a zone only fails individually.
+    ///
+    /// Evaluates every combination of failed zones, at 2^zones times the cost of `unavailability`.
+    /// All combinations share one work limit.
     ///
     /// # Errors
     ///
-    /// Those of `unavailability`; a zone whose probability is missing or invalid; more than
-    /// [`ZONES_MAX`] zones with an uncertain state.
+    /// As for `unavailability`. Also fails if a zone's probability is missing or invalid, or if
+    /// more than [`ZONES_MAX`] zones have a probability strictly between 0 and 1.
     ///
     /// ```
     /// use quorum::{Expression, QuorumError};
@@ -87,14 +88,14 @@ impl<N: Clone + Debug> Expression<N> {
 }
 
 impl<N: Clone + Debug> QuorumSystem<N> {
-    /// The probability that no quorum of a side is up, when each member is down with the probability
-    /// `failure_of`, independently of the others (Naor and Wool 1998).
+    /// Returns the probability that no quorum of `side` is up, if each member fails independently
+    /// with probability `failure_of` (Naor and Wool 1998).
     ///
-    /// For weighted members, the distribution of the weight that is up: O(members × threshold).
+    /// O(members × threshold) for a weighted system.
     ///
     /// # Errors
     ///
-    /// Those of [`Expression::unavailability`].
+    /// See [`Expression::unavailability`].
     ///
     /// ```
     /// use quorum::{QuorumError, QuorumSystem, Side};
@@ -111,12 +112,11 @@ impl<N: Clone + Debug> QuorumSystem<N> {
         self.unavailability_in_zones(side, failure_of, |_| None, &[])
     }
 
-    /// The same, when the members are in zones that fail as a whole; see
-    /// [`Expression::unavailability_in_zones`].
+    /// Like [`unavailability`](Self::unavailability), with correlated failures of whole zones.
     ///
     /// # Errors
     ///
-    /// Those of [`Expression::unavailability_in_zones`].
+    /// See [`Expression::unavailability_in_zones`], which also describes the arguments.
     ///
     /// ```
     /// use quorum::{QuorumError, QuorumSystem, Side};

@@ -1,8 +1,8 @@
-//! Well-known quorum systems, each with its source, its smallest quorums and its load.
+//! Classic quorum constructions: grids, trees, walls, wheels and projective planes.
 //!
-//! The load of a strategy is the share of operations that its busiest node takes part in. The load
-//! of a system is the least load of a strategy (Naor and Wool, *The load, capacity, and
-//! availability of quorum systems*, 1998). `fr` and `fw` are the shares of reads and writes.
+//! The load of a strategy is the fraction of operations that reach its busiest node. The load of a
+//! system is the minimum over all strategies (Naor and Wool, *The load, capacity, and availability
+//! of quorum systems*, 1998). `fr` and `fw` are the read and write fractions.
 
 use alloc::vec::Vec;
 use core::fmt::Debug;
@@ -10,15 +10,15 @@ use core::fmt::Debug;
 use crate::{Expression, ExpressionError, MEMBERS_MAX, QuorumError, QuorumSystem};
 
 impl<N: Clone + Debug + Ord> QuorumSystem<N> {
-    /// A grid: reads ask all of one row, writes one node of each row (Cheung, Ammar and Ahamad, *The grid
-    /// protocol*, 1990).
+    /// Creates a grid: a read quorum is a full row, and a write quorum is one node from each row
+    /// (Cheung, Ammar and Ahamad, *The grid protocol*, 1990).
     ///
-    /// Of `r` rows of `c` nodes, read quorums have `c` nodes and write quorums `r`; the load is
-    /// `fr/r + fw/c`. Rows need not be equally long.
+    /// With `r` rows of `c` nodes, read quorums have `c` nodes and write quorums have `r`. The load
+    /// is `fr/r + fw/c`, for read fraction `fr` and write fraction `fw`. Rows may differ in length.
     ///
     /// # Errors
     ///
-    /// No row, an empty one, a repeated node, or too many.
+    /// There are no rows, a row is empty, a node is repeated, or there are too many nodes.
     ///
     /// ```
     /// use quorum::{QuorumSystem, Side};
@@ -35,16 +35,16 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         Self::from_reads(Expression::any(rows?)?)
     }
 
-    /// A full row and a full column of a square grid (after Maekawa, *A √n algorithm for mutual
-    /// exclusion in decentralized systems*, 1985).
+    /// Creates a square grid in which a quorum is a full row plus a full column (after Maekawa, *A
+    /// √n algorithm for mutual exclusion in decentralized systems*, 1985).
     ///
-    /// Of `k` rows of `k` nodes, a quorum has `2k - 1`; the load is `(2k - 1)/k²`. `nodes` are named row
-    /// by row.
+    /// With `k` rows of `k` nodes, a quorum has `2k - 1` nodes and the load is `(2k - 1)/k²`.
+    /// `nodes` is in row-major order.
     ///
     /// # Errors
     ///
-    /// No square number of nodes, a repeated node, or too many;
-    /// [`Entangled`](ExpressionError::Entangled) for a large square.
+    /// The number of nodes is not a square or is too large, or a node is repeated. A large square
+    /// returns [`Entangled`](ExpressionError::Entangled).
     ///
     /// ```
     /// use quorum::{QuorumSystem, Side};
@@ -69,16 +69,16 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         Self::symmetric(Expression::all([rows, columns])?)
     }
 
-    /// A binary tree: a quorum is a path from the root to a leaf, where the paths below both children
-    /// can stand for a node (Agrawal and El Abbadi, *An efficient and fault-tolerant solution for
-    /// distributed mutual exclusion*, 1991).
+    /// Creates a tree quorum system (Agrawal and El Abbadi, *An efficient and fault-tolerant
+    /// solution for distributed mutual exclusion*, 1991).
     ///
-    /// Of `2^(h+1) - 1` nodes, the smallest quorums have `h + 1`; the load is `2/(h + 2)`. `nodes` are
-    /// named level by level, from the root.
+    /// A quorum is a root-to-leaf path in a binary tree. A failed node can be replaced by paths
+    /// through both of its children. With `2^(h+1) - 1` nodes, the smallest quorums have `h + 1`
+    /// nodes and the load is `2/(h + 2)`. `nodes` is in breadth-first order.
     ///
     /// # Errors
     ///
-    /// Not 1, 3, 7, 15, … nodes, a repeated node, or too many.
+    /// The number of nodes is not 1, 3, 7, 15, … or is too large, or a node is repeated.
     ///
     /// ```
     /// use quorum::{QuorumSystem, Side};
@@ -108,14 +108,15 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         Self::symmetric(Expression::any(level)?)
     }
 
-    /// Majorities of majorities: nodes in groups of `fan_out`, groups in groups of `fan_out`, up to one;
-    /// of each, more than half (Kumar, *Hierarchical quorum consensus*, 1991).
+    /// Creates a recursive majority of majorities, with `fan_out` children per group (Kumar,
+    /// *Hierarchical quorum consensus*, 1991).
     ///
-    /// Of `3^i` nodes with a `fan_out` of 3, quorums have `2^i`, fewer than half; the load is `(2/3)^i`.
+    /// With `3^i` nodes and a `fan_out` of 3, quorums have `2^i` nodes and the load is `(2/3)^i`.
     ///
     /// # Errors
     ///
-    /// A number of nodes that is no power of `fan_out`, a `fan_out` below 2, a repeated node, or too many.
+    /// `fan_out` is below 2, the number of nodes is not a power of `fan_out` or is too large, or a
+    /// node is repeated.
     ///
     /// ```
     /// use quorum::{QuorumSystem, Side};
@@ -143,14 +144,16 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         Self::symmetric(Expression::any(level)?)
     }
 
-    /// Rows, the widest usually last: a quorum is all of one row and one node of each row below (Peleg
-    /// and Wool, *Crumbling walls: a class of practical and efficient quorum systems*, 1995).
+    /// Creates a crumbling wall: a quorum is one full row plus one node from each row below it
+    /// (Peleg and Wool, *Crumbling walls: a class of practical and efficient quorum systems*,
+    /// 1995).
     ///
-    /// No closed form of the load: O(1/√n) for well-chosen rows.
+    /// Rows are listed from the top, usually with the widest last. The load has no closed form; it
+    /// is O(1/√n) for well-chosen rows.
     ///
     /// # Errors
     ///
-    /// No row, an empty one, a repeated node, or too many.
+    /// There are no rows, a row is empty, a node is repeated, or there are too many nodes.
     ///
     /// ```
     /// use quorum::{QuorumSystem, Side};
@@ -177,14 +180,15 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         Self::symmetric(wall.ok_or(QuorumError::NoMembers)?)
     }
 
-    /// The crumbling wall whose rows have 1, 2, 3, … nodes, named from the top (Lovász 1973; Peleg and
-    /// Wool 1995). Of `d` rows, every minimal quorum has `d` nodes.
+    /// Creates the crumbling wall whose rows have 1, 2, 3, … nodes (Lovász 1973; Peleg and Wool
+    /// 1995).
     ///
-    /// No closed form of the load; of four rows it is 0.4.
+    /// `nodes` is listed from the top row. With `d` rows, every minimal quorum has `d` nodes. The
+    /// load has no closed form; it is 0.4 for four rows.
     ///
     /// # Errors
     ///
-    /// Not 1, 3, 6, 10, … nodes, a repeated node, or too many.
+    /// The number of nodes is not 1, 3, 6, 10, … or is too large, or a node is repeated.
     ///
     /// ```
     /// use quorum::{QuorumSystem, Side};
@@ -209,14 +213,14 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         Self::crumbling_wall(rows)
     }
 
-    /// A hub with one node of the rim, or the whole rim (Holzman, Marcus and Peleg, *Load balancing in
-    /// quorum systems*, 1997).
+    /// Creates a wheel: a quorum is the hub plus one rim node, or the whole rim (Holzman, Marcus
+    /// and Peleg, *Load balancing in quorum systems*, 1997).
     ///
-    /// The smallest quorums have two nodes; of `n` nodes the load is `(n - 1)/(2n - 3)`.
+    /// The smallest quorums have two nodes. With `n` nodes, the load is `(n - 1)/(2n - 3)`.
     ///
     /// # Errors
     ///
-    /// No rim, a repeated node, or too many.
+    /// The rim is empty, a node is repeated, or there are too many nodes.
     ///
     /// ```
     /// use quorum::{QuorumSystem, Side};
@@ -229,16 +233,17 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         Self::crumbling_wall([Vec::from([hub]), rim])
     }
 
-    /// The points of a finite projective plane, with its lines as quorums: any two lines meet in one
-    /// point (Maekawa 1985).
+    /// Creates a finite projective plane, whose points are nodes and whose lines are quorums
+    /// (Maekawa 1985).
     ///
-    /// Of the prime order `q` there are `q² + q + 1` points, and as many lines of `q + 1`; the load is
-    /// `(q + 1)/(q² + q + 1)`, the least that quorums of any system of so many nodes can have.
+    /// A plane of prime order `q` has `q² + q + 1` points and as many lines. Each line has `q + 1`
+    /// points, and any two lines intersect in one point. The load is `(q + 1)/(q² + q + 1)`, which
+    /// is optimal for that number of nodes.
     ///
     /// # Errors
     ///
-    /// A number of nodes that no prime `q` gives, a repeated node, or too many;
-    /// [`Entangled`](ExpressionError::Entangled) for a large plane.
+    /// The number of nodes is not `q² + q + 1` for a prime `q` or is too large, or a node is
+    /// repeated. A large plane returns [`Entangled`](ExpressionError::Entangled).
     ///
     /// ```
     /// use quorum::{QuorumSystem, Side};
@@ -318,7 +323,7 @@ fn rows_of<N: Clone + Debug + Ord>(
 ) -> Result<Vec<Vec<N>>, QuorumError<N>> {
     let (mut kept, mut count) = (Vec::new(), 0_usize);
     for row in rows {
-        // Neither the rows nor a row may end.
+        // Either iterator may be infinite.
         let row: Vec<N> = row.into_iter().take(MEMBERS_MAX + 1).collect();
         if row.is_empty() {
             return Err(QuorumError::NoMembers);

@@ -1,18 +1,17 @@
-//! Two sets of members without a common one, found by subset sums.
+//! Intersection check for weighted quorums, by the subset-sum dynamic program.
 //!
-//! Two disjoint sets that weigh at least `least` and at least `rest` exist exactly when some set
-//! weighs at least `least` and leaves at least `rest` to the others, which is the case exactly when
-//! some set weighs between `least` and `total - rest`. For every sum that a set of members can
-//! have, the member that reached it first is recorded. The rest of that sum was reached by earlier
-//! members, so walking back uses each member at most once.
+//! Disjoint sets with weights of at least `least` and `rest` exist if and only if some subset has a
+//! weight between `least` and `total - rest`. For each reachable sum, the table records the member
+//! that reached it first. The remainder of that sum was reached by earlier members, so backtracking
+//! uses each member at most once.
 
 use alloc::vec;
 use alloc::vec::Vec;
 
 const WORD_BITS: usize = 64;
 
-/// For each member, whether it belongs to the first set; all others are the second. `None` if any
-/// two such sets meet.
+/// Partitions the members into sets with weights of at least `least` and `rest`, and marks the
+/// members of the first. Returns `None` if no such partition exists.
 ///
 /// O(members × total / 64 + total) time, O(total) space; O(1) when `least + rest` is above `total`.
 pub(crate) fn disjoint<N>(
@@ -43,7 +42,7 @@ pub(crate) fn disjoint<N>(
 struct Sums {
     /// A bit for each sum. The highest word may hold some above the greatest that matters.
     reached: Vec<u64>,
-    /// The place of the member that reached a sum first. The empty sum has none.
+    /// The index of the member that first reached each sum. `None` for the empty sum.
     first: Vec<Option<u16>>,
 }
 

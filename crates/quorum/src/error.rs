@@ -1,4 +1,4 @@
-//! The reasons why nodes and sizes are not a quorum system.
+//! Error types for quorum systems and expressions.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -9,7 +9,7 @@ use crate::{
     ZONES_MAX,
 };
 
-/// The reason why a quorum system cannot be built.
+/// An error from building or querying a quorum system.
 ///
 /// ```
 /// use quorum::{QuorumError, QuorumSystem};
@@ -26,13 +26,13 @@ pub enum QuorumError<N: Debug> {
     /// There are no members.
     #[error("a quorum system needs at least one member")]
     NoMembers,
-    /// A member is named twice.
+    /// A member is listed twice.
     #[error("member {node:?} is named twice")]
     Repeated {
         /// The member.
         node: N,
     },
-    /// A member has the weight zero, so no quorum would depend on it.
+    /// A member has zero weight, so no quorum would depend on it.
     #[error("member {node:?} has no weight")]
     NoWeight {
         /// The member.
@@ -41,70 +41,68 @@ pub enum QuorumError<N: Debug> {
     /// There are more members than [`MEMBERS_MAX`].
     #[error("there are at least {count} members, and a quorum system has at most {MEMBERS_MAX}")]
     TooManyMembers {
-        /// The number counted before stopping: the first that is too great.
+        /// The count at which the limit was exceeded; the input may have more.
         count: usize,
     },
-    /// The members weigh more together than [`WEIGHT_MAX`].
-    #[error("the members weigh at least {weight} together, and may weigh at most {WEIGHT_MAX}")]
+    /// The total weight exceeds [`WEIGHT_MAX`].
+    #[error("the total weight is at least {weight}, which exceeds the limit of {WEIGHT_MAX}")]
     TooHeavy {
-        /// Their weight, as far as it was added up.
+        /// The running total at which the limit was exceeded.
         weight: u64,
     },
-    /// A threshold that the empty set would reach, or that all members together do not reach.
-    #[error(
-        "a {side} quorum must weigh between 1 and {total}, the weight of all, and not {weight}"
-    )]
+    /// A threshold is zero or exceeds the total weight.
+    #[error("the {side} threshold must be between 1 and the total weight {total}, but is {weight}")]
     OutOfReach {
         /// The side of the threshold.
         side: Side,
-        /// The weight asked for.
+        /// The requested threshold.
         weight: u64,
-        /// The weight of all members together.
+        /// The total weight.
         total: u64,
     },
-    /// A read quorum and a write quorum do not meet: a read could miss a write.
+    /// A read quorum and a write quorum do not intersect, so a read could miss a write.
     #[error(
         "the read quorum {} and the write quorum {} have no member in common",
         Set(.read),
         Set(.write)
     )]
     Disjoint {
-        /// A read quorum, in the order of its members. The message shows the first few of each.
+        /// A read quorum, in member order. The error message shows only its first few members.
         read: Vec<N>,
         /// A write quorum: all other members.
         write: Vec<N>,
     },
-    /// Something is wrong with an expression, or with the nodes of a construction.
+    /// An expression is invalid or too complex, or the nodes do not fit a construction.
     #[error(transparent)]
     Expression(#[from] ExpressionError),
-    /// The probability with which a node fails is below zero, above one, or not a number.
+    /// A node's failure probability is NaN or outside `0..=1`.
     #[error("the probability of failure of {node:?} is not between 0 and 1")]
     NotAProbability {
         /// The node.
         node: N,
     },
-    /// The probability with which a zone fails is below zero, above one, not a number, or missing.
+    /// A zone's failure probability is missing, NaN or outside `0..=1`.
     #[error("the probability of failure of zone {zone} is not between 0 and 1")]
     NotAZone {
-        /// The zone's place in the list of zones.
+        /// The index of the zone.
         zone: usize,
     },
-    /// There are more zones with an uncertain state than [`ZONES_MAX`](crate::ZONES_MAX).
-    #[error("there are {count} zones that may fail, and at most {ZONES_MAX} can be looked at")]
+    /// More than [`ZONES_MAX`](crate::ZONES_MAX) zones have a failure probability strictly between
+    /// 0 and 1.
+    #[error("there are {count} zones that may fail, and at most {ZONES_MAX} are supported")]
     TooManyZones {
-        /// Their number.
+        /// The number of such zones.
         count: usize,
     },
-    /// The price of a node is below zero, or not a number.
-    #[error("the price of {node:?} is not zero or more")]
+    /// A node's price is negative or NaN.
+    #[error("the price of {node:?} is negative or NaN")]
     NotAPrice {
         /// The node.
         node: N,
     },
 }
 
-/// The reason why an expression cannot be built or read from text, or why a question about it has
-/// no answer.
+/// An error from building, parsing or analyzing an expression.
 ///
 /// ```
 /// use quorum::Expression;
@@ -120,7 +118,7 @@ pub enum ExpressionError {
     /// The text is not an expression.
     #[error("{at}: expected {expected}, and found {}", Found(.found))]
     Syntax {
-        /// The place of the error.
+        /// The position of the error.
         at: Position,
         /// The input that would have been valid there.
         expected: Expected,
@@ -130,22 +128,22 @@ pub enum ExpressionError {
     /// A name does not belong to any node.
     #[error("{at}: there is no node {name:?}")]
     UnknownNode {
-        /// The place of the name.
+        /// The position of the name.
         at: Position,
         /// The name.
         name: String,
     },
-    /// A `choose` that no set fulfils, or every set.
-    #[error("{}to choose {needed} of {of} is not possible: from 1 to {of} can be chosen", Place(.at))]
+    /// The threshold of a `choose` is zero or exceeds its number of operands.
+    #[error("{}cannot choose {needed} of {of}: the threshold must be between 1 and {of}", Place(.at))]
     OutOfReach {
-        /// The place of the `choose` in a text.
+        /// The position of the `choose`, if it was parsed from text.
         at: Option<Position>,
-        /// The number of needed parts.
+        /// The threshold.
         needed: u64,
-        /// The number of parts.
+        /// The number of operands.
         of: u64,
     },
-    /// An any-of, all-of or choose has no parts.
+    /// An `any`, `all` or `choose` has no operands.
     #[error("an expression needs at least one part")]
     Empty,
     /// There are more nodes and gates than [`EXPRESSION_SIZE_MAX`].
@@ -154,35 +152,34 @@ pub enum ExpressionError {
          {EXPRESSION_SIZE_MAX}"
     )]
     TooLarge {
-        /// Their number, as far as it was counted.
+        /// The count at which the limit was exceeded.
         size: usize,
     },
     /// Gates or parentheses are nested more than [`EXPRESSION_DEPTH_MAX`] deep.
     #[error("the expression is at least {depth} deep, and may be at most {EXPRESSION_DEPTH_MAX}")]
     TooDeep {
-        /// The depth, as far as it was counted.
+        /// The depth at which the limit was exceeded.
         depth: usize,
     },
-    /// There are more different nodes than [`MEMBERS_MAX`].
+    /// There are more distinct nodes than [`MEMBERS_MAX`].
     #[error("the expression names {count} nodes, and may name at most {MEMBERS_MAX}")]
     TooManyNodes {
-        /// Their number.
+        /// The number of distinct nodes.
         count: usize,
     },
-    /// A list of steps leaves a part over, or lacks one.
-    #[error("the steps do not make one expression")]
+    /// A postorder list of steps has a missing or surplus operand.
+    #[error("the steps do not form a single expression")]
     Malformed,
-    /// There are more minimal quorums, or candidates for them, than allowed.
-    #[error("there are more than {most} minimal quorums, or parts of them")]
+    /// The number of minimal quorums, or of intermediate candidates, exceeds the limit.
+    #[error("there are more than {most} minimal quorums or intermediate candidates")]
     TooManyQuorums {
         /// The limit.
         most: usize,
     },
-    /// Nodes occur in so many places that the exact answer would take too long. It exists, but is
-    /// not computed.
-    #[error("nodes repeat too much for an exact answer within {states} states")]
+    /// The exact computation exceeds the search limit, because nodes are repeated too often.
+    #[error("too many repeated nodes: the exact search exceeds {states} states")]
     Entangled {
-        /// The greatest number of states in a search: [`SEARCH_MAX`](crate::SEARCH_MAX).
+        /// The search limit, [`SEARCH_MAX`](crate::SEARCH_MAX).
         states: usize,
     },
     /// The number of nodes does not fit the construction.
@@ -192,7 +189,7 @@ pub enum ExpressionError {
         construction: &'static str,
         /// The number of nodes.
         size: usize,
-        /// The valid numbers.
+        /// A description of the valid sizes.
         rule: &'static str,
     },
 }

@@ -1,4 +1,4 @@
-//! Quorum expressions: the sets of nodes that are quorums, given by any of, all of and choose.
+//! Quorum expressions: monotone boolean formulas over nodes.
 
 mod minimal;
 
@@ -14,25 +14,25 @@ use core::fmt::Debug;
 
 use crate::formula::{EXPRESSION_SIZE_MAX, Formula, Step};
 use crate::frontier::{Frontier, SEARCH_MAX};
-use crate::meet::apart;
-use crate::places::Places;
+use crate::intersection::apart;
+use crate::node_set::NodeSet;
 use crate::{ExpressionError, MEMBERS_MAX, Price, QuorumError};
 
-/// A definition of quorums over nodes: a node, any of (`+`), all of (`*`), or `choose(k, …)` of
-/// expressions (Whittaker et al., *Read-Write Quorum Systems Made Practical*, 2021).
+/// A monotone boolean formula whose satisfying sets of nodes are the quorums (Whittaker et al.,
+/// *Read-Write Quorum Systems Made Practical*, 2021).
 ///
-/// Quorums are upward closed, so an expression is a monotone function of the nodes that are up. It is
-/// built here or [read from text](Self::parse_with), and its `Display` is text that reads back as the
-/// same expression.
+/// An expression is a node, or a *gate* over subexpressions: any-of (`+`), all-of (`*`) or
+/// `choose(k, …)`. Build one with the constructors or [parse it](Self::parse_with). Its `Display`
+/// output parses back to the same expression.
 ///
-/// **Canonical form.** An any-of inside an any-of, or an all-of inside an all-of, becomes part of
-/// the outer one; a gate of one part is that part; `choose(1, …)` is any of, and choosing all parts
-/// is all of. The order of parts is kept, and a part written twice counts twice. Two expressions
-/// are equal when they are the same after that; they can be different and have the same quorums.
+/// **Canonical form.** Nested any-of gates are flattened, and so are nested all-of gates. A gate
+/// with one operand is replaced by that operand. `choose(1, …)` becomes any-of, and a `choose` of
+/// all operands becomes all-of. Operands keep their order, and duplicates count twice. Equality
+/// compares canonical forms, so unequal expressions can have the same quorums.
 ///
-/// **Cost.** When no node occurs twice ([`is_read_once`](Self::is_read_once)), each question is one
-/// pass over the expression. Otherwise the answer is still exact, by a bounded search that returns
-/// [`Entangled`](ExpressionError::Entangled) if it would take too long. O(nodes + gates) space.
+/// **Complexity.** If no node occurs twice (the expression is [read-once](Self::is_read_once)),
+/// each query is one pass over the expression. Otherwise an exact, bounded search is used, which
+/// returns [`Entangled`](ExpressionError::Entangled) at its limit. O(nodes + gates) space.
 ///
 /// ```
 /// use quorum::Expression;
@@ -44,13 +44,13 @@ use crate::{ExpressionError, MEMBERS_MAX, Price, QuorumError};
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Expression<N> {
-    /// Sorted, each once, and each in the formula.
+    /// Sorted and distinct. Each node occurs in the formula.
     nodes: Vec<N>,
     formula: Formula,
 }
 
 impl<N: Clone + Ord> Expression<N> {
-    /// The node alone.
+    /// Creates an expression of a single node.
     ///
     /// ```
     /// assert!(quorum::Expression::node("a").is_quorum(|node| *node == "a"));
@@ -61,11 +61,11 @@ impl<N: Clone + Ord> Expression<N> {
         Self { nodes: Vec::from([node]), formula }
     }
 
-    /// Any one of the parts, written `a + b`.
+    /// Creates the disjunction of `parts`, written `a + b`.
     ///
     /// # Errors
     ///
-    /// No part, or an expression beyond the limits.
+    /// `parts` is empty, or the result exceeds a size limit.
     ///
     /// ```
     /// use quorum::Expression;
@@ -77,11 +77,11 @@ impl<N: Clone + Ord> Expression<N> {
         Self::gate(parts, |_| 1)
     }
 
-    /// All of the parts, written `a*b`.
+    /// Creates the conjunction of `parts`, written `a*b`.
     ///
     /// # Errors
     ///
-    /// No part, or an expression beyond the limits.
+    /// `parts` is empty, or the result exceeds a size limit.
     ///
     /// ```
     /// use quorum::Expression;
@@ -94,11 +94,12 @@ impl<N: Clone + Ord> Expression<N> {
         Self::gate(parts, |of| of)
     }
 
-    /// At least `needed` of the parts, written `choose(needed, a, b, c)`.
+    /// Creates a threshold gate that needs at least `needed` of `parts`, written `choose(needed, a,
+    /// b, c)`.
     ///
     /// # Errors
     ///
-    /// `needed` is zero or above the number of parts, or the expression beyond the limits.
+    /// `needed` is zero or exceeds the number of parts, or the result exceeds a size limit.
     ///
     /// ```
     /// use quorum::Expression;
@@ -121,7 +122,7 @@ impl<N: Clone + Ord> Expression<N> {
         let (mut names, mut steps, mut of) = (Vec::new(), Vec::new(), 0_usize);
         for part in parts {
             of += 1;
-            // Inside the loop: the iterator may not end.
+            // Checked inside the loop, because the iterator may be infinite.
             let size = steps.len() + part.formula.steps().len() + 1;
             if size > EXPRESSION_SIZE_MAX {
                 return Err(ExpressionError::TooLarge { size });
@@ -147,7 +148,7 @@ impl<N: Clone + Ord> Expression<N> {
         }
     }
 
-    /// An expression of steps whose nodes are places in `names`, where a name may occur twice.
+    /// Builds an expression from steps that index into `names`, which may contain duplicates.
     pub(crate) fn named(names: Vec<N>, mut steps: Vec<Step>) -> Result<Self, ExpressionError> {
         let mut nodes = names.clone();
         nodes.sort();
@@ -187,9 +188,10 @@ impl<N: Clone + Ord> Expression<N> {
         }
     }
 
-    /// The dual: its quorums are the sets that meet every quorum of this one. Any and all are
-    /// swapped, and `k` of `n` becomes `n - k + 1` of `n`. The dual of the dual is the expression
-    /// itself. O(nodes + gates).
+    /// Returns the dual, whose quorums are the sets that intersect every quorum of `self`.
+    ///
+    /// Any-of and all-of are swapped, and `k` of `n` becomes `n - k + 1` of `n`. The dual of the
+    /// dual is the original expression. O(nodes + gates).
     ///
     /// ```
     /// use quorum::Expression;
@@ -203,8 +205,10 @@ impl<N: Clone + Ord> Expression<N> {
         Self { nodes: self.nodes.clone(), formula: self.formula.dual() }
     }
 
-    /// The same expression over other names. Nodes that get the same name become one: with the zone of
-    /// each node as its name, [`resilience`](Self::resilience) counts zones.
+    /// Renames the nodes, merging those that get the same name.
+    ///
+    /// For example, after mapping each node to its zone, [`resilience`](Self::resilience) counts
+    /// zones.
     ///
     /// ```
     /// use quorum::Expression;
@@ -229,21 +233,21 @@ impl<N: Clone + Ord> Expression<N> {
 }
 
 impl<N> Expression<N> {
-    /// The nodes, in order, each once.
+    /// Returns the distinct nodes in sorted order.
     pub fn nodes(&self) -> impl ExactSizeIterator<Item = &N> {
         self.nodes.iter()
     }
 
-    /// The number of nodes and gates; a node counts wherever it occurs.
+    /// Returns the number of gates plus the number of node occurrences.
     #[must_use]
     pub fn size(&self) -> usize {
         self.formula.steps().len()
     }
 
-    /// Whether the nodes for which `has` is true are a quorum. O(nodes + gates).
+    /// Returns whether the nodes for which `has` is true form a quorum. O(nodes + gates).
     ///
-    /// `has` is called exactly once for each node, in the order of [`nodes`](Self::nodes). Nothing
-    /// is allocated unless more than 1,024 parts are pending at once.
+    /// `has` is called exactly once per node, in the order of [`nodes`](Self::nodes). Does not
+    /// allocate unless the evaluation stack exceeds 1,024 operands.
     ///
     /// ```
     /// use quorum::Expression;
@@ -253,14 +257,14 @@ impl<N> Expression<N> {
     /// # Ok::<(), quorum::ExpressionError>(())
     /// ```
     pub fn is_quorum(&self, mut has: impl FnMut(&N) -> bool) -> bool {
-        let mut places = Places::none();
+        let mut places = NodeSet::none();
         for (place, node) in self.nodes.iter().enumerate() {
             places.set(place, has(node));
         }
         self.formula.holds(&places)
     }
 
-    /// The greatest value that all nodes of some quorum have reached. O(nodes + gates).
+    /// Returns the greatest value that all nodes of some quorum have reached. O(nodes + gates).
     ///
     /// ```
     /// use quorum::Expression;
@@ -275,7 +279,7 @@ impl<N> Expression<N> {
         self.formula.watermark(value_of).unwrap_or_default()
     }
 
-    /// Whether no node occurs twice. Then every question is answered in one pass.
+    /// Returns whether no node occurs twice, in which case every query takes one pass.
     ///
     /// ```
     /// use quorum::Expression;
@@ -288,11 +292,11 @@ impl<N> Expression<N> {
         self.formula.is_read_once()
     }
 
-    /// The fewest nodes that are a quorum.
+    /// Returns the size of the smallest quorum.
     ///
     /// # Errors
     ///
-    /// [`Entangled`](ExpressionError::Entangled) if nodes repeat too much.
+    /// [`Entangled`](ExpressionError::Entangled) if the search exceeds its limit.
     ///
     /// ```
     /// use quorum::Expression;
@@ -303,12 +307,12 @@ impl<N> Expression<N> {
         self.formula.size_min()
     }
 
-    /// The greatest number of nodes of which any may fail with a quorum left among the others (Naor
-    /// and Wool 1998): one less than the fewest whose failure leaves none.
+    /// Returns the fault tolerance: the largest `f` such that a quorum survives any `f` node
+    /// failures (Naor and Wool 1998).
     ///
     /// # Errors
     ///
-    /// [`Entangled`](ExpressionError::Entangled) when nodes repeat too much.
+    /// [`Entangled`](ExpressionError::Entangled) if the search exceeds its limit.
     ///
     /// ```
     /// use quorum::Expression;
@@ -321,17 +325,19 @@ impl<N> Expression<N> {
         self.formula.resilience()
     }
 
-    /// A cheapest quorum under the prices of `price_of`. A node without a price cannot be used.
-    /// `None` if the nodes with a price are no quorum.
+    /// Returns a quorum of minimum total price, or `None` if the usable nodes contain no quorum.
     ///
-    /// This is the pricing step of column generation for the load of a system: it finds the quorum
-    /// that would improve a strategy most. One pass when no node occurs twice, or only below
-    /// different parts of an any-of; otherwise from all minimal quorums if they are few, or by a
-    /// search. The order of nodes decides between equal prices, so the answer is deterministic.
+    /// A node for which `price_of` returns `None` is unusable. Ties are broken by node order, so
+    /// the result is deterministic. This is the pricing step when the load of a system is computed
+    /// by column generation.
+    ///
+    /// Takes one pass if nodes repeat only across different operands of an any-of, or not at all.
+    /// Otherwise it enumerates the minimal quorums if they are few, or runs a bounded search.
     ///
     /// # Errors
     ///
-    /// A price below zero or not a number; [`Entangled`](ExpressionError::Entangled).
+    /// A price is negative or NaN, or the search exceeds its limit
+    /// ([`Entangled`](ExpressionError::Entangled)).
     ///
     /// ```
     /// use quorum::{Expression, QuorumError};
@@ -350,7 +356,7 @@ impl<N> Expression<N> {
     {
         let prices: Vec<Option<P>> = self.nodes.iter().map(price_of).collect();
         for (node, price) in self.nodes.iter().zip(&prices) {
-            // Written so that NaN is refused too.
+            // The negated comparison also rejects NaN.
             if !price.is_none_or(|price| price >= P::ZERO) {
                 return Err(QuorumError::NotAPrice { node: node.clone() });
             }
@@ -364,15 +370,13 @@ impl<N> Expression<N> {
     }
 }
 
-/// A cheapest quorum.
-///
-/// Made by [`Expression::cheapest`].
+/// A quorum of minimum total price, returned by [`Expression::cheapest`].
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Cheapest<P> {
     /// The sum of its nodes' prices.
     pub price: P,
-    /// Its nodes, by their places in [`Expression::nodes`], in order. Without any one of them it is
-    /// no quorum, or that node was free.
+    /// Its nodes, as ascending indexes into [`Expression::nodes`]. The quorum is minimal, except
+    /// that it may contain redundant nodes of price zero.
     pub places: Vec<usize>,
 }
 
@@ -418,13 +422,13 @@ impl Formula {
         Ok(fatal.saturating_sub(1))
     }
 
-    /// The fewest nodes that meet every quorum: at least the number of minimal quorums divided by
-    /// the most that one node is in; and at most the size of the smallest, if all quorums meet one
-    /// another.
+    /// The size of the smallest transversal, if two bounds agree. The lower bound is the number of
+    /// minimal quorums divided by the maximum degree of a node. The upper bound is the size of the
+    /// smallest quorum, provided that all quorums intersect.
     fn fatal_between_bounds(&self) -> Option<usize> {
         let quorums = self.minimal_quorums(usize::MAX).ok()?;
         let mut degrees = [0_usize; MEMBERS_MAX];
-        for place in quorums.iter().flat_map(Places::iter) {
+        for place in quorums.iter().flat_map(NodeSet::iter) {
             *degrees.get_mut(place)? += 1;
         }
         let least = quorums.len().div_ceil(degrees.into_iter().max()?.max(1));

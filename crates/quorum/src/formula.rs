@@ -1,29 +1,29 @@
-//! The shape of an expression without names: thresholds over thresholds over places, in postorder.
+//! The internal form of an expression: a tree of threshold gates over node indexes, in postorder.
 //!
-//! # Rules
+//! # Invariants
 //!
-//! 1. A step is a node or *choose `needed` of the last `of` parts*. Any of is `needed = 1`, all of is
-//!    `needed = of`. The last step is the whole.
-//! 2. Canonical: no gate has one part; no any-of is a part of an any-of, and no all-of of an all-of.
-//!    Parts keep the order in which they were written, and a part written twice counts twice.
-//! 3. Every question is answered by a walk over the steps with an explicit stack: nothing recurses.
+//! 1. A step is a node, or a gate that needs `needed` of the preceding `of` operands (*parts*).
+//!    Any-of is `needed = 1`, and all-of is `needed = of`. The last step is the root.
+//! 2. The form is canonical: no gate has a single operand, and no any-of or all-of is an operand of
+//!    a gate of the same kind. Operands keep their order, and duplicates count twice.
+//! 3. Every traversal uses an explicit stack, so that deep input cannot overflow the call stack.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use crate::places::Places;
+use crate::node_set::NodeSet;
 use crate::{ExpressionError, Price};
 
-/// The most nodes and gates together that an expression can have; a node counts wherever it occurs.
+/// The maximum size of an expression: the number of gates plus the number of node occurrences.
 pub const EXPRESSION_SIZE_MAX: usize = 65_535;
 
-/// The greatest depth of nested gates.
+/// The maximum nesting depth of an expression.
 pub const EXPRESSION_DEPTH_MAX: usize = 4_096;
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(crate) enum Step {
-    /// A node, by its place in the sorted table of names.
+    /// A node, by its index in the sorted table of names.
     Node(u16),
     /// The last `of` parts, of which `needed` must hold.
     Choose { needed: u16, of: u16 },
@@ -50,7 +50,7 @@ impl Kind {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Formula {
     steps: Vec<Step>,
-    /// The most pending parts at any point of a walk over the steps.
+    /// The maximum height of the evaluation stack.
     height: usize,
     is_read_once: bool,
     is_separable: bool,
@@ -58,7 +58,7 @@ pub(crate) struct Formula {
 
 /// A gate of the original steps whose parts are still to come, while they are read from the end.
 struct Waiting {
-    /// The place of the gate that takes its parts. `None`: the part is the whole.
+    /// The index of the gate that receives its operands. `None` for the root.
     target: Option<usize>,
     parts: u16,
     depth: usize,
@@ -119,14 +119,14 @@ impl Formula {
         Ok(Self::measured(steps))
     }
 
-    /// The first place alone.
+    /// The formula that consists of node 0.
     pub(crate) fn node() -> Self {
         Self::measured(vec![Step::Node(0)])
     }
 
-    /// The places that occur in it.
-    pub(crate) fn places(&self) -> Places {
-        let mut places = Places::none();
+    /// The node indexes that occur in the formula.
+    pub(crate) fn places(&self) -> NodeSet {
+        let mut places = NodeSet::none();
         for step in &self.steps {
             if let Step::Node(place) = *step {
                 places.insert(place.into());
@@ -138,7 +138,7 @@ impl Formula {
     /// A formula of canonical steps, with the values that are often needed.
     fn measured(steps: Vec<Step>) -> Self {
         let (mut waiting, mut height) = (0_usize, 0);
-        let mut seen = Places::none();
+        let mut seen = NodeSet::none();
         let (mut is_read_once, mut is_separable) = (true, true);
         for step in &steps {
             match *step {
@@ -152,8 +152,8 @@ impl Formula {
         }
         let mut formula = Self { steps, height, is_read_once, is_separable };
         if !is_read_once {
-            formula.fold(Places::only, |needed, parts: &mut [Places]| {
-                let mut all = Places::none();
+            formula.fold(NodeSet::only, |needed, parts: &mut [NodeSet]| {
+                let mut all = NodeSet::none();
                 for part in &*parts {
                     is_separable &= needed == 1 || !all.meets(part);
                     all.extend(part);
@@ -203,17 +203,17 @@ impl Formula {
         parts.pop()
     }
 
-    /// Whether the places make a quorum. O(steps), and no allocation unless more parts are pending
-    /// at once than there are bits in [`Places`].
-    pub(crate) fn holds(&self, has: &Places) -> bool {
-        if self.height > Places::CAPACITY {
+    /// Whether `has` is a quorum. O(steps). Allocates only if the evaluation stack exceeds the
+    /// capacity of [`NodeSet`].
+    pub(crate) fn holds(&self, has: &NodeSet) -> bool {
+        if self.height > NodeSet::CAPACITY {
             let held = self.fold(
                 |place| has.contains(place),
                 |needed, parts| parts.iter().filter(|&&part| part).count() >= needed,
             );
             return held == Some(true);
         }
-        let mut waiting = Places::none();
+        let mut waiting = NodeSet::none();
         let mut count: usize = 0;
         for step in &self.steps {
             let held = match *step {
@@ -242,7 +242,7 @@ impl Formula {
         })
     }
 
-    /// Quorums of the dual are the sets that meet every quorum: `k` of `n` becomes `n - k + 1` of `n`.
+    /// The dual, whose quorums intersect every quorum: `k` of `n` becomes `n - k + 1` of `n`.
     pub(crate) fn dual(&self) -> Self {
         let steps = self.steps.iter().map(|&step| match step {
             Step::Node(_) => step,
@@ -251,7 +251,7 @@ impl Formula {
         Self::measured(steps.collect())
     }
 
-    /// The same shape over other places.
+    /// The same formula with its node indexes mapped.
     pub(crate) fn renamed(&self, place_of: impl Fn(usize) -> usize) -> Self {
         let steps = self.steps.iter().map(|&step| match step {
             Step::Node(place) => match u16::try_from(place_of(place.into())) {
@@ -302,8 +302,8 @@ impl Formula {
                 |place| place,
                 |needed, parts| {
                     parts.sort_unstable();
-                    // Numbers above all places.
-                    let next = Places::CAPACITY + numbers.len();
+                    // Identifiers of gates start above all node indexes.
+                    let next = NodeSet::CAPACITY + numbers.len();
                     *numbers.entry((needed, parts.to_vec())).or_insert(next)
                 },
             )
@@ -311,9 +311,9 @@ impl Formula {
         number(self) == number(other)
     }
 
-    /// A cheapest quorum among the priced places, and its price: any of takes the cheapest part,
-    /// all of takes all, `k` of takes the `k` cheapest. Correct for separable formulas only. The
-    /// first of equally cheap parts is taken. O(steps · log steps).
+    /// A cheapest quorum among the priced nodes, and its price. Each gate takes its `needed`
+    /// cheapest operands, the earliest on a tie. Correct only for separable formulas. O(steps · log
+    /// steps).
     pub(crate) fn cheapest_separable<P: Price>(
         &self,
         prices: &[Option<P>],

@@ -1,17 +1,16 @@
-//! The exact answer when a node occurs in several places: decide the nodes one after another, and
-//! keep only the state of the undecided gates.
+//! Frontier-based search: exact dynamic programming for expressions with repeated nodes.
 //!
-//! # Rules
+//! The search assigns one node at a time, and keeps only the state of the undecided gates.
 //!
-//! 1. An undecided gate needs `need` more parts that hold, and tolerates `slack` more that do not.
-//!    Its state is that pair. Different choices of nodes that lead to the same state are merged.
-//! 2. A gate with `need` zero holds. A gate without slack that loses a part does not hold. The
-//!    result passes to the gate above, and the parts of the decided gate no longer matter.
-//! 3. Every state, with the cost of deciding a node in it, counts against [`SEARCH_MAX`]. Beyond
-//!    that there is an error, never a guess.
+//! 1. The state of an undecided gate is a pair: it needs `need` more true operands, and tolerates
+//!    `slack` more false ones. Partial assignments that lead to the same state are merged.
+//! 2. A gate becomes true when `need` reaches zero, and false when an operand is false and it has
+//!    no slack. The value propagates to the parent gate, and the gate's subtree is discarded.
+//! 3. The work for each state counts against [`SEARCH_MAX`]. At the limit, the search returns an
+//!    error instead of an approximation.
 //!
-//! So a grid, a wall or a weighted vote has few states, whatever the number of its quorums; the worst
-//! case doubles with each node.
+//! Grids, walls and weighted votes have few states, however many quorums they have. The worst case
+//! is exponential in the number of nodes.
 
 use alloc::collections::BTreeMap;
 use alloc::collections::btree_map::Entry;
@@ -21,8 +20,8 @@ use alloc::vec::Vec;
 use crate::formula::{Formula, Step};
 use crate::{ExpressionError, Price};
 
-/// The limit of an exact search: each state counts one for each gate of the expression, and for
-/// each place of the node that is decided.
+/// The work limit of an exact search. Each visited state costs one unit per gate, plus one per
+/// occurrence of the node being assigned.
 pub const SEARCH_MAX: usize = 1 << 23;
 
 /// The state of a gate that is decided, or whose answer no longer matters.
@@ -178,8 +177,7 @@ impl Frontier {
         Ok((held, failed))
     }
 
-    /// The cheapest choice of nodes for which the whole holds, by place. A node without a price is
-    /// left out.
+    /// The cheapest satisfying set of nodes, as indexes. Nodes without a price are excluded.
     pub(crate) fn cheapest<P: Price>(
         &self,
         price_of: impl Fn(usize) -> Option<P>,

@@ -1,3 +1,7 @@
+//! [constructions]: crate::docs::constructions
+//! [expressions]: crate::docs::expressions
+//! [guarantees]: crate::docs::guarantees
+//!
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
@@ -14,6 +18,9 @@ mod constructions;
 
 mod disjoint;
 
+#[cfg(any(doc, doctest))]
+pub mod docs;
+
 mod error;
 pub use error::{ExpressionError, QuorumError};
 
@@ -26,11 +33,11 @@ pub use formula::{EXPRESSION_DEPTH_MAX, EXPRESSION_SIZE_MAX};
 mod frontier;
 pub use frontier::SEARCH_MAX;
 
-mod meet;
+mod intersection;
+
+mod node_set;
 
 mod pair;
-
-mod places;
 
 mod price;
 pub use price::Price;

@@ -1,20 +1,19 @@
-//! Two formulas over the members of a system, checked to intersect, with the values that are often
-//! needed.
+//! A pair of read and write formulas that are checked to intersect, with cached properties.
 
 use alloc::vec::Vec;
 use core::fmt::Debug;
 
 use crate::formula::Formula;
-use crate::meet::apart;
-use crate::places::Places;
+use crate::intersection::apart;
+use crate::node_set::NodeSet;
 use crate::{Expression, MEMBERS_MAX, QuorumError, Side};
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Pair {
     reads: Sided,
     writes: Sided,
-    /// A read quorum whose complement is one too.
-    pub(crate) disjoint_reads: Option<Places>,
+    /// A read quorum whose complement is also a read quorum.
+    pub(crate) disjoint_reads: Option<NodeSet>,
 }
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -44,7 +43,7 @@ impl Pair {
             Some(writes) => (reads.over(&members), writes.over(&members)),
             None => (reads.over(&members), reads.over(&members).dual()),
         };
-        // The quorums of the dual are exactly the sets that meet every quorum.
+        // The dual intersects every quorum by construction.
         if writes.is_some()
             && let Some(read) = apart(&left, &right)?
         {
@@ -92,7 +91,7 @@ fn members<N: Clone + Debug + Ord>(
 }
 
 /// The members that are chosen, and the others.
-pub(crate) fn parted<N: Clone>(members: &[(N, u64)], chosen: &Places) -> (Vec<N>, Vec<N>) {
+pub(crate) fn parted<N: Clone>(members: &[(N, u64)], chosen: &NodeSet) -> (Vec<N>, Vec<N>) {
     let part = |of_part: bool| {
         let pairs = members.iter().enumerate();
         let kept = pairs.filter(|(place, _)| chosen.contains(*place) == of_part);

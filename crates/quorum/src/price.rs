@@ -1,8 +1,9 @@
-//! The price of a node.
+//! The `Price` trait: additive node costs for finding a cheapest quorum.
 
-/// A price of a node: zero or more, added up over a quorum.
+/// A non-negative cost of a node. The price of a quorum is the sum over its nodes.
 ///
-/// Whole numbers and `f64` are prices; implement it for exact fractions to get exact answers.
+/// Implemented for `u64` and `f64`. Implement it for a rational type to get exact fractional
+/// results.
 ///
 /// ```
 /// use quorum::Price;
@@ -10,10 +11,10 @@
 /// assert_eq!(u64::MAX.plus(1), u64::MAX);
 /// ```
 pub trait Price: Copy + PartialOrd {
-    /// The price zero.
+    /// The additive identity.
     const ZERO: Self;
 
-    /// The sum of both. It must not panic, and adding to a price must not make it smaller.
+    /// Adds two prices. Must not panic, and must not return less than either operand.
     #[must_use]
     fn plus(self, other: Self) -> Self;
 }
@@ -21,7 +22,7 @@ pub trait Price: Copy + PartialOrd {
 impl Price for u64 {
     const ZERO: Self = 0;
 
-    /// At most [`u64::MAX`].
+    /// Saturates at [`u64::MAX`].
     fn plus(self, other: Self) -> Self {
         self.saturating_add(other)
     }

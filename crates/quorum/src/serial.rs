@@ -1,8 +1,8 @@
-//! The serde form of a system is the call that made it. Decoding repeats that call, so every
-//! decoded system is checked.
+//! Serde support. A system is serialized as its constructor arguments, and deserialization calls
+//! the constructor, so every decoded system is validated.
 //!
-//! A system is an enum with a variant for each way to make one. An expression is the list of its
-//! steps in postorder: a node, or `choose` over the last parts.
+//! A system is an enum with one variant for weights and one for expressions. An expression is a
+//! postorder list of steps: a node, or a `choose` over the preceding operands.
 
 use alloc::vec::Vec;
 use core::fmt::{self, Debug};
@@ -77,7 +77,7 @@ impl<N: Serialize> Serialize for Expression<N> {
     }
 }
 
-/// A formula with the names of its places.
+/// A formula with the names of its nodes.
 struct Steps<'a, N> {
     names: Vec<&'a N>,
     formula: &'a Formula,
@@ -130,7 +130,7 @@ impl<'de, N: Deserialize<'de>> Deserialize<'de> for Members<N> {
     }
 }
 
-/// A list that is refused as soon as it exceeds its limit.
+/// A list whose deserialization fails as soon as it exceeds its limit.
 struct Bounded<T> {
     of: &'static str,
     most: usize,

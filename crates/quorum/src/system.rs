@@ -1,18 +1,17 @@
-//! The system: members and their two kinds of quorum, checked to intersect when made.
+//! `QuorumSystem`: members with read and write quorums that are checked to intersect.
 //!
-//! # Rules
+//! # Invariants
 //!
-//! 1. Of weighted members, a set is a read quorum when its weight reaches the read threshold, and a
-//!    write quorum when it reaches the write threshold. Otherwise two expressions define the
-//!    quorums.
-//! 2. *Every read quorum meets every write quorum.* A system in which they do not cannot be built.
-//! 3. Quorums are upward closed: a set that contains a quorum is one.
-//! 4. The set of all members is a quorum of either kind, and the empty set is none.
+//! 1. Quorums are defined either by member weights with a read and a write threshold, or by two
+//!    expressions.
+//! 2. *Every read quorum intersects every write quorum.* The constructors reject anything else.
+//! 3. Quorums are upward closed: a superset of a quorum is a quorum.
+//! 4. The set of all members is both a read and a write quorum, and the empty set is neither.
 //!
-//! Whether weighted quorums meet is a subset-sum question, answered exactly (`disjoint`):
-//! thresholds that add up to no more than the total can still be safe, because weights are
-//! indivisible (2, 2 and 2 with thresholds of 3 and 3). For expressions the question is answered
-//! exactly too, or refused (`meet`).
+//! For weights, intersection is a subset-sum problem, which `disjoint` solves exactly. Thresholds
+//! whose sum does not exceed the total weight can still be safe, because weights are indivisible:
+//! for example, weights 2, 2 and 2 with both thresholds 3. For expressions, `intersection` decides
+//! intersection exactly or returns an error at its work limit.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -21,31 +20,30 @@ use core::fmt::{self, Debug};
 
 use crate::disjoint::disjoint;
 use crate::formula::Step;
+use crate::node_set::NodeSet;
 use crate::pair::{Pair, parted};
-use crate::places::Places;
 use crate::{EXPRESSION_SIZE_MAX, Expression, ExpressionError, QuorumError};
 
-/// The most members a system can have.
+/// The maximum number of members of a system.
 pub const MEMBERS_MAX: usize = 1_024;
 
-/// The most that all members can weigh together.
+/// The maximum total weight of a system.
 pub const WEIGHT_MAX: u64 = 65_536;
 
 /// The most values that are compared without an allocation.
 const FEW_MEMBERS: usize = 64;
 
-/// One of the two kinds of quorum.
+/// Selects the read quorums or the write quorums of a system.
 ///
 /// ```
 /// assert_eq!(quorum::Side::Read.to_string(), "read");
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum Side {
-    /// The nodes that are asked: the promises of Paxos's first phase, the votes of an election, the
-    /// queries of a register.
+    /// Read quorums: phase 1 of Paxos, the votes of a Raft election, the queries of a register.
     Read,
-    /// The nodes that store: the acceptances of the second phase, the copies that commit an entry,
-    /// the updates of a register.
+    /// Write quorums: phase 2 of Paxos, the replicas that commit a Raft entry, the updates of a
+    /// register.
     Write,
 }
 
@@ -58,13 +56,13 @@ impl fmt::Display for Side {
     }
 }
 
-/// A checked pair of read and write quorums: the sets of nodes that may decide.
+/// A read-write quorum system in which every read quorum intersects every write quorum.
 ///
-/// Generic over the name of a node. It holds no protocol state. A protocol keeps its own answers,
-/// and queries the system with a predicate over the members. Two systems are equal when they were
-/// made of the same members, weights and thresholds, in whatever order, or of equal expressions.
+/// `N` is the node identifier. The system holds no protocol state: a protocol tracks its own
+/// responses, and queries the system with a predicate over the members. Two systems are equal if
+/// they have the same members, weights and thresholds, in any order, or equal expressions.
 ///
-/// | made by | read quorum | write quorum | source |
+/// | constructor | read quorum | write quorum | source |
 /// |---|---|---|---|
 /// | [`majority`](Self::majority) | more than half | more than half | Thomas 1979 |
 /// | [`weighted`](Self::weighted) | more than half of the weight | the same | Gifford 1979 |
@@ -76,7 +74,7 @@ impl fmt::Display for Side {
 /// [`grid`](Self::grid), [`maekawa`](Self::maekawa), [`tree`](Self::tree),
 /// [`hierarchical`](Self::hierarchical), [`crumbling_wall`](Self::crumbling_wall),
 /// [`triangular_wall`](Self::triangular_wall), [`wheel`](Self::wheel) and
-/// [`projective_plane`](Self::projective_plane) make well-known ones.
+/// [`projective_plane`](Self::projective_plane) build the classic constructions.
 ///
 /// ```
 /// use quorum::QuorumSystem;
@@ -87,7 +85,7 @@ impl fmt::Display for Side {
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct QuorumSystem<N> {
-    /// Sorted by node; weights are positive, and 1 where expressions rule.
+    /// Sorted by node. Weights are positive, and are 1 if expressions define the quorums.
     pub(crate) members: Vec<(N, u64)>,
     pub(crate) rule: Rule,
     is_read_self_intersecting: bool,
@@ -101,20 +99,23 @@ pub(crate) enum Rule {
 }
 
 impl<N: Clone + Debug + Ord> QuorumSystem<N> {
-    /// More than half of the nodes, for reading and for writing.
+    /// Creates a majority system: any set of more than half of the nodes is a read and write
+    /// quorum.
     ///
     /// # Errors
     ///
-    /// No node, a repeated one, or too many.
+    /// There are no nodes or too many, or a node is repeated.
     pub fn majority(nodes: impl IntoIterator<Item = N>) -> Result<Self, QuorumError<N>> {
         Self::weighted(nodes.into_iter().map(|node| (node, 1)))
     }
 
-    /// Nodes that hold more than half of the weight, for reading and for writing.
+    /// Creates a weighted majority: any set with more than half of the total weight is a read and
+    /// write quorum.
     ///
     /// # Errors
     ///
-    /// No node, a repeated one, one without weight, or too many or too heavy ones.
+    /// As for [`majority`](Self::majority). Also fails if a weight is zero, or if the total exceeds
+    /// [`WEIGHT_MAX`].
     ///
     /// ```
     /// use quorum::QuorumSystem;
@@ -129,12 +130,13 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         Self::checked(members, total, threshold, threshold)
     }
 
-    /// Any `read_size` nodes read and any `write_size` nodes write.
+    /// Creates a Flexible Paxos system: any `read_size` nodes are a read quorum, and any
+    /// `write_size` nodes are a write quorum.
     ///
     /// # Errors
     ///
-    /// Those of [`majority`](Self::majority); a size of zero or above the number of nodes; sizes
-    /// that let two quorums miss each other (their sum is not above the number of nodes).
+    /// As for [`majority`](Self::majority). Also fails if a size is zero or exceeds the number of
+    /// nodes, or if `read_size + write_size` does not exceed the number of nodes.
     ///
     /// ```
     /// use quorum::QuorumSystem;
@@ -152,16 +154,15 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         Self::weighted_flexible(nodes, weight(read_size), weight(write_size))
     }
 
-    /// Nodes with a weight of at least `read_weight` together read, and with at least
-    /// `write_weight` write.
+    /// Creates a weighted voting system with separate read and write thresholds.
+    ///
+    /// O(members · log members), plus O(members × total weight / 64) if the sum of the thresholds
+    /// does not exceed the total weight.
     ///
     /// # Errors
     ///
-    /// Those of [`weighted`](Self::weighted); a threshold of zero or above the weight of all; a
-    /// read quorum and a write quorum without a common node (the error has both).
-    ///
-    /// Complexity: O(members · log members) to build, and O(members × weight of all / 64) more if
-    /// the thresholds alone do not prove that quorums meet.
+    /// As for [`weighted`](Self::weighted). Also fails if a threshold is zero or exceeds the total
+    /// weight, or with [`Disjoint`](QuorumError::Disjoint) if two quorums do not intersect.
     ///
     /// ```
     /// use quorum::QuorumSystem;
@@ -203,17 +204,17 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         })
     }
 
-    /// Reads by `reads`, writes by `writes`.
+    /// Creates a system from a read expression and a write expression.
+    ///
+    /// The intersection check takes one pass per operand if one side is the dual of the other, or
+    /// if one side is an any-of of flat thresholds and the other repeats nodes only across
+    /// different operands of an any-of. Otherwise it is a bounded search.
     ///
     /// # Errors
     ///
-    /// A read quorum and a write quorum without a common node (the error has both); too many nodes;
-    /// [`Entangled`](ExpressionError::Entangled) if an exact answer would take too long: whether
-    /// all quorums meet, the resilience, or the least size.
-    ///
-    /// Complexity: a pass for each part if one side is the dual of the other, or if one side is an
-    /// any-of of plain thresholds and the other repeats nodes only below different parts of an
-    /// any-of. Otherwise a search of bounded length.
+    /// [`Disjoint`](QuorumError::Disjoint) if two quorums do not intersect.
+    /// [`Entangled`](ExpressionError::Entangled) if computing the intersection, the resilience or
+    /// the minimum quorum size exceeds the search limit. Also fails if there are too many nodes.
     ///
     /// ```
     /// use quorum::{Expression, QuorumSystem};
@@ -227,11 +228,12 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         Pair::new(&reads, Some(&writes)).map(Self::of_pair)
     }
 
-    /// Reads by `reads`, writes by its dual: the most write quorums that can be allowed.
+    /// Creates a system from its read quorums. The write quorums are the dual: all sets that
+    /// intersect every read quorum.
     ///
     /// # Errors
     ///
-    /// [`Entangled`](ExpressionError::Entangled) when an exact answer would take too long.
+    /// [`Entangled`](ExpressionError::Entangled) if the analysis exceeds the search limit.
     ///
     /// ```
     /// use quorum::{Expression, QuorumSystem, Side};
@@ -244,11 +246,11 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         Pair::new(&reads, None).map(Self::of_pair)
     }
 
-    /// Writes by `writes`, reads by its dual.
+    /// Creates a system from its write quorums. The read quorums are the dual.
     ///
     /// # Errors
     ///
-    /// Those of [`from_reads`](Self::from_reads).
+    /// See [`from_reads`](Self::from_reads).
     ///
     /// ```
     /// use quorum::{Expression, QuorumSystem};
@@ -268,12 +270,14 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         }
     }
 
-    /// The quorums of a side as an expression, for any way of making the system. A member of weight
-    /// `w` occurs `w` times in a `choose`; one that no quorum of the side needs may be missing.
+    /// Returns the quorums of `side` as an expression.
+    ///
+    /// A member of weight `w` occurs `w` times in a `choose`. A member that no quorum of this side
+    /// needs may be omitted.
     ///
     /// # Errors
     ///
-    /// [`TooLarge`](ExpressionError::TooLarge) when the weights do not fit into an expression.
+    /// [`TooLarge`](ExpressionError::TooLarge) if the weights exceed the size limit of expressions.
     ///
     /// ```
     /// use quorum::{QuorumSystem, Side};
@@ -306,25 +310,25 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
     }
 }
 
-/// The places of the chosen members.
-fn places(chosen: &[bool]) -> Places {
+/// The indexes of the chosen members.
+fn places(chosen: &[bool]) -> NodeSet {
     let chosen = chosen.iter().enumerate();
     chosen.filter(|(_, chosen)| **chosen).map(|(place, _)| place).collect()
 }
 
 impl<N> QuorumSystem<N> {
-    /// The members, in order.
+    /// Returns the members in sorted order.
     pub fn members(&self) -> impl ExactSizeIterator<Item = &N> {
         self.members.iter().map(|(node, _)| node)
     }
 
-    /// The number of members, at least one.
+    /// Returns the number of members, which is at least one.
     #[must_use]
     pub fn size(&self) -> usize {
         self.members.len()
     }
 
-    /// Whether `node` is a member. O(log members).
+    /// Returns whether `node` is a member. O(log members).
     #[must_use]
     pub fn contains(&self, node: &N) -> bool
     where
@@ -334,10 +338,10 @@ impl<N> QuorumSystem<N> {
         place.is_ok()
     }
 
-    /// Whether the members for which `has` is true are a read quorum. O(members).
+    /// Returns whether the members for which `has` is true form a read quorum. O(members).
     ///
-    /// `has` is called exactly once for each member, in the order of [`members`](Self::members), so
-    /// a caller can iterate over answers kept in that order.
+    /// `has` is called exactly once per member, in the order of [`members`](Self::members), so it
+    /// can iterate over responses stored in that order.
     ///
     /// ```
     /// use quorum::QuorumSystem;
@@ -352,7 +356,7 @@ impl<N> QuorumSystem<N> {
         self.is_quorum(Side::Read, has)
     }
 
-    /// Whether the members for which `has` is true are a write quorum. O(members).
+    /// Returns whether the members for which `has` is true form a write quorum. O(members).
     ///
     /// `has` is called as by [`is_read_quorum`](Self::is_read_quorum).
     ///
@@ -367,12 +371,11 @@ impl<N> QuorumSystem<N> {
         self.is_quorum(Side::Write, has)
     }
 
-    /// The greatest value that a write quorum has reached: the members at or above it are a write
-    /// quorum. A leader uses it to find its commit index.
+    /// Returns the greatest value that all members of some write quorum have reached. Applied to
+    /// match indexes, this gives a leader's commit index.
     ///
-    /// `value_of` returns the value that a member has reached. It is called exactly once for each,
-    /// in the order of [`members`](Self::members). O(members · log members); no allocation up to 64
-    /// weighted members.
+    /// `value_of` is called exactly once per member, in the order of [`members`](Self::members).
+    /// O(members · log members). Does not allocate for up to 64 weighted members.
     ///
     /// ```
     /// use quorum::QuorumSystem;
@@ -406,8 +409,7 @@ impl<N> QuorumSystem<N> {
         self.watermark(&mut many, write_weight, value_of)
     }
 
-    /// [`write_watermark`](Self::write_watermark) with a place for each of a few members, which are sorted
-    /// while they are asked.
+    /// [`write_watermark`](Self::write_watermark) for a few members, by insertion sort.
     #[inline]
     fn watermark_of_few<V: Copy + Default + Ord>(
         &self,
@@ -426,7 +428,7 @@ impl<N> QuorumSystem<N> {
         greatest_reached(reached, write_weight)
     }
 
-    /// [`write_watermark`](Self::write_watermark) with a place for each member.
+    /// [`write_watermark`](Self::write_watermark) with one buffer slot per member.
     fn watermark<V: Copy + Default + Ord>(
         &self,
         reached: &mut [(V, u64)],
@@ -440,8 +442,10 @@ impl<N> QuorumSystem<N> {
         greatest_reached(reached, write_weight)
     }
 
-    /// Whether any two read quorums have a member in common. Raft's elections need that: two
-    /// candidates of one term must not both win. The ballots of Paxos have one owner and do not.
+    /// Returns whether any two read quorums intersect.
+    ///
+    /// Raft requires this, so that two candidates cannot both win a term. Paxos does not, because
+    /// each ballot belongs to one proposer.
     ///
     /// ```
     /// use quorum::QuorumSystem;
@@ -455,8 +459,8 @@ impl<N> QuorumSystem<N> {
         self.is_read_self_intersecting
     }
 
-    /// Two read quorums without a common member, as evidence for an error message. `None` if [any
-    /// two meet](Self::is_read_self_intersecting).
+    /// Returns two disjoint read quorums, for use in an error message, or `None` if [all read
+    /// quorums intersect](Self::is_read_self_intersecting).
     ///
     /// ```
     /// use quorum::QuorumSystem;
@@ -479,8 +483,8 @@ impl<N> QuorumSystem<N> {
         Some(parted(&self.members, &chosen))
     }
 
-    /// The size of a smallest quorum; of weighted members, it has the heaviest. O(members · log
-    /// members), and O(1) for expressions.
+    /// Returns the size of the smallest quorum of `side`. O(members · log members) for weights, and
+    /// O(1) for expressions.
     ///
     /// ```
     /// use quorum::{QuorumSystem, Side};
@@ -504,8 +508,9 @@ impl<N> QuorumSystem<N> {
         short.count() + 1
     }
 
-    /// The greatest number of members of which any may fail with a quorum left among the others
-    /// (Naor and Wool 1998). O(members · log members), and O(1) for expressions.
+    /// Returns the fault tolerance of `side`: the largest `f` such that a quorum survives any `f`
+    /// failures (Naor and Wool 1998). O(members · log members) for weights, and O(1) for
+    /// expressions.
     ///
     /// ```
     /// use quorum::{QuorumSystem, Side};
@@ -536,7 +541,7 @@ impl<N> QuorumSystem<N> {
         match &self.rule {
             Rule::Weights { read, write } => self.weight_of(has) >= of_side(side, *read, *write),
             Rule::Expressions(pair) => {
-                let mut places = Places::none();
+                let mut places = NodeSet::none();
                 for (place, node) in self.members().enumerate() {
                     places.set(place, has(node));
                 }
@@ -555,7 +560,8 @@ impl<N> QuorumSystem<N> {
     }
 }
 
-/// The greatest value such that the members which reached it weigh enough. The values fall.
+/// The greatest value reached by members of total weight `write_weight`. The values are in
+/// descending order.
 fn greatest_reached<V: Copy + Default>(reached: &[(V, u64)], write_weight: u64) -> V {
     let mut weight = 0;
     for &(value, more) in reached {
@@ -588,7 +594,7 @@ fn checked_members<N: Clone + Debug + Ord>(
         }
         members.push((node, weight));
         total = total.saturating_add(weight);
-        // Inside the loop: the iterator may not end.
+        // Checked inside the loop, because the iterator may be infinite.
         if members.len() > MEMBERS_MAX {
             let count = members.len();
             return Err(QuorumError::TooManyMembers { count });

@@ -1,28 +1,26 @@
-//! The number of whole zones that may fail, and of nodes beside them.
+//! Zone fault tolerance: how many zones, and how many additional nodes, may fail.
 //!
-//! # Rules
-//!
-//! 1. A zone that fails takes all its nodes with it. A node without a zone fails only by itself.
-//! 2. With the zones as names, an expression over nodes is one over zones: it holds for the zones
-//!    that are up exactly when the original holds for their nodes. Its resilience counts zones.
-//! 3. Beside given zones that failed, the fewest more nodes that leave no quorum are a cheapest quorum of the
-//!    dual, when a node that is down costs nothing and each other node costs one.
+//! 1. When a zone fails, all its nodes fail. A node without a zone only fails individually.
+//! 2. Replacing each node by its zone gives an expression over zones, whose resilience is the
+//!    number of zone failures tolerated.
+//! 3. For a given set of failed zones, the smallest set of further failures that leaves no quorum
+//!    is a cheapest quorum of the dual, where failed nodes cost 0 and all others cost 1.
 
 use alloc::vec::Vec;
 use core::fmt::Debug;
 
 use crate::{Expression, ExpressionError, QuorumSystem, Side};
 
-/// The most choices of zones that are tried.
+/// The maximum number of combinations of zones that are evaluated.
 const CHOICES_MAX: usize = 4_096;
 
 impl<N: Clone + Ord> Expression<N> {
-    /// The greatest number of zones of which any may fail with a quorum left in the others. If all
-    /// of them may fail, because nodes without a zone are enough, it is the number of zones.
+    /// Returns the largest `z` such that a quorum survives the failure of any `z` zones. If the
+    /// nodes without a zone form a quorum, this is the number of zones.
     ///
     /// # Errors
     ///
-    /// [`Entangled`](ExpressionError::Entangled) when zones repeat too much.
+    /// [`Entangled`](ExpressionError::Entangled) if the search exceeds its limit.
     ///
     /// ```
     /// use quorum::{Expression, ExpressionError};
@@ -51,17 +49,16 @@ impl<N: Clone + Ord> Expression<N> {
         }))
     }
 
-    /// The number of nodes that may fail beside zones. The value at place `z` is for `z` failed
-    /// zones: whichever zones and other nodes fail, a quorum is left. The list ends where `z` zones
-    /// can be too many, so it is one longer than the [resilience in zones](Self::zone_resilience),
-    /// and starts with that [in nodes](Self::resilience).
+    /// Returns how many node failures are tolerated in addition to 0, 1, 2, … zone failures.
     ///
-    /// Every choice of zones is tried.
+    /// A quorum survives the failure of any `z` zones plus any `result[z]` other nodes. The first
+    /// element is the [`resilience`](Self::resilience), and the last index is the
+    /// [`zone_resilience`](Self::zone_resilience). Every combination of zones is evaluated.
     ///
     /// # Errors
     ///
-    /// [`Entangled`](ExpressionError::Entangled) when nodes repeat too much, or there are more than 4,096
-    /// choices.
+    /// [`Entangled`](ExpressionError::Entangled) if the search exceeds its limit, or if there are
+    /// more than 4,096 combinations.
     ///
     /// ```
     /// use quorum::{Expression, ExpressionError};
@@ -108,13 +105,13 @@ impl<N: Clone + Ord> Expression<N> {
 }
 
 impl<N: Clone + Debug + Ord> QuorumSystem<N> {
-    /// The greatest number of zones of which any may fail with a quorum of this side left in the
-    /// others. See [`Expression::zone_resilience`].
+    /// Returns the largest `z` such that a quorum of `side` survives the failure of any `z` zones.
+    /// See [`Expression::zone_resilience`].
     ///
     /// # Errors
     ///
-    /// [`Entangled`](ExpressionError::Entangled) when zones repeat too much;
-    /// [`TooLarge`](ExpressionError::TooLarge) for weights that do not fit into an expression.
+    /// [`Entangled`](ExpressionError::Entangled) if the search exceeds its limit.
+    /// [`TooLarge`](ExpressionError::TooLarge) if the weights exceed the size limit of expressions.
     ///
     /// ```
     /// use quorum::{ExpressionError, QuorumSystem, Side};
@@ -137,7 +134,7 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
 
 /// The nodes by their zones.
 struct Zoned {
-    /// For each node, the place of its zone; `count` for a node without one.
+    /// For each node, the index of its zone, or `count` if it has none.
     places: Vec<usize>,
     count: usize,
 }
@@ -161,7 +158,7 @@ impl Zoned {
     }
 }
 
-/// The next choice of as many places below `count`; `false` after the last.
+/// Advances to the next combination of indexes below `count`. Returns `false` after the last.
 fn advance(choice: &mut [usize], count: usize) -> bool {
     let size = choice.len();
     let movable = |&place: &usize| {

@@ -1,4 +1,4 @@
-//! The minimal quorums: those that are no quorum without any one of their nodes.
+//! Enumeration and counting of minimal quorums: those with no proper subset that is a quorum.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -7,7 +7,7 @@ use super::Expression;
 use crate::ExpressionError;
 use crate::formula::Formula;
 use crate::frontier::{Budget, SEARCH_MAX};
-use crate::places::Places;
+use crate::node_set::NodeSet;
 
 /// The greatest length of a list of minimal quorums, whatever limit the caller gives.
 const QUORUMS_MAX: usize = 65_536;
@@ -16,16 +16,17 @@ const QUORUMS_MAX: usize = 65_536;
 const SET_COST: usize = 32;
 
 impl<N> Expression<N> {
-    /// The minimal quorums, each in the order of its nodes; the smaller ones first, and those of a
-    /// size by their nodes. Every other quorum contains one of them.
+    /// Returns the minimal quorums, ordered by size and then lexicographically. The nodes of each
+    /// quorum are sorted.
     ///
-    /// O(quorums · log quorums) when no node occurs twice; otherwise each part's quorums are compared
-    /// with one another, at most [`SEARCH_MAX`] times. Each takes 128 bytes on the way.
+    /// O(quorums · log quorums) for a read-once expression. Otherwise the quorums of each
+    /// subexpression are compared pairwise, up to [`SEARCH_MAX`] comparisons in total. Each
+    /// intermediate quorum takes 128 bytes.
     ///
     /// # Errors
     ///
-    /// [`TooManyQuorums`](ExpressionError::TooManyQuorums) when there are more than `most`, more than
-    /// 65,536, or (with repeated nodes) more candidates or comparisons than the limits.
+    /// [`TooManyQuorums`](ExpressionError::TooManyQuorums) if there are more than `most` or more
+    /// than 65,536, or if repeated nodes cause too many candidates or comparisons.
     ///
     /// ```
     /// use quorum::Expression;
@@ -36,20 +37,22 @@ impl<N> Expression<N> {
     /// ```
     pub fn minimal_quorums(&self, most: usize) -> Result<Vec<Vec<&N>>, ExpressionError> {
         let quorums = self.formula.minimal_quorums(most)?;
-        let named = |quorum: &Places| {
+        let named = |quorum: &NodeSet| {
             let nodes = quorum.iter().filter_map(|place| self.nodes.get(place));
             nodes.collect()
         };
         Ok(quorums.iter().map(named).collect())
     }
 
-    /// The number of minimal quorums. One pass when no node occurs twice: 10^10 are counted as fast
-    /// as ten. Otherwise they are listed and counted.
+    /// Returns the number of minimal quorums.
+    ///
+    /// A read-once expression takes one pass, regardless of the count. For other expressions, the
+    /// quorums are enumerated.
     ///
     /// # Errors
     ///
-    /// [`TooManyQuorums`](ExpressionError::TooManyQuorums) when they do not fit into 128 bits, or, with
-    /// repeated nodes, into the limit of [`minimal_quorums`](Self::minimal_quorums).
+    /// [`TooManyQuorums`](ExpressionError::TooManyQuorums) if the count overflows `u128`, or if
+    /// enumeration exceeds the limits of [`minimal_quorums`](Self::minimal_quorums).
     ///
     /// ```
     /// use quorum::Expression;
@@ -92,7 +95,7 @@ impl Formula {
     }
 
     /// The minimal quorums in order, at most `most`.
-    pub(crate) fn minimal_quorums(&self, most: usize) -> Result<Vec<Places>, ExpressionError> {
+    pub(crate) fn minimal_quorums(&self, most: usize) -> Result<Vec<NodeSet>, ExpressionError> {
         self.listed(most, SEARCH_MAX)
     }
 
@@ -101,7 +104,7 @@ impl Formula {
         &self,
         most: usize,
         comparisons: usize,
-    ) -> Result<Vec<Places>, ExpressionError> {
+    ) -> Result<Vec<NodeSet>, ExpressionError> {
         let most = most.min(QUORUMS_MAX);
         if self.is_read_once() && self.count_read_once().is_none_or(|count| count > most as u128) {
             return Err(ExpressionError::TooManyQuorums { most });
@@ -109,7 +112,7 @@ impl Formula {
         let mut listing =
             Listing { budget: (!self.is_read_once()).then(|| Budget::new(comparisons)) };
         let quorums = self.fold(
-            |place| Ok(vec![Places::only(place)]),
+            |place| Ok(vec![NodeSet::only(place)]),
             |needed, parts| listing.chosen(needed, parts),
         );
         let mut quorums = quorums.unwrap_or(Err(ExpressionError::Malformed))?;
@@ -129,7 +132,7 @@ struct Listing {
     budget: Option<Budget>,
 }
 
-type Listed = Result<Vec<Places>, ExpressionError>;
+type Listed = Result<Vec<NodeSet>, ExpressionError>;
 
 impl Listing {
     /// The minimal quorums of a gate, from those of its parts.
@@ -146,9 +149,9 @@ impl Listing {
             return Ok(sets);
         }
         // For each number of parts taken so far, the sets that fulfil them.
-        let mut taken: Vec<Vec<Places>> = vec![Vec::new(); needed + 1];
+        let mut taken: Vec<Vec<NodeSet>> = vec![Vec::new(); needed + 1];
         if let Some(none) = taken.first_mut() {
-            none.push(Places::none());
+            none.push(NodeSet::none());
         }
         for (before, part) in parts.enumerate() {
             let part = part?;
@@ -158,7 +161,7 @@ impl Listing {
                 let fewer = taken.get(count - 1).map_or(&[][..], Vec::as_slice);
                 within(fewer.len().saturating_mul(part.len()))?;
                 let both = fewer.iter().flat_map(|one| part.iter().map(|other| one.with(other)));
-                let mut both: Vec<Places> = both.collect();
+                let mut both: Vec<NodeSet> = both.collect();
                 if let Some(sets) = taken.get_mut(count) {
                     sets.append(&mut both);
                     within(sets.len())?;
@@ -173,13 +176,13 @@ impl Listing {
     }
 
     /// Keeps only the sets that contain no other.
-    fn reduce(&mut self, sets: &mut Vec<Places>) -> Result<(), ExpressionError> {
+    fn reduce(&mut self, sets: &mut Vec<NodeSet>) -> Result<(), ExpressionError> {
         let Some(budget) = &mut self.budget else {
             return Ok(());
         };
         sets.sort_by_cached_key(|set| (set.len(), *set));
         sets.dedup();
-        let mut kept: Vec<Places> = Vec::new();
+        let mut kept: Vec<NodeSet> = Vec::new();
         for set in &*sets {
             let spent = budget.spend(kept.len() + SET_COST);
             spent.map_err(|_| ExpressionError::TooManyQuorums { most: QUORUMS_MAX })?;

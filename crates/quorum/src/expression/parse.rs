@@ -1,4 +1,4 @@
-//! Reads an expression from text, without recursion.
+//! A non-recursive parser for quorum expressions.
 //!
 //! # Grammar
 //!
@@ -12,8 +12,8 @@
 //!         | a quotation mark, any characters but this mark, and the same mark
 //! ```
 //!
-//! White space may stand between any two of these. `choose`, `majority` and a number are names unless a parenthesis
-//! follows, after `of` for a number.
+//! Whitespace is allowed between tokens. `choose` and `majority` are keywords only before `(`, and
+//! a number is a threshold only before `of (`. Otherwise they are node names.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -24,7 +24,7 @@ use super::Expression;
 use crate::ExpressionError;
 use crate::formula::{EXPRESSION_DEPTH_MAX, EXPRESSION_SIZE_MAX, Step};
 
-/// A place in a text.
+/// A position in the source text of an expression.
 ///
 /// ```
 /// use quorum::{Expression, ExpressionError};
@@ -34,11 +34,11 @@ use crate::formula::{EXPRESSION_DEPTH_MAX, EXPRESSION_SIZE_MAX, Step};
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct Position {
-    /// The number of bytes before it.
+    /// The byte offset, starting at 0.
     pub byte: usize,
-    /// The line, from 1.
+    /// The line number, starting at 1.
     pub line: usize,
-    /// The character in the line, from 1.
+    /// The column in characters, starting at 1.
     pub column: usize,
 }
 
@@ -56,17 +56,17 @@ impl fmt::Display for Position {
     }
 }
 
-/// The input that would have been valid where a text stops being an expression.
+/// What the parser expected at the position of a syntax error.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum Expected {
     /// A node, an opening parenthesis or a `choose`.
     Part,
-    /// The number of parts to choose.
+    /// The threshold of a `choose`.
     Number,
-    /// The comma after that number.
+    /// The comma after the threshold.
     Comma,
-    /// `+`, `*` or the end.
+    /// `+`, `*` or the end of the input.
     OperatorOrEnd,
     /// `+`, `*` or a closing parenthesis.
     OperatorOrClose,
@@ -99,15 +99,16 @@ impl FromStr for Expression<String> {
 }
 
 impl<N: Clone + Ord> Expression<N> {
-    /// Reads an expression whose names mean nodes: `a*b + choose(2, c, d, e)`. `*` binds tighter
-    /// than `+`. `2 of (c, d, e)` and `majority(c, d, e)` are other ways to choose. A name has
-    /// letters, digits, `_`, `-` and `.`, or stands in quotation marks. `node_of` returns the node
-    /// for a name. O(text · log nodes).
+    /// Parses an expression such as `a*b + choose(2, c, d, e)`, resolving names with `node_of`.
+    ///
+    /// `*` binds tighter than `+`. A threshold can also be written `2 of (c, d, e)` or `majority(c,
+    /// d, e)`. A name consists of letters, digits, `_`, `-` and `.`, or is quoted. O(text · log
+    /// nodes).
     ///
     /// # Errors
     ///
-    /// With their place in the text: an invalid expression, a name without a node, a `choose` out
-    /// of reach. Without a place: an expression beyond the limits.
+    /// Syntax errors, unknown names and invalid thresholds are reported with their position. An
+    /// exceeded size limit is reported without one.
     ///
     /// ```
     /// use quorum::Expression;
@@ -141,7 +142,7 @@ impl<N: Clone + Ord> Expression<N> {
 enum Opened {
     Whole,
     Parenthesis,
-    /// With its place, and the number of needed parts; without one, a majority.
+    /// Its position and threshold. No threshold means a majority.
     Choose {
         from: usize,
         needed: Option<u64>,

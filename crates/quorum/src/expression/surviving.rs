@@ -1,17 +1,15 @@
-//! The sets that are still quorums after a given number of their nodes have failed, whichever they
-//! are.
+//! `f`-resilient quorums: sets that remain quorums after any `f` of their nodes fail.
 //!
-//! # Rules
+//! # Derivation
 //!
-//! 1. A set has the level `m` for an expression if at least `m` of its nodes must fail before the
-//!    rest is no quorum. A node alone has the level one.
-//! 2. To lose `choose(k, …)`, all but `k - 1` of the held parts must be lost, and the fewest
-//!    failures lose the parts of the lowest levels. With `c(j)` parts of level `j` or higher, that
-//!    takes `c(1) - k + 1` failures, and `c(2) - k + 1` more, and so on while these are positive.
-//!    So a set has the level `m` exactly if some partition of `m` has `c(j) >= k - 1 + its j-th
-//!    number` for all of its numbers.
-//! 3. Rule 2 needs parts without a common node. Where nodes repeat, a set has the next level if it
-//!    keeps its level without any one of the nodes.
+//! 1. A set has *level* `m` if it takes at least `m` node failures to make it a non-quorum. A
+//!    single node has level 1.
+//! 2. To falsify `choose(k, …)`, all but `k - 1` of its satisfied operands must be falsified, and
+//!    those of the lowest levels are the cheapest. If `c(j)` operands have level `j` or higher,
+//!    this takes the sum of the positive terms `c(j) - k + 1`. So a set has level `m` if and only
+//!    if some integer partition `m = p(1) + p(2) + …` has `c(j) >= k - 1 + p(j)` for every `j`.
+//! 3. Rule 2 requires operands with disjoint nodes. If nodes repeat, a set has level `m + 1` if it
+//!    has level `m` after the removal of any one node.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -24,16 +22,17 @@ use crate::formula::{EXPRESSION_SIZE_MAX, Formula, Step};
 type Levels = Vec<Vec<Step>>;
 
 impl<N: Clone + Ord> Expression<N> {
-    /// The sets that are quorums even after any `failures` of their nodes have failed (the
-    /// `f`-resilient quorums of Whittaker et al. 2021), as an expression. `None` if even the set of
-    /// all nodes is not.
+    /// Returns an expression for the sets that remain quorums after any `failures` of their nodes
+    /// fail: the `f`-resilient quorums of Whittaker et al. (2021). Returns `None` if there are
+    /// none.
     ///
-    /// A strategy that uses only these needs no second attempt after that many failures. If no node
-    /// occurs twice, a cheapest of them for one failure is still found in one pass.
+    /// A strategy that uses only these quorums tolerates that many failures without a retry. For a
+    /// read-once expression and one failure, [`cheapest`](Self::cheapest) on the result still takes
+    /// one pass.
     ///
     /// # Errors
     ///
-    /// [`TooLarge`](ExpressionError::TooLarge) when it does not fit into an expression.
+    /// [`TooLarge`](ExpressionError::TooLarge) if the result exceeds the size limit.
     ///
     /// ```
     /// use quorum::Expression;
@@ -58,8 +57,8 @@ impl<N: Clone + Ord> Expression<N> {
         Ok(formula.map(|formula| self.with_formula(&formula)))
     }
 
-    /// The quorums that need only nodes for which `is_kept` is true, such as the nodes of a zone,
-    /// or those that answer in time. `None` if there is none. O(nodes + gates).
+    /// Restricts the expression to the nodes for which `is_kept` is true, such as those of one zone
+    /// or those that respond in time. Returns `None` if no quorum remains. O(nodes + gates).
     ///
     /// ```
     /// use quorum::Expression;
@@ -93,7 +92,7 @@ impl Formula {
             |place| Ok(vec![vec![Step::Node(u16::try_from(place).unwrap_or(0))]]),
             |needed, parts: &mut [Result<Levels, ExpressionError>]| {
                 let parts = parts.iter_mut().map(|part| core::mem::replace(part, Ok(Vec::new())));
-                standing(needed, &parts.collect::<Result<Vec<_>, _>>()?, most)
+                gate_levels(needed, &parts.collect::<Result<Vec<_>, _>>()?, most)
             },
         );
         let mut levels = levels.unwrap_or(Err(ExpressionError::Malformed))?;
@@ -139,7 +138,7 @@ impl Formula {
 }
 
 /// The levels of a gate, from those of its parts.
-fn standing(needed: usize, parts: &[Levels], most: usize) -> Result<Levels, ExpressionError> {
+fn gate_levels(needed: usize, parts: &[Levels], most: usize) -> Result<Levels, ExpressionError> {
     // At each level, the number of parts that can have it, beyond those that may be lost.
     let spare = (0..most).map_while(|level| {
         let able = parts.iter().filter(|part| part.len() > level).count();
@@ -172,8 +171,8 @@ fn standing(needed: usize, parts: &[Levels], most: usize) -> Result<Levels, Expr
     Ok(levels)
 }
 
-/// The ways to write a number as a sum of numbers, each no greater than the one before and than its
-/// bound. Bounds do not grow either.
+/// The integer partitions of `number` whose `j`-th term is at most `bounds[j]`. Terms and bounds
+/// are non-increasing.
 fn partitions(number: usize, bounds: &[usize]) -> Result<Vec<Vec<usize>>, ExpressionError> {
     let (mut found, mut open) = (Vec::new(), vec![(Vec::new(), number)]);
     while let Some((numbers, left)) = open.pop() {

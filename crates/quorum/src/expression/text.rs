@@ -1,4 +1,4 @@
-//! An expression as text that reads back as the same.
+//! `Display` for expressions, in the syntax that the parser accepts.
 
 use alloc::string::ToString;
 use alloc::vec::Vec;
@@ -14,8 +14,8 @@ enum Piece {
     Part(usize, Option<Kind>),
 }
 
-/// `+` for any of, `*` for all of, and `choose(k, …)`. Parentheses only around an any-of inside an
-/// all-of. A name with other characters than letters, digits, `_`, `-` and `.` stands in quotation marks.
+/// Writes `+` for any-of, `*` for all-of, and `choose(k, …)`, with minimal parentheses. A name is
+/// quoted if it has characters other than letters, digits, `_`, `-` and `.`.
 ///
 /// ```
 /// use quorum::Expression;
@@ -75,7 +75,7 @@ impl<N: fmt::Display> fmt::Display for Expression<N> {
     }
 }
 
-/// In the quotation marks that it does not contain, if it needs any.
+/// Writes a name, quoted if necessary with a quotation mark that it does not contain.
 fn name(f: &mut fmt::Formatter<'_>, name: &str) -> fmt::Result {
     let is_plain = |sign: char| sign.is_alphanumeric() || "_-.".contains(sign);
     if !name.is_empty() && name.chars().all(is_plain) {

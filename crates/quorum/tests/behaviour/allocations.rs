@@ -1,4 +1,4 @@
-//! Asking a system allocates nothing: it stands in the innermost loop of a leader.
+//! Quorum queries do not allocate, because they are on a leader's hot path.
 
 use allocation_counter::measure;
 use quorum::{Expression, QuorumSystem};

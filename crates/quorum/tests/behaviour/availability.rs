@@ -1,4 +1,4 @@
-//! How likely no quorum is left, against the sum over all sets of nodes and all states of the zones.
+//! Unavailability, compared with a brute-force sum over all states of nodes and zones.
 
 use crate::common::{Named, for_each_expression, quorums};
 use quickcheck::{Arbitrary, Gen};

@@ -1,4 +1,4 @@
-//! The named constructions: their quorums, their sizes, and how likely they fail.
+//! The classic constructions: quorums, sizes and failure probabilities.
 
 use quorum::{QuorumError, QuorumSystem, Side};
 
@@ -9,7 +9,7 @@ fn rows(widths: &[u32]) -> Vec<Vec<u32>> {
     widths.iter().map(|&width| next.by_ref().take(width as usize).collect()).collect()
 }
 
-/// What no source in this crate computes: fractions over all sets of nodes, rounded once.
+/// Reference values computed independently, as exact fractions over all subsets, rounded once.
 fn golden() -> Vec<(&'static str, System, Side, [f64; 3])> {
     let read = Side::Read;
     let write = Side::Write;

@@ -1,4 +1,4 @@
-//! The laws of expressions, against the definitions tried on every set of nodes.
+//! Properties of expressions, compared with brute force over all subsets of nodes.
 
 use crate::common::{Named, bits, for_each_expression, quorums};
 use quickcheck::Arbitrary;
@@ -6,7 +6,7 @@ use quorum::{Expression, ExpressionError, QuorumError};
 
 const NODES: u32 = 10;
 
-/// What the text says of a set, by a reader of its own that recurses.
+/// Evaluates the text on a set, with an independent recursive parser.
 fn holds(text: &str, set: u32) -> bool {
     let (value, rest) = sum(text.trim(), set);
     assert_eq!(rest, "", "{text}");
@@ -203,7 +203,7 @@ fn surviving_sets_are_quorums_after_any_so_many_failures() {
     for_each_expression(400, FEW, |expression, _| {
         let mut own = quorums(expression, FEW);
         for failures in 1..=3 {
-            // What still is one after one failure more.
+            // The sets that remain quorums after one more failure.
             own = (0..own.len())
                 .map(|set| own[set] && (0..FEW).all(|failed| own[set & !(1 << failed)]))
                 .collect();

@@ -1,4 +1,4 @@
-//! Laws over numbered seeds, each error, and each limit.
+//! Seeded property tests, and tests of every error and limit.
 
 use quickcheck::{Arbitrary, Gen};
 use quorum::{MEMBERS_MAX, QuorumError, QuorumSystem, Side, WEIGHT_MAX};
@@ -38,7 +38,7 @@ fn build(parts: &Parts) -> Result<QuorumSystem<u16>, QuorumError<u16>> {
     QuorumSystem::weighted_flexible(members, parts.read_weight, parts.write_weight)
 }
 
-/// What every seed gives that is a system.
+/// Checks `law` on every generated input that is a valid system.
 fn for_each_system(mut law: impl FnMut(QuorumSystem<u16>, Parts, &mut Gen)) {
     let mut built = 0;
     for seed in 0..2_000 {
@@ -190,7 +190,7 @@ fn each_error_says_what_is_wrong() {
     assert_eq!(error, QuorumError::OutOfReach { side, weight, total });
     assert_eq!(
         error.to_string(),
-        "a write quorum must weigh between 1 and 2, the weight of all, and not 3"
+        "the write threshold must be between 1 and the total weight 2, but is 3"
     );
     let error = QuorumSystem::flexible(["a", "b"], 0, 2).unwrap_err();
     assert!(matches!(error, QuorumError::OutOfReach { side: Side::Read, weight: 0, .. }));
@@ -214,7 +214,7 @@ fn the_limits_can_be_reached_and_not_passed() {
     assert_eq!(error, QuorumError::TooHeavy { weight });
     assert_eq!(
         error.to_string(),
-        "the members weigh at least 65537 together, and may weigh at most 65536"
+        "the total weight is at least 65537, which exceeds the limit of 65536"
     );
     let error = QuorumSystem::weighted([(1, u64::MAX), (2, u64::MAX)]).unwrap_err();
     assert_eq!(error, QuorumError::TooHeavy { weight: u64::MAX });

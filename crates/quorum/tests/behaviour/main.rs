@@ -1,4 +1,4 @@
-//! What the crate promises, a subject a module, in one program so that it is built and linked once.
+//! Tests of the crate's guarantees, in one test binary to save link time.
 
 #[path = "../common/mod.rs"]
 mod common;

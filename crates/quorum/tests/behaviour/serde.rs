@@ -1,4 +1,4 @@
-//! The serde form: it survives a round trip, and what was not checked is not decoded.
+//! Serialization: round trips, and rejection of invalid input.
 #![cfg(feature = "serde")]
 
 use quickcheck::{Arbitrary, Gen};
@@ -61,13 +61,13 @@ fn steps_that_are_no_expression_are_not_decoded() {
     let node = |name: &str| json!({ "node": name });
     let choose = |needed: u32, of: u32| json!({ "choose": { "needed": needed, "of": of } });
     for (steps, said) in [
-        (json!([]), "do not make one expression"),
-        (json!([node("a"), node("b")]), "do not make one expression"),
-        (json!([node("a"), choose(1, 2)]), "do not make one expression"),
-        (json!([choose(1, 1)]), "do not make one expression"),
-        (json!([node("a"), choose(1, 1), node("b")]), "do not make one expression"),
-        (json!([node("a"), choose(0, 1)]), "to choose 0 of 1"),
-        (json!([node("a"), node("b"), choose(3, 2)]), "to choose 3 of 2"),
+        (json!([]), "do not form a single expression"),
+        (json!([node("a"), node("b")]), "do not form a single expression"),
+        (json!([node("a"), choose(1, 2)]), "do not form a single expression"),
+        (json!([choose(1, 1)]), "do not form a single expression"),
+        (json!([node("a"), choose(1, 1), node("b")]), "do not form a single expression"),
+        (json!([node("a"), choose(0, 1)]), "cannot choose 0 of 1"),
+        (json!([node("a"), node("b"), choose(3, 2)]), "cannot choose 3 of 2"),
         (json!([node("a"), choose(1, 70_000)]), "invalid value"),
         (json!([{ "all": 2 }]), "unknown variant"),
         (json!("a*b"), "at most 65535 steps"),
@@ -101,9 +101,9 @@ fn every_other_rule_is_checked_too() {
         (json!([]), 1, "at least one member"),
         (json!([["a", 1], ["a", 1]]), 2, "named twice"),
         (json!([["a", 1], ["b", 0]]), 1, "has no weight"),
-        (json!([["a", 65_536], ["b", 1]]), 65_537, "may weigh at most"),
-        (json!([["a", 1]]), 2, "must weigh between"),
-        (json!([["a", 1]]), 0, "must weigh between"),
+        (json!([["a", 65_536], ["b", 1]]), 65_537, "exceeds the limit"),
+        (json!([["a", 1]]), 2, "threshold must be between"),
+        (json!([["a", 1]]), 0, "threshold must be between"),
         (json!([["a", -1]]), 1, "invalid"),
         (json!("a"), 1, "at most 1024 members"),
     ] {

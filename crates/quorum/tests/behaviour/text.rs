@@ -1,4 +1,4 @@
-//! Expressions as text: what is read, what is written, and what is refused where.
+//! Parsing and printing of expressions, and the positions of syntax errors.
 
 use crate::common::for_each_expression;
 use quickcheck::{Arbitrary, Gen};
@@ -87,7 +87,7 @@ fn a_choose_out_of_reach_is_refused_with_its_place() {
     for (text, needed, of) in [("a +\n choose(0, a, b)", 0, 2), ("a +\n choose(3, a, b)", 3, 2)] {
         let error = read(text).unwrap_err();
         let said = format!(
-            "line 2, column 2: to choose {needed} of {of} is not possible: from 1 to {of} can be chosen"
+            "line 2, column 2: cannot choose {needed} of {of}: the threshold must be between 1 and {of}"
         );
         assert_eq!(error.to_string(), said);
     }

@@ -1,4 +1,4 @@
-//! How many zones may fail, and how many nodes beside them, against every choice of both.
+//! Zone fault tolerance, compared with brute force over all zone and node failures.
 
 use crate::common::{Named, for_each_expression, quorums};
 use quickcheck::{Arbitrary, Gen};
@@ -22,7 +22,7 @@ fn sets(expression: &Named, zone_of: &[Option<u32>]) -> Vec<u32> {
     (0..4).map(of).filter(|&set| set != 0).collect()
 }
 
-/// By the definition: at place `z`, how many nodes may fail beside any `z` zones.
+/// By brute force: element `z` is the number of node failures tolerated with any `z` failed zones.
 fn spared(is_quorum: &[bool], zones: &[u32]) -> Vec<usize> {
     let all = (1_u32 << NODES) - 1;
     let mut spared = Vec::new();

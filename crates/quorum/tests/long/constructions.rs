@@ -73,8 +73,8 @@ fn sizes_resilience_and_numbers_of_quorums_are_those_of_the_papers() {
     }
 }
 
-/// Whatever the strategy, the busiest node is asked at least as often as a cheapest quorum costs, when
-/// all nodes cost one together (Naor and Wool 1998, by duality).
+/// Weak duality (Naor and Wool 1998): if the node prices sum to one, the price of a cheapest quorum
+/// is a lower bound on the load.
 fn is_load_at_least(system: &System, price_of: impl Fn(u32) -> u64, load: (u64, u64)) {
     let quorums = system.expression(Side::Read).unwrap();
     let all: u64 = system.members().map(|&node| price_of(node)).sum();

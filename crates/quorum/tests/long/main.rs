@@ -1,4 +1,4 @@
-//! Systems of quorums against their definitions, tried on every set of members.
+//! Long tests: quorum systems compared with brute force over all subsets of members.
 
 #[path = "../common/mod.rs"]
 mod common;

@@ -1,4 +1,4 @@
-//! A set of members by their places: a kilobit on the stack.
+//! A fixed-size bit set of 1,024 member indexes.
 
 use crate::MEMBERS_MAX;
 
@@ -6,9 +6,9 @@ const WORD_BITS: usize = 64;
 const WORDS: usize = MEMBERS_MAX / WORD_BITS;
 
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub(crate) struct Places([u64; WORDS]);
+pub(crate) struct NodeSet([u64; WORDS]);
 
-impl Places {
+impl NodeSet {
     pub(crate) const CAPACITY: usize = MEMBERS_MAX;
 
     pub(crate) const fn none() -> Self {
@@ -26,7 +26,7 @@ impl Places {
         word.is_some_and(|word| word >> (place % WORD_BITS) & 1 == 1)
     }
 
-    /// Returns whether the place was new.
+    /// Returns whether the index was newly inserted.
     pub(crate) fn insert(&mut self, place: usize) -> bool {
         let is_new = !self.contains(place);
         self.set(place, true);
@@ -72,13 +72,13 @@ impl Places {
         self.0.iter().map(|word| word.count_ones() as usize).sum()
     }
 
-    /// The places, in order.
+    /// The indexes in ascending order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = usize> {
         (0..Self::CAPACITY).filter(|&place| self.contains(place))
     }
 }
 
-impl FromIterator<usize> for Places {
+impl FromIterator<usize> for NodeSet {
     fn from_iter<I: IntoIterator<Item = usize>>(places: I) -> Self {
         let mut set = Self::none();
         for place in places {

@@ -1,25 +1,23 @@
-//! Decides whether two kinds of quorum always meet, and finds two that do not.
+//! Intersection check for two quorum expressions, with a counterexample if it fails.
 //!
-//! Two quorums without a common node exist exactly when some set is a read quorum and leaves a
-//! write quorum to the others. These methods decide it, each exact where it applies, the cheaper
-//! ones first:
+//! Disjoint quorums exist if and only if the complement of some read quorum is a write quorum. The
+//! following methods are tried, cheapest first. Each is exact where it applies.
 //!
-//! 1. Where one side is the dual of the other up to the order of parts, all meet.
-//! 2. Where both have the same shape, and at each gate the two numbers needed exceed the number of
-//!    parts, all meet: some part is held on both sides, and so on down to a node.
-//! 3. Where one side is an any-of of plain thresholds (rows of a grid, a majority, a list of
-//!    quorums), it is enough to test, for each threshold, the other side's quorum with the fewest
-//!    nodes in it: if that does not leave enough nodes, none does.
-//! 4. Where a side is all of several parts and one of them always meets the other side, so does the
-//!    whole.
-//! 5. Otherwise the search of `frontier` looks for a set that is a quorum of one side and whose
-//!    complement is a quorum of the other.
+//! 1. If one side is the dual of the other, up to operand order, the sides intersect.
+//! 2. If both sides have the same tree, and at each gate the two thresholds sum to more than the
+//!    number of operands, they intersect: by induction, some node is in both quorums.
+//! 3. If one side is an any-of of flat thresholds (grid rows, a majority, a list of quorums), it
+//!    suffices to check, for each threshold, the quorum of the other side that uses the fewest of
+//!    its nodes.
+//! 4. If a side is an all-of, and one of its operands intersects the other side, so does the whole.
+//! 5. Otherwise `frontier` searches for a quorum of one side whose complement is a quorum of the
+//!    other.
 //!
-//! No fast method is known for all pairs, even when no node occurs twice on either side, because
-//! the question includes the satisfiability of clauses (SAT). The reduction: a read quorum has one
-//! literal's node of each clause; a write quorum has, of each variable, all nodes of its true or
-//! all of its false literals. A read quorum in the complement of a write quorum is a model. So
-//! large pairs may be refused, but a pair that does not meet is never accepted.
+//! The general problem is coNP-hard, even for two read-once expressions, by reduction from SAT.
+//! Take one node per occurrence of a literal. A read quorum picks one literal from each clause. A
+//! write quorum picks, for each variable, all its positive or all its negative occurrences. A read
+//! quorum that is disjoint from a write quorum is then a satisfying assignment. So a large valid
+//! pair may be rejected, but a pair with disjoint quorums is never accepted.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -27,15 +25,15 @@ use alloc::vec::Vec;
 use crate::ExpressionError;
 use crate::formula::{Formula, Kind, Step};
 use crate::frontier::{Budget, Frontier, SEARCH_MAX};
-use crate::places::Places;
+use crate::node_set::NodeSet;
 
 const PAIRS_MAX: usize = 16;
 
 /// The limit of steps for all thresholds together.
 const PASSES_MAX: usize = SEARCH_MAX << 3;
 
-/// A read quorum whose complement is a write quorum; `None` if any two meet.
-pub(crate) fn apart(reads: &Formula, writes: &Formula) -> Result<Option<Places>, ExpressionError> {
+/// A read quorum whose complement is a write quorum, or `None` if the sides intersect.
+pub(crate) fn apart(reads: &Formula, writes: &Formula) -> Result<Option<NodeSet>, ExpressionError> {
     if reads.is_like(&writes.dual()) || reads.outnumbers(writes) {
         return Ok(None);
     }
@@ -60,7 +58,7 @@ pub(crate) fn apart(reads: &Formula, writes: &Formula) -> Result<Option<Places>,
 fn by_thresholds(
     reads: &Formula,
     writes: &Formula,
-) -> Option<Result<Option<Places>, ExpressionError>> {
+) -> Option<Result<Option<NodeSet>, ExpressionError>> {
     if let (true, Some(thresholds)) = (reads.is_separable(), writes.thresholds()) {
         return Some(avoiding(reads, &thresholds));
     }
@@ -75,7 +73,7 @@ fn by_thresholds(
     None
 }
 
-/// Whether a part that one side always needs always meets a part that the other side always needs.
+/// Whether some conjunct of `reads` intersects some conjunct of `writes`.
 fn meets_by_part(reads: &Formula, writes: &Formula) -> bool {
     let (reads, writes) = (reads.conjuncts(), writes.conjuncts());
     // The number of pairs is limited. A larger all-of is left to the search.
@@ -91,25 +89,25 @@ fn meets_by_part(reads: &Formula, writes: &Formula) -> bool {
 /// A quorum of `needed` nodes of a set.
 struct Threshold {
     needed: usize,
-    nodes: Places,
+    nodes: NodeSet,
 }
 
 /// A quorum that leaves enough nodes of one of the thresholds.
 fn avoiding(
     formula: &Formula,
     thresholds: &[Threshold],
-) -> Result<Option<Places>, ExpressionError> {
+) -> Result<Option<NodeSet>, ExpressionError> {
     let mut budget = Budget::new(PASSES_MAX);
-    let mut prices = vec![Some(0_u64); Places::CAPACITY];
+    let mut prices = vec![Some(0_u64); NodeSet::CAPACITY];
     for Threshold { needed, nodes } in thresholds {
-        budget.spend(formula.steps().len() + Places::CAPACITY)?;
+        budget.spend(formula.steps().len() + NodeSet::CAPACITY)?;
         for (place, price) in prices.iter_mut().enumerate() {
             *price = Some(u64::from(nodes.contains(place)));
         }
         let Some((_, places)) = formula.cheapest_separable(&prices) else {
             continue;
         };
-        let taken: Places = places.into_iter().collect();
+        let taken: NodeSet = places.into_iter().collect();
         let mut left = *nodes;
         left.remove(&taken);
         if left.len() >= *needed {
@@ -159,7 +157,7 @@ impl Formula {
                 Step::Node(place) => open.push(Some(usize::from(place))),
                 Step::Choose { needed, of } => {
                     let start = open.len().checked_sub(of.into())?;
-                    let nodes: Option<Places> = open.drain(start..).collect();
+                    let nodes: Option<NodeSet> = open.drain(start..).collect();
                     let nodes = nodes.filter(|nodes| nodes.len() == usize::from(of))?;
                     let needed = needed.into();
                     thresholds.push(Threshold { needed, nodes });
@@ -170,7 +168,7 @@ impl Formula {
         let alone = open
             .into_iter()
             .flatten()
-            .map(|place| Threshold { needed: 1, nodes: Places::only(place) });
+            .map(|place| Threshold { needed: 1, nodes: NodeSet::only(place) });
         thresholds.extend(alone);
         Some(thresholds)
     }
