@@ -1,8 +1,8 @@
-//! The distribution of a delay, as data: a mixture of simple laws, each with an optional shift.
+//! Message delay distributions: mixtures of basic distributions, each with an optional shift.
 //!
-//! Invariants, kept by the constructors: weights are in (0, 1] and sum to one; every delay is finite
-//! and not negative; at most [`PARTS_MAX`] parts and [`KNOTS_MAX`] knots. Delays are in milliseconds.
-//! Every function here returns the same bits on every platform.
+//! The constructors maintain these invariants: weights are in (0, 1] and sum to one; delays are
+//! finite and non-negative; there are at most [`PARTS_MAX`] components and [`KNOTS_MAX`] knots.
+//! Delays are in milliseconds. All results are bit-identical across platforms.
 
 use alloc::vec::Vec;
 
@@ -12,13 +12,13 @@ use law::{Knot, Law};
 use crate::StalenessError;
 use crate::error::within;
 
-/// The most parts of a mixture.
+/// The maximum number of components of a mixture.
 pub const PARTS_MAX: usize = 16;
 
-/// The most knots of an empirical distribution.
+/// The maximum number of knots of an empirical distribution.
 pub const KNOTS_MAX: usize = 65_536;
 
-/// The distribution of one message's delay, in milliseconds.
+/// The probability distribution of a one-way message delay, in milliseconds.
 ///
 /// ```
 /// use staleness::Distribution;
@@ -46,12 +46,12 @@ struct Part {
     law: Law,
 }
 
-/// A point at which a density jumps or begins.
+/// A point at which a density is discontinuous or its support begins.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Breakpoint {
     /// The delay, in milliseconds.
     pub at_ms: f64,
-    /// The span over which the density changes to the right of it, in milliseconds.
+    /// The scale on which the density varies to the right of this point, in milliseconds.
     pub scale_ms: f64,
 }
 
@@ -77,7 +77,7 @@ impl Peak {
     }
 }
 
-/// A single value of positive probability.
+/// A point mass: a single delay with positive probability.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Atom {
     /// The delay, in milliseconds.
@@ -87,7 +87,7 @@ pub struct Atom {
 }
 
 impl Distribution {
-    /// Exponential: survival e^(-rate x), the mean is 1 / rate.
+    /// Creates an exponential distribution with mean `1 / rate`.
     ///
     /// # Errors
     ///
@@ -97,7 +97,7 @@ impl Distribution {
         Ok(Self::one(Law::Exponential { rate }))
     }
 
-    /// Pareto: survival (minimum / x)^exponent from the minimum on.
+    /// Creates a Pareto distribution: P(X > x) = (minimum / x)^exponent for x ≥ minimum.
     ///
     /// # Errors
     ///
@@ -108,8 +108,8 @@ impl Distribution {
         Ok(Self::one(Law::Pareto { minimum, exponent }))
     }
 
-    /// Log-normal: the logarithm of the delay is normal about ln `median_ms` with deviation `sigma`.
-    /// Its error function is right within 5 × 10^-14, relatively.
+    /// Creates a log-normal distribution: ln X is normal with mean ln `median_ms` and standard
+    /// deviation `sigma`. The error function used has a relative error of at most 5 × 10^-14.
     ///
     /// # Errors
     ///
@@ -120,11 +120,11 @@ impl Distribution {
         Ok(Self::one(Law::LogNormal { median, sigma }))
     }
 
-    /// Uniform between two delays.
+    /// Creates a uniform distribution between two delays.
     ///
     /// # Errors
     ///
-    /// The lower is not in 0..=10^9 ms, or the higher not above it, or above 10^9 ms.
+    /// A bound is not in 0..=10^9 ms, or `high_ms` is not greater than `low_ms`.
     pub fn uniform(low_ms: f64, high_ms: f64) -> Result<Self, StalenessError> {
         let low = within("low", low_ms, 0.0, 1e9)?;
         let high = within("high", high_ms, low, 1e9)?;
@@ -132,22 +132,24 @@ impl Distribution {
         Self::one(Law::Uniform { width }).plus(low)
     }
 
-    /// Always the same delay.
+    /// Creates a constant delay.
     ///
     /// # Errors
     ///
-    /// It is not in 0..=10^9 ms.
+    /// The delay is not in 0..=10^9 ms.
     pub fn constant(delay_ms: f64) -> Result<Self, StalenessError> {
         Self::one(Law::Constant).plus(within("delay", delay_ms, 0.0, 1e9)?)
     }
 
-    /// A table of quantiles: pairs of a probability and a delay, both ascending, from probability 0
-    /// to 1. Between two knots the delay is uniform; equal delays form an atom.
+    /// Creates a piecewise linear distribution from `(probability, delay)` knots.
+    ///
+    /// Both coordinates must ascend, and the probabilities must run from 0 to 1. The delay is
+    /// uniform between adjacent knots. Knots with equal delays form a point mass.
     ///
     /// # Errors
     ///
-    /// Fewer than two knots or more than 65,536, a probability outside of 0..=1 or a delay outside
-    /// of 0..=10^9 ms, an entry out of order, or ends that are not 0 and 1.
+    /// There are fewer than 2 or more than 65,536 knots, a delay is not in 0..=10^9 ms, or the
+    /// knots violate the conditions above.
     pub fn quantile_table(knots: &[(f64, f64)]) -> Result<Self, StalenessError> {
         let what = "quantile table";
         let (Some(first), Some(last)) = (knots.first(), knots.last()) else {
@@ -174,12 +176,14 @@ impl Distribution {
         Ok(Self::one(Law::Empirical(checked)))
     }
 
-    /// Measured delays, ascending. Between two neighbours the delay is uniform: with n delays each
-    /// gap has probability 1 / (n - 1). A single delay is a constant.
+    /// Creates an empirical distribution from sorted measurements.
+    ///
+    /// With n measurements, the delay is uniform within each gap, and each gap has probability 1 /
+    /// (n - 1). A single measurement gives a constant.
     ///
     /// # Errors
     ///
-    /// None or more than 65,536, one outside of 0..=10^9 ms, or one below its predecessor.
+    /// The slice is empty, unsorted or longer than 65,536, or a delay is not in 0..=10^9 ms.
     pub fn empirical(sorted_ms: &[f64]) -> Result<Self, StalenessError> {
         let what = "samples";
         let (count, max) = (sorted_ms.len(), KNOTS_MAX);
@@ -198,11 +202,11 @@ impl Distribution {
         }
     }
 
-    /// Measured delays in any order: [`empirical`](Self::empirical) of them, sorted.
+    /// Creates an [`empirical`](Self::empirical) distribution from unsorted measurements.
     ///
     /// # Errors
     ///
-    /// None or more than 65,536, or one outside of 0..=10^9 ms.
+    /// The slice is empty or longer than 65,536, or a delay is not in 0..=10^9 ms.
     ///
     /// ```
     /// use staleness::Distribution;
@@ -224,13 +228,13 @@ impl Distribution {
         Self::empirical(&sorted)
     }
 
-    /// The mixture of these distributions with these probabilities. Mixtures of mixtures are
-    /// flattened.
+    /// Creates a mixture from `(weight, distribution)` pairs. Nested mixtures are flattened, and
+    /// the weights are normalized.
     ///
     /// # Errors
     ///
-    /// No part or more than 16 after flattening, a weight not in 10^-12..=1, or weights that do not
-    /// sum to one within 10^-9. (They are then divided by their sum.)
+    /// There are no components or more than 16 after flattening, a weight is not in 10^-12..=1, or
+    /// the sum of the weights differs from 1 by more than 10^-9.
     pub fn mixture(parts: &[(f64, Self)]) -> Result<Self, StalenessError> {
         let what = "parts of a mixture";
         if parts.is_empty() {
@@ -258,7 +262,7 @@ impl Distribution {
         Ok(Self { parts: flat })
     }
 
-    /// The same distribution, shifted by a constant.
+    /// Returns this distribution shifted by a constant delay.
     ///
     /// # Errors
     ///
@@ -287,28 +291,29 @@ impl Distribution {
         Self { parts: [Part { weight, shift_ms, law }].into() }
     }
 
-    /// The probability that the delay is longer than this. O(parts), and O(log knots) for an
-    /// empirical one.
+    /// Returns the probability that the delay exceeds `delay_ms`. O(components), times O(log knots)
+    /// for empirical components.
     #[must_use]
     pub fn survival(&self, delay_ms: f64) -> f64 {
         let each = self.parts.iter();
         each.map(|part| part.weight * part.law.survival(delay_ms - part.shift_ms)).sum()
     }
 
-    /// The probability that the delay is at most this.
+    /// Returns the probability that the delay is at most `delay_ms`.
     #[must_use]
     pub fn cdf(&self, delay_ms: f64) -> f64 {
         (1.0 - self.survival(delay_ms)).max(0.0)
     }
 
-    /// The density, per millisecond; atoms have none. At a breakpoint, the value to its right.
+    /// Returns the density per millisecond, excluding point masses. It is right-continuous at
+    /// breakpoints.
     #[must_use]
     pub fn density(&self, delay_ms: f64) -> f64 {
         let each = self.parts.iter();
         each.map(|part| part.weight * part.law.density(delay_ms - part.shift_ms)).sum()
     }
 
-    /// The delay below which this share of the delays lies.
+    /// Returns the delay at the given quantile (the inverse CDF).
     ///
     /// # Errors
     ///
@@ -381,7 +386,7 @@ impl Distribution {
         x
     }
 
-    /// The points at which the density jumps or begins, ascending, without repetitions.
+    /// Returns the distinct breakpoints of the density in ascending order.
     #[must_use]
     pub fn breakpoints(&self) -> Vec<Breakpoint> {
         let mut found = Vec::new();
@@ -392,12 +397,12 @@ impl Distribution {
             });
         }
         found.sort_by(|a, b| a.at_ms.total_cmp(&b.at_ms).then(a.scale_ms.total_cmp(&b.scale_ms)));
-        // If several are at one place, the finest scale stays.
+        // Of several breakpoints at one position, keep the finest scale.
         found.dedup_by(|later, first| later.at_ms == first.at_ms);
         found
     }
 
-    /// The narrow peaks of parts that are no breakpoints, each with its width relative to its law.
+    /// The narrow peaks away from breakpoints, each with its relative width.
     pub(super) fn peaks(&self) -> impl Iterator<Item = Peak> + '_ {
         self.parts.iter().filter_map(|part| {
             let (at, width) = part.law.peak()?;
@@ -406,7 +411,7 @@ impl Distribution {
         })
     }
 
-    /// The single values of positive probability, part by part.
+    /// Returns the point masses, component by component.
     #[must_use]
     pub fn atoms(&self) -> Vec<Atom> {
         let mut found = Vec::new();
@@ -421,7 +426,7 @@ impl Distribution {
         found
     }
 
-    /// The shortest possible delay.
+    /// Returns the shortest possible delay.
     #[must_use]
     pub fn minimum_ms(&self) -> f64 {
         let each = self.parts.iter();

@@ -1,8 +1,8 @@
-//! The reasons why a distribution, a question or an answer is refused.
+//! The crate's error type.
 
 use crate::Quorums;
 
-/// The reason why there is no number. No value is ever rounded into range.
+/// An invalid input, or a result that cannot be computed. Inputs are never clamped into range.
 ///
 /// ```
 /// use staleness::{Distribution, StalenessError};
@@ -19,12 +19,12 @@ pub enum StalenessError {
         what: &'static str,
         /// The given value.
         value: f64,
-        /// The least allowed value.
+        /// The minimum allowed value.
         low: f64,
-        /// The greatest allowed value.
+        /// The maximum allowed value.
         high: f64,
     },
-    /// A list has no entry.
+    /// A list is empty.
     #[error("{what}: empty")]
     Empty {
         /// The name of the list.
@@ -40,12 +40,12 @@ pub enum StalenessError {
         /// The limit.
         max: usize,
     },
-    /// A list must ascend and does not.
-    #[error("{what}: entry {index} is below the one before")]
+    /// A list is not in ascending order.
+    #[error("{what}: entry {index} is less than the previous entry")]
     Unsorted {
         /// The name of the list.
         what: &'static str,
-        /// The first entry that is out of order.
+        /// The index of the first entry that is out of order.
         index: usize,
     },
     /// The weights of a mixture do not sum to one.
@@ -54,63 +54,64 @@ pub enum StalenessError {
         /// Their sum.
         sum: f64,
     },
-    /// Impossible quorums: zero, or larger than the number of replicas.
-    #[error("{read} of {replicas} to read and {write} to write: both are in 1..={replicas}")]
+    /// A quorum size is zero or exceeds the number of replicas.
+    #[error("quorum sizes R={read} and W={write} must both be in 1..={replicas}")]
     NotQuorums {
-        /// N.
+        /// The number of replicas, N.
         replicas: u32,
-        /// R.
+        /// The read quorum size, R.
         read: u32,
-        /// W.
+        /// The write quorum size, W.
         write: u32,
     },
-    /// Two lists about the replicas have different lengths.
+    /// A list does not have the required length.
     #[error("{what}: {count}, not {wanted}")]
     Mismatch {
         /// The name of the list.
         what: &'static str,
         /// Its length.
         count: usize,
-        /// The length that it must have.
+        /// The required length.
         wanted: usize,
     },
-    /// Both delays of a round trip have single values of positive probability: the exact evaluator
-    /// needs at least one delay without them. The sampler accepts them.
-    #[error("both delays of the {trip} have atoms; one must be continuous, or be sampled")]
+    /// Both delays of a round trip have point masses. [`Exact`](crate::Exact) needs at least one of
+    /// them to be continuous; use the sampler instead.
+    #[error("both delays of the {trip} have point masses: make one continuous, or use the sampler")]
     Atoms {
         /// "write" or "read".
         trip: &'static str,
     },
-    /// The exact evaluator did not reach its precision within its limits. The sampler can answer.
-    #[error("not exact within 10^-8 after {panels} pieces")]
+    /// The numerical solver did not converge within its limits. Use the sampler instead.
+    #[error("the solver did not converge to 10^-8 within {panels} intervals")]
     NotConverged {
-        /// The limit.
+        /// The limit on the number of integration intervals.
         panels: usize,
     },
-    /// The quantity is not below the probability at any time that can be evaluated.
+    /// The probability of a consistent read does not reach the target within the evaluated time
+    /// range.
     #[error("no time within {end_ms} ms gives consistency with probability {probability}")]
     NeverVisible {
         /// The requested probability.
         probability: f64,
-        /// The last evaluated moment.
+        /// The end of the evaluated time range, in milliseconds.
         end_ms: f64,
     },
-    /// The sample has no data about these quorums: they were not in its plan, or have another
-    /// number of replicas.
+    /// These quorum sizes were not passed to [`Sampler::run`](crate::Sampler::run), or have a
+    /// different number of replicas.
     #[error("not sampled: {quorums}")]
     NotSampled {
         /// The requested quorums.
         quorums: Quorums,
     },
     /// There are too few trials to bound this quantile.
-    #[error("{trials} trials say nothing about the quantile {probability}")]
+    #[error("{trials} trials are too few to estimate the quantile {probability}")]
     TooFewTrials {
         /// The number of trials.
         trials: u64,
         /// The requested probability.
         probability: f64,
     },
-    /// The parts of a fraction do not fit 128 bits.
+    /// The numerator or denominator of a fraction overflows 128 bits.
     #[error("the fraction does not fit 128 bits")]
     FractionOverflow,
 }

@@ -1,4 +1,4 @@
-//! A result from a sample: a number with its confidence interval.
+//! Estimates with confidence intervals, for proportions and quantiles.
 
 use core::fmt;
 
@@ -6,7 +6,7 @@ use crate::StalenessError;
 use crate::error::within;
 use crate::real::{normal_tail_quantile, sqrt};
 
-/// A number from a sample, with its confidence interval. All results of a sample have this form.
+/// A point estimate with its confidence interval.
 ///
 /// ```
 /// use staleness::Estimate;
@@ -19,21 +19,21 @@ use crate::real::{normal_tail_quantile, sqrt};
 pub struct Estimate {
     /// The estimate.
     pub value: f64,
-    /// The start of the interval.
+    /// The lower bound of the interval.
     pub low: f64,
-    /// The end of the interval.
+    /// The upper bound of the interval.
     pub high: f64,
-    /// The probability that an interval made this way contains the true value.
+    /// The confidence level of the interval, such as 0.95.
     pub confidence: f64,
 }
 
 impl Estimate {
-    /// A probability, from the number of times that an event was seen: Wilson's score interval
-    /// (1927), which has a width even if the event was seen never, or always.
+    /// Estimates a proportion with the Wilson score interval (1927), which has a positive width
+    /// even if `seen` is 0 or equals `trials`.
     ///
     /// # Errors
     ///
-    /// No trials, more seen than tried, or a confidence outside of 0.5..=0.999999.
+    /// `trials` is zero, `seen` exceeds `trials`, or `confidence` is not in 0.5..=0.999999.
     pub fn of_share(seen: u64, trials: u64, confidence: f64) -> Result<Self, StalenessError> {
         let n = within("trials", trials as f64, 1.0, 1e18)?;
         let share = within("share", seen as f64 / n, 0.0, 1.0)?;
@@ -54,7 +54,7 @@ impl Estimate {
         Self { value, low: value, high: value, confidence }
     }
 
-    /// Whether the interval holds a value.
+    /// Returns whether the interval contains `value`.
     #[must_use]
     pub fn covers(&self, value: f64) -> bool {
         value >= self.low && value <= self.high
@@ -80,15 +80,14 @@ impl fmt::Display for Rounded {
     }
 }
 
-/// The number of standard deviations to either side that contain this share of a normal
-/// distribution.
+/// The two-sided z-score of a confidence level.
 pub(super) fn deviations(confidence: f64) -> Result<f64, StalenessError> {
     let confidence = within("confidence", confidence, 0.5, 0.999_999)?;
     Ok(normal_tail_quantile(0.5 * (1.0 - confidence)))
 }
 
-/// The ranks, from zero, of a quantile and of the ends of its interval: the binomial number of values
-/// below it, by its normal approximation, one rank further on either side.
+/// The zero-based ranks of a quantile and its confidence bounds, from the normal approximation to
+/// the binomial distribution, widened by one rank on each side.
 pub(super) fn ranks(
     probability: f64,
     trials: u64,

@@ -1,28 +1,29 @@
-//! The exact solution of the model for identical, independent replicas. It uses no random numbers.
+//! Numerical solution of the WARS model for independent, identically distributed replicas.
 //!
-//! # Definition
+//! # Model
 //!
-//! A write goes to all N replicas; replica i has it after `W_i`, and its acknowledgement returns
-//! after `W_i + A_i`. The write returns with the W-th. A read begins t later, asks replicas, and
-//! takes the first R answers, replica i's after `R_i + S_i`. That answer is fresh if the read
-//! reached the replica no sooner than the write: (W-th smallest of `W + A`) + t + `R_i` ≥ `W_i`.
-//! The read is stale if none of its answers is fresh (Bailis and others 2012, section 4).
+//! A write is sent to all N replicas. Replica i receives it after `W_i`, and its acknowledgement
+//! arrives after `W_i + A_i`. The write completes with the W-th acknowledgement. A read starts t
+//! later and uses the first R responses; that of replica i arrives after `R_i + S_i`. A response is
+//! fresh if the write reached the replica no later than the read: (W-th smallest `W + A`) + t +
+//! `R_i` ≥ `W_i`. A read is stale if none of its responses is fresh (Bailis et al. 2012, section
+//! 4).
 //!
 //! # Solution
 //!
-//! Let Z = W + A, L = R + S, F̄ a survival function, f a density. A replica whose acknowledgement
-//! was among the first W is fresh. For R + W > N, every read therefore has a fresh answer.
-//! Otherwise, given that the write returned at s, and with u = s + t:
+//! Let Z = W + A and L = R + S; F̄ is a survival function and f a density. The first W replicas to
+//! acknowledge are fresh, so no read is stale if R + W > N. Otherwise, condition on the write
+//! completing at time s, and let u = s + t:
 //!
-//! - `G(l; u)` = ∫ `f_R(r) F_S(l - r) F̄_W(u + r)` dr is the probability that a replica answers
-//!   within l and is stale;
-//! - `H(u)` = (N - R) ∫ `G(l; u)^R F̄_L(l)^(N-R-1) f_L(l)` dl, the probability that R given
-//!   replicas are the first to answer, and stale. For R = 1 that is one integral. If only R
-//!   replicas are asked, it is `G(∞; u)^R` / C(N, R);
+//! - `G(l; u)` = ∫ `f_R(r) F_S(l - r) F̄_W(u + r)` dr is the probability that a replica responds
+//!   within l and is stale.
+//! - `H(u)` = (N - R) ∫ `G(l; u)^R F̄_L(l)^(N-R-1) f_L(l)` dl is the probability that R given
+//!   replicas respond first and are all stale. For R = 1 it reduces to a single integral. If a read
+//!   contacts only R replicas, it is `G(∞; u)^R` / C(N, R).
 //! - P(stale at t) = N C(N-1, W-1) C(N-W, R) ∫ `f_Z F_Z^(W-1) F̄_Z^(N-W-R) H(s + t)` ds.
 //!
-//! `F̄_Z`, `F̄_L` and H are built once, as polynomials on pieces without a breakpoint inside. They
-//! serve every t.
+//! `F̄_Z`, `F̄_L` and H are approximated once by piecewise polynomials, split at every breakpoint,
+//! and reused for every t.
 
 use alloc::vec::Vec;
 
@@ -35,10 +36,10 @@ use crate::quadrature::{Curve, Each, ORDER, PANELS_MAX, TooFine, integral, produ
 use crate::real::whole_power;
 use crate::{Asks, Quorums, StalenessError, Wars};
 
-/// The most replicas of the exact evaluator.
+/// The maximum number of replicas that [`Exact`] supports.
 pub const EXACT_REPLICAS_MAX: u32 = 15;
 
-/// The greatest error of an answer. Beyond it the question is refused.
+/// The maximum error of a result. A model with a larger error bound is rejected.
 const ERROR_MAX: f64 = 1e-8;
 
 /// The resolution of all functions.
@@ -46,7 +47,7 @@ const ERROR_MAX: f64 = 1e-8;
 struct Resolution {
     /// The tolerance for the last coefficients of a curve.
     tolerance: f64,
-    /// The same for `H`, whose error enters the answer once, not N times.
+    /// The tolerance for `H`, whose error enters the result once, not N times.
     hits: f64,
     /// The same for a density: integration up to degree 23 needs less than interpolation.
     density: f64,
@@ -59,11 +60,12 @@ struct Resolution {
 const RESOLUTION: Resolution =
     Resolution { tolerance: 1e-10, hits: 1e-9, density: 1e-6, tail: 1e-11, parts: 1 };
 
-/// Staleness and latency of identical replicas, exactly.
+/// A numerical solver for the staleness and latency of identical replicas.
 ///
-/// "Exactly" means: every probability is within [`error_bound`](Self::error_bound), at most 10^-8,
-/// of the model's. Both `Asks::All` and `Asks::Quorum` are supported, for all distributions without
-/// atoms in both delays of a round trip.
+/// It uses quadrature instead of sampling. Every probability is within
+/// [`error_bound`](Self::error_bound), at most 10^-8, of the model's true value. It supports both
+/// values of [`Asks`], and any distributions in which at least one delay of each round trip has no
+/// point mass.
 ///
 /// ```
 /// use staleness::{Asks, Exact, Fit, Quorums};
@@ -93,8 +95,9 @@ impl Exact {
     ///
     /// # Errors
     ///
-    /// More than 15 replicas, atoms in both delays of a round trip, or a precision that is not reached
-    /// within a bounded number of pieces; that of log-normal delays of a sigma below 0.05 never is.
+    /// There are more than 15 replicas, both delays of a round trip have point masses, or the
+    /// solver does not converge within its limit. It never converges for log-normal delays with a
+    /// sigma below 0.05.
     pub fn new(wars: &Wars, quorums: Quorums, asks: Asks) -> Result<Self, StalenessError> {
         Self::at(RESOLUTION, wars, quorums, asks)
     }
@@ -147,26 +150,26 @@ impl Exact {
         Ok(exact)
     }
 
-    /// N, R and W.
+    /// Returns N, R and W.
     #[must_use]
     pub const fn quorums(&self) -> Quorums {
         self.quorums
     }
 
-    /// The replicas that reads ask.
+    /// Returns which replicas a read contacts.
     #[must_use]
     pub const fn asks(&self) -> Asks {
         self.asks
     }
 
-    /// No probability is further from the model's than this; at most 10^-8.
+    /// Returns the bound on the absolute error of every probability, at most 10^-8.
     #[must_use]
     pub const fn error_bound(&self) -> f64 {
         self.error
     }
 
-    /// The probability that a read is stale if it begins this long after the write returned. Zero
-    /// if R + W > N.
+    /// Returns the probability that a read is stale if it starts `t_ms` after the write completes.
+    /// This is zero if R + W > N.
     ///
     /// # Errors
     ///
@@ -176,7 +179,8 @@ impl Exact {
         Ok(self.stale(t_ms))
     }
 
-    /// The probability that such a read returns the write.
+    /// Returns the probability that a read sees the write if it starts `t_ms` after the write
+    /// completes.
     ///
     /// # Errors
     ///
@@ -185,13 +189,13 @@ impl Exact {
         Ok(1.0 - self.stale_at(t_ms)?)
     }
 
-    /// t-visibility: the time after the write from which a read is consistent with this
-    /// probability. Zero if it is so at once. At most 200 evaluations.
+    /// Returns the t-visibility: the time after a write from which reads are consistent with the
+    /// given probability. It may be zero. Takes at most 200 evaluations.
     ///
     /// # Errors
     ///
-    /// The probability is not in 0..=1 - 10^-7, beyond which the error bound would be as large as
-    /// the answer.
+    /// The probability is not in 0..=1 - 10^-7. Closer to 1, the error bound would dominate the
+    /// result.
     pub fn visibility_ms(&self, probability: f64) -> Result<f64, StalenessError> {
         let stale = 1.0 - within("probability", probability, 0.0, 1.0 - 1e-7)?;
         let Some(hits) = &self.hits else {
@@ -202,7 +206,7 @@ impl Exact {
         Ok(descend(|t| self.stale(t) - stale, end))
     }
 
-    /// The latency of reads at this quantile: the time of the last answer that a read waits for.
+    /// Returns the read latency at the given quantile.
     ///
     /// # Errors
     ///
@@ -216,7 +220,7 @@ impl Exact {
         latency(&self.reads, asked, r, probability)
     }
 
-    /// The latency of writes at this quantile.
+    /// Returns the write latency at the given quantile.
     ///
     /// # Errors
     ///
@@ -226,8 +230,8 @@ impl Exact {
         latency(&self.writes, n, w, probability)
     }
 
-    /// The probability that one replica's answer to a read returns within a time: R + S. It is zero
-    /// for negative times.
+    /// Returns the probability that a read round trip to one replica (R + S) takes at most `t_ms`.
+    /// This is zero for negative times.
     ///
     /// ```
     /// use staleness::{Asks, Exact, Fit, Quorums};
@@ -242,7 +246,7 @@ impl Exact {
         (1.0 - self.reads.at(t_ms)).clamp(0.0, 1.0)
     }
 
-    /// The probability that one replica's acknowledgement of a write returns within a time: W + A.
+    /// Returns the probability that a write round trip to one replica (W + A) takes at most `t_ms`.
     #[must_use]
     pub fn write_trip_within(&self, t_ms: f64) -> f64 {
         (1.0 - self.writes.at(t_ms)).clamp(0.0, 1.0)
@@ -254,8 +258,8 @@ impl Exact {
         })
     }
 
-    /// The integral of a function over the age of the write at the read: the time until its return,
-    /// plus t. The function ends at `end` and bends at `bends`.
+    /// Integrates `h` over the age of the write when the read starts: the write latency plus `t`.
+    /// `h` is zero beyond `end`, and has kinks at `bends`.
     fn outer(&self, t: f64, end: f64, bends: &[f64], h: impl Fn(&Each) -> Each) -> f64 {
         let (n, r, w) = (self.quorums.replicas(), self.quorums.read(), self.quorums.write());
         let mut edges: Vec<f64> = self.writes.edges().to_vec();
@@ -353,8 +357,8 @@ mod tests {
     use super::*;
     use crate::Fit;
 
-    /// Solves everything twice: the second time with first pieces of a third, and a hundredth of
-    /// the tolerance.
+    /// Solves each case again, with initial intervals a third as long and a hundredth of the
+    /// tolerance.
     #[test]
     fn a_finer_resolution_changes_nothing_beyond_the_bound() {
         let finer =

@@ -1,4 +1,4 @@
-//! Integrals against a distribution, of functions with bends at given points.
+//! Integration of piecewise smooth functions with respect to a probability distribution.
 
 use alloc::vec::Vec;
 
@@ -27,7 +27,7 @@ pub(super) struct Panel {
     pub(super) weights: Each,
 }
 
-/// A point at which the integrated function bends, with the side and the span of the change.
+/// A point at which the integrand is not smooth, with the side and scale of its variation.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Kink {
     pub(super) at: f64,
@@ -95,7 +95,7 @@ impl<D: Fn(&Each) -> Each> Measure<D> {
             let values = density(&points);
             let coefficients = series(&values);
             let rest = coefficients[ORDER - 1].abs() + coefficients[ORDER - 2].abs();
-            if march.judge(rest * half / tolerance) {
+            if march.accept(rest * half / tolerance) {
                 panels.push(Panel::new(low, high, points, &values));
             }
             if panels.len() > PANELS_MAX || march.tries > TRIES_MAX {

@@ -1,7 +1,7 @@
-//! The places of replicas and clients, and the delays of their messages.
+//! Network topology: coordinator locations (*homes*), replicas, and the delays between them.
 //!
-//! Invariants: 1 to 64 homes and replicas; every home has the delays to every replica; the weights of
-//! the homes sum to one, for writers and for readers.
+//! Invariants: there are 1 to 64 homes and 1 to 64 replicas; every home has delays to every
+//! replica; the write weights of the homes sum to one, and so do the read weights.
 
 use alloc::vec::Vec;
 
@@ -9,7 +9,7 @@ use crate::error::within;
 use crate::quorums::REPLICAS_MAX;
 use crate::{StalenessError, Wars};
 
-/// A place where a coordinator may be.
+/// A coordinator location, with its share of the traffic and its delays to each replica.
 ///
 /// ```
 /// use staleness::{Fit, Home};
@@ -25,15 +25,16 @@ use crate::{StalenessError, Wars};
 /// ```
 #[derive(Clone, Debug, PartialEq)]
 pub struct Home {
-    /// The share of the writes that are coordinated here.
+    /// The fraction of writes that are coordinated here.
     pub write_weight: f64,
-    /// The share of the reads. Writers and readers are independent.
+    /// The fraction of reads that are coordinated here. The locations of a write and a read are
+    /// independent.
     pub read_weight: f64,
     /// The delays to and from each replica.
     pub links: Vec<Wars>,
 }
 
-/// Homes and replicas.
+/// A topology of coordinator locations ([`Home`]) and replicas, with delays for each link.
 ///
 /// ```
 /// use staleness::{Fit, Network};
@@ -49,12 +50,12 @@ pub struct Network {
 }
 
 impl Network {
-    /// A network of these homes.
+    /// Creates a network from its coordinator locations.
     ///
     /// # Errors
     ///
-    /// No home or more than 64, no replica or more than 64, links of different number, a weight
-    /// outside of 0..=1, or weights that do not sum to one within 10^-9.
+    /// The number of homes or replicas is not in 1..=64, the homes have different numbers of links,
+    /// a weight is not in 0..=1, or the weights do not sum to 1 within 10^-9.
     pub fn new(homes: Vec<Home>) -> Result<Self, StalenessError> {
         let what = "homes";
         let Some(first) = homes.first() else {
@@ -87,23 +88,23 @@ impl Network {
         Ok(Self { homes })
     }
 
-    /// N identical replicas, the same for all clients.
+    /// Creates a network in which every link has the same delays.
     ///
     /// # Errors
     ///
-    /// No replica, or more than 64.
+    /// `replicas` is not in 1..=64.
     pub fn identical(replicas: u32, wars: &Wars) -> Result<Self, StalenessError> {
         let count = replicas.min(REPLICAS_MAX + 1) as usize;
         let links = core::iter::repeat_n(wars.clone(), count).collect();
         Self::new(alloc::vec![Home { write_weight: 1.0, read_weight: 1.0, links }])
     }
 
-    /// One replica in each of N places, with the clients evenly distributed. Every message from one
-    /// place to another takes a constant longer.
+    /// Creates a network with one replica per site, and clients spread evenly over the sites.
+    /// Messages between sites take `remote_ms` longer than local ones.
     ///
     /// # Errors
     ///
-    /// No replica or more than 64, or a shift outside of 0..=10^9 ms.
+    /// `replicas` is not in 1..=64, or `remote_ms` is not in 0..=10^9.
     pub fn one_each(replicas: u32, near: &Wars, remote_ms: f64) -> Result<Self, StalenessError> {
         let count = replicas.min(REPLICAS_MAX + 1) as usize;
         let zone_of: Vec<usize> = (0..count).collect();
@@ -115,13 +116,14 @@ impl Network {
         Self::zones(near, &zone_of, &delays)
     }
 
-    /// Replicas in zones, with the clients evenly distributed over the zones. A message from zone i
-    /// to zone j takes `delay_ms[i][j]` longer; each direction of a round trip has its own value.
+    /// Creates a network with replicas in zones, and clients spread evenly over the zones. A
+    /// message from zone i to zone j takes an additional `delay_ms[i][j]`, which need not be
+    /// symmetric.
     ///
     /// # Errors
     ///
-    /// No zone or replica, more than 64 of either, a zone that does not exist, a matrix that is not
-    /// square, or a delay outside of 0..=10^9 ms.
+    /// The number of zones or replicas is not in 1..=64, a replica's zone does not exist, the
+    /// matrix is not square, or a delay is not in 0..=10^9 ms.
     pub fn zones(
         near: &Wars,
         zone_of: &[usize],
@@ -164,13 +166,16 @@ impl Network {
         Self::new(homes)
     }
 
-    /// A delay for each link: a message from home i to replica j takes `there_ms[i][j]` longer, and
-    /// one back `back_ms[i][j]`. The clients are evenly distributed over the homes.
+    /// Creates a network with a separate delay for each link, and clients spread evenly over the
+    /// homes.
+    ///
+    /// A request from home i to replica j takes an additional `there_ms[i][j]`, and the response an
+    /// additional `back_ms[i][j]`.
     ///
     /// # Errors
     ///
-    /// No home or replica, more than 64 of either, rows of different lengths, two matrices of
-    /// different size, or a delay outside of 0..=10^9 ms.
+    /// The number of homes or replicas is not in 1..=64, the matrices are ragged or differ in size,
+    /// or a delay is not in 0..=10^9 ms.
     ///
     /// ```
     /// use staleness::{Fit, Network};
@@ -214,14 +219,15 @@ impl Network {
         Self::new(homes)
     }
 
-    /// The number of replicas.
+    /// Returns the number of replicas.
     #[must_use]
     pub fn replicas(&self) -> u32 {
         // At most 64.
         self.homes.first().map_or(0, |home| home.links.len() as u32)
     }
 
-    /// The delays of every link, if all links are equal.
+    /// Returns the common delays if all links are identical, which [`Exact`](crate::Exact)
+    /// requires.
     #[must_use]
     pub fn only_wars(&self) -> Option<&Wars> {
         let mut links = self.homes.iter().flat_map(|home| &home.links);
@@ -229,7 +235,7 @@ impl Network {
         links.all(|wars| wars == first).then_some(first)
     }
 
-    /// The places where coordinators may be.
+    /// Returns the coordinator locations.
     #[must_use]
     pub fn homes(&self) -> &[Home] {
         &self.homes

@@ -1,9 +1,9 @@
-//! The paper's procedure for t-visibility, and the distribution of its results.
+//! First-passage bias in the t-visibility estimates of the PBS paper (Bailis et al. 2012).
 //!
-//! The paper's simulator increases t in steps, makes a new estimate at each, and reports the first
-//! t whose estimate reaches the wanted probability. That is the minimum over many noisy estimates,
-//! so it is too low. Since every step's estimate is a binomial count with the exact probability,
-//! the distribution of the reported number follows without sampling:
+//! The paper's simulator increases t in steps, draws a fresh estimate at each step, and reports the
+//! first t whose estimate reaches the target probability. Stopping at the first of many noisy
+//! estimates biases the result low. Each estimate is a binomial count with a known probability, so
+//! the distribution of the reported value can be computed without sampling:
 //!
 //! P(reported > `t_k`) = product over j ≤ k of P(Binomial(n, P(stale at `t_j`)) > n (1 - p)).
 
@@ -13,10 +13,10 @@ use crate::error::within;
 use crate::real::{exp, ln};
 use crate::{Exact, StalenessError};
 
-/// The greatest number of steps.
+/// The maximum number of time steps in a [`Passage`].
 pub const STEPS_MAX: usize = 100_000;
 
-/// The parameters of the procedure.
+/// The parameters of the PBS paper's stepwise search for t-visibility. See [`Passage`].
 ///
 /// ```
 /// let procedure = staleness::Procedure::default();
@@ -26,7 +26,7 @@ pub const STEPS_MAX: usize = 100_000;
 pub struct Procedure {
     /// The step from one t to the next, in milliseconds.
     pub step_ms: f64,
-    /// Trials of each estimate.
+    /// The number of trials per step.
     pub trials: u64,
     /// The probability that the estimate must reach.
     pub probability: f64,
@@ -40,7 +40,10 @@ impl Default for Procedure {
     }
 }
 
-/// The distribution of the reported t-visibility.
+/// The distribution of the t-visibility that the PBS paper's simulator reports.
+///
+/// That simulator increases t until a sampled estimate first reaches the target probability, so its
+/// results are biased low. This type explains why they differ from those of [`Exact`].
 ///
 /// ```
 /// use staleness::{Asks, Exact, Fit, Passage, Procedure, Quorums};
@@ -60,12 +63,12 @@ pub struct Passage {
 }
 
 impl Passage {
-    /// The results of the procedure for a solved model. O(steps) evaluations.
+    /// Computes the distribution for a solved model, in O(steps) evaluations.
     ///
     /// # Errors
     ///
-    /// A step outside of 10^-6..=10^6 ms, a probability outside of 0.5..=0.999999, trials that allow
-    /// more than 500 stale reads, or no end within 100,000 steps.
+    /// The step is not in 10^-6..=10^6 ms, the probability is not in 0.5..=0.999999, `trials × (1 -
+    /// probability)` exceeds 500, or the search needs more than 100,000 steps.
     pub fn of(exact: &Exact, procedure: &Procedure) -> Result<Self, StalenessError> {
         let step_ms = within("step", procedure.step_ms, 1e-6, 1e6)?;
         let probability = within("probability", procedure.probability, 0.5, 0.999_999)?;
@@ -88,7 +91,7 @@ impl Passage {
         Ok(Self { step_ms, ended })
     }
 
-    /// The value that a report does not exceed with this probability.
+    /// Returns the given quantile of the reported t-visibility.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! The latency distributions that were published with the model.
+//! The production latency distributions of the PBS paper (LinkedIn and Yammer).
 //!
 //! Source: Bailis, Venkataraman, Franklin, Hellerstein and Stoica, "Probabilistically Bounded Staleness
 //! for Practical Partial Quorums", VLDB 2012, table 3 and section 5.5.
@@ -9,7 +9,7 @@
 
 use crate::{Distribution, Network, StalenessError, Wars};
 
-/// A published fit.
+/// A latency distribution fitted to production data in the PBS paper (Bailis et al. 2012, table 3).
 ///
 /// | fit | W | A, R and S |
 /// |---|---|---|
@@ -32,8 +32,8 @@ pub enum Fit {
     LnkdDisk,
     /// Yammer, Riak.
     Ymmr,
-    /// A wide area: one replica in each of N data centres; reader and writer are each in one of
-    /// them, independently.
+    /// A wide-area network with one replica in each of N data centres. The reader's and the
+    /// writer's data centres are chosen independently.
     Wan,
 }
 
@@ -41,7 +41,7 @@ impl Fit {
     /// All fits.
     pub const ALL: [Self; 4] = [Self::LnkdSsd, Self::LnkdDisk, Self::Ymmr, Self::Wan];
 
-    /// The name for command lines.
+    /// Returns the name used on the command line.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -52,8 +52,8 @@ impl Fit {
         }
     }
 
-    /// The additional delay of every message to a replica elsewhere, in milliseconds. If it is not
-    /// zero, replicas differ, and the exact evaluator does not apply.
+    /// Returns the additional one-way delay to a remote replica, in milliseconds. If it is not
+    /// zero, the replicas differ and [`Exact`](crate::Exact) does not apply.
     #[must_use]
     pub const fn remote_ms(self) -> f64 {
         match self {
@@ -62,11 +62,11 @@ impl Fit {
         }
     }
 
-    /// The delays to and from a replica that is near.
+    /// Returns the delays to and from a local replica.
     ///
     /// # Errors
     ///
-    /// None for the published numbers.
+    /// Never fails for the published parameters.
     pub fn wars(self) -> Result<Wars, StalenessError> {
         let ssd = || tailed((0.0878, 1.66), (0.235, 10.0));
         Ok(match self {
@@ -81,11 +81,11 @@ impl Fit {
         })
     }
 
-    /// The delays between N replicas and the homes of their clients.
+    /// Returns the network of this fit with the given number of replicas.
     ///
     /// # Errors
     ///
-    /// No replica, or more than 64.
+    /// `replicas` is not in 1..=64.
     pub fn network(self, replicas: u32) -> Result<Network, StalenessError> {
         match self {
             Self::Wan => Network::one_each(replicas, &self.wars()?, self.remote_ms()),

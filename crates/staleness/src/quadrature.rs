@@ -1,8 +1,7 @@
-//! Integration and interpolation on pieces, each by the twelve Gauss-Legendre points.
+//! Adaptive piecewise Gauss-Legendre quadrature and interpolation, with twelve points per piece.
 //!
-//! On a piece where a function is smooth, the points integrate polynomials of degree 23 exactly, and the
-//! Legendre series through them has degree 11. Everything here is built so that no breakpoint of a
-//! function lies inside a piece.
+//! The rule integrates polynomials up to degree 23 exactly, and the interpolating Legendre series
+//! has degree 11. Pieces are split at every breakpoint, so the function is smooth within each.
 
 use alloc::vec::Vec;
 
@@ -11,8 +10,8 @@ use crate::real::power;
 /// Points on a piece.
 pub(super) const ORDER: usize = 12;
 
-/// A number for each point. Functions take all points at once: one search finds the piece of a
-/// curve for all, and its polynomial is computed side by side.
+/// One value per quadrature point. Functions are evaluated at all points at once, which shares the
+/// search for the piece and allows vectorization.
 pub(super) type Each = [f64; ORDER];
 
 /// The points on [-1, 1], ascending.
@@ -83,7 +82,7 @@ pub(super) fn rule(share: f64) -> &'static [(f64, f64)] {
 /// From values at the points to Legendre coefficients: row k is (2k + 1) / 2 times weight times P_k.
 pub(super) const TO_SERIES: [[f64; ORDER]; ORDER] = to_series();
 
-/// The values of P_0 to P_11 at these places: row k is P_k.
+/// The values of P_0 to P_11 at these points: row k is P_k.
 pub(super) const fn legendre(places: &Each) -> [Each; ORDER] {
     let mut rows = [[1.0; ORDER]; ORDER];
     rows[1] = *places;
@@ -188,7 +187,7 @@ pub(super) struct Curve {
     error: f64,
 }
 
-/// Powers of the place within the piece, which runs from -1 to 1.
+/// Polynomial coefficients in the local coordinate of the piece, which runs from -1 to 1.
 #[derive(Clone, Debug)]
 struct Piece {
     center: f64,
@@ -196,7 +195,7 @@ struct Piece {
     powers: [f64; ORDER],
 }
 
-/// The reason why there is no curve.
+/// The error returned when a curve needs too many pieces.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TooFine {
     pub(super) panels: usize,
@@ -252,7 +251,7 @@ impl<'a> March<'a> {
     /// Whether the piece is accepted. `excess` is its error relative to the tolerance; the error
     /// falls with the length to the power of the number of points. A piece that cannot be shorter
     /// is accepted in any case.
-    pub(super) fn judge(&mut self, excess: f64) -> bool {
+    pub(super) fn accept(&mut self, excess: f64) -> bool {
         let (width, middle) = (self.high - self.low, 0.5 * (self.high + self.low));
         let is_fine = excess <= 1.0 || width <= 2e-13 * middle.abs();
         let excess = excess.clamp(1e-30, 1e30);
@@ -313,7 +312,7 @@ impl Curve {
             let coefficients = series(&f(&points(low, high)));
             let piece = Piece::new(low, high, &coefficients);
             let rest = left_out(&coefficients).max(missed(&curve, low, piece.at(low)));
-            if march.judge(excess(rest, piece.half)) {
+            if march.accept(excess(rest, piece.half)) {
                 curve.error = curve.error.max(rest);
                 curve.edges.push(high);
                 curve.pieces.push(piece);

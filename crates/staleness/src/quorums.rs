@@ -1,13 +1,14 @@
-//! N, R and W, and the replicas that a read asks.
+//! Quorum sizes (N, R, W) and the read fan-out.
 
 use core::fmt;
 
 use crate::StalenessError;
 
-/// The most replicas.
+/// The maximum number of replicas.
 pub const REPLICAS_MAX: u32 = 64;
 
-/// N replicas; a read returns after R answers, a write after W acknowledgements.
+/// Dynamo-style quorum sizes: of N replicas, a read waits for R responses and a write for W
+/// acknowledgements.
 ///
 /// ```
 /// use staleness::Quorums;
@@ -25,7 +26,7 @@ pub struct Quorums {
 }
 
 impl Quorums {
-    /// Quorums of `read` and `write` nodes among `replicas`.
+    /// Creates quorum sizes with N = `replicas`, R = `read` and W = `write`.
     ///
     /// # Errors
     ///
@@ -43,25 +44,25 @@ impl Quorums {
         Ok(Self { replicas, read, write })
     }
 
-    /// N.
+    /// Returns the number of replicas, N.
     #[must_use]
     pub const fn replicas(self) -> u32 {
         self.replicas
     }
 
-    /// R.
+    /// Returns the read quorum size, R.
     #[must_use]
     pub const fn read(self) -> u32 {
         self.read
     }
 
-    /// W.
+    /// Returns the write quorum size, W.
     #[must_use]
     pub const fn write(self) -> u32 {
         self.write
     }
 
-    /// Whether every read quorum meets every write quorum: then no read is ever stale.
+    /// Returns whether R + W > N, in which case no read is stale.
     #[must_use]
     pub const fn intersect(self) -> bool {
         self.read + self.write > self.replicas
@@ -75,19 +76,19 @@ impl fmt::Display for Quorums {
     }
 }
 
-/// The replicas that a read asks. Writes go to all replicas in either case.
+/// The read fan-out: which replicas a read contacts. Writes always go to all replicas.
 ///
-/// The two are different models, and are often confused. Dynamo asks all and takes the first R, and
-/// so does the paper's simulator. Cassandra asks R, and so does the predictor shipped with it.
+/// The choice affects both latency and staleness. Dynamo and the PBS paper's simulator contact all
+/// replicas. Cassandra and its PBS predictor contact only R.
 ///
 /// ```
 /// assert_eq!(staleness::Asks::default(), staleness::Asks::All);
 /// ```
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub enum Asks {
-    /// All N replicas; the first R answers count.
+    /// Contact all N replicas, and use the first R responses.
     #[default]
     All,
-    /// R replicas, any with the same probability; all their answers count.
+    /// Contact R replicas chosen uniformly at random, and wait for all of them.
     Quorum,
 }

@@ -1,9 +1,9 @@
-//! Elementary functions with the same bits everywhere.
+//! Elementary functions whose results are bit-identical across platforms.
 //!
-//! They use only addition, subtraction, multiplication and division of `f64`, which IEEE 754 rounds
-//! alike on every platform, and never call a platform's `libm`. Relative errors, measured by the
-//! tests at the foot: `ln` and `exp` 4 × 10^-16, `power` the same times the size of its exponent,
-//! `erfc` 5 × 10^-14 down to 10^-290.
+//! They use only the four basic `f64` operations, which IEEE 754 rounds identically everywhere, and
+//! never call the platform's `libm`. The unit tests measure these relative errors: 4 × 10^-16 for
+//! `ln` and `exp`, that times the size of the exponent for `power`, and 5 × 10^-14 for `erfc` down
+//! to 10^-290.
 
 const LN_2: f64 = core::f64::consts::LN_2;
 /// The first 32 bits of ln 2, so that a product with an exponent is exact, and the rest.
@@ -90,7 +90,8 @@ pub(crate) fn power(x: f64, y: f64) -> f64 {
     exp(y * ln(x))
 }
 
-/// x to a whole power, by squaring: the same bits on every platform. For `cap-model`.
+/// Raises `x` to an integer power by squaring, bit-identically across platforms. Used by
+/// `cap-model`.
 pub fn whole_power(mut x: f64, mut n: u32) -> f64 {
     let mut product = 1.0;
     while n > 0 {

@@ -1,21 +1,22 @@
-//! The sampler of the model, for replicas that differ and for all other cases without an exact
-//! solution.
+//! Monte Carlo simulation of the WARS model, for heterogeneous replicas, read repair, and other
+//! cases that the numerical solver does not support.
 //!
-//! # Rules
+//! # Method
 //!
-//! 1. Word k of the random words is the k-th of SplitMix64 for the seed, and gives two delays. A
-//!    trial takes the same words in every run, and they do not depend on R and W.
-//! 2. A trial draws a home for the writer and one for the reader, and W, A, R and S of each replica.
-//! 3. The write returns at the W-th smallest `W + A`, for every W. Answers come in the order of `R + S`,
-//!    or, if only R replicas are asked, in an order drawn at random.
-//! 4. With read repair, a push from another read counts as the write's arrival at the replica.
-//!    Repairs use random words of their own, so the rest of the trial does not change.
-//! 5. The first R answers are all stale until t = min (arrival at i - `R_i`) among them, less the
-//!    return. So one number per trial determines for every t whether the read is stale, and one
+//! 1. Random numbers come from SplitMix64, and each 64-bit output gives two delays. The numbers
+//!    that a trial uses depend only on the seed and its index, not on R and W.
+//! 2. A trial draws the locations of the writer and the reader, and the delays W, A, R and S of
+//!    each replica.
+//! 3. The write completes at the W-th smallest `W + A`. Read responses are ordered by `R + S`, or
+//!    randomly if a read contacts only R replicas.
+//! 4. With read repair, a repair counts as the write's arrival at a replica. Repairs use a separate
+//!    random stream, so they do not change the rest of the trial.
+//! 5. The read is stale until t = min(arrival at i - `R_i`) - write latency, with the minimum over
+//!    the first R responders. So one number per trial determines staleness for every t, and one
 //!    sort serves all R and W.
 //!
-//! The sampler uses only whole numbers, and sums, products and comparisons of `f64`: the same seed
-//! gives the same bits in every build, on every platform.
+//! The sampler uses only integers and basic `f64` arithmetic, so a seed gives bit-identical results
+//! in every build and on every platform.
 
 use alloc::vec::Vec;
 
@@ -28,21 +29,21 @@ use crate::splitmix::{GAMMA, mix};
 use crate::table::Table;
 use crate::{Asks, Distribution, Network, Quorums, Samples, StalenessError};
 
-/// The most distributions of a network that differ by more than a shift.
+/// The maximum number of distinct distributions in a network, ignoring shifts.
 pub const TABLES_MAX: usize = 256;
 
-/// The greatest count of numbers that a sample keeps: trials times quantities.
+/// The maximum number of values that [`Samples`] stores: trials times recorded quantities.
 pub const NUMBERS_MAX: u64 = 1 << 28;
 
-/// The parameters of a sample.
+/// The parameters of a Monte Carlo run.
 ///
-/// | field | default | reason to change it |
+/// | field | default | change it for |
 /// |---|---|---|
-/// | `trials` | 1,000,000 | narrower intervals, or a faster answer |
+/// | `trials` | 1,000,000 | narrower intervals, or a faster run |
 /// | `seed` | 1 | an independent sample |
-/// | `asks` | `Asks::All` | reads that ask only R replicas |
-/// | `repair` | none | reads that push the value to stale replicas |
-/// | `confidence` | 0.95 | intervals that contain the true value more often |
+/// | `asks` | `Asks::All` | reads that contact only R replicas |
+/// | `repair` | none | read repair |
+/// | `confidence` | 0.95 | another confidence level |
 ///
 /// ```
 /// use staleness::Plan;
@@ -51,15 +52,15 @@ pub const NUMBERS_MAX: u64 = 1 << 28;
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Plan {
-    /// The number of writes, each with a read.
+    /// The number of trials. Each simulates one write and one read.
     pub trials: u64,
-    /// The seed of the random words.
+    /// The seed of the random number generator.
     pub seed: u64,
-    /// The replicas that a read asks.
+    /// Which replicas a read contacts.
     pub asks: Asks,
-    /// The repairs by other reads, if any.
+    /// Read repair by concurrent reads, if any.
     pub repair: Option<Repair>,
-    /// The confidence of all intervals, in 0.5..=0.999999.
+    /// The confidence level of all intervals, in 0.5..=0.999999.
     pub confidence: f64,
 }
 
@@ -69,7 +70,7 @@ impl Default for Plan {
     }
 }
 
-/// Draws trials of a network.
+/// A Monte Carlo simulator of staleness and latency on a [`Network`].
 ///
 /// ```
 /// use staleness::{Fit, Plan, Quorums, Sampler};
@@ -106,11 +107,12 @@ struct Leg {
 }
 
 impl Sampler {
-    /// Prepares a table for each distribution. O(homes × replicas) and some 5,000 quantiles a table.
+    /// Creates a sampler. Takes O(homes × replicas), plus about 5,000 quantile evaluations per
+    /// distinct distribution.
     ///
     /// # Errors
     ///
-    /// More than 256 distributions that differ by more than a shift.
+    /// The network has more than 256 distinct distributions, ignoring shifts.
     pub fn new(network: &Network) -> Result<Self, StalenessError> {
         let mut sampler =
             Self { tables: Vec::new(), homes: Vec::new(), replicas: network.replicas() as usize };
@@ -148,13 +150,14 @@ impl Sampler {
         Ok(Leg { table, shift_ms })
     }
 
-    /// Runs the trials, and keeps the numbers that these quorums need. O(trials × replicas × log
+    /// Runs the trials, and records the results for each of `pairs`. O(trials × replicas × log
     /// replicas).
     ///
     /// # Errors
     ///
-    /// No trials, no pairs, more than 2^28 numbers to keep, a confidence outside of 0.5..=0.999999, a rate
-    /// of repairing reads outside of 0..=1,000 per millisecond, or quorums of another number of replicas.
+    /// There are no trials or no pairs, the results would exceed [`NUMBERS_MAX`], the confidence
+    /// level is not in 0.5..=0.999999, the repair rate is not in 0..=1,000 per millisecond, or a
+    /// pair has a different number of replicas than the network.
     pub fn run(&self, plan: &Plan, pairs: &[Quorums]) -> Result<Samples, StalenessError> {
         within("confidence", plan.confidence, 0.5, 0.999_999)?;
         if let Some(repair) = plan.repair {
@@ -188,19 +191,19 @@ impl Sampler {
     /// For `M` replicas, or up to `M` if not `IS_ALL`.
     fn fill<const M: usize, const IS_ALL: bool>(&self, plan: &Plan, samples: &mut Samples) {
         let n = if IS_ALL { M } else { self.replicas.min(M) };
-        let mut words = Words(mix(plan.seed));
+        let mut random = SplitMix(mix(plan.seed));
         let mut block = Block::new(n);
         let mut repairs = plan.repair.map(|repair| Repairs::new(self, repair));
         let mut left = plan.trials;
         while left > 0 {
             block.trials = left.min(BLOCK as u64) as usize;
             for place in 0..block.trials {
-                let (write, read) = self.homes_of(&mut words);
+                let (write, read) = self.homes_of(&mut random);
                 let mut trial =
                     Trial::<M> { writes: [0.0; M], reads: [0.0; M], stale_until: [0.0; M] };
                 let (mut there, mut looks) = ([0.0; M], [0.0; M]);
                 for (i, (to, from)) in write.legs.iter().zip(&read.legs).enumerate().take(n) {
-                    let (first, second) = (words.next(), words.next());
+                    let (first, second) = (random.next(), random.next());
                     let w = self.delay(to[0], (first >> 32) as u32);
                     let a = self.delay(to[1], first as u32);
                     let r = self.delay(from[2], (second >> 32) as u32);
@@ -212,14 +215,14 @@ impl Sampler {
                 }
                 trial.sort_writes(n);
                 if let Some(repairs) = &mut repairs {
-                    let arrivals = repairs.trial(words.0, &there[..n]);
+                    let arrivals = repairs.trial(random.0, &there[..n]);
                     for (i, arrival) in arrivals.iter().enumerate().take(n) {
                         trial.stale_until[i] = arrival - looks[i];
                     }
                 }
                 match plan.asks {
                     Asks::All => trial.sort_reads(n),
-                    Asks::Quorum => trial.shuffle_reads(n, &mut words),
+                    Asks::Quorum => trial.shuffle_reads(n, &mut random),
                 }
                 block.keep(place, n, &trial);
             }
@@ -230,12 +233,12 @@ impl Sampler {
 
     /// The homes of the write's coordinator and of the read's.
     #[inline]
-    fn homes_of(&self, words: &mut Words) -> (&Links, &Links) {
+    fn homes_of(&self, random: &mut SplitMix) -> (&Links, &Links) {
         if let [only] = self.homes.as_slice() {
             return (only, only);
         }
         let mut draw = |up_to: fn(&Links) -> f64| {
-            let share = words.share();
+            let share = random.share();
             let place = self.homes.partition_point(|home| up_to(home) <= share);
             // The sum of the weights may be a little below one.
             &self.homes[place.min(self.homes.len() - 1)]
@@ -250,10 +253,10 @@ impl Sampler {
     }
 }
 
-/// The random words: SplitMix64.
-struct Words(u64);
+/// The SplitMix64 random number generator.
+struct SplitMix(u64);
 
-impl Words {
+impl SplitMix {
     #[inline]
     fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(GAMMA);
@@ -270,10 +273,10 @@ impl Words {
 struct Trial<const M: usize> {
     /// The time at which each acknowledgement returns.
     writes: [f64; M],
-    /// The time at which each answer returns.
+    /// The time at which each response arrives.
     reads: [f64; M],
-    /// The time, from the start of the write, until which the read does not see the write: before
-    /// sorting, in the answer of replica i; after it, in any of the first answers.
+    /// The time, from the start of the write, until which a read is stale. Before sorting, element
+    /// i is for replica i; afterwards, it is for the first i + 1 responses.
     stale_until: [f64; M],
 }
 
@@ -289,7 +292,7 @@ impl<const M: usize> Trial<M> {
         }
     }
 
-    /// The answers in order, and the least of the moments up to each.
+    /// Sorts the responses by time, and takes the prefix minimum of `stale_until`.
     #[inline]
     fn sort_reads(&mut self, n: usize) {
         for end in (1..n).rev() {
@@ -308,12 +311,12 @@ impl<const M: usize> Trial<M> {
         }
     }
 
-    /// The replicas in random order; the last of the answers up to each, and the least of the
-    /// moments.
-    fn shuffle_reads(&mut self, n: usize, words: &mut Words) {
+    /// Shuffles the replicas, then takes the prefix maximum of the response times and the prefix
+    /// minimum of `stale_until`.
+    fn shuffle_reads(&mut self, n: usize, random: &mut SplitMix) {
         for i in (1..n).rev() {
             // The high word of a product; its bias is below n / 2^64.
-            let other = ((u128::from(words.next()) * (i as u128 + 1)) >> 64) as usize;
+            let other = ((u128::from(random.next()) * (i as u128 + 1)) >> 64) as usize;
             self.reads.swap(i, other);
             self.stale_until.swap(i, other);
         }

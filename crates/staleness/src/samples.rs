@@ -1,4 +1,4 @@
-//! The results of trials, and the questions that one set of them answers.
+//! Monte Carlo results, and the staleness and latency estimates derived from them.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -8,7 +8,8 @@ use crate::estimate::ranks;
 use crate::sampler::{BLOCK, Block};
 use crate::{Estimate, Plan, Quorums, StalenessError};
 
-/// The outcome of a [`Sampler`](crate::Sampler): every answer is an [`Estimate`], with its interval.
+/// The results of a [`Sampler`](crate::Sampler) run. Queries return an [`Estimate`] with a
+/// confidence interval.
 ///
 /// ```
 /// use staleness::{Fit, Plan, Quorums, Sampler};
@@ -77,19 +78,18 @@ impl Samples {
         }
     }
 
-    /// The parameters of these trials.
+    /// Returns the parameters of the run.
     #[must_use]
     pub const fn plan(&self) -> &Plan {
         &self.plan
     }
 
-    /// The probability that a read returns the write, if it begins this long after the write
-    /// returned: the share of the trials, with Wilson's interval. If R + W > N it is exactly one.
-    /// O(trials).
+    /// Estimates the probability that a read sees the write if it starts `t_ms` after the write
+    /// completes, with a Wilson interval. It is exactly 1 if R + W > N. O(trials).
     ///
     /// # Errors
     ///
-    /// Quorums that were not sampled, or a time outside of 0..=10^12 ms.
+    /// `pair` was not sampled, or the time is not in 0..=10^12 ms.
     pub fn consistent_at(&self, pair: Quorums, t_ms: f64) -> Result<Estimate, StalenessError> {
         let t_ms = within("time", t_ms, 0.0, 1e12)?;
         let Some(column) = self.stale(pair)? else {
@@ -99,11 +99,12 @@ impl Samples {
         Estimate::of_share(fresh as u64, self.plan.trials, self.plan.confidence)
     }
 
-    /// The same at several times, in their order. O(trials log times).
+    /// Evaluates [`consistent_at`](Self::consistent_at) at each of the given times. O(trials × log
+    /// times).
     ///
     /// # Errors
     ///
-    /// Quorums that were not sampled, or a time outside of 0..=10^12 ms.
+    /// `pair` was not sampled, or a time is not in 0..=10^12 ms.
     pub fn consistent_at_each(
         &self,
         pair: Quorums,
@@ -140,12 +141,12 @@ impl Samples {
         times_ms.iter().map(of).collect()
     }
 
-    /// The time after the write from which a read is consistent with this probability: an order
-    /// statistic, with the interval of order statistics. O(trials).
+    /// Estimates the t-visibility: the time after a write from which reads are consistent with the
+    /// given probability. The estimate and its bounds are order statistics. O(trials).
     ///
     /// # Errors
     ///
-    /// Quorums that were not sampled, or a probability that leaves fewer than ten trials on a side.
+    /// `pair` was not sampled, or fewer than ten trials lie on one side of the quantile.
     pub fn visibility_ms(
         &self,
         pair: Quorums,
@@ -157,11 +158,11 @@ impl Samples {
         }
     }
 
-    /// The latency of reads at this quantile. O(trials).
+    /// Estimates the read latency at the given quantile. O(trials).
     ///
     /// # Errors
     ///
-    /// Quorums that were not sampled, or a probability that leaves fewer than ten trials on a side.
+    /// `pair` was not sampled, or fewer than ten trials lie on one side of the quantile.
     pub fn read_latency_ms(
         &self,
         pair: Quorums,
@@ -173,11 +174,11 @@ impl Samples {
         self.quantile(column.ok_or(missing)?, probability)
     }
 
-    /// The latency of writes at this quantile. O(trials).
+    /// Estimates the write latency at the given quantile. O(trials).
     ///
     /// # Errors
     ///
-    /// Quorums that were not sampled, or a probability that leaves fewer than ten trials on a side.
+    /// `pair` was not sampled, or fewer than ten trials lie on one side of the quantile.
     pub fn write_latency_ms(
         &self,
         pair: Quorums,
@@ -227,7 +228,8 @@ impl Samples {
     }
 }
 
-/// An empty column for each. `collect` would compile a sort for each type of key, which is a good part of this crate.
+/// An empty column for each key. `collect` would instantiate a sort for each key type, which adds
+/// noticeably to the build time.
 fn columns<K: Ord>(keys: impl Iterator<Item = K>) -> BTreeMap<K, Vec<f64>> {
     let mut columns = BTreeMap::new();
     columns.extend(keys.map(|key| (key, Vec::new())));

@@ -1,8 +1,8 @@
-//! All figures of a report for one pair of quorums, from either evaluator, in one call.
+//! Summaries: staleness and latency statistics for one (N, R, W), from the solver or the sampler.
 //!
-//! Every number is an [`Estimate`]: solved intervals contain the true value with certainty
-//! (confidence 1), sampled ones with the confidence of their plan. The interval of a time follows
-//! from that of its probability: the quantile of p is between those of p - e and p + e.
+//! Every statistic is an [`Estimate`]. The solver's intervals are error bounds (confidence 1), and
+//! the sampler's have the plan's confidence level. If probabilities have error e, the p-quantile is
+//! bounded by the quantiles at p - e and p + e.
 
 use alloc::vec::Vec;
 
@@ -10,15 +10,15 @@ use crate::error::within;
 use crate::real::power;
 use crate::{Estimate, Exact, Network, Plan, Quorums, Repair, Sampler, Samples, StalenessError};
 
-/// The most times, and the most points of a curve, of one summary.
+/// The maximum number of query times, and of points per curve, in a summary.
 pub const POINTS_MAX: usize = 4_096;
 
-/// The contents of a summary.
+/// Selects the statistics that a [`Summary`] contains.
 ///
-/// | field | default | reason to change it |
+/// | field | default | change it for |
 /// |---|---|---|
 /// | `times_ms` | 0, 1, 10, 100, 1,000 | other times after a write |
-/// | `visibility` | 0.999 | another share of the reads that must see a write |
+/// | `visibility` | 0.999 | another target probability for t-visibility |
 /// | `points` | 64 | finer curves; 0 for none |
 /// | `curve_ms_max` | none: 1.5 times the t-visibility | a common axis for several curves |
 ///
@@ -29,13 +29,13 @@ pub const POINTS_MAX: usize = 4_096;
 /// ```
 #[derive(Clone, Debug, PartialEq)]
 pub struct Questions {
-    /// The times after the return of a write at which reads begin, in milliseconds.
+    /// The times between the completion of a write and the start of a read, in milliseconds.
     pub times_ms: Vec<f64>,
     /// The probability of a consistent read that defines the t-visibility.
     pub visibility: f64,
     /// The number of points of each curve.
     pub points: u32,
-    /// The end of the curve of consistency over time.
+    /// The upper end of the time axis of the consistency curve, in milliseconds.
     pub curve_ms_max: Option<f64>,
 }
 
@@ -50,17 +50,17 @@ impl Default for Questions {
     }
 }
 
-/// The method of a summary.
+/// How a summary was computed.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum Method {
-    /// Solved; intervals contain the true value with certainty.
+    /// By numerical integration. Intervals are error bounds.
     Exact,
-    /// Sampled; intervals contain it with the confidence of the plan.
+    /// By Monte Carlo simulation. Intervals have the plan's confidence level.
     Sampled,
 }
 
 impl Method {
-    /// The name: `exact` or `sampled`.
+    /// Returns `exact` or `sampled`.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -75,13 +75,13 @@ impl Method {
 pub struct Percentiles {
     /// The median.
     pub p50: Estimate,
-    /// One operation in a hundred takes longer.
+    /// The 99th percentile.
     pub p99: Estimate,
-    /// One operation in a thousand takes longer.
+    /// The 99.9th percentile.
     pub p999: Estimate,
 }
 
-/// Staleness and latency of one pair of quorums.
+/// Staleness and latency statistics for one choice of N, R and W.
 ///
 /// ```
 /// use staleness::{Fit, Method, Plan, Questions, Quorums, Summary};
@@ -102,38 +102,41 @@ pub struct Percentiles {
 /// ```
 #[derive(Clone, Debug, PartialEq)]
 pub struct Summary {
-    /// The method that found it.
+    /// How the statistics were computed.
     pub method: Method,
-    /// The greatest distance of a probability from the model's, with certainty or with the
-    /// confidence of the plan.
+    /// The maximum absolute error of a probability. For a sample, it holds at the plan's confidence
+    /// level.
     pub error: f64,
-    /// Each requested time, with the probability that a read returns the write if it begins that
-    /// long after it.
+    /// For each requested time, the probability that a read that starts that long after a write
+    /// sees it.
     pub consistent_at: Vec<(f64, Estimate)>,
-    /// The time after a write from which reads are consistent with the requested probability.
+    /// The t-visibility: the time after a write from which reads are consistent with the requested
+    /// probability.
     pub visibility_ms: Estimate,
     /// The latency of reads.
     pub read_latency: Percentiles,
     /// The latency of writes.
     pub write_latency: Percentiles,
-    /// Times in milliseconds, and the share of the reads that have returned by then. Both ascend.
+    /// The CDF of the read latency, as ascending `(milliseconds, probability)` points.
     pub read_cdf: Vec<(f64, f64)>,
-    /// The same for writes.
+    /// The CDF of the write latency, in the same form.
     pub write_cdf: Vec<(f64, f64)>,
-    /// Times in milliseconds after a write, and the probability that a read is consistent: from
-    /// zero to the end.
+    /// The probability of a consistent read as a function of the time after a write, in
+    /// milliseconds.
     pub consistency_curve: Vec<(f64, Estimate)>,
 }
 
 impl Summary {
-    /// Solves the model if all replicas are identical, there is no read repair, and the exact
-    /// evaluator accepts it. Otherwise samples it by the plan. Takes bounded time in both cases.
+    /// Computes a summary in bounded time, with [`Exact`] if possible and by sampling otherwise.
+    ///
+    /// The solver is used if all replicas are identical, the plan has no read repair, and
+    /// [`Exact::new`] succeeds.
     ///
     /// # Errors
     ///
-    /// Quorums of another number of replicas, the errors of [`Sampler::run`], or invalid questions:
-    /// a time outside of 0..=10^12 ms, a probability outside of 0..=1 - 10^-6, more than 4,096
-    /// times or points; trials too few for the 99.9th percentile.
+    /// As for [`Sampler::run`]. Also fails if a time is not in 0..=10^12 ms, the probability is not
+    /// in 0..=1 - 10^-6, there are more than 4,096 times or points, or there are too few trials for
+    /// the 99.9th percentile.
     pub fn of(
         network: &Network,
         quorums: Quorums,
@@ -145,11 +148,11 @@ impl Summary {
         each.pop().ok_or(StalenessError::Empty { what })
     }
 
-    /// The same for several pairs, in their order. All pairs that must be sampled share one sample.
+    /// Computes a summary for each of `pairs`. All pairs that need sampling share one run.
     ///
     /// # Errors
     ///
-    /// As [`of`](Self::of).
+    /// See [`of`](Self::of).
     pub fn of_each(
         network: &Network,
         pairs: &[Quorums],
@@ -220,8 +223,8 @@ impl Questions {
         Ok((self.times_ms.clone(), curve.collect()))
     }
 
-    /// Shares at which distribution functions are drawn: evenly, and the last sixth of them towards
-    /// 99.9 %, where the times lie far apart.
+    /// The probabilities at which CDFs are evaluated. They are evenly spaced, except that the last
+    /// sixth approach 99.9 % to resolve the tail.
     fn shares(&self) -> Vec<f64> {
         let tail = self.points / 6;
         let even = self.points - tail;
@@ -237,7 +240,7 @@ impl Questions {
 }
 
 impl Exact {
-    /// All figures of a report.
+    /// Computes the requested statistics from the solved model.
     ///
     /// # Errors
     ///
@@ -284,12 +287,12 @@ impl Exact {
 }
 
 impl Samples {
-    /// All figures of a report for one pair. O(trials log points).
+    /// Computes the requested statistics for `pair` from the samples. O(trials × log points).
     ///
     /// # Errors
     ///
-    /// Quorums that were not sampled; a time outside of 0..=10^12 ms, more than 4,096 times or points,
-    /// or trials too few for the asked probability or for the 99.9th percentile.
+    /// `pair` was not sampled, a time is not in 0..=10^12 ms, there are more than 4,096 times or
+    /// points, or there are too few trials for the requested probability or the 99.9th percentile.
     pub fn summary(&self, pair: Quorums, questions: &Questions) -> Result<Summary, StalenessError> {
         let visibility_ms = self.visibility_ms(pair, questions.visibility)?;
         let (times, curve) = questions.times(visibility_ms.value)?;

@@ -1,11 +1,10 @@
-//! Delays from random words: a table of quantiles with cubic interpolation where that is accurate
-//! enough.
+//! Inverse transform sampling of delays, from a quantile table with cubic Hermite interpolation.
 //!
-//! The table has 1,024 cells of equal probability. A cell is a cubic with the quantile function's
-//! values and slopes at its ends, if that is right within 2^-20 in probability. Of the others, up
-//! to 16 are divided into 256 cells by the same rule. The remaining cells are solved exactly for
-//! each word. The end of the tail is always solved, with additional bits. So a sampled delay
-//! follows its distribution within 10^-6; detecting that difference would take 10^11 trials.
+//! The table has 1,024 cells of equal probability. A cell is interpolated if the error is at most
+//! 2^-20 in probability. Up to 16 of the other cells are subdivided into 256 cells each, by the
+//! same rule. In the remaining cells, the CDF is inverted numerically for each draw. The extreme
+//! tail is always inverted, with additional random bits. Sampled delays therefore follow the
+//! distribution within 10^-6, a difference that would take 10^11 trials to detect.
 
 use alloc::vec::Vec;
 
@@ -31,8 +30,8 @@ pub(super) struct Table {
     starts: Vec<f64>,
 }
 
-/// Powers of the place within the cell, which is in [0, 1). A cell without a cubic has NaN first,
-/// and second the number of its division, or a negative number if it has none.
+/// Polynomial coefficients in the local coordinate of the cell, which is in [0, 1). In a cell
+/// without a cubic, the first is NaN and the second is the index of its subdivision, or negative.
 #[derive(Clone, Copy, Debug)]
 #[repr(align(32))]
 struct Cell([f64; 4]);
@@ -67,7 +66,7 @@ impl Table {
         &self.distribution
     }
 
-    /// The delay at the place of the word among all words of 32 bits.
+    /// The delay at the quantile `word` / 2^32.
     #[inline]
     pub(super) fn delay(&self, word: u32) -> f64 {
         let place = (word >> (32 - CELL_BITS)) as usize;

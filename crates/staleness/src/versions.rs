@@ -1,9 +1,9 @@
-//! Staleness in versions: the probability that a read returns one of the last k.
+//! k-staleness: the probability that a read returns one of the last k versions.
 //!
-//! If a write never reaches a replica outside its quorum (quorums that do not expand), a read of R
-//! misses one write with probability p = C(N-W, R) / C(N, R), and k independent ones with p^k
-//! (Bailis and others 2012, equation 2). Real stores spread writes further, so that for them 1 -
-//! p^k is a lower bound.
+//! If a write never propagates beyond its quorum (*non-expanding* quorums), a read misses one write
+//! with probability p = C(N-W, R) / C(N, R), and k independent writes with probability p^k (Bailis
+//! et al. 2012, equation 2). Real stores propagate writes further, so 1 - p^k is a lower bound for
+//! them.
 
 use core::fmt;
 
@@ -72,7 +72,8 @@ const fn divisor(mut a: u128, mut b: u128) -> u128 {
     a
 }
 
-/// The probability that reads miss writes, counted in versions, if quorums do not expand.
+/// k-staleness: the probability that a read returns one of the last k versions, assuming that
+/// writes never propagate beyond their quorum.
 ///
 /// ```
 /// use staleness::{Quorums, Versions};
@@ -88,11 +89,11 @@ pub struct Versions {
 }
 
 impl Versions {
-    /// The probabilities for these quorums. O(min(R, W) log) arithmetic on 128 bits.
+    /// Computes the k-staleness of these quorums, with O(min(R, W)) 128-bit fraction operations.
     ///
     /// # Errors
     ///
-    /// The fraction does not fit 128 bits; with at most 64 replicas it does.
+    /// The fraction overflows 128 bits, which cannot happen with at most 64 replicas.
     pub fn of(quorums: Quorums) -> Result<Self, StalenessError> {
         Self::among(
             u64::from(quorums.replicas()),
@@ -101,7 +102,7 @@ impl Versions {
         )
     }
 
-    /// The same for more replicas than the rest of the crate allows.
+    /// Like [`of`](Self::of), but without the limit of 64 replicas.
     ///
     /// # Errors
     ///
@@ -139,13 +140,13 @@ impl Versions {
         Ok(Self { miss })
     }
 
-    /// The probability that a read misses the last write.
+    /// Returns p, the probability that a read misses the last write.
     #[must_use]
     pub const fn miss(self) -> Fraction {
         self.miss
     }
 
-    /// The exact probability that a read returns one of the last k versions: 1 - p^k.
+    /// Returns 1 - p^k, the exact probability that a read returns one of the last `k` versions.
     ///
     /// # Errors
     ///
@@ -162,7 +163,7 @@ impl Versions {
         Ok(Fraction { numerator: denominator - missed, denominator })
     }
 
-    /// The same as a number, for every k.
+    /// Like [`within`](Self::within), but returns an `f64` and cannot overflow.
     #[must_use]
     pub fn within_probability(self, k: u32) -> f64 {
         1.0 - crate::real::whole_power(self.miss.value(), k)

@@ -1,8 +1,9 @@
-//! The delays of the messages between a coordinator and a replica.
+//! The WARS latency model: write, acknowledgement, read and response delays.
 
 use crate::{Distribution, StalenessError};
 
-/// The four one-way delays of the model: W, A, R and S.
+/// The four one-way delays between a coordinator and a replica in the WARS model (Bailis et al.
+/// 2012).
 ///
 /// ```
 /// use staleness::{Distribution, Wars};
@@ -14,24 +15,24 @@ use crate::{Distribution, StalenessError};
 /// ```
 #[derive(Clone, Debug, PartialEq)]
 pub struct Wars {
-    /// W: from the coordinator of a write to a replica, which has the value from then on.
+    /// W: the write request. The replica has the value as soon as it arrives.
     pub write: Distribution,
     /// A: the acknowledgement, back to the coordinator.
     pub ack: Distribution,
-    /// R: from the coordinator of a read to a replica, which then reads its value.
+    /// R: the read request. The replica reads its value when it arrives.
     pub read: Distribution,
-    /// S: the answer, back to the coordinator.
+    /// S: the read response, back to the coordinator.
     pub response: Distribution,
 }
 
 impl Wars {
-    /// The same distribution for all four.
+    /// Uses the same distribution for all four delays.
     #[must_use]
     pub fn all(each: Distribution) -> Self {
         Self { write: each.clone(), ack: each.clone(), read: each.clone(), response: each }
     }
 
-    /// The same delays, with every message slower by a constant.
+    /// Adds a constant to all four delays.
     ///
     /// # Errors
     ///

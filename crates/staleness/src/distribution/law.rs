@@ -1,4 +1,4 @@
-//! The simple laws of which a distribution is a mixture.
+//! The basic distributions that form the components of a mixture.
 
 use alloc::vec::Vec;
 
@@ -83,7 +83,7 @@ impl Law {
         }
     }
 
-    /// Reports each place where the density jumps, and the span over which it changes beyond.
+    /// Reports each discontinuity of the density, and the scale of variation to its right.
     pub(super) fn breakpoints(&self, mut tell: impl FnMut(f64, f64)) {
         match self {
             Self::Exponential { rate } => tell(0.0, 1.0 / rate),
@@ -110,8 +110,7 @@ impl Law {
         }
     }
 
-    /// For a law concentrated near one place, far from its breakpoint: that place, and its width
-    /// relative to it.
+    /// The position and relative width of a narrow peak far from the breakpoint, if there is one.
     pub(super) const fn peak(&self) -> Option<(f64, f64)> {
         match self {
             Self::LogNormal { median, sigma } if *sigma < 0.5 => Some((*median, *sigma)),

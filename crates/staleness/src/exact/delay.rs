@@ -1,8 +1,8 @@
-//! The distributions of delays in a form that is fast to evaluate, for the exact evaluator.
+//! Piecewise polynomial approximations of the delay distributions, for the numerical solver.
 //!
-//! Survival and density of a mixture of powers and exponentials are expensive. Here they are
-//! polynomials on pieces without a breakpoint inside, a thousand times more accurate than the
-//! functions built from them. Beyond the last piece the distribution itself is evaluated.
+//! The survival function and density of a mixture are expensive to evaluate. These approximations
+//! are split at every breakpoint, and are a thousand times more accurate than the functions built
+//! from them. Beyond the last piece, the distribution is evaluated directly.
 
 use alloc::vec::Vec;
 
@@ -52,7 +52,7 @@ pub(super) struct Delay<'a> {
 impl<'a> Delay<'a> {
     fn new(distribution: &'a Distribution, resolution: Resolution) -> Result<Self, TooFine> {
         let breakpoints = distribution.breakpoints();
-        // The accuracy of a narrow law far from zero is limited by the rounding of its place.
+        // For a narrow distribution far from zero, rounding of its position limits the accuracy.
         let rounding = |at: &Breakpoint| 16.0 * f64::EPSILON * at.at_ms / at.scale_ms;
         let tolerance = (1e-3 * resolution.tolerance).max(1e-14);
         let tolerance = breakpoints.iter().map(rounding).fold(tolerance, f64::max);

@@ -1,5 +1,5 @@
-//! `H(u)`: the probability that R given replicas are the first to answer, and stale, if the age of
-//! the write is u.
+//! The stale-read probability `H(u)`: the probability that R given replicas respond first and are
+//! all stale, for a read that starts u after the write started.
 
 use alloc::vec::Vec;
 
@@ -41,13 +41,14 @@ pub(super) fn curve(
             read.apply(&ahead(u), |x| wars.write.survival(&x.map(|x| u + x)))
         })?);
     }
-    // The division is found on a cheaper function, that of `Asks::Quorum`. Its R replicas are as
-    // likely stale as any R of N, and there are C(N, R) of those. It bends at the same places.
+    // Choose the pieces with the cheaper function of `Asks::Quorum`, which has the same kinks. It
+    // is scaled by C(N, R), the number of equally likely read quorums.
     let sketch = quorum(0.25 * tolerance * choose(quorums.replicas(), r))?;
     many::curve(wars, exact, sketch.edges(), resolution)
 }
 
-/// The moments between which `H` is smooth: there a breakpoint of W meets one of a read's delays.
+/// The points between which `H` is smooth: where a breakpoint of W coincides with one of a read
+/// delay.
 fn edges(wars: &Delays<'_>, exact: &Exact, resolution: Resolution) -> Vec<f64> {
     let start = exact.writes.edges().first().copied().unwrap_or(0.0);
     // H is at most the power of the survival of W.
@@ -79,7 +80,7 @@ fn read_bends(wars: &Delays<'_>) -> Vec<f64> {
     bends
 }
 
-/// The probability that the other N - 1 answer later than a replica at which the read arrives at x.
+/// The probability that the other N - 1 replicas respond later than one that the read reaches at x.
 fn others_later(
     wars: &Delays<'_>,
     exact: &Exact,

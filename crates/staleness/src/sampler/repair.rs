@@ -1,31 +1,31 @@
-//! Read repair: a read that has seen the write pushes it to the replicas that answered without it.
+//! Read repair: a read that sees the write forwards it to the replicas that responded with stale
+//! data.
 //!
-//! # Rules
+//! # Model
 //!
-//! 1. Beside the measured read, other reads of the same key begin at the times of a Poisson
-//!    process, from the start of the write on, each in a home of its own.
-//! 2. Each gets answers from `answers` replicas, any with the same probability. A replica's answer
-//!    is fresh if the write, or a repair, had arrived there when the read did.
-//! 3. From its first fresh answer on, a read pushes the write to every replica whose answer is not
-//!    fresh, as soon as it has that answer and a fresh one. A push takes the delay of a write, W,
-//!    from the read's home.
+//! 1. In addition to the measured read, other reads of the key arrive as a Poisson process from the
+//!    start of the write. Each draws its own coordinator location.
+//! 2. Each contacts `answers` replicas, chosen uniformly. A response is fresh if the write or a
+//!    repair reached the replica before the read.
+//! 3. Once a read has both a fresh and a stale response, it sends the write to the stale replica.
+//!    This takes the write delay W from the read's coordinator.
 //!
-//! So a repair depends on neither R nor W, and it can only make a trial's arrivals earlier: in no
-//! trial does repair make a read staler. Events are processed in the order of their times. A push
-//! arrives after the events that caused it, so this order is sufficient.
+//! Repair is therefore independent of R and W, and can only make the write arrive earlier, so it
+//! never increases staleness in any trial. Events are processed in time order, which is sufficient
+//! because a repair arrives after the events that caused it.
 
 use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
-use super::{Links, Sampler, Words};
+use super::{Links, Sampler, SplitMix};
 use crate::real::ln;
 use crate::splitmix::mix;
 
 /// The greatest number of repairing reads in a trial; later ones do not repair.
 const READS_MAX: usize = 1_000;
 
-/// Reads that repair.
+/// The parameters of read repair: background reads that forward a write to stale replicas.
 ///
 /// ```
 /// use staleness::{Fit, Plan, Quorums, Repair, Sampler};
@@ -39,11 +39,11 @@ const READS_MAX: usize = 1_000;
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Repair {
-    /// The mean number of reads of the key that begin in a millisecond; in 0..=1,000. The first
-    /// 1,000 after a write repair.
+    /// The arrival rate of reads of the key, per millisecond, in 0..=1,000. Only the first 1,000
+    /// reads after a write repair it.
     pub reads_per_ms: f64,
-    /// The number of replicas that answer each of them: N if reads ask all, R if they ask a quorum.
-    /// More than N counts as N; with less than two there is no repair.
+    /// The number of replicas that each of these reads contacts: N for `Asks::All`, R for
+    /// `Asks::Quorum`. Values above N count as N. Values below 2 disable repair.
     pub answers: u32,
 }
 
@@ -70,16 +70,16 @@ struct Event {
 
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 enum Kind {
-    /// The read is at the replica. Holds the delay of the answer, as bits.
+    /// The read reaches the replica. Holds the bits of the response delay.
     Visit(u64),
-    /// The answer has returned. Holds whether it is fresh.
+    /// The response arrives. Holds whether it is fresh.
     Back(bool),
 }
 
 struct Read<'a> {
     home: &'a Links,
     has_fresh: bool,
-    /// The replicas that answered without the write, one bit each.
+    /// A bit mask of the replicas that responded with stale data.
     stale: u64,
 }
 
@@ -103,24 +103,24 @@ impl<'a> Repairs<'a> {
         if hears < 2 || self.repair.reads_per_ms <= 0.0 {
             return &self.arrivals;
         }
-        let mut words = Words(mix(state ^ 0x7265_7061_6972_7321));
+        let mut random = SplitMix(mix(state ^ 0x7265_7061_6972_7321));
         self.events.clear();
         self.reads.clear();
-        let mut next = Some(self.pause(&mut words));
+        let mut next = Some(self.pause(&mut random));
         loop {
             let event = self.events.peek().map(|event| event.0.time);
             let begins = next.filter(|next| event.is_none_or(|event| next.to_bits() <= event));
             if let Some(time) = begins {
                 let last = self.arrivals.iter().fold(0.0_f64, |a, &b| a.max(b));
                 next = if time < last && self.reads.len() < READS_MAX {
-                    self.begin(time, hears, &mut words);
-                    Some(time + self.pause(&mut words))
+                    self.begin(time, hears, &mut random);
+                    Some(time + self.pause(&mut random))
                 } else {
                     // From now on every read finds the write.
                     None
                 };
             } else if let Some(Reverse(event)) = self.events.pop() {
-                self.take(event, &mut words);
+                self.take(event, &mut random);
             } else {
                 return &self.arrivals;
             }
@@ -128,25 +128,25 @@ impl<'a> Repairs<'a> {
     }
 
     /// The time until the next read.
-    fn pause(&self, words: &mut Words) -> f64 {
-        -ln(1.0 - words.share()) / self.repair.reads_per_ms
+    fn pause(&self, random: &mut SplitMix) -> f64 {
+        -ln(1.0 - random.share()) / self.repair.reads_per_ms
     }
 
-    fn begin(&mut self, time: f64, hears: usize, words: &mut Words) {
-        let (_, home) = self.sampler.homes_of(words);
+    fn begin(&mut self, time: f64, hears: usize, random: &mut SplitMix) {
+        let (_, home) = self.sampler.homes_of(random);
         let read = self.reads.len();
         self.reads.push(Read { home, has_fresh: false, stale: 0 });
         let count = self.order.len();
         for place in 0..hears {
             if hears < count {
                 let rest = (count - place) as u128;
-                let other = place + ((u128::from(words.next()) * rest) >> 64) as usize;
+                let other = place + ((u128::from(random.next()) * rest) >> 64) as usize;
                 self.order.swap(place, other);
             }
             let Some(&replica) = self.order.get(place) else {
                 continue;
             };
-            let word = words.next();
+            let word = random.next();
             let delay = |leg: usize, word: u64| {
                 let legs = home.legs.get(replica);
                 let leg = legs.and_then(|legs| legs.get(leg));
@@ -162,7 +162,7 @@ impl<'a> Repairs<'a> {
         }
     }
 
-    fn take(&mut self, event: Event, words: &mut Words) {
+    fn take(&mut self, event: Event, random: &mut SplitMix) {
         let time = f64::from_bits(event.time);
         match event.kind {
             Kind::Visit(delay) => {
@@ -192,7 +192,7 @@ impl<'a> Repairs<'a> {
                     let Some(leg) = home.legs.get(replica).map(|legs| legs[0]) else {
                         continue;
                     };
-                    let delay = self.sampler.delay(leg, (words.next() >> 32) as u32);
+                    let delay = self.sampler.delay(leg, (random.next() >> 32) as u32);
                     if let Some(arrival) = self.arrivals.get_mut(replica) {
                         *arrival = arrival.min(time + delay);
                     }

@@ -1,4 +1,4 @@
-//! Staleness solved exactly: the published numbers, the laws, and what is refused.
+//! The numerical solver: published results, properties, and invalid input.
 
 use staleness::{Asks, Distribution, Exact, Fit, Quorums, StalenessError, Versions, Wars};
 
@@ -37,7 +37,7 @@ fn exponential_delays_are_as_ten_million_trials_say() {
     assert_near(quick.consistent_at(0.0).unwrap(), 0.942_7, 5e-4, "quick at 0");
     assert_near(quick.consistent_at(1.0).unwrap(), 0.999_02, 5e-4, "quick at 1");
     assert_near(slow.consistent_at(0.0).unwrap(), 0.420_0, 5e-4, "slow at 0");
-    // A write that is under way has no memory: staleness falls as the exponential does.
+    // The write delay is memoryless, so staleness decays exponentially.
     let found = slow.visibility_ms(0.999).unwrap();
     let wanted = 10.0 * (slow.stale_at(0.0).unwrap() / 0.001).ln();
     assert_near(found, wanted, 1e-3, "slow, in closed form");
@@ -128,7 +128,7 @@ fn atoms_in_both_delays_of_a_trip_are_refused_and_in_one_are_solved() {
     }
 }
 
-/// A law that is all within a little of one place could lie between all points of an integral.
+/// A narrow peak could fall between all quadrature points.
 #[test]
 fn a_narrow_peak_is_refused_and_never_missed() {
     let narrow = Distribution::log_normal(5.0, 0.01).unwrap();

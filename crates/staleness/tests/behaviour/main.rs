@@ -1,4 +1,4 @@
-//! Staleness and latency, solved and sampled, in one test program.
+//! Tests of the solver and the sampler, in one test binary.
 
 mod exact;
 mod sampled;

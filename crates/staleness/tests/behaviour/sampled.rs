@@ -1,4 +1,5 @@
-//! Staleness sampled: pinned bits, agreement with what is solved, the laws, and the peers' defects.
+//! The sampler: reproducibility, agreement with the solver, monotonicity, and known bugs of other
+//! tools.
 
 use staleness::{
     Asks, Distribution, Estimate, Exact, Fit, Home, Network, Plan, Quorums, Sampler, Samples,
@@ -22,7 +23,7 @@ fn sample(network: &Network, asks: Asks, pairs: &[Quorums]) -> Samples {
     Sampler::new(network).unwrap().run(&plan, pairs).unwrap()
 }
 
-/// A change of any of these is a change of every sample that anybody has kept.
+/// A change to these values changes every seeded result that users have recorded.
 #[test]
 fn the_same_seed_gives_these_bits_in_every_build() {
     let pair = quorums(3, 1, 1);
@@ -54,7 +55,7 @@ const PINNED: [u64; 8] = [
     4_579_805_566_028_539_170,
 ];
 
-/// More time, more to read or more to write never make a read staler, trial by trial.
+/// In every trial, increasing t, R or W never makes a read staler.
 #[test]
 fn staleness_falls_with_t_with_r_and_with_w() {
     let network = Fit::LnkdDisk.network(4).unwrap();
@@ -100,7 +101,7 @@ fn the_answer_takes_the_time_of_answers_and_not_that_of_writes() {
     assert_eq!(samples.write_latency_ms(pair, 0.5).unwrap().value, 110.0);
 }
 
-/// pbs-predictor: averages and latencies go through whole numbers.
+/// pbs-predictor: averages and latencies are truncated to integers.
 #[test]
 fn fractions_of_a_millisecond_are_not_lost() {
     let pair = quorums(3, 1, 1);
@@ -122,13 +123,13 @@ fn the_last_percentile_is_refused_and_does_not_panic() {
     assert!(exact.visibility_ms(1.0).is_err() && exact.read_latency_ms(1.0).is_err());
 }
 
-/// pbs-predictor asks R of N, the paper's simulator all N: here it is said which.
+/// pbs-predictor contacts R of N replicas, and the paper's simulator all N. `Asks` selects which.
 #[test]
 fn asking_a_quorum_is_not_asking_all() {
     let (pair, wars) = (quorums(3, 1, 1), Fit::LnkdDisk.wars().unwrap());
     let solve = |asks| Exact::new(&wars, pair, asks).unwrap();
     let (all, quorum) = (solve(Asks::All), solve(Asks::Quorum));
-    // The first of three answers is sooner than any one, and so sees less.
+    // The first of three responses arrives earlier than a random one, so it is more often stale.
     assert!(all.read_latency_ms(0.999).unwrap() < 0.5 * quorum.read_latency_ms(0.999).unwrap());
     assert!(all.consistent_at(0.0).unwrap() + 0.005 < quorum.consistent_at(0.0).unwrap());
 }
@@ -166,7 +167,7 @@ fn hostile_plans_are_refused_and_nothing_panics() {
     let few = Plan { trials: 100, ..few };
     let samples = Sampler::new(&network).unwrap().run(&few, &[pair]).unwrap();
     assert!(samples.read_latency_ms(pair, 0.5).unwrap().value.is_finite());
-    // Solved within the bound, or refused.
+    // Either solved within the error bound, or rejected.
     if let Ok(exact) = Exact::new(&wild, quorums(3, 1, 1), Asks::All) {
         assert!(exact.error_bound() <= 1e-8);
     }
@@ -229,7 +230,8 @@ fn what_is_solved_is_what_a_hundred_million_trials_show() {
                     let off = count - n * solved;
                     let z = if off == 0.0 { 0.0 } else { off / deviation };
                     println!("{} {asks:?} {pair} t={t}: {solved:.9}, z = {z:+.2}", fit.name());
-                    // Where fewer than ten are expected to be stale, no normal law holds.
+                    // The normal approximation does not hold if fewer than ten stale reads are
+                    // expected.
                     assert!(z.abs() < 4.5 || n * (1.0 - solved) < 10.0);
                 }
             }
@@ -237,7 +239,7 @@ fn what_is_solved_is_what_a_hundred_million_trials_show() {
     }
 }
 
-/// Zones are a matrix in which what is in one place has one delay.
+/// Zones are a special case of a delay matrix.
 #[test]
 fn zones_are_a_matrix_and_measured_delays_are_drawn() {
     let measured = Distribution::measured(&[9.0, 1.0, 3.0, 2.0, 2.5]).unwrap();

@@ -1,4 +1,4 @@
-//! Staleness sampled, against what is solved, and the laws of repair.
+//! The sampler compared with the solver, and properties of read repair.
 
 use staleness::{
     Asks, Distribution, Exact, Fit, Network, Passage, Plan, Procedure, Quorums, Repair, Sampler,
@@ -22,7 +22,7 @@ fn sample(network: &Network, asks: Asks, pairs: &[Quorums]) -> Samples {
     Sampler::new(network).unwrap().run(&plan, pairs).unwrap()
 }
 
-/// All that both can say, within four standard deviations.
+/// Asserts that the solver and the sampler agree within four standard deviations.
 fn assert_agree(wars: &Wars, pair: Quorums, asks: Asks) {
     let exact = Exact::new(wars, pair, asks).unwrap();
     let network = Network::identical(pair.replicas(), wars).unwrap();

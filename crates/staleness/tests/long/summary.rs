@@ -1,4 +1,4 @@
-//! One call for all that a report says: the same from both evaluators, and what is refused.
+//! Summaries: agreement between the solver and the sampler, and invalid input.
 
 use staleness::{
     Asks, Distribution, Estimate, Exact, Fit, Method, Network, POINTS_MAX, Plan, Questions,

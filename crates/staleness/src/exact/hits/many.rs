@@ -1,13 +1,12 @@
-//! `H(u)` for R of two or more: an integral over the R-th answer, of the R-th power of an integral.
+//! Nested quadrature for the stale-read probability `H(u)` when R ≥ 2.
 //!
-//! - The outer integral has points l, those of the trip R + S; the inner one points r, those of R.
-//!   The weights of all r, with `F_S(l - r)` as a factor, form a row that is computed once for each
-//!   l.
-//! - `H` is evaluated at twelve moments u at once. `F̄_W(u + r)` is known at all r for all of them,
-//!   and `G(l; u)` is its product with the row.
-//! - Before the last breakpoint of W, `F̄_W(u + r)` bends at an r that moves with u, and where a breakpoint of S
-//!   meets that, so does `G(l; u)` in l. There the pieces are divided at the bends of all twelve moments, so
-//!   that the same points serve them all.
+//! - The outer integral is over the round-trip time l = R + S, and the inner one over the request
+//!   delay r. For each l, the inner weights times `F_S(l - r)` form a row that is computed once.
+//! - `H` is evaluated at twelve times u at once. `G(l; u)` is the dot product of the row with
+//!   `F̄_W(u + r)`.
+//! - Before the last breakpoint of W, `F̄_W(u + r)` has a kink at an r that depends on u. Where
+//!   that coincides with a breakpoint of S, `G(l; u)` has a kink in l. Pieces are split at the
+//!   kinks of all twelve times, so that they share the same quadrature points.
 
 use alloc::vec::Vec;
 
@@ -36,7 +35,7 @@ pub(super) fn curve(
         Kink::ahead(at, settled).cut(low, high, &mut cuts);
     }
     let read = sum::of(&delays.read, &cuts, resolution)?;
-    // The time of the R-th answer, if the first R - 1 are given and N - R are left.
+    // The time of the R-th response, given the first R - 1, with N - R replicas left.
     let others = exact.quorums.replicas() - exact.quorums.read();
     let density = |l: &Each| {
         let later = exact.reads.at_each(l);
@@ -94,7 +93,7 @@ struct Many<'a, D, E> {
 
 /// A piece of R on which `F̄_W(u + r)` bends at none of the moments u.
 struct Part {
-    /// Its place in the rows, if it is a whole piece.
+    /// Its index in the rows, if it is a whole piece.
     place: Option<usize>,
     panel: Panel,
     /// `F̄_W` at each of its points, for each moment.
