@@ -1,4 +1,4 @@
-//! Linear equations in exact fractions.
+//! Gauss-Jordan elimination in exact rational arithmetic.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -34,8 +34,7 @@ impl Equations {
         Some(())
     }
 
-    /// A solution, with guesses for free unknowns. `None` if there is none, or a number does not
-    /// fit.
+    /// A solution, with `guess` for free variables. `None` if there is none, or on overflow.
     pub(super) fn solved(self, guess: impl Fn(usize) -> Option<Fraction>) -> Option<Vec<Fraction>> {
         let mut open = self.rows;
         // Rows with a one at their own unknown, and zeros at those of the others.

@@ -1,11 +1,11 @@
-//! The reasons why there is no strategy, and the defects of strategies and proofs.
+//! Error types for optimization and for the verification of certificates.
 
 use alloc::vec::Vec;
 use core::fmt::{self, Debug};
 
 use quorum::{ExpressionError, Side};
 
-/// The reason why a question about strategies has no answer.
+/// An error from optimizing a strategy.
 ///
 /// ```
 /// use strategy::{Costs, Objective, Question, ReadFractions, optimize};
@@ -22,7 +22,7 @@ use quorum::{ExpressionError, Side};
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum StrategyError<N: Debug> {
-    /// A capacity that is zero, negative, infinite, not a number, or beyond the limits.
+    /// A capacity is NaN or outside `1e-12..=1e12`.
     #[error("the {side} capacity {capacity} of {node:?} is not between 1e-12 and 1e12")]
     NotACapacity {
         /// The node.
@@ -32,7 +32,7 @@ pub enum StrategyError<N: Debug> {
         /// The given capacity.
         capacity: f64,
     },
-    /// A latency that is negative, infinite, not a number, or beyond the limit.
+    /// A latency is NaN or outside `0..=1e12` ms.
     #[error("the latency {latency_ms} ms of {node:?} is not between 0 and 1e12")]
     NotALatency {
         /// The node.
@@ -40,15 +40,15 @@ pub enum StrategyError<N: Debug> {
         /// The given latency.
         latency_ms: f64,
     },
-    /// A limit that is negative, infinite, or not a number.
-    #[error("the limit {value} of the {limit} is not a finite number of zero or more")]
+    /// A limit is negative, infinite or NaN.
+    #[error("the {limit} limit {value} must be finite and non-negative")]
     NotALimit {
         /// The limited metric.
         limit: Limit,
         /// The given limit.
         value: f64,
     },
-    /// After this many failures, even the set of all nodes can be no quorum.
+    /// No quorum tolerates the requested number of failures.
     #[error("no {side} quorum survives {failures} failures")]
     NotResilient {
         /// The kind of quorum.
@@ -56,28 +56,27 @@ pub enum StrategyError<N: Debug> {
         /// The number of failures.
         failures: usize,
     },
-    /// No strategy keeps the limits.
-    #[error("no strategy keeps the limits: {}", Shortfalls(.shortfalls))]
+    /// No strategy satisfies the limits.
+    #[error("no strategy satisfies the limits: {}", Shortfalls(.shortfalls))]
     Infeasible {
-        /// Each limit that is too tight, with the least value that it could have if the others
-        /// stay.
+        /// Each limit that is too tight, with its smallest feasible value given the other limits.
         shortfalls: Vec<Shortfall>,
     },
-    /// The solver found neither a strategy within the limits nor a proof that there is none.
-    #[error("whether a strategy keeps the limits was not settled within {steps} steps")]
+    /// The solver reached its step limit without deciding whether the limits are feasible.
+    #[error("the feasibility of the limits was not decided within {steps} steps")]
     Unsettled {
         /// The number of steps made.
         steps: usize,
     },
-    /// The program has too many rows: nodes times read fractions.
-    #[error("{nodes} nodes and {fractions} read fractions are too many together")]
+    /// The linear program has too many rows (nodes × read fractions).
+    #[error("{nodes} nodes and {fractions} read fractions make the linear program too large")]
     TooLarge {
         /// The number of nodes.
         nodes: usize,
         /// The number of read fractions.
         fractions: usize,
     },
-    /// A question about the quorums has no answer.
+    /// A query on the quorum expression failed.
     #[error(transparent)]
     Expression(#[from] ExpressionError),
 }
@@ -110,8 +109,8 @@ pub struct Shortfall {
     pub limit: Limit,
     /// The given limit.
     pub max: f64,
-    /// The least value that some strategy within the other limits has. `None` if there is no such
-    /// strategy, because the other limits cannot be kept, alone or together.
+    /// The smallest value achievable within the other limits. `None` if the other limits are
+    /// themselves infeasible.
     pub least: Option<f64>,
 }
 
@@ -129,9 +128,9 @@ impl fmt::Display for Shortfalls<'_> {
                     let mut others = self.0.iter().filter(|other| other.limit != *limit);
                     match (others.next(), others.next()) {
                         (Some(other), None) => {
-                            write!(f, "no strategy keeps the limit of the {}", other.limit)?;
+                            write!(f, "no strategy satisfies the {} limit", other.limit)?;
                         }
-                        _ => f.write_str("no strategy keeps the other limits together")?,
+                        _ => f.write_str("no strategy satisfies the other limits together")?,
                     }
                 }
             }
@@ -140,7 +139,7 @@ impl fmt::Display for Shortfalls<'_> {
     }
 }
 
-/// A defect of a strategy or of its proof.
+/// The reason why a strategy or its certificate failed verification.
 ///
 /// ```
 /// use strategy::{Costs, Flaw, ReadFractions, Strategy};
@@ -152,24 +151,24 @@ impl fmt::Display for Shortfalls<'_> {
 /// };
 /// let half = ReadFractions::one(0.5).unwrap();
 /// let flaw = strategy.metrics(&system, |_| Costs::UNIT, &half).unwrap_err();
-/// assert_eq!(flaw.to_string(), r#"["a"] is no read quorum"#);
+/// assert_eq!(flaw.to_string(), r#"["a"] is not a read quorum"#);
 /// ```
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Flaw<N: Debug> {
     /// An invalid capacity or latency.
-    #[error("the costs of {node:?} are no numbers within the limits")]
+    #[error("the costs of {node:?} are out of range")]
     NotACost {
         /// The node.
         node: N,
     },
-    /// A read fraction below zero, above one, or not a number.
+    /// A read fraction is NaN or outside `0..=1`.
     #[error("the read fraction {fraction} is not between 0 and 1")]
     NotAReadFraction {
         /// The given fraction.
         fraction: f64,
     },
-    /// A probability below zero, above one, or not a number.
+    /// A probability is NaN or outside `0..=1`.
     #[error("the probability {probability} of a {side} quorum is not between 0 and 1")]
     NotAProbability {
         /// The kind of quorum.
@@ -177,7 +176,7 @@ pub enum Flaw<N: Debug> {
         /// The claimed probability.
         probability: f64,
     },
-    /// Probabilities that do not add up to one.
+    /// The probabilities of one side do not sum to one.
     #[error("the probabilities of the {side} quorums add up to {sum}, not to 1")]
     NotADistribution {
         /// The kind of quorum.
@@ -185,32 +184,32 @@ pub enum Flaw<N: Debug> {
         /// Their sum.
         sum: f64,
     },
-    /// A node is contacted twice.
-    #[error("{node:?} is twice in a {side} quorum")]
+    /// A quorum lists a node twice.
+    #[error("{node:?} occurs twice in a {side} quorum")]
     Repeated {
         /// The kind of quorum.
         side: Side,
         /// The node.
         node: N,
     },
-    /// A node is contacted that the system does not have.
-    #[error("{node:?} of a {side} quorum is no member")]
+    /// A quorum lists a node that is not a member of the system.
+    #[error("{node:?} of a {side} quorum is not a member")]
     NotAMember {
         /// The kind of quorum.
         side: Side,
         /// The node.
         node: N,
     },
-    /// The nodes are no quorum.
-    #[error("{nodes:?} is no {side} quorum")]
+    /// A set of nodes is not a quorum.
+    #[error("{nodes:?} is not a {side} quorum")]
     NotAQuorum {
         /// The kind of quorum that they should be.
         side: Side,
         /// The nodes.
         nodes: Vec<N>,
     },
-    /// The nodes are no quorum after the failures.
-    #[error("{nodes:?} is no {side} quorum after any {failures} failures")]
+    /// A quorum does not tolerate the requested number of failures.
+    #[error("{nodes:?} is not a {side} quorum that tolerates {failures} failures")]
     NotResilient {
         /// The kind of quorum that they should be.
         side: Side,
@@ -219,7 +218,7 @@ pub enum Flaw<N: Debug> {
         /// The number of failures to tolerate.
         failures: usize,
     },
-    /// A limit is not kept.
+    /// A limit is exceeded.
     #[error("the {limit} is {value}, and may be at most {max}")]
     Exceeded {
         /// The exceeded limit.
@@ -229,65 +228,65 @@ pub enum Flaw<N: Debug> {
         /// The limit.
         max: f64,
     },
-    /// A metric does not match the costs of the strategy.
-    #[error("the strategy is said to cost {claimed}, and costs {found}")]
+    /// A claimed metric differs from the recomputed one.
+    #[error("a metric is claimed to be {claimed}, but is {found}")]
     NotTheMetric {
         /// The claimed metric.
         claimed: f64,
         /// The computed metric.
         found: f64,
     },
-    /// The value does not match that of the strategy.
-    #[error("the strategy is said to reach {claimed}, and reaches {value}")]
+    /// The claimed objective value differs from the recomputed one.
+    #[error("the objective is claimed to be {claimed}, but is {value}")]
     NotTheValue {
         /// The claimed value.
         claimed: f64,
         /// The computed value.
         value: f64,
     },
-    /// The prices prove less than claimed.
-    #[error("the bound is said to be {claimed}, and the prices prove {bound}")]
+    /// The prices prove a weaker lower bound than claimed.
+    #[error("the bound is claimed to be {claimed}, but the prices prove only {bound}")]
     NotTheBound {
         /// The claimed bound.
         claimed: f64,
         /// The proved bound.
         bound: f64,
     },
-    /// The proved bound is above the value, so the question and the system do not belong together.
-    #[error("the prices prove {bound}, and the strategy reaches {value}")]
+    /// The lower bound exceeds the strategy's value, so the inputs are inconsistent.
+    #[error("the lower bound {bound} exceeds the strategy's value {value}")]
     BoundAboveValue {
         /// The proved bound.
         bound: f64,
         /// The value of the strategy.
         value: f64,
     },
-    /// There are prices for another number of read fractions.
+    /// The certificate has prices for the wrong number of read fractions.
     #[error("there are prices for {fractions} read fractions")]
     NotTheFractions {
         /// The number of read fractions with prices.
         fractions: usize,
     },
-    /// The prices are not those of the members, in order.
+    /// The priced nodes are not the members of the system, in order.
     #[error("the prices are not those of the members")]
     NotTheMembers,
-    /// A price below zero, infinite, or not a number.
-    #[error("the price {price} of {node:?} is not a finite number of zero or more")]
+    /// A node's price is negative, infinite or NaN.
+    #[error("the price {price} of {node:?} must be finite and non-negative")]
     NotAPrice {
         /// The node.
         node: N,
         /// The given price.
         price: f64,
     },
-    /// The price of a limit that does not exist, or a price below zero, infinite, or not a number.
-    #[error("{price} is no price of a limit of the {limit}")]
+    /// A limit's price is negative, infinite or NaN, or is nonzero for a limit that is not set.
+    #[error("{price} is not a valid price for the {limit} limit")]
     NotALimitPrice {
         /// The limited metric.
         limit: Limit,
         /// The given price.
         price: f64,
     },
-    /// The sum of the prices of a read fraction is above the weight of its load.
-    #[error("the prices at the read fraction {fraction} add up to {sum}, and may to {most}")]
+    /// The node prices of a read fraction sum to more than the dual constraint allows.
+    #[error("the prices at the read fraction {fraction} add up to {sum}, which exceeds {most}")]
     TooDear {
         /// The read fraction.
         fraction: f64,
@@ -302,7 +301,7 @@ pub enum Flaw<N: Debug> {
         /// The kind of quorum.
         side: Side,
     },
-    /// A question about the quorums has no answer.
+    /// A query on the quorum expression failed.
     #[error(transparent)]
     Expression(#[from] ExpressionError),
 }

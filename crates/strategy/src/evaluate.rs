@@ -1,12 +1,10 @@
-//! The costs of a strategy, computed from the definition and independently of the solver.
+//! Evaluation of a strategy's metrics from their definitions, independently of the solver.
 //!
-//! # Rules
-//!
-//! 1. A strategy is valid if its quorums are quorums of named members, and the probabilities of
-//!    each side are between zero and one and add up to one.
-//! 2. The load of a node at a read fraction is the sum over the quorums that it is in.
-//! 3. The latency of a quorum: its nodes answer one after another; the operation ends when the
-//!    nodes that answered are a quorum.
+//! 1. A strategy is valid if its sets are quorums of the system, and the probabilities of each side
+//!    form a distribution.
+//! 2. The load of a node is a sum over the quorums that contain it.
+//! 3. The latency of a contacted set is the time at which the nodes that have responded form a
+//!    quorum.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -14,22 +12,20 @@ use core::fmt::Debug;
 
 use quorum::{QuorumSystem, Side};
 
-use crate::answer::{Metrics, Strategy};
 use crate::error::Flaw;
+use crate::optimum::{Metrics, Strategy};
 use crate::question::{Costs, ReadFractions};
 
 /// The tolerance for a sum of probabilities.
 const SUM_TOLERANCE: f64 = 1e-9;
 
 impl<N: Clone + Debug + Ord> Strategy<N> {
-    /// The costs of the strategy.
+    /// Computes the metrics of the strategy. O(quorums × nodes × (nodes + read fractions)).
     ///
     /// # Errors
     ///
-    /// A [`Flaw`]: invalid costs, a set that is no quorum, probabilities that are invalid or do not
-    /// add up to one.
-    ///
-    /// O(quorums × nodes × (nodes + read fractions)).
+    /// A node's costs are invalid, a set is not a quorum, or the probabilities of a side do not
+    /// form a distribution.
     ///
     /// ```
     /// use strategy::{Costs, ReadFractions, Strategy};
@@ -75,12 +71,12 @@ impl<N: Clone + Debug + Ord> Strategy<N> {
         Ok(Metrics { load, capacity, network_load, latency_ms })
     }
 
-    /// The work of each node for an operation, in seconds, at a read fraction. The greatest of
-    /// these is the load.
+    /// Computes the load of each node at one read fraction, in seconds per operation. The maximum
+    /// is the load of the strategy.
     ///
     /// # Errors
     ///
-    /// Those of [`metrics`](Self::metrics), and an invalid fraction.
+    /// As for [`metrics`](Self::metrics). Also fails if the read fraction is invalid.
     ///
     /// ```
     /// use strategy::{Costs, Strategy};
@@ -180,7 +176,7 @@ pub(super) fn is_quorum<N>(
     }
 }
 
-/// The time at which the answers are a quorum. `costs` are those of the members, in order.
+/// The time at which the responses form a quorum. `costs` is in member order.
 fn latency<N: Clone + Debug + Ord>(
     system: &QuorumSystem<N>,
     side: Side,
@@ -225,14 +221,13 @@ pub(super) fn checked_costs<N: Clone + Debug>(
     checked.collect()
 }
 
-/// A lower bound for the load of any strategy if each node can do one operation per second. It
-/// follows from the sizes of the quorums alone: `max(1/c, c/n)` of Naor and Wool (1998), for reads
-/// and writes.
+/// Returns a lower bound on the load of any strategy with unit capacities: the bound `max(1/c,
+/// c/n)` of Naor and Wool (1998), extended to separate reads and writes.
 ///
-/// With `c` the least size of a quorum of a side: an operation contacts `f · c(read) + (1 - f) ·
-/// c(write)` nodes on average, and some node gets at least its share of them. Every read meets the
-/// smallest write quorum, so one of that quorum's nodes gets a share of all reads; the same holds
-/// for writes. O(1) for expressions.
+/// Let `c` be the minimum quorum size of a side and `f` the read fraction. An operation contacts at
+/// least `f · c(read) + (1 - f) · c(write)` nodes on average, spread over `n` nodes. Also, every
+/// read intersects the smallest write quorum, so some node in it serves at least `1 / c(write)` of
+/// the reads, and vice versa. O(1) for expressions.
 ///
 /// # Errors
 ///
@@ -255,7 +250,7 @@ pub fn naor_wool_bound<N: Clone + Debug + Ord>(
     let write_size = system.size_min(Side::Write) as f64;
     let shared = (reads * read_size + writes * write_size) / system.size() as f64;
     let is_meeting = system.is_read_self_intersecting();
-    // Two sides without an expression are not equal for that reason.
+    // Sides that are too large for an expression are not assumed to be equal.
     let is_one = match (system.expression(Side::Read), system.expression(Side::Write)) {
         (Ok(reads), Ok(writes)) => reads == writes,
         _ => false,

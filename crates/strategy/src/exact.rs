@@ -1,13 +1,10 @@
-//! The optimum as fractions: 3/8 instead of 0.375.
+//! Rational reconstruction of an optimum, such as 3/8 instead of 0.375, with an exact proof.
 //!
-//! # Rules
-//!
-//! 1. Each number of the question is the simplest fraction that rounds to it.
-//! 2. The probabilities and prices are guessed as simple fractions, or solved for: the used quorums
-//!    and the busiest nodes are known, and they give a system of linear equations.
-//! 3. The results of rule 2 are not trusted. The value of the strategy and the bound of the prices
-//!    are computed in exact arithmetic. If they are equal, both are the optimum, and that is a
-//!    proof. Otherwise there is no exact answer.
+//! 1. Each input is converted to the simplest fraction that rounds to it.
+//! 2. Probabilities and prices are either rounded to simple fractions, or solved from the linear
+//!    equations given by the strategy's support and the busiest nodes.
+//! 3. These candidates are not trusted. The primal value and the dual bound are recomputed in exact
+//!    arithmetic. If they are equal, optimality is proved; otherwise there is no exact result.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -15,24 +12,24 @@ use core::fmt::Debug;
 
 use quorum::{Price, Side};
 
-use crate::answer::{LimitPrices, Metrics, Optimum, Strategy};
 use crate::equations::Equations;
 use crate::fraction::Fraction;
+use crate::optimum::{LimitPrices, Metrics, Optimum, Strategy};
 use crate::program::Program;
 use crate::question::Objective;
 
 /// A relative size below this counts as zero.
 const NOTHING: f64 = 1e-10;
 
-/// An optimum with an exact proof.
+/// An optimum in rational numbers, with a duality gap of exactly zero.
 ///
-/// The question's numbers are read as [`Fraction::of`] reads them. The strategy has the value
-/// `value`, and the prices prove that none is below it.
+/// Inputs are converted with [`Fraction::of`]. The strategy achieves `value`, and the prices prove
+/// that no strategy is better.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Exact<N> {
-    /// The optimum.
+    /// The optimal objective value.
     pub value: Fraction,
-    /// The costs of the strategy.
+    /// The metrics of the strategy.
     pub metrics: Metrics<Fraction>,
     /// The strategy.
     pub strategy: Strategy<N, Fraction>,
@@ -43,12 +40,11 @@ pub struct Exact<N> {
 }
 
 impl<N: Clone + Debug + Ord> Program<N> {
-    /// The optimum as fractions, derived from the floating-point optimum. `None` if the fractions
-    /// do not fit, or the proof fails. The [`Certificate`](crate::Certificate) with its gap is
-    /// valid in any case.
+    /// Reconstructs an exact rational optimum from a floating-point one.
     ///
-    /// Complexity: a few systems of linear equations with at most 48 unknowns, and the searches for
-    /// the cheapest quorum.
+    /// Returns `None` if a fraction overflows or the exact proof fails. The
+    /// [`Certificate`](crate::Certificate) of `optimum` remains valid either way. Solves a few
+    /// linear systems of at most 48 unknowns, and searches for the cheapest quorums.
     ///
     /// ```
     /// use strategy::{Costs, Objective, Program, Question, ReadFractions};
@@ -510,7 +506,7 @@ impl Support {
         Some(solved)
     }
 
-    /// The prices in their places.
+    /// Unpacks the solution vector into node and limit prices.
     fn duals<N>(
         &self,
         program: &Program<N>,

@@ -1,11 +1,9 @@
-//! Exact fractions of whole numbers.
+//! Exact rational arithmetic on 128-bit integers.
 //!
-//! # Rules
-//!
-//! 1. In lowest terms, with a denominator above zero: equal fractions are equal.
-//! 2. Arithmetic is exact or gives nothing: a result that does not fit is never rounded.
-//! 3. As a price, a sum that does not fit is replaced by the greater of the two. That is too
-//!    little, so every bound proved with it stays true.
+//! 1. Fractions are in lowest terms with a positive denominator, so equality is structural.
+//! 2. An operation that overflows returns `None`; it never rounds.
+//! 3. As a `Price`, a sum that overflows is replaced by the larger operand. That underestimates the
+//!    sum, so lower bounds remain valid.
 
 use alloc::format;
 use core::cmp::Ordering;
@@ -16,7 +14,7 @@ use quorum::Price;
 /// Decimal numbers with at most this many digits are distinguishable as `f64`.
 const DECIMAL_DIGITS_MAX: usize = 15;
 
-/// A fraction of two whole numbers of 128 bits.
+/// A rational number with a 128-bit numerator and denominator.
 ///
 /// ```
 /// use strategy::Fraction;
@@ -35,7 +33,8 @@ pub struct Fraction {
 impl Fraction {
     pub(super) const ONE: Self = Self { numerator: 1, denominator: 1 };
 
-    /// In lowest terms. `None` if the denominator is zero, or a number does not fit.
+    /// Creates a fraction in lowest terms. Returns `None` if the denominator is zero, or on
+    /// overflow.
     #[must_use]
     pub fn new(numerator: i128, denominator: i128) -> Option<Self> {
         if denominator == 0 {
@@ -49,10 +48,12 @@ impl Fraction {
         })
     }
 
-    /// The fraction that a floating-point number most likely stands for: a decimal number of at
-    /// most 15 digits, or else, of all fractions that round to it, the one with the least
-    /// denominator. So `0.1` is 1/10, and `1.0 / 1500.0` is 1/1500. `None` for numbers that are not
-    /// finite, or too small or too large for 128 bits.
+    /// Converts a float to the fraction that it most likely represents.
+    ///
+    /// That is its decimal value if it has at most 15 digits, and otherwise the fraction with the
+    /// smallest denominator that rounds to it. So `0.1` becomes 1/10, and `1.0 / 1500.0` becomes
+    /// 1/1500. Returns `None` if the value is not finite, or is too small or too large for 128
+    /// bits.
     #[must_use]
     pub fn of(value: f64) -> Option<Self> {
         if value == 0.0 {
@@ -119,19 +120,19 @@ impl Fraction {
         None
     }
 
-    /// The numerator.
+    /// Returns the numerator.
     #[must_use]
     pub const fn numerator(&self) -> i128 {
         self.numerator
     }
 
-    /// The denominator, always above zero.
+    /// Returns the denominator, which is always positive.
     #[must_use]
     pub const fn denominator(&self) -> i128 {
         self.denominator
     }
 
-    /// The nearest floating-point number; of two, the even one.
+    /// Returns the nearest `f64`, with ties to even.
     ///
     /// ```
     /// use strategy::Fraction;
@@ -207,7 +208,7 @@ impl Ord for Fraction {
     fn cmp(&self, other: &Self) -> Ordering {
         let (mut one, mut two) =
             ((self.numerator, self.denominator), (other.numerator, other.denominator));
-        // Compares the whole parts first, then the reciprocals of the remainders in reverse.
+        // Compares the integer parts first, then the reciprocals of the remainders in reverse.
         // Denominators shrink as in Euclid's algorithm.
         loop {
             let wholes = (one.0.div_euclid(one.1), two.0.div_euclid(two.1));
@@ -266,7 +267,7 @@ const fn common(one: u128, two: u128) -> u128 {
     if one == 0 { 1 } else { one }
 }
 
-/// A positive number as a whole number and a power of two.
+/// Decomposes a positive number into an integer and a power of two.
 fn parts(value: f64) -> Option<(i128, i32)> {
     const MANTISSA_BITS: u32 = 52;
     let bits = value.to_bits();

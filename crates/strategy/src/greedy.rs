@@ -1,8 +1,7 @@
-//! Good first quorums, chosen greedily: each round takes the quorum whose nodes have the least work
-//! so far.
+//! Greedy warm start: each round picks the quorum whose nodes have the least load so far.
 //!
-//! If all nodes are alike, or alike by kinds, the average of these quorums is an optimal strategy
-//! after at most as many rounds as there are nodes, and even prices prove it. Then no linear
+//! If the nodes are identical, or fall into classes of identical nodes, the average of these
+//! quorums is optimal after at most one round per node. Uniform prices prove it, and no linear
 //! program is solved.
 
 use alloc::vec;

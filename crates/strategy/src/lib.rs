@@ -1,3 +1,5 @@
+//! [method]: crate::docs::method
+//!
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
@@ -7,8 +9,8 @@ extern crate alloc;
 #[cfg(any(feature = "std", test))]
 extern crate std;
 
-mod answer;
-pub use answer::{Certificate, LimitPrices, Metrics, Optimum, Strategy};
+#[cfg(any(doc, doctest))]
+pub mod docs;
 
 mod equations;
 
@@ -29,6 +31,9 @@ mod greedy;
 mod metric;
 
 mod model;
+
+mod optimum;
+pub use optimum::{Certificate, LimitPrices, Metrics, Optimum, Strategy};
 
 mod oracle;
 

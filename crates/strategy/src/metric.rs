@@ -1,7 +1,7 @@
 //! The metrics of a strategy: load, network load and latency, each as objective and as limit.
 
-use crate::answer::Metrics;
 use crate::error::Limit;
+use crate::optimum::Metrics;
 use crate::question::{Objective, Question};
 
 /// One of the three metrics.

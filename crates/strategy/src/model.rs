@@ -1,7 +1,8 @@
-//! The question in numbers, and the bounds that prices prove.
+//! The scaled numerical model of an optimization problem, and the lower bounds from dual prices.
 //!
-//! The unit of load is near the least load, that of latency the least latency, and that of network
-//! load all nodes. So the numbers are the same for capacities of 1 and of 4,000.
+//! Load is scaled by an estimate of the optimum, latency by the minimum latency, and network load
+//! by the number of nodes. The coefficients are therefore the same for capacities of 1 and of
+//! 4,000.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -9,9 +10,9 @@ use core::fmt::Debug;
 
 use quorum::{ExpressionError, QuorumSystem, Side};
 
-use crate::answer::Metrics;
 use crate::error::StrategyError;
 use crate::metric::{Metric, Weights};
+use crate::optimum::Metrics;
 use crate::oracle::{Oracle, Quorum};
 use crate::question::{Costs, Objective, Question};
 
@@ -53,7 +54,7 @@ impl Duals {
     }
 }
 
-/// The question in numbers.
+/// The problem's coefficients, in scaled units.
 #[derive(Debug)]
 pub(super) struct Model {
     pub(super) nodes: usize,

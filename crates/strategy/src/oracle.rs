@@ -1,4 +1,5 @@
-//! Finds the cheapest quorum when nodes and time have a price.
+//! The pricing oracle of column generation: finds the cheapest quorum, given node and latency
+//! prices.
 
 use alloc::vec::Vec;
 
@@ -9,10 +10,10 @@ const LISTED_NODES_MAX: usize = 16;
 /// The greatest length of such a list.
 const LISTED_MAX: usize = 4_096;
 
-/// The quorums of a side that survive the failures, by the places of their nodes.
+/// The quorums of one side that tolerate the requested failures, over node indexes.
 #[derive(Debug)]
 pub(super) struct Oracle {
-    /// The quorums that the answers must contain.
+    /// The quorums that the responses must contain.
     whole: Expression<usize>,
     levels: Vec<Level>,
     /// For each node, the number of different latencies that are at least its own.
@@ -21,7 +22,7 @@ pub(super) struct Oracle {
     latencies: Vec<f64>,
 }
 
-/// The quorums that answer within a time.
+/// The quorums that respond within a given time.
 #[derive(Debug)]
 struct Level {
     latency_ms: f64,
@@ -169,7 +170,7 @@ impl Oracle {
         least
     }
 
-    /// The time at which the nodes that answered are a quorum.
+    /// The time at which the nodes that have responded form a quorum.
     pub(super) fn latency_ms(&self, nodes: &[usize]) -> f64 {
         let haste = self.whole.watermark(|node| match nodes.binary_search(node) {
             Ok(_) => self.haste.get(*node).copied().unwrap_or(0),

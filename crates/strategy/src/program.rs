@@ -1,14 +1,14 @@
-//! A question about a system, and its answer.
+//! The optimization entry points, `optimize` and `Program`.
 
 use alloc::vec::Vec;
 use core::fmt::Debug;
 
 use quorum::{QuorumSystem, Side};
 
-use crate::answer::{Certificate, LimitPrices, Optimum, Strategy};
 use crate::error::{Shortfall, StrategyError};
 use crate::metric::{Metric, Weights};
 use crate::model::{Duals, Model};
+use crate::optimum::{Certificate, LimitPrices, Optimum, Strategy};
 use crate::question::{Costs, Question};
 use crate::restricted::{Solved, State};
 
@@ -17,17 +17,15 @@ const ROWS_MAX: usize = 4_096;
 /// The relative excess over a limit that counts as rounding.
 const LIMIT_TOLERANCE: f64 = 1e-11;
 
-/// Finds an optimal strategy for a system, with the proof that none is better.
+/// Finds an optimal strategy for a quorum system, with an optimality certificate.
 ///
-/// `costs_of` returns the costs of a node. It is called once for each.
+/// `costs_of` is called once per node. The solver takes several simplex pivots per node and read
+/// fraction. Each costs O((nodes × fractions)²) plus a search for the cheapest quorum.
 ///
 /// # Errors
 ///
-/// An invalid number; no quorum that survives the failures; limits that no strategy keeps, with the
-/// least value that each could have; a program or an expression that is too large.
-///
-/// Complexity: some simplex steps for each node and read fraction, each O((nodes × fractions)²) and
-/// a search for the cheapest quorum.
+/// An input is out of range, no quorum tolerates the requested failures, or the problem is too
+/// large. If the limits are infeasible, the error gives the smallest feasible value of each.
 ///
 /// ```
 /// use strategy::{Costs, Objective, Question, ReadFractions, optimize};
@@ -48,10 +46,10 @@ pub fn optimize<N: Clone + Debug + Ord>(
     Program::new(system, costs_of, question)?.optimum()
 }
 
-/// A question about a system, checked and prepared.
+/// A validated optimization problem for one quorum system.
 ///
-/// [`optimum`](Self::optimum) answers it. To compare many systems, call [`bound`](Self::bound)
-/// first: it is cheap, and a system that cannot be good enough needs no answer.
+/// [`optimum`](Self::optimum) solves it. To compare many systems, call the much cheaper
+/// [`bound`](Self::bound) first, and skip those that cannot be good enough.
 #[derive(Debug)]
 pub struct Program<N> {
     pub(super) nodes: Vec<N>,
@@ -61,7 +59,7 @@ pub struct Program<N> {
 }
 
 impl<N: Clone + Debug + Ord> Program<N> {
-    /// Checks the numbers and prepares the quorums.
+    /// Validates the inputs and prepares the quorums.
     ///
     /// # Errors
     ///
@@ -92,16 +90,16 @@ impl<N: Clone + Debug + Ord> Program<N> {
         Ok(Self { nodes, costs, question: question.clone(), model })
     }
 
-    /// A lower bound for all strategies, whatever the limits. It takes guessed prices and one
-    /// search for the cheapest quorum of each side. The unit is that of the objective: seconds per
-    /// operation, nodes, or milliseconds.
+    /// Returns a lower bound on the objective of every strategy, ignoring the limits.
     ///
-    /// With equal capacities that is the bound `c / n` of Naor and Wool (1998); if all nodes are
-    /// alike, it is the optimum itself.
+    /// It takes one search for the cheapest quorum of each side, under heuristic prices. The unit
+    /// is that of the objective: seconds per operation, nodes, or milliseconds. With equal
+    /// capacities this is the bound `c / n` of Naor and Wool (1998), which is tight if the system
+    /// is symmetric.
     ///
     /// # Errors
     ///
-    /// [`Entangled`](quorum::ExpressionError::Entangled) quorums.
+    /// [`Entangled`](quorum::ExpressionError::Entangled) if the quorum search exceeds its limit.
     pub fn bound(&self) -> Result<f64, StrategyError<N>> {
         let model = &self.model;
         let objective = Metric::of(self.question.objective);
@@ -113,11 +111,11 @@ impl<N: Clone + Debug + Ord> Program<N> {
         Ok(model.bound(costs, &guessed)? * model.unit(objective))
     }
 
-    /// The answer. See [`optimize`].
+    /// Solves the problem. See [`optimize`].
     ///
     /// # Errors
     ///
-    /// Limits that no strategy keeps; quorums that are too complex to search.
+    /// The limits are infeasible, or the quorum search exceeds its limit.
     pub fn optimum(&self) -> Result<Optimum<N>, StrategyError<N>> {
         let objective = Metric::of(self.question.objective);
         let limits = Weights::of_limits(&self.question);
@@ -139,7 +137,7 @@ impl<N: Clone + Debug + Ord> Program<N> {
         }
     }
 
-    /// Whether the limits are kept, except for rounding. The result of the solver is not trusted.
+    /// Whether the limits hold up to rounding. The solver's own result is not trusted.
     fn keeps(&self, limits: Weights<Option<f64>>, optimum: &Optimum<N>) -> bool {
         Metric::ALL.iter().all(|metric| {
             let value = metric.value_in(&optimum.metrics);

@@ -1,9 +1,9 @@
-//! The question: the costs of nodes, the mix of operations, the objective and the limits.
+//! Optimization inputs: node costs, read fractions, the objective and the limits.
 
 use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 
-/// The costs of one node.
+/// The capacity and latency of one node.
 ///
 /// ```
 /// use strategy::Costs;
@@ -14,17 +14,16 @@ use core::ops::RangeInclusive;
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Costs {
-    /// The reads per second that it can serve; above zero.
+    /// The reads per second that the node can serve. Must be positive.
     pub read_capacity: f64,
-    /// The writes per second that it can serve; above zero.
+    /// The writes per second that the node can serve. Must be positive.
     pub write_capacity: f64,
-    /// The time until it answers; zero or more.
+    /// The node's response time in milliseconds. Must not be negative.
     pub latency_ms: f64,
 }
 
 impl Costs {
-    /// One operation per second, answered at once. Loads are then the dimensionless numbers of the
-    /// literature.
+    /// Unit capacities and zero latency, which give the dimensionless loads used in the literature.
     pub const UNIT: Self = Self { read_capacity: 1.0, write_capacity: 1.0, latency_ms: 0.0 };
 
     /// The valid capacities.
@@ -34,7 +33,7 @@ impl Costs {
     pub(crate) const LATENCIES_MS: RangeInclusive<f64> = 0.0..=1e12;
 }
 
-/// The share of reads among the operations: one value, or a distribution over values.
+/// The workload's fraction of reads: a single value, or a distribution over values.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ReadFractions {
     /// Each share with its weight; the weights add up to one.
@@ -42,11 +41,11 @@ pub struct ReadFractions {
 }
 
 impl ReadFractions {
-    /// One share.
+    /// Creates a workload with a single read fraction.
     ///
     /// # Errors
     ///
-    /// It is below zero, above one, or not a number.
+    /// The fraction is NaN or outside `0..=1`.
     ///
     /// ```
     /// use strategy::ReadFractions;
@@ -58,13 +57,13 @@ impl ReadFractions {
         Self::weighted(&[(fraction, 1.0)])
     }
 
-    /// A distribution: shares, each with its weight. The weights need not add up to one; equal
-    /// shares are merged.
+    /// Creates a distribution from `(read fraction, weight)` pairs. Weights are normalized, and
+    /// equal fractions are merged.
     ///
     /// # Errors
     ///
-    /// There is no share, or one below zero, above one or not a number; a weight that is not
-    /// finite, or not above zero.
+    /// There are no fractions or more than 64 distinct ones, a fraction is not in `0..=1`, or a
+    /// weight is not in `1e-12..=1e12`.
     ///
     /// ```
     /// use strategy::ReadFractions;
@@ -101,13 +100,13 @@ impl ReadFractions {
         Ok(Self { parts })
     }
 
-    /// The mean share.
+    /// Returns the mean read fraction.
     #[must_use]
     pub fn mean(&self) -> f64 {
         self.parts.iter().map(|(fraction, weight)| fraction * weight).sum()
     }
 
-    /// The shares and their weights, which add up to one.
+    /// Returns the `(read fraction, weight)` pairs. The weights sum to one.
     #[must_use]
     pub fn parts(&self) -> &[(f64, f64)] {
         &self.parts
@@ -119,7 +118,7 @@ const FRACTIONS_MAX: usize = 64;
 const WEIGHT_MIN: f64 = 1e-12;
 const WEIGHT_MAX: f64 = 1e12;
 
-/// The reason why a distribution of read fractions is refused.
+/// An error from constructing [`ReadFractions`].
 ///
 /// ```
 /// use strategy::ReadFractions;
@@ -135,13 +134,13 @@ pub enum ReadFractionError {
     /// There are too many different read fractions.
     #[error("there are more than {FRACTIONS_MAX} different read fractions")]
     TooMany,
-    /// A read fraction below zero, above one, or not a number.
+    /// A read fraction is NaN or outside `0..=1`.
     #[error("the read fraction {fraction} is not between 0 and 1")]
     NotAFraction {
         /// The given fraction.
         fraction: f64,
     },
-    /// A weight that is not a number, or outside the valid range.
+    /// A weight is NaN or outside `1e-12..=1e12`.
     #[error("the weight {weight} of a read fraction is not between 1e-12 and 1e12")]
     NotAWeight {
         /// The given weight.
@@ -157,40 +156,39 @@ pub enum Objective {
     Load,
     /// The mean number of nodes that an operation contacts.
     Network,
-    /// The mean time that an operation takes.
+    /// The mean latency of an operation.
     Latency,
 }
 
-/// The limits of a strategy; `None` is no limit.
+/// Upper limits on the metrics of a strategy. `None` means unconstrained.
 ///
-/// Reported metrics never exceed a limit, to the last bit, if some strategy stays strictly below
-/// it. A limit that equals the least possible value may be exceeded by rounding, by at most 10⁻¹¹
-/// of it.
+/// If some strategy is strictly below a limit, the reported metric never exceeds it, even by
+/// rounding. A limit that equals the minimum achievable value may be exceeded by a relative 10⁻¹¹.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Limits {
-    /// The greatest load.
+    /// The maximum load.
     pub load_max: Option<f64>,
-    /// The greatest mean latency.
+    /// The maximum mean latency, in milliseconds.
     pub latency_ms_max: Option<f64>,
-    /// The greatest network load.
+    /// The maximum network load.
     pub network_load_max: Option<f64>,
 }
 
-/// A question about a system.
+/// An optimization problem: the objective, the limits, the workload and the failures to tolerate.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Question {
     /// The metric to minimise.
     pub objective: Objective,
     /// The limits.
     pub limits: Limits,
-    /// The share of reads.
+    /// The workload's fraction of reads.
     pub read_fractions: ReadFractions,
-    /// The number of contacted nodes that may fail without contacting another one.
+    /// The number of contacted nodes that may fail without a retry (`f`-resilience).
     pub failures: usize,
 }
 
 impl Question {
-    /// A question without limits and failures.
+    /// Creates a problem with no limits and no failures to tolerate.
     ///
     /// ```
     /// use strategy::{Limits, Objective, Question, ReadFractions};

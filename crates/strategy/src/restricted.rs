@@ -1,27 +1,27 @@
-//! Optimal prices for the quorums so far, with more quorums added as needed (column generation).
+//! Column generation: the restricted master problem, solved in its dual form.
 //!
-//! # The program
+//! # The linear program
 //!
-//! The variables are prices: one for a read, one for a write, one for each limit, and one for each
-//! read fraction and node. The objective is to maximise the price of a read plus that of a write,
-//! less the value of the limits. Rows:
+//! The variables are prices: one for a read, one for a write, one per limit, and one per read
+//! fraction and node. The objective is to maximise the read price plus the write price, minus the
+//! priced limits. The constraints are:
 //!
-//! 1. for each read fraction: the sum of the prices of its nodes is at most the cost of its load;
-//! 2. for each quorum: the price of an operation is at most the cost of the quorum;
-//! 3. while a limit is not kept, its price is at most one, the cost of the excess.
+//! 1. For each read fraction, the node prices sum to at most the objective coefficient of its load.
+//! 2. For each generated quorum, the price of an operation is at most the cost of the quorum.
+//! 3. While a limit is violated, its price is at most one, the cost of the excess.
 //!
-//! The dual value of a quorum's row is its probability, so the prices come with a strategy.
+//! The dual value of a quorum's constraint is its probability, so the solution also gives a
+//! strategy.
 //!
-//! # Rules
+//! # Algorithm
 //!
-//! 1. The result of the simplex method is not trusted. The value follows from the probabilities,
-//!    and the bound from the cheapest quorums under the prices. Both are computed from the
-//!    question.
-//! 2. First the excess over the limits is minimised. Prices under which a positive excess is
-//!    unavoidable prove that no strategy keeps the limits.
-//! 3. The number of steps is bounded. The gap of the certificate shows the remaining distance.
-//! 4. The dictionary is rebuilt after some pivots, so rounding errors do not accumulate. Quorums
-//!    that are far too expensive are dropped then, and found again if they are needed.
+//! 1. The simplex result is not trusted. The value is recomputed from the probabilities, and the
+//!    bound from the cheapest quorums under the prices.
+//! 2. Phase 1 minimises the excess over the limits. Prices that show a positive excess to be
+//!    unavoidable prove infeasibility.
+//! 3. The number of pivots is bounded. The certificate's gap shows any remaining suboptimality.
+//! 4. The dictionary is rebuilt periodically, so that rounding errors do not accumulate. Quorums
+//!    with a high reduced cost are dropped then, and regenerated if needed.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -64,7 +64,7 @@ pub(super) enum State {
     Unsettled,
 }
 
-/// A solution by places, in units.
+/// A solution over node indexes, in scaled units.
 #[derive(Debug)]
 pub(super) struct Solved {
     pub(super) state: State,
@@ -106,7 +106,7 @@ pub(super) struct Restricted<'a> {
     quorums: BTreeMap<usize, (Side, Quorum)>,
     /// The next number of a row.
     next: usize,
-    /// The limits that the first strategy does not keep. Their excess has the cost one.
+    /// The limits that the initial strategy violates. Their excess has unit cost.
     excess: Vec<Metric>,
     is_feasible: bool,
 }
@@ -293,9 +293,9 @@ impl<'a> Restricted<'a> {
         }
     }
 
-    /// Finds the cheapest quorums under prices between those of the best bound so far and the
-    /// current ones, because the current ones oscillate. If that gives no new quorum, it uses the
-    /// current prices. Returns whether a quorum improves the value.
+    /// Dual smoothing: prices quorums at a point between the best duals so far and the current
+    /// ones, which oscillate. Falls back to the current duals if that yields no new quorum. Returns
+    /// whether an improving quorum was found.
     fn look_around(
         &mut self,
         current: &Duals,
@@ -314,7 +314,8 @@ impl<'a> Restricted<'a> {
         Ok(false)
     }
 
-    /// A first basis: one quorum of each side, the busiest nodes, and an excess where a limit is not kept.
+    /// The initial basis: one quorum per side, the busiest nodes, and an excess for each violated
+    /// limit.
     fn start(&mut self, first: Option<Greedy>) -> Result<(), ExpressionError> {
         let first = match first {
             Some(first) if first.rounds > 0 => first,
@@ -342,7 +343,7 @@ impl<'a> Restricted<'a> {
         Ok(())
     }
 
-    /// The first basis. Its objectives are positive, except for limits that are not kept.
+    /// The initial basis. Its objectives are positive, except for violated limits.
     fn first_basis(&self) -> Simplex {
         let mut prices = self.empty();
         let fractions = match self.is_loaded {
@@ -385,7 +386,7 @@ impl<'a> Restricted<'a> {
         })
     }
 
-    /// Ends the first phase: the limits are kept, and the objective counts from now on.
+    /// Ends phase 1: the limits are satisfied, and the real objective applies.
     fn forget_excess(&mut self) {
         for metric in core::mem::take(&mut self.excess) {
             self.prices.release(self.excess_row(metric));

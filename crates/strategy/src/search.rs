@@ -1,25 +1,24 @@
-//! The best quorum systems over given nodes.
+//! Exhaustive search for the best read-once quorum system over a set of nodes.
 //!
-//! The search covers all systems whose reads are an expression in which each node occurs exactly
-//! once, with any of, all of and choose, and whose writes are its dual (Whittaker and others, 2021,
-//! §5). Each is visited once; of systems that differ only by swapping nodes with the same costs,
-//! failure and zone, one is. Systems that leave nodes out are systems over fewer nodes: search
-//! among those.
+//! The search covers every system whose read quorums are an expression that uses each node exactly
+//! once, and whose write quorums are the dual (Whittaker et al. 2021, §5). Each system is visited
+//! once, up to permutations of nodes with the same costs, failure probability and zone. To allow
+//! systems that omit nodes, search over subsets.
 //!
 //! # Method
 //!
-//! Systems are made in batches and processed in the order of a bound on their objective. The bound
-//! takes one pass over the expression: prices of nodes that were optimal for one system bound the
-//! load of all (weak duality), and the least latency, network load and resilience follow from the
-//! expression. Systems that cannot enter the front are skipped; for the others the best strategy is
-//! computed. So the answer is the same as if every strategy were computed.
+//! This is a branch-and-bound search. Systems are generated in batches, and processed in order of a
+//! lower bound on their objective. The bound takes one pass over the expression: node prices that
+//! were optimal for one system bound the load of all others by weak duality, and bounds on latency,
+//! network load and resilience follow from the expression. A linear program is solved only for
+//! systems that could enter the Pareto front, so the result equals that of solving every system.
 //!
-//! | nodes, all different | systems |
+//! | distinct nodes | systems |
 //! |---|---|
 //! | 2, 3, 4, 5 | 2, 9, 74, 885 |
 //! | 6 | 13,684 |
 //! | 7 | 258,489 |
-//! | 8 | 5,768,538 (of any depth: refused; lower the depth) |
+//! | 8 | 5,768,538 (rejected unless the depth is limited) |
 
 mod bound;
 
@@ -46,20 +45,20 @@ use core::fmt::Debug;
 
 use crate::Costs;
 
-/// Finds the best system over the nodes for the objective, and the Pareto front over load, latency,
-/// network load, resilience and, where probabilities of failure are given, unavailability.
+/// Finds the best system over `nodes`, and the Pareto front over load, latency, network load,
+/// resilience and, if failure probabilities are given, unavailability.
 ///
-/// `costs_of` is called once for each node. `keep_going` is called before each strategy is computed
-/// and every few thousand systems. Once it returns `false`, the result is the front of the systems
-/// visited so far, marked as incomplete. The same question has the same answer, to the last bit.
+/// `costs_of` is called once per node. `keep_going` is called before each linear program, and every
+/// few thousand systems. If it returns `false`, the search returns the front so far, marked as
+/// incomplete. Results are deterministic and bit-identical.
 ///
-/// **Cost.** Nodes that all differ: see the [module](self). A batch has 65,536 systems at most; at most
-/// 1,048,576 parts of systems are kept, about 60 bytes each.
+/// The [module documentation](self) gives the number of systems. Memory is bounded by batches of
+/// 65,536 systems and 1,048,576 cached subexpressions of about 60 bytes each.
 ///
 /// # Errors
 ///
-/// No node, a repeated one or more than [`SEARCH_NODES_MAX`]; costs, limits or probabilities out of range; a
-/// depth of 0; too many parts to keep.
+/// There are no nodes or more than [`SEARCH_NODES_MAX`], a node is repeated, an input is out of
+/// range, the depth limit is zero, or there are too many subexpressions.
 ///
 /// ```
 /// use strategy::search::{SearchQuestion, search};

@@ -1,30 +1,28 @@
-//! The simplex method, for strategies and for their prices.
+//! A dense, lexicographic dual simplex solver.
 //!
-//! # The program
+//! # The linear program
 //!
-//! Minimise `c_1 · x`, then `c_2 · x` among the solutions, then `c_3 · x`, subject to `A x >= b`
-//! and `x >= 0`. No objective has a negative coefficient, or the caller gives a first basis under
-//! which none has.
+//! Minimise `c_1 · x`, then `c_2 · x`, then `c_3 · x`, subject to `A x >= b` and `x >= 0`. The
+//! start must be dual feasible: either no objective has a negative coefficient, or the caller
+//! supplies a basis under which none has.
 //!
-//! - `search` solves for the strategy of a small system: all its quorums are columns, all rows
-//!   exist from the start, and a value above a ceiling ends the solution early.
-//! - `restricted` solves for the prices of a system of any size: its quorums are rows, added when
-//!   they are needed, and the dual values of the rows are the strategy.
+//! - `search` solves for the strategy of a small system. All quorums are columns, all rows exist
+//!   from the start, and solving stops early once the value exceeds a ceiling.
+//! - `restricted` solves for the prices of a system of any size. Quorums are rows, added on demand,
+//!   and their dual values are the strategy.
 //!
 //! # Method
 //!
-//! The dual simplex method (Lemke 1954) on a dictionary: `slack = A x - b`, all `x` zero at first.
-//! As no coefficient of an objective is negative, that is optimal except for slacks below zero.
-//! Each pivot takes the lowest of them out, for the variable that raises the objectives least: by
-//! the first, then by the second, then by the third. That order keeps the columns of the objectives
-//! lexicographically positive, so a feasible end is optimal for all three in their order. A row
-//! that is added later violates only its own slack.
+//! The dual simplex method (Lemke 1954) works on the dictionary `slack = A x - b`, starting from `x
+//! = 0`. Each pivot removes the most negative slack from the basis, and enters the variable that
+//! raises the objectives least, in lexicographic order. This keeps the objective columns
+//! lexicographically positive, so the first feasible dictionary is optimal. A row that is added
+//! later can violate only its own slack.
 //!
-//! Rules: a fixed order decides all ties, so the same program has the same answer to the last bit.
-//! After [`pivots_max`] pivots it gives up. The value never falls, so it can stop once it is above
-//! a ceiling. Pivots lose digits: a caller that makes many must [`follow`](Simplex::follow) them in
-//! a new dictionary from time to time. The answer is not trusted: callers check the strategy and
-//! the prices independently.
+//! Ties are broken in a fixed order, so results are bit-identical. The solver gives up after
+//! [`pivots_max`] pivots. The value never decreases, which allows the early stop. Pivots lose
+//! precision, so a caller that makes many must periodically rebuild the dictionary with
+//! [`follow`](Simplex::follow). Callers verify the result independently.
 
 use alloc::vec;
 use alloc::vec::Vec;

@@ -1,4 +1,4 @@
-//! The order of the two methods: rounds where the load counts, then the restricted problem.
+//! The solver driver: a greedy warm start, then column generation if that is not already optimal.
 
 use core::fmt::Debug;
 

@@ -1,19 +1,18 @@
-//! Checks the proof of an answer, with code that is independent of the solver.
+//! Verification of optimality certificates, independently of the solver.
 //!
-//! # Why prices prove a bound
+//! # Why the prices prove a bound
 //!
-//! Let each node have a price of zero or more at each read fraction, and each limit one. A limit
-//! that is kept has a slack of zero or more, so subtracting the price of the slack from a value
-//! does not raise it:
+//! This is Lagrangian duality. Give each limit, and each node at each read fraction, a non-negative
+//! price. For any strategy within the limits:
 //!
 //! `value >= value + Σ limit price × (metric - limit)`.
 //!
-//! The right side has the load with a rate `r`: its price as a limit, plus one if it is the
-//! objective. The load at a read fraction is at least any average of the loads of nodes. So if the
-//! prices of a read fraction add up to at most `r ×` its weight, the term of the load is at least
-//! the sum of the nodes' loads times their prices. The rest is a sum over the contacted quorums,
+//! On the right, the load has a coefficient `r`: its limit price, plus one if it is the objective.
+//! The load at a read fraction is at least any weighted average of the node loads. So if the node
+//! prices of a fraction sum to at most `r` times its weight, the load term is at least the sum of
+//! the node loads times their prices. What remains is an expectation over the contacted quorums,
 //! which is at least the cost of the cheapest read quorum plus that of the cheapest write quorum.
-//! So two searches for the cheapest quorum prove a value, whatever method found the prices.
+//! Two searches for a cheapest quorum therefore prove the bound, however the prices were found.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -21,34 +20,34 @@ use core::fmt::Debug;
 
 use quorum::{Expression, ExpressionError, QuorumSystem, Side};
 
-use crate::answer::{Certificate, LimitPrices, Metrics, Optimum, Strategy};
 use crate::error::{Flaw, Limit};
 use crate::evaluate::checked_costs;
+use crate::optimum::{Certificate, LimitPrices, Metrics, Optimum, Strategy};
 use crate::question::{Costs, Objective, Question};
 
 /// The relative tolerance for numbers that should be equal.
 const TOLERANCE: f64 = 1e-9;
 
-/// The results that the check computed itself.
+/// The values that verification recomputed from a strategy and its certificate.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Verified {
-    /// The costs of the strategy.
+    /// The metrics of the strategy.
     pub metrics: Metrics,
-    /// The objective of the strategy.
+    /// The objective value of the strategy.
     pub value: f64,
     /// The lower bound of the objective for all strategies within the limits.
     pub bound: f64,
 }
 
 impl Verified {
-    /// The greatest possible distance of the strategy from the best one, in the unit of the
-    /// objective.
+    /// Returns the duality gap, in the unit of the objective. It bounds the strategy's distance
+    /// from the optimum.
     #[must_use]
     pub fn gap(&self) -> f64 {
         (self.value - self.bound).max(0.0)
     }
 
-    /// The same relative to the value: zero to one.
+    /// Returns the gap divided by the objective value, between 0 and 1.
     #[must_use]
     pub fn gap_relative(&self) -> f64 {
         if self.value > 0.0 { self.gap() / self.value } else { 0.0 }
@@ -56,11 +55,11 @@ impl Verified {
 }
 
 impl<N: Clone + Debug + Ord> Optimum<N> {
-    /// Checks the whole answer: the strategy, its costs, and the proof.
+    /// Verifies the strategy, its claimed metrics and its certificate, independently of the solver.
     ///
     /// # Errors
     ///
-    /// The defect.
+    /// Returns the first [`Flaw`] found.
     ///
     /// ```
     /// use strategy::{Costs, Objective, Question, ReadFractions, optimize};
@@ -97,16 +96,15 @@ impl<N: Clone + Debug + Ord> Optimum<N> {
 }
 
 impl<N: Clone + Debug + Ord> Certificate<N> {
-    /// Checks the proof for a strategy, and computes its gap again. No claim is trusted: the
-    /// quorums, their probabilities, the costs of the strategy, the limits, the prices and the
-    /// bound are all checked against the question.
+    /// Verifies this certificate for a strategy, and recomputes the gap.
+    ///
+    /// The quorums, probabilities, metrics, limits, prices and bound are all checked against the
+    /// problem. This costs as much as [`Strategy::metrics`], plus a search for the cheapest quorum
+    /// of each side, repeated for each distinct latency if latency has a price.
     ///
     /// # Errors
     ///
-    /// The defect.
-    ///
-    /// Complexity: that of [`Strategy::metrics`], and a search for the cheapest quorum of each
-    /// side, for each latency if time has a price.
+    /// Returns the first [`Flaw`] found.
     ///
     /// ```
     /// use strategy::{Costs, Objective, Question, ReadFractions, optimize};

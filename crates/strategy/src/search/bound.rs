@@ -1,17 +1,17 @@
-//! A lower bound for the load of every strategy of a shape, in one pass and without its quorums.
+//! A one-pass lower bound on the load of an expression tree (*shape*), without enumerating quorums.
 //!
 //! # Proof
 //!
-//! Let each node have a price at each read fraction, with the sum of each fraction's prices equal
-//! to its weight. The load is at least the priced mean over the nodes, so at least the cost of the
-//! cheapest read quorum plus that of the cheapest write quorum (weak duality). Any prices are
-//! valid, so those that were optimal for one system give a bound for all. Within a class of equal
-//! nodes they may be replaced by their mean. The cheapest quorum of a gate consists of its cheapest
-//! parts, and the costs of the parts are shared by all gates that contain them.
+//! Give each node a price at each read fraction, such that the prices of a fraction sum to its
+//! weight. The load is at least the price-weighted mean of the node loads, and so at least the cost
+//! of the cheapest read quorum plus that of the cheapest write quorum (weak duality). Any such
+//! prices are valid, so those that were optimal for one system give a bound for all. Within a class
+//! of identical nodes, they may be replaced by their mean. A gate's cheapest quorum consists of its
+//! cheapest operands, whose costs are cached.
 //!
-//! A set of at most `n` nodes that stays a quorum without any `f` of them costs at least `n / (n -
-//! f)` times the cheapest quorum: on average over all choices of `f` nodes, the rest has at most
-//! `(n - f) / n` of its price.
+//! A set of at most `n` nodes that tolerates `f` failures costs at least `n / (n - f)` times the
+//! cheapest quorum: averaged over all choices of `f` nodes, the remainder has at most `(n - f) / n`
+//! of the set's price.
 
 use alloc::vec::Vec;
 

@@ -1,16 +1,12 @@
-//! Compares candidates by several figures at once, and finds those that others dominate.
+//! Pareto dominance over several metrics, some of which may be missing.
 //!
-//! # Definition
-//!
-//! One candidate *dominates* another if it is worse in no figure and better in at least one
-//! (Pareto). A figure that both lack is ignored. If only one of them has a figure, neither
-//! dominates the other: a missing figure counts neither for nor against a candidate.
-//!
-//! So dominance is a strict partial order: irreflexive and transitive.
+//! One candidate *dominates* another if it is no worse in any metric and better in at least one. A
+//! metric that both lack is ignored. If only one has it, the two are incomparable. Dominance is
+//! therefore a strict partial order.
 
 use alloc::vec::Vec;
 
-/// The better direction of a figure.
+/// Whether smaller or larger values of a metric are better.
 ///
 /// ```
 /// use strategy::search::Better;
@@ -26,7 +22,7 @@ pub enum Better {
 }
 
 impl Better {
-    /// Whether `one` is strictly better than `other`. NaN is never better.
+    /// Returns whether `one` is strictly better than `other`. NaN is never better.
     #[must_use]
     pub fn is_better(self, one: f64, other: f64) -> bool {
         match self {
@@ -36,11 +32,12 @@ impl Better {
     }
 }
 
-/// Whether the candidate with the figures `one` dominates that with the figures `other`: worse in
-/// none, better in at least one.
+/// Returns whether `one` Pareto-dominates `other`: it is no worse in any metric, and better in at
+/// least one.
 ///
-/// `directions` has the better direction for each figure. A figure that is absent in both (`None`,
-/// NaN, or beyond the end) is ignored; absent in one, it makes the two incomparable. O(figures).
+/// `directions` gives the better direction of each metric. A metric that is missing in both
+/// (`None`, NaN, or beyond the end of the slice) is ignored. If it is missing in only one, the two
+/// are incomparable. O(metrics).
 ///
 /// ```
 /// use strategy::search::{Better::{Larger, Smaller}, dominates};
@@ -68,7 +65,8 @@ pub fn dominates(directions: &[Better], one: &[Option<f64>], other: &[Option<f64
     is_somewhere_better
 }
 
-/// For each candidate, the places of those that dominate it, in order. O(candidates² × figures).
+/// Returns, for each candidate, the ascending indexes of the candidates that dominate it.
+/// O(candidates² × metrics).
 ///
 /// ```
 /// use strategy::search::{Better::Smaller, dominators};
@@ -89,8 +87,8 @@ pub fn dominators<F: AsRef<[Option<f64>]>>(
     candidates.iter().map(above).collect()
 }
 
-/// The places of the candidates that no other dominates, in order: the Pareto front. Candidates
-/// with equal figures are all in it, or none of them is. O(candidates² × figures).
+/// Returns the ascending indexes of the non-dominated candidates. Candidates with equal metrics are
+/// all included or all excluded. O(candidates² × metrics).
 ///
 /// ```
 /// use strategy::search::{Better::Smaller, pareto_front};

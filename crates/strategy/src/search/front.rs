@@ -1,8 +1,7 @@
-//! The systems that no other dominates so far.
+//! The Pareto front of the systems visited so far.
 //!
-//! Figures that differ by less than a billionth count as equal, because rounding can cause that. Of
-//! systems with equal figures one is kept: that with the fewest gates, and of those the one that
-//! came first.
+//! Metrics that differ by less than a relative 10^-9 count as equal, to absorb rounding. Of systems
+//! with equal metrics, the earliest with the fewest gates is kept.
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;

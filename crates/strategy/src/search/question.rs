@@ -1,4 +1,4 @@
-//! The question of a search, its outcome, and its errors.
+//! Inputs, results and errors of the search for quorum systems.
 
 use alloc::vec::Vec;
 use core::fmt::Debug;
@@ -7,7 +7,7 @@ use quorum::{ExpressionError, QuorumError, QuorumSystem};
 
 use crate::{Costs, Objective, Optimum, Question};
 
-/// The most nodes of a search.
+/// The maximum number of nodes in a search.
 pub const SEARCH_NODES_MAX: usize = super::sets::NODES_MAX;
 
 /// The failure probabilities of nodes and zones, in the order in which the nodes are given.
@@ -26,13 +26,13 @@ pub const SEARCH_NODES_MAX: usize = super::sets::NODES_MAX;
 pub struct Unreliability {
     /// For each node, the probability that it is down while its zone is up.
     pub node_failures: Vec<f64>,
-    /// For each node, its zone as a place in `zone_failures`; empty when there are no zones.
+    /// For each node, its zone as an index into `zone_failures`. Empty if there are no zones.
     pub zones: Vec<Option<usize>>,
     /// For each zone, the probability that it is down as a whole.
     pub zone_failures: Vec<f64>,
 }
 
-/// The question of a search.
+/// The parameters of a [`search`](super::search).
 ///
 /// ```
 /// use strategy::search::SearchQuestion;
@@ -50,23 +50,22 @@ pub struct Unreliability {
 /// ```
 #[derive(Clone, Debug, PartialEq)]
 pub struct SearchQuestion {
-    /// The question for every system: the objective, the limits, the mix of reads and writes, and
-    /// the failures to tolerate.
+    /// The optimization problem that is solved for each system.
     pub question: Question,
-    /// The least number of nodes of which any may fail with a read and a write quorum left.
+    /// The minimum number of node failures that both reads and writes must tolerate.
     pub resilience_min: usize,
-    /// If given, systems are also compared by the probability that an operation finds no quorum.
+    /// Failure probabilities. If given, systems are also compared by unavailability.
     pub unreliability: Option<Unreliability>,
-    /// The greatest share of operations that find no quorum; needs `unreliability`.
+    /// The maximum probability that an operation finds no quorum. Requires `unreliability`.
     pub unavailability_max: Option<f64>,
-    /// The greatest depth of nested gates: 1 allows only thresholds over nodes. At least 1.
+    /// The maximum nesting depth, at least 1. A depth of 1 allows only plain thresholds.
     pub depth_max: usize,
-    /// Whether to find the whole front, or only the best system, which is faster.
+    /// Whether to compute the whole Pareto front. Finding only the best system is faster.
     pub is_front_wanted: bool,
 }
 
 impl SearchQuestion {
-    /// A search over all systems, of any depth, for the whole front.
+    /// Creates a search for the whole Pareto front, with no depth limit.
     #[must_use]
     pub const fn new(question: Question) -> Self {
         Self {
@@ -80,63 +79,61 @@ impl SearchQuestion {
     }
 }
 
-/// A system of the front.
+/// A system on the Pareto front, with its optimal strategy.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Found<N> {
-    /// The system: reads are an expression in which each node occurs once, writes its dual.
+    /// The system. Its reads are a read-once expression, and its writes are the dual.
     pub system: QuorumSystem<N>,
-    /// Its best strategy for the objective; of several, the best in the next of load, latency and
-    /// network load, then in the last.
+    /// The optimal strategy. Ties in the objective are broken by load, latency and network load.
     pub optimum: Optimum<N>,
-    /// The number of nodes of which any may fail with a read and a write quorum left.
+    /// The number of node failures that both reads and writes tolerate.
     pub resilience: usize,
-    /// The probability that an operation finds no quorum up, over reads and writes.
+    /// The probability that an operation finds no quorum, averaged over reads and writes.
     pub unavailability: Option<f64>,
 }
 
 /// The outcome of a search.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SearchOutcome<N> {
-    /// The systems that no other dominates in load, latency, network load, resilience and
-    /// unavailability, the best for the objective first; only the best if no front was wanted. Of
-    /// systems with the same figures it has one. It is empty if no system is within the limits.
+    /// The Pareto front over load, latency, network load, resilience and unavailability, best
+    /// objective first. It has one system for each distinct set of metrics, or only the best system
+    /// if no front was requested. Empty if no system satisfies the limits.
     pub front: Vec<Found<N>>,
     /// The number of visited systems.
     pub looked_at: u64,
-    /// The number of systems for which the best strategy was computed; the others could not be
-    /// better.
+    /// The number of systems whose optimal strategy was computed. The others were pruned.
     pub solved: u64,
-    /// The number of systems without a best strategy because of rounding errors: one of them may be
-    /// better.
+    /// The number of systems that could not be solved because of rounding errors. One of them may
+    /// be better than the result.
     pub unsolved: u64,
-    /// Whether all systems were visited. Otherwise the front is that of the visited ones.
+    /// Whether all systems were visited. If not, the front covers only the visited ones.
     pub is_complete: bool,
 }
 
 impl<N> SearchOutcome<N> {
-    /// The best system for the objective; of equally good ones the best in the next of load, latency and
-    /// network load, and so on, then in resilience and in unavailability.
+    /// Returns the best system for the objective. Ties are broken by load, latency and network
+    /// load, then by resilience and unavailability.
     #[must_use]
     pub fn best(&self) -> Option<&Found<N>> {
         self.front.first()
     }
 }
 
-/// The reason why a search is refused.
+/// An error from a [`search`](super::search).
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum SearchError<N: Debug> {
     /// No node was given.
     #[error("a search needs at least one node")]
     NoNodes,
-    /// More nodes than a search can hold.
+    /// There are more than [`SEARCH_NODES_MAX`] nodes.
     #[error("{nodes} nodes; a search takes at most {SEARCH_NODES_MAX}")]
     TooManyNodes {
         /// The given number of nodes.
         nodes: usize,
     },
     /// A node was given twice.
-    #[error("{node:?} stands twice among the nodes")]
+    #[error("{node:?} occurs twice among the nodes")]
     Repeated {
         /// The node.
         node: N,
@@ -154,17 +151,17 @@ pub enum SearchError<N: Debug> {
         value: f64,
     },
     /// An invalid limit.
-    #[error("{what} of {value} is no limit")]
+    #[error("{what} of {value} is not a valid limit")]
     NotALimit {
         /// The name of the limit.
         what: &'static str,
         /// The given value.
         value: f64,
     },
-    /// Read fractions without a weight.
+    /// The read fractions have no weight.
     #[error("the read fractions have no weight")]
     NoReadFractions,
-    /// The greatest depth is zero, which allows no gates.
+    /// `depth_max` is zero, which allows no gates.
     #[error("a depth of 0 allows no gate")]
     NoDepth,
     /// The lists have the wrong lengths: there must be one failure probability for each node, and
@@ -181,26 +178,25 @@ pub enum SearchError<N: Debug> {
     /// Unavailability is limited, but there are no failure probabilities.
     #[error("an unavailability can only be limited with `unreliability`")]
     NoUnreliability,
-    /// A probability below 0, above 1 or not a number.
-    #[error("{value} is no probability of failure")]
+    /// A failure probability is NaN or outside `0..=1`.
+    #[error("{value} is not a valid failure probability")]
     NotAProbability {
         /// The given value.
         value: f64,
     },
-    /// A zone without a probability of failure.
+    /// A zone has no failure probability.
     #[error("zone {zone} has no probability of failure")]
     NotAZone {
-        /// The place of the zone.
+        /// The index of the zone.
         zone: usize,
     },
-    /// This many different nodes with gates of this depth have too many parts to keep: lower
-    /// `depth_max`.
-    #[error("more than {most} parts of systems; a lower depth has fewer")]
+    /// There are too many subexpressions to cache. Lower `depth_max`.
+    #[error("more than {most} subexpressions; lower the maximum depth")]
     TooManyShapes {
-        /// The most parts that are kept.
+        /// The maximum number of cached subexpressions.
         most: usize,
     },
-    /// A system could not be built.
+    /// The expression of a system could not be built.
     #[error(transparent)]
     Expression(#[from] ExpressionError),
     /// A system could not be built.
@@ -217,7 +213,7 @@ pub(super) const fn order(objective: Objective) -> [usize; 3] {
     }
 }
 
-/// Refuses a question that cannot be searched.
+/// Validates the parameters of a search.
 pub(super) fn check<N: Clone + Debug + Ord>(
     nodes: &[N],
     costs: &[Costs],

@@ -1,7 +1,7 @@
-//! Monotone families of sets of few nodes, as truth tables: one bit for each set of nodes.
+//! Truth tables of monotone set families over at most eight nodes.
 //!
-//! A set of nodes is a number whose bit `i` says whether node `i` is in it; the table has one bit
-//! for each set. A few shifts replace a search over lists of quorums.
+//! A set is an integer whose bit `i` stands for node `i`, and a table has one bit per set. A few
+//! shifts then replace a search through lists of quorums.
 
 use alloc::vec::Vec;
 
@@ -76,7 +76,7 @@ impl Table {
         enough.get(needed).copied().unwrap_or(Self::NONE)
     }
 
-    /// The sets that meet every set of this family: those whose complement is not in it.
+    /// The dual family: the sets whose complement is not in this one.
     pub(super) fn dual(self) -> Self {
         let mut words = self.words;
         words.reverse();

@@ -1,22 +1,19 @@
-//! Enumerates all expressions over nodes with any of, all of and choose, each once.
+//! Enumeration of read-once expressions, without duplicates.
 //!
-//! # Rules
+//! 1. A *shape* is an expression tree whose leaves are classes of identical nodes. Swapping two
+//!    nodes of a class changes no metric, so only one representative is generated.
+//! 2. A gate `k` of `m` has at least two operands. An any-of is never an operand of an any-of, nor
+//!    an all-of of an all-of. A threshold (`1 < k < m`) may occur anywhere.
+//! 3. Operands are ordered by the smallest class that earlier operands have not used up, then by
+//!    shape ID. Each multiset of operands therefore occurs once.
+//! 4. A gate's minimum cost follows from its operands: `k` of `m` takes the `k` cheapest, and its
+//!    dual takes the `m - k + 1` cheapest duals.
 //!
-//! 1. A *shape* is a tree whose leaves are classes of equal nodes. Swapping two nodes of a class
-//!    changes no figure, so only one of the systems that differ by such swaps is made.
-//! 2. A gate `k` of `m` has at least two parts. There is no any-of inside an any-of and no all-of
-//!    inside an all-of: they would be one gate. A choose (`1 < k < m`) may occur anywhere.
-//! 3. The parts of a gate are in one order: by the least class among the classes of the nodes that no earlier
-//!    part holds, then by number. Each multiset of parts comes once that way.
-//!
-//! So the shapes are the canonical trees, and different trees are different families of quorums: the
-//! decomposition of a monotone read-once function into any of, all of and thresholds is unique (its modular
-//! decomposition, Möhring and Radermacher 1984; a threshold `1 < k < m` has no proper modules but its parts).
-//! Without choose, of distinct nodes, there are 2, 8, 52, 472, 5,504 (the labelled series-parallel networks);
-//! with choose 2, 9, 74, 885, 13,684, 258,489, 5,768,538.
-//!
-//! 4. The least cost of a gate follows from its parts: a cheapest quorum of `k` of `m` consists of
-//!    the `k` cheapest parts, and the dual of the gate needs `m - k + 1` of the duals of its parts.
+//! Different shapes have different quorums, because the modular decomposition of a monotone
+//! read-once function is unique (Möhring and Radermacher 1984), and a threshold has no proper
+//! modules except its operands. For 2, 3, 4, … distinct nodes there are 2, 8, 52, 472, 5,504 shapes
+//! without thresholds (the labelled series-parallel networks), and 2, 9, 74, 885, 13,684, 258,489,
+//! 5,768,538 with them.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -103,12 +100,12 @@ pub(super) struct Shapes {
     parts: Vec<ShapeId>,
     /// The number of nodes of each class.
     content: Content,
-    /// For each content, by its place, the contents that a next part may have and their shapes.
+    /// For each content, by index, the possible contents of the next operand and their shapes.
     options: Vec<Vec<Choice>>,
     depth_max: u8,
 }
 
-/// A content that a part may have, by its place, with the shapes of that content.
+/// A possible content of an operand, by index, with the shapes of that content.
 #[derive(Clone, Copy)]
 struct Choice {
     taken: usize,
@@ -118,7 +115,7 @@ struct Choice {
 
 /// A part that is being chosen.
 struct Open {
-    /// The place of the content of this part and those after it.
+    /// The index of the content of this operand and those after it.
     left: usize,
     /// The least shape for this part, if it has the same least class as the part before.
     least: ShapeId,

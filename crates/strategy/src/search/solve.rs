@@ -1,15 +1,12 @@
-//! The best strategy of one system, from its truth tables.
+//! The linear program for one small system, built from its truth tables.
 //!
-//! # Rules
-//!
-//! 1. With `f` failures, an operation contacts a set that contains a quorum without any `f` of its
-//!    nodes. The sets that contain no smaller one of the same latency are sufficient: more nodes
-//!    cost load and messages, and can only reduce latency. With `f = 0` they are the minimal
+//! 1. To tolerate `f` failures, an operation contacts a set that still contains a quorum without
+//!    any `f` of its nodes. Only sets with no smaller such subset of equal latency are needed,
+//!    because extra nodes add load and can only help latency. For `f = 0` these are the minimal
 //!    quorums.
-//! 2. The latency of a contacted set is the least time at which the nodes that have answered are a quorum.
-//! 3. Of all strategies that are best for the objective, the search takes the one that is best for
-//!    the next of load, latency and network load, then for the last. So the figures of a system do
-//!    not depend on the choice between equally good strategies.
+//! 2. The latency of a set is the earliest time at which its responding nodes form a quorum.
+//! 3. Ties in the objective are broken lexicographically by the other two of load, latency and
+//!    network load, so a system's metrics do not depend on which optimal strategy is found.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -120,7 +117,7 @@ impl Setting {
         contacts
     }
 
-    /// The nodes that have answered after this time.
+    /// The nodes that have responded by this time.
     fn within(&self, level: f64) -> Set {
         let nodes = self.costs.iter().enumerate();
         let early = nodes.filter(|(_, costs)| costs.latency_ms <= level);
@@ -128,7 +125,7 @@ impl Setting {
     }
 }
 
-/// A system's best strategy, by the places of its nodes.
+/// A system's optimal strategy, over node indexes.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Solved {
     pub(super) reads: Vec<(Set, f64)>,

@@ -1,4 +1,4 @@
-//! The search itself: systems in batches, each in the order of its bound.
+//! The branch-and-bound loop: processes systems in batches, each sorted by lower bound.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -262,8 +262,7 @@ impl<'a, N: Clone + Debug + Ord> Walk<'a, N> {
         ControlFlow::Continue(())
     }
 
-    /// Whether a system is resilient enough, and can at best keep the limits on latency and network
-    /// load.
+    /// Whether a system is resilient enough, and could satisfy the latency and network load limits.
     fn survives(&self, traits: &Traits) -> bool {
         let needed = self.question.resilience_min.max(self.setting.failures);
         if resilience(traits) < needed {
@@ -451,7 +450,7 @@ impl<'a, N: Clone + Debug + Ord> Walk<'a, N> {
     }
 }
 
-/// Rounding must not put a system beyond a limit that it keeps.
+/// Rounding must not push a feasible system over a limit.
 const SLACK: f64 = 1.0 + 1e-9;
 
 fn resilience(traits: &Traits) -> usize {

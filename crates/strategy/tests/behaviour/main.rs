@@ -1,3 +1,3 @@
-//! Strategies and searches, in one test program.
+//! Tests of strategy optimization, in one test binary.
 
 mod optimal;

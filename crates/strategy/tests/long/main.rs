@@ -1,4 +1,4 @@
-//! Searches for the best system of quorums, against all systems one by one; and optimal strategies of large systems.
+//! Long tests: the system search compared with brute force, and strategies for large systems.
 
 mod large;
 mod measured;

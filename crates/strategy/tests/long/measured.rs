@@ -1,4 +1,4 @@
-//! How long it takes, in CPU time of the thread: printed, not judged.
+//! Solver timings in thread CPU time. They are printed, not asserted.
 
 use quorum::QuorumSystem;
 use strategy::{Costs, Objective, Question, ReadFractions, optimize};

@@ -1,4 +1,4 @@
-//! The search for quorum systems: against published results, and against looking at every system.
+//! The search for quorum systems, compared with published results and with brute force.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -111,7 +111,7 @@ fn the_four_nodes_of_the_paper() {
     assert!(near(metrics.capacity, 200.0));
 }
 
-/// Every expression over the nodes with each gate, made without care for twice the same.
+/// Every expression over the nodes, including duplicates.
 fn expressions(nodes: &[char]) -> Vec<Expression<char>> {
     if let [node] = nodes {
         return vec![Expression::node(*node)];
@@ -281,7 +281,7 @@ fn figures(found: &Found<char>) -> [f64; 5] {
     ]
 }
 
-/// What one system is by itself.
+/// The result of solving one system on its own.
 enum Alone {
     Figures([f64; 5]),
     /// Not resilient enough, or beyond the limits.
@@ -428,7 +428,7 @@ fn certificates_prove_what_strategies_reach() {
             };
             assert!(near(optimum.certificate.value, value));
             assert!(optimum.certificate.gap().abs() <= 1e-9 * value, "{question:?}");
-            // The verifier believes nothing: quorums, failures, limits, prices and bound are its own.
+            // The verifier recomputes quorums, failures, limits, prices and the bound.
             let verified = optimum.verify(&found.system, costs_of, &question.question);
             assert!(verified.is_ok(), "{verified:?} {question:?}");
             proven += 1;
@@ -553,7 +553,7 @@ fn domination_is_a_strict_partial_order_and_the_front_is_its_top() {
             assert_eq!(front.contains(&at), above[at].is_empty());
             for other in &above[at] {
                 assert!(!above[*other].contains(&at));
-                // Who dominates a dominator dominates, so somebody in the front does.
+                // Dominance is transitive, so some member of the front dominates it.
                 assert!(above[*other].iter().all(|third| above[at].contains(third)));
                 for figure in 0..3 {
                     let known =
@@ -563,7 +563,7 @@ fn domination_is_a_strict_partial_order_and_the_front_is_its_top() {
             }
         }
     }
-    // An absent figure is neither held against anybody nor in favour.
+    // A missing metric counts neither for nor against a candidate.
     let smaller = [Better::Smaller; 2];
     assert!(!dominates(&smaller, &[Some(1.0), None], &[Some(2.0), Some(1.0)]));
     assert!(!dominates(&smaller, &[Some(1.0), Some(1.0)], &[Some(2.0), None]));

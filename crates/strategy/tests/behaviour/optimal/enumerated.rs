@@ -1,4 +1,4 @@
-//! Against a linear program over all quorums, solved by other people's code.
+//! Comparison with the full linear program over all quorums, solved by a third-party LP solver.
 
 use microlp::{ComparisonOp, OptimizationDirection, Problem, Variable};
 use quorum::{Expression, QuorumSystem, Side};
@@ -97,7 +97,7 @@ fn quorums(
     timed.collect()
 }
 
-/// The least value, or `None` when nothing keeps the limits.
+/// The optimal value, or `None` if the limits are infeasible.
 fn full_program(system: &QuorumSystem<usize>, costs: &[Costs], question: &Question) -> Option<f64> {
     // Loads of about one: its tolerances are absolute.
     const LOAD_UNIT: f64 = 1e-3;
@@ -175,7 +175,7 @@ fn random_question(dice: &mut Dice, system: &QuorumSystem<usize>) -> Question {
     }
 }
 
-/// Compares so many systems; how many were infeasible.
+/// Compares one random system per seed, and counts the outcomes.
 fn compare(seeds: std::ops::Range<u64>, nodes_max: usize) -> (usize, usize) {
     let (mut solved, mut infeasible) = (0, 0);
     for seed in seeds {
@@ -258,7 +258,7 @@ fn latencies_of_five_nodes_that_survive_a_failure() {
     }
 }
 
-/// A system on which the first version gave up.
+/// Regression test: the solver gave up on this system.
 #[test]
 fn a_limit_without_excess_may_cost_more_than_one() {
     assert_eq!(compare(3_991..3_992, 9), (0, 1));

@@ -107,7 +107,7 @@ fn a_fraction_is_told_by_the_number_nearest_to_it() {
     assert_eq!(told(half, 4), (1_i128 << 52) as f64);
     assert_eq!(told(half * 1_000 + 1, 4_000), (1_i128 << 52) as f64 + 1.0);
     assert_eq!(told(1 - half * 1_000, 4_000), -((1_i128 << 52) as f64));
-    // Above and below the line, more digits than a number has: two roundings gave another one.
+    // Numerator and denominator both exceed `f64` precision, so dividing them would round twice.
     let (above, below) = (10_i128.pow(17) + 1, 3 * 10_i128.pow(17) + 3);
     assert_eq!(told(above, below), 1.0 / 3.0);
     let mut dice = Dice::new(77);
@@ -150,7 +150,7 @@ fn a_price_that_does_not_fit_is_never_too_high() {
     use quorum::Price;
     let fraction = |denominator| Fraction::new(1, denominator).expect("it");
     let (one, other) = (fraction(i128::MAX), fraction(i128::MAX - 1));
-    // Their sum needs 254 bits below the line.
+    // The denominator of their sum needs 254 bits.
     assert_eq!(one.plus(other), other);
     assert_eq!(fraction(3).plus(fraction(6)), fraction(2));
 }

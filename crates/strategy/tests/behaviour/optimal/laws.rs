@@ -1,4 +1,4 @@
-//! What holds for every system, and what is refused.
+//! Properties of optimal strategies, and rejection of invalid input.
 
 use quorum::{Expression, QuorumSystem, Side};
 use strategy::{
@@ -107,7 +107,7 @@ fn no_load_is_below_the_bounds_and_more_capacity_never_hurts() {
     }
 }
 
-/// Weights so great that neither side can be written down: that makes them no equals.
+/// Both sides are too large for an expression, which must not make them compare equal.
 #[test]
 fn sides_that_cannot_be_written_down_are_not_taken_for_equal() {
     let nodes = (0..4).map(|node| (node, 16_384));
@@ -115,7 +115,7 @@ fn sides_that_cannot_be_written_down_are_not_taken_for_equal() {
     assert_eq!(naor_wool_bound(&system, 0.0), Ok(0.25));
 }
 
-/// A load above one is a load: an operation a second is more than the nodes can do.
+/// A load above one is valid: the nodes cannot serve one operation per second.
 #[test]
 fn a_load_above_one_is_no_error() {
     let slow = Costs { read_capacity: 0.25, write_capacity: 0.25, latency_ms: 0.0 };
@@ -138,9 +138,9 @@ fn a_limit_that_cannot_be_kept_is_named_with_what_it_would_have_to_be() {
     let error = optimize(&grid(), |node| tutorial(node), &question).expect_err("too fast");
     assert_eq!(
         error.to_string(),
-        "no strategy keeps the limits: the latency may be at most 1000, and is at least 3500"
+        "no strategy satisfies the limits: the latency may be at most 1000, and is at least 3500"
     );
-    // Each alone can be kept; both cannot.
+    // Each limit is feasible alone, but not both together.
     let limits = Limits {
         latency_ms_max: Some(3_600.0),
         load_max: Some(1.0 / 3_800.0),
@@ -188,7 +188,7 @@ fn what_keeps_a_limit_is_not_above_it_by_a_rounding() {
     assert!(tight > 20, "{tight}");
 }
 
-/// Half of one strategy and half of another keep what lies between the two.
+/// A mixture of two strategies satisfies limits between theirs.
 #[test]
 fn two_limits_that_are_tight_at_once_have_an_optimum() {
     let mut tight = 0;
@@ -226,10 +226,10 @@ fn a_limit_that_cannot_be_kept_is_no_fault_of_the_others() {
         error.expect_err("too fast").to_string()
     };
     let two = told(&limited(1_000.0, Some(1.0), None));
-    let wanted = "the load may be at most 1, and no strategy keeps the limit of the latency; ";
+    let wanted = "the load may be at most 1, and no strategy satisfies the latency limit; ";
     assert!(two.contains(wanted), "{two}");
     let three = told(&limited(1_000.0, Some(1.0), Some(6.0)));
-    let wanted = "the load may be at most 1, and no strategy keeps the other limits together; ";
+    let wanted = "the load may be at most 1, and no strategy satisfies the other limits together; ";
     assert!(three.contains(wanted), "{three}");
 }
 
@@ -275,7 +275,7 @@ fn numbers_that_are_none_are_refused_by_name() {
     assert!(matches!(error, StrategyError::TooLarge { nodes: 101, fractions: 64 }), "{error}");
 }
 
-/// Whatever the numbers, an answer is an answer, or its gap says that it is not quite one.
+/// With extreme inputs, a result is optimal, or its gap shows that it may not be.
 #[test]
 fn extreme_numbers_have_answers_that_are_true() {
     let mut dice = Dice::new(4_242);

@@ -1,4 +1,4 @@
-//! Whatever is changed in an answer, its check says what is wrong.
+//! Verification detects each kind of tampering with a strategy or its certificate.
 
 use quorum::{QuorumSystem, Side};
 use strategy::{
@@ -14,7 +14,7 @@ fn system() -> QuorumSystem<String> {
     QuorumSystem::from_reads(expression("a*b + c*d + a*d*e")).expect("a system")
 }
 
-/// Every node is alike in nothing.
+/// Every node has different costs.
 fn costs(node: &str) -> Costs {
     let place = f64::from(node.as_bytes()[0] - b'a');
     Costs {

@@ -1,13 +1,12 @@
-//! The answer to a question: a strategy, its costs, and the proof that no other costs less.
+//! Optimization results: a strategy, its metrics, and its optimality certificate.
 
 use alloc::vec::Vec;
 
 use crate::fraction::Fraction;
 
-/// A distribution over the read quorums and one over the write quorums.
+/// An access strategy: probability distributions over the read quorums and the write quorums.
 ///
-/// The numbers are floating-point, or [`Fraction`](crate::Fraction)s of an [`Exact`](crate::Exact)
-/// answer.
+/// Probabilities are `f64`, or [`Fraction`](crate::Fraction)s in an [`Exact`](crate::Exact) result.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Strategy<N, V = f64> {
     /// Read quorums, each with its probability.
@@ -17,7 +16,7 @@ pub struct Strategy<N, V = f64> {
 }
 
 impl<N: Clone> Strategy<N, Fraction> {
-    /// The same strategy with the nearest floating-point numbers.
+    /// Converts the probabilities to the nearest `f64` values.
     #[must_use]
     pub fn to_f64(&self) -> Strategy<N> {
         let rounded = |quorums: &[(Vec<N>, Fraction)]| {
@@ -28,21 +27,21 @@ impl<N: Clone> Strategy<N, Fraction> {
     }
 }
 
-/// The costs of a strategy.
+/// The load, capacity, network load and latency of a strategy.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Metrics<V = f64> {
-    /// The load of the busiest node: the mean over the read fractions.
+    /// The load of the busiest node, averaged over the read fractions.
     pub load: V,
-    /// Operations per second: the mean over the read fractions.
+    /// The throughput in operations per second (`1 / load`), averaged over the read fractions.
     pub capacity: V,
     /// The mean number of nodes that an operation contacts.
     pub network_load: V,
-    /// The mean time that an operation takes.
+    /// The mean latency of an operation, in milliseconds.
     pub latency_ms: V,
 }
 
 impl Metrics<Fraction> {
-    /// The nearest floating-point numbers. A value within a limit stays within it.
+    /// Converts the metrics to the nearest `f64` values. A value within a limit stays within it.
     ///
     /// ```
     /// use strategy::{Costs, Objective, Program, Question, ReadFractions};
@@ -65,25 +64,28 @@ impl Metrics<Fraction> {
     }
 }
 
-/// An optimal strategy with its proof.
+/// An optimal strategy with its metrics and optimality certificate.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Optimum<N> {
     /// The strategy.
     pub strategy: Strategy<N>,
-    /// The costs of the strategy.
+    /// The metrics of the strategy.
     pub metrics: Metrics,
-    /// The proof that no strategy costs less.
+    /// The certificate that bounds how much better any other strategy can be.
     pub certificate: Certificate<N>,
-    /// The number of simplex steps; zero if all nodes are alike.
+    /// The number of simplex pivots; zero if all nodes are equivalent.
     pub steps: usize,
 }
 
-/// The proof that no strategy is better: prices of the nodes under which every quorum is expensive.
+/// An optimality certificate: a solution of the dual linear program.
+///
+/// It assigns a price to each node and limit. By weak duality, the cheapest quorums under these
+/// prices give a lower bound on the objective of every strategy.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Certificate<N> {
-    /// The value of the strategy.
+    /// The objective value of the strategy.
     pub value: f64,
-    /// The lower bound for all strategies.
+    /// The lower bound on the objective of all strategies within the limits.
     pub bound: f64,
     /// For each read fraction, the price of each node.
     pub prices: Vec<Vec<(N, f64)>>,
@@ -91,8 +93,8 @@ pub struct Certificate<N> {
     pub limit_prices: LimitPrices,
 }
 
-/// The shadow prices of the limits: the decrease of the value for one unit more of a limit. Zero if
-/// there is no limit, or if it is not reached.
+/// The shadow prices of the limits: how much the objective improves if a limit is relaxed by one
+/// unit. A price is zero if its limit is absent or not binding.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct LimitPrices<V = f64> {
     /// The price of the load limit.
@@ -104,7 +106,7 @@ pub struct LimitPrices<V = f64> {
 }
 
 impl<N> Certificate<N> {
-    /// The greatest possible distance of the strategy from the best one.
+    /// Returns the duality gap, which bounds the strategy's distance from the optimum.
     #[must_use]
     pub fn gap(&self) -> f64 {
         // Rounding can put the bound above the value.
