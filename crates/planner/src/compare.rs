@@ -1,13 +1,13 @@
-//! Finds dominated candidates: another one is nowhere worse and somewhere better.
+//! Pareto comparison: a candidate is dominated if another is no worse in any metric and better in
+//! at least one.
 //!
-//! # Rules
-//!
-//! 1. A figure that both candidates lack is ignored. A figure that only one has makes them incomparable.
-//! 2. Figures whose error intervals overlap are equal: neither rounding nor sampling makes a candidate better.
-//! 3. Where the plan gives no times, a candidate can only be dominated by one that never waits for more: the same protocol,
-//!    with a quorum inside each of its quorums.
-//! 4. Candidates that miss a limit, and candidates with an unknown figure, are not compared.
-//! 5. A limit that one candidate cannot keep is an answer. A limit that none can keep is an error of the plan.
+//! 1. A metric that both candidates lack is ignored. If only one has it, they are incomparable.
+//! 2. Metrics whose error intervals overlap are equal, so rounding and sampling noise never decide.
+//! 3. Without delays in the plan, a candidate can be dominated only by one that never waits for
+//!    more nodes: the same protocol, with a quorum inside each of the candidate's quorums.
+//! 4. Candidates that violate a limit or have an unknown metric are not compared.
+//! 5. A limit that some candidate cannot satisfy is reported in its outcome. A limit that no
+//!    candidate satisfies is an error.
 
 use strategy::search::{Better, dominators};
 
@@ -15,23 +15,25 @@ use crate::error::PlanError;
 use crate::outcome::{Outcome, Percentiles};
 use crate::plan::{Candidate, Kind, Plan};
 
-/// How many figures are compared.
+/// The number of compared metrics.
 const FIGURES: usize = 19;
 
-/// How far off, relatively, what is computed may be; and a time, of which a probability is known, not itself.
+/// The relative error allowed for computed metrics, and (more widely) for latency percentiles.
 const ROUNDING: f64 = 1e-9;
 const ROUNDING_OF_TIMES: f64 = 1e-6;
 
-/// Between which numbers a figure is.
+/// The lower and upper bound of a metric.
 type Range = [f64; 2];
 
 impl Plan {
-    /// Compares the outcomes of all candidates, which have the order of [`candidates`](Self::candidates). A search that
-    /// was stopped before it found a system adds an outcome that says so.
+    /// Marks the dominated candidates.
+    ///
+    /// `outcomes` must be in the order of [`candidates`](Self::candidates). If a search was stopped
+    /// before it found a system, an outcome that reports this is appended.
     ///
     /// # Errors
     ///
-    /// No candidate keeps the limits, or none survives the failures that its strategy must tolerate.
+    /// No candidate satisfies the limits, or none tolerates the required number of failures.
     pub fn compare(&self, mut outcomes: Vec<Outcome>) -> Result<Vec<Outcome>, PlanError> {
         feasible(self, &outcomes)?;
         dominated(self, &mut outcomes);
@@ -51,7 +53,7 @@ impl Plan {
     }
 }
 
-/// Limits that one candidate cannot keep are an answer; those that none can keep are a mistake.
+/// Fails if no candidate satisfies the limits.
 fn feasible(plan: &Plan, outcomes: &[Outcome]) -> Result<(), PlanError> {
     if outcomes.is_empty() {
         return Ok(());
@@ -67,10 +69,10 @@ fn feasible(plan: &Plan, outcomes: &[Outcome]) -> Result<(), PlanError> {
     let (what, place) = if each().all(|(candidate, outcome)| is_too_frail(candidate, outcome)) {
         let mut places =
             each().filter_map(|(candidate, _)| candidate.wanted.failures_place.as_ref());
-        ("no candidate survives so many failures", places.next())
+        ("no candidate tolerates that many failures", places.next())
     } else {
         let mut places = each().filter_map(|(candidate, _)| candidate.wanted.limits_place.as_ref());
-        ("no candidate keeps the limits", places.next())
+        ("no candidate satisfies the limits", places.next())
     };
     let message = format!("{what}: {}", whys.join("; "));
     Err(match place {
@@ -79,7 +81,7 @@ fn feasible(plan: &Plan, outcomes: &[Outcome]) -> Result<(), PlanError> {
     })
 }
 
-/// Whether fewer nodes may fail than its strategy must tolerate (`f`).
+/// Whether the candidate tolerates fewer failures than its strategy requires (`f`).
 fn is_too_frail(candidate: &Candidate, outcome: &Outcome) -> bool {
     let survives = outcome.failure.resilience;
     let is_asked = candidate.system.is_some() && candidate.leader.is_none();
@@ -96,7 +98,7 @@ fn figures(candidate: &Candidate, outcome: &Outcome) -> [Option<Range>; FIGURES]
     let more = |figure: Option<f64>| figure.map(|figure| within(figure, ROUNDING));
     let time = |ms: f64| within(ms, ROUNDING_OF_TIMES);
     let less = |range: Option<Range>| range.map(|[low, high]| [-high, -low]);
-    // An interval of a sample misses the truth once in twenty times; three times as wide, hardly ever.
+    // A 95 % interval misses once in twenty times. One three times as wide almost never does.
     let is_sampled = timing.is_some_and(|timing| timing.method == "sampled");
     let sure = |[low, high]: Range| {
         let room = if is_sampled { high - low } else { 0.0 };
@@ -106,7 +108,7 @@ fn figures(candidate: &Candidate, outcome: &Outcome) -> [Option<Range>; FIGURES]
         Some([_, interval, _]) => sure(interval),
         None => time(of.p99),
     };
-    // The costs that belong to the times.
+    // Use the costs of the operations that the latencies describe.
     let asked = cost.map(|cost| match &cost.asking_all {
         Some(all) => (all.load, all.capacity, all.network_load),
         None => (cost.load, cost.capacity, cost.network_load),
@@ -121,8 +123,8 @@ fn figures(candidate: &Candidate, outcome: &Outcome) -> [Option<Range>; FIGURES]
         interval.or_else(|| timing.t_visibility_999_ms.map(time))
     });
     [
-        // Whether reads are sure to meet writes; whether they never go back, either; and whether that holds
-        // though no clock keeps its rate.
+        // Whether the quorums intersect, whether reads are linearizable, and whether that holds
+        // without a bound on clock drift.
         holds(candidate.is_meeting()),
         holds(candidate.kind.is_linearizable()),
         holds(candidate.kind != Kind::Lease),
@@ -146,7 +148,8 @@ fn figures(candidate: &Candidate, outcome: &Outcome) -> [Option<Range>; FIGURES]
     ]
 }
 
-/// One figure of all candidates by its rank: those whose ranges overlap, or are joined by others that do, have the same.
+/// Ranks the candidates by one metric. Intervals that overlap, directly or transitively, share a
+/// rank.
 fn ranks(ranges: &[Option<Range>]) -> Vec<Option<f64>> {
     let mut order: Vec<(usize, Range)> =
         ranges.iter().enumerate().filter_map(|(place, range)| Some((place, (*range)?))).collect();

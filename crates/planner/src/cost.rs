@@ -1,4 +1,4 @@
-//! The cost of a candidate: load, capacity, nodes contacted and latency.
+//! The cost model: load, capacity, network load and latency of a candidate.
 //!
 //! | protocol | a read contacts | a write contacts |
 //! |---|---|---|
@@ -10,8 +10,9 @@
 //! | `partial` | all nodes, or any `r` (`asks`) | all nodes |
 //! | `local` | the client's node; clients are spread evenly | the client's node, and later all others |
 //!
-//! The protocols of the first two rows choose among quorums. Their costs are optima with a certificate ([`best`]). The
-//! costs of the others are sums ([`Work`]).
+//! The protocols in the first two rows can choose among quorums, so their costs are certified
+//! optima ([`best`]). The others contact fixed nodes, and their costs are computed directly
+//! ([`Work`]).
 
 mod best;
 
@@ -27,9 +28,9 @@ use crate::text::rounded;
 
 /// The costs, or the reason why there are none.
 pub(crate) enum Answer {
-    /// The costs, and a note if the times of the candidate are of more expensive operations.
+    /// The costs, and a note if the reported latencies describe more expensive operations.
     Known(Cost, Option<String>),
-    /// Which limit cannot be kept, and what could be.
+    /// The infeasible limits, with their smallest feasible values.
     Infeasible(String),
     Unknown(String),
 }
@@ -46,7 +47,7 @@ pub(crate) fn cost(plan: &Plan, candidate: &Candidate, notes: &mut Vec<String>) 
             return of_strategy(plan, candidate, &fractions);
         }
         Kind::Leader | Kind::Lease | Kind::InSync => "when the leader fails, another is elected",
-        Kind::Partial | Kind::Local => "whom it contacts is fixed",
+        Kind::Partial | Kind::Local => "the contacted nodes are fixed",
     };
     if failures > 0 {
         notes.push(format!("f = {failures} does not apply: {why}"));
@@ -57,7 +58,7 @@ pub(crate) fn cost(plan: &Plan, candidate: &Candidate, notes: &mut Vec<String>) 
     }
 }
 
-/// The operations that the times describe, which cost more than the strategy's.
+/// A note that the latencies describe operations that cost more than the strategy's.
 fn note_of_times(plan: &Plan, candidate: &Candidate, all: &AskingAll) -> String {
     let what = if asks_few(plan, candidate) {
         "writes that are sent to all nodes; with those it does"
@@ -95,14 +96,14 @@ fn of_strategy(plan: &Plan, candidate: &Candidate, fractions: &ReadFractions) ->
         }
         Err(error @ StrategyError::NotResilient { .. }) => {
             let failures = wanted.failures;
-            Answer::Infeasible(format!("f = {failures} is too much: {error}"))
+            Answer::Infeasible(format!("f = {failures} is infeasible: {error}"))
         }
         Err(error) => Answer::Unknown(error.to_string()),
     }
 }
 
-/// Times are told of operations that ask all nodes and take the first answers, or at least of writes that do: a
-/// strategy contacts fewer.
+/// The costs of the operations that the latency model assumes: they contact all nodes (at least for
+/// writes) and use the first responses, whereas a strategy contacts fewer.
 fn asking_all(
     plan: &Plan,
     candidate: &Candidate,
@@ -127,21 +128,22 @@ struct Work {
 }
 
 struct Operation {
-    /// For how many seconds it keeps each node busy, on the average.
+    /// The mean busy time of each node, in seconds.
     busy_s: Vec<f64>,
     /// How many nodes it contacts.
     contacts: f64,
     latency_ms: f64,
 }
 
-/// Whether reads ask no more nodes than must answer: that is said of numbers of nodes.
+/// Whether reads contact only R nodes. This applies only to candidates given by R and W.
 fn asks_few(plan: &Plan, candidate: &Candidate) -> bool {
     let asked = plan.staleness.as_ref();
     candidate.counts.is_some() && asked.is_some_and(|asked| asked.asks == Asks::Quorum)
 }
 
 impl Work {
-    /// Of a candidate that asks all its nodes, unless its protocol or the plan says otherwise.
+    /// The work of a candidate that contacts all its nodes, unless its protocol or the plan says
+    /// otherwise.
     fn of(plan: &Plan, candidate: &Candidate) -> Self {
         let nodes = &candidate.nodes;
         let costs: Vec<Costs> = nodes.iter().map(|node| plan.costs_of(*node)).collect();
@@ -149,7 +151,7 @@ impl Work {
         let all = vec![1.0; costs.len()];
         let earliest = |quorums: &Expression<NodeId>| earliest(quorums, nodes, &costs);
         let asks_few = asks_few(plan, candidate);
-        // How likely a read contacts each node, and after how long it is answered.
+        // The probability that a read contacts each node, and the read latency.
         let (reads, read_ms) = match (candidate.kind, candidate.counts) {
             (Kind::Local, _) => {
                 let sum: f64 = costs.iter().map(|costs| costs.latency_ms).sum();
@@ -173,7 +175,7 @@ impl Work {
             Kind::Local => read_ms,
             _ => earliest(&candidate.acknowledging()),
         };
-        // The leader answers, and is contacted first.
+        // The leader responds, and is contacted first.
         let led_ms = candidate.leader.map(|leader| plan.costs_of(leader).latency_ms);
         let by = |contacted: &[f64], capacity: fn(&Costs) -> f64, latency_ms: f64| Operation {
             busy_s: (contacted.iter().zip(&costs))
@@ -233,7 +235,7 @@ impl Work {
         }
     }
 
-    /// Of the busiest node.
+    /// The load of the busiest node.
     fn load_at(&self, read_fraction: f64) -> f64 {
         let both = self.reads.busy_s.iter().zip(&self.writes.busy_s);
         let loads = both.map(|(read, write)| read_fraction * read + (1.0 - read_fraction) * write);
@@ -242,7 +244,7 @@ impl Work {
 }
 
 impl Operation {
-    /// Begins with another.
+    /// Adds the work of a preceding step.
     fn follow(&mut self, first: &Self) {
         for (busy_s, more_s) in self.busy_s.iter_mut().zip(&first.busy_s) {
             *busy_s += more_s;
@@ -265,7 +267,7 @@ fn exceeded(metrics: &Metrics, limits: &Limits) -> Vec<Shortfall> {
     over.collect()
 }
 
-/// When those that have answered are a quorum, if all are asked.
+/// The time at which the responses form a quorum, if all nodes are contacted.
 fn earliest(quorums: &Expression<NodeId>, nodes: &[NodeId], costs: &[Costs]) -> f64 {
     let mut times: Vec<f64> = costs.iter().map(|costs| costs.latency_ms).collect();
     times.sort_by(f64::total_cmp);
@@ -279,12 +281,12 @@ fn earliest(quorums: &Expression<NodeId>, nodes: &[NodeId], costs: &[Costs]) -> 
     times.get(done).copied().unwrap_or(0.0)
 }
 
-/// The mean, over all sets of so many nodes, of the slowest of the set.
+/// The mean latency of the slowest node, over all sets of `count` nodes.
 fn mean_of_slowest(costs: &[Costs], count: u32) -> f64 {
     let mut latencies: Vec<f64> = costs.iter().map(|costs| costs.latency_ms).collect();
     latencies.sort_by(f64::total_cmp);
-    // The node at a place is the slowest if all others of the set are before it: one share of the sets
-    // after another, from the slowest on.
+    // A node is the slowest of its set if all other members are faster. Accumulate the fraction of
+    // such sets, starting from the slowest node.
     let (mut rest, mut mean) = (1.0, 0.0);
     for (place, latency_ms) in latencies.iter().enumerate().rev() {
         let here = rest * (f64::from(count) / (place + 1) as f64).min(1.0);
@@ -294,7 +296,7 @@ fn mean_of_slowest(costs: &[Costs], count: u32) -> f64 {
     mean
 }
 
-/// Which limits, and what each would have to be; `least` is what it would have to be without the others.
+/// Describes the infeasible limits. `least` gives the minimum of a metric without other limits.
 fn limits_missed(shortfalls: &[Shortfall], least: impl Fn(Limit) -> Option<f64>) -> String {
     let named = |shortfall: &Shortfall| {
         let key = match shortfall.limit {
@@ -307,16 +309,16 @@ fn limits_missed(shortfalls: &[Shortfall], least: impl Fn(Limit) -> Option<f64>)
     if shortfalls.iter().any(|shortfall| shortfall.least.is_some()) {
         let each = shortfalls.iter().filter_map(|shortfall| {
             let (name, least) = (named(shortfall), up(shortfall.least?));
-            Some(format!("{name} is infeasible, at least {least} would be"))
+            Some(format!("{name} is infeasible: the minimum is {least}"))
         });
         return each.collect::<Vec<String>>().join("; ");
     }
-    // To raise one is not enough: either some cannot even be kept alone, or it is all of them together.
+    // Relaxing one limit is not enough: some are infeasible alone, or they conflict as a group.
     let alone = shortfalls.iter().filter_map(|shortfall| {
         let (name, least) = (named(shortfall), least(shortfall.limit)?);
         let is_infeasible = least > shortfall.max;
         is_infeasible
-            .then(|| format!("{name} is infeasible even alone, at least {} would be", up(least)))
+            .then(|| format!("{name} is infeasible even alone: the minimum is {}", up(least)))
     });
     let alone: Vec<String> = alone.collect();
     if alone.is_empty() {
@@ -326,7 +328,7 @@ fn limits_missed(shortfalls: &[Shortfall], least: impl Fn(Limit) -> Option<f64>)
     alone.join("; ")
 }
 
-/// Six digits, never below the number.
+/// Rounds up to six digits.
 fn up(number: f64) -> String {
     let text = format!("{number:.5e}");
     let read: f64 = text.parse().unwrap_or(number);
@@ -341,7 +343,7 @@ fn up(number: f64) -> String {
 mod tests {
     use super::*;
 
-    /// Three limits of which any two exclude each other: to raise one helps nobody.
+    /// Any two of the three limits conflict, so relaxing one does not help.
     #[test]
     fn limits_that_can_only_be_kept_alone_are_told_together() {
         let limits = [Limit::Load, Limit::NetworkLoad, Limit::Latency];
@@ -353,7 +355,7 @@ mod tests {
         let least = |limit| Some(if limit == Limit::Latency { 3.0 } else { 1.0 });
         assert_eq!(
             limits_missed(&shortfalls, least),
-            "latency_ms_max = 2 is infeasible even alone, at least 3 would be"
+            "latency_ms_max = 2 is infeasible even alone: the minimum is 3"
         );
     }
 

@@ -1,6 +1,6 @@
-//! Errors that name their place.
+//! The crate's error type, with source positions.
 
-/// The reason why a plan cannot be read, or why it has no answer.
+/// An error from parsing or evaluating a plan.
 ///
 /// ```
 /// use planner::{Plan, PlanError};
@@ -13,23 +13,23 @@
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum PlanError {
-    /// A key or a value of a file.
+    /// An invalid key or value in a file.
     #[error("{file}: line {line}, column {column}: {}{message}{excerpt}", prefix(key))]
     Value {
         /// The name of the file.
         file: String,
-        /// Its line, from 1.
+        /// The line number, starting at 1.
         line: usize,
-        /// The column in characters, from 1.
+        /// The column in characters, starting at 1.
         column: usize,
-        /// The path of the key, as in `candidate[2].reads`; empty if the place has none.
+        /// The key path, such as `candidate[2].reads`. Empty if the position has no key.
         key: String,
         /// The reason.
         message: String,
-        /// The line of the file with marks below the place, to print after the message.
+        /// The source line with the error underlined, to print after the message.
         excerpt: String,
     },
-    /// A whole file, or an argument.
+    /// An error in a file as a whole, or in an argument.
     #[error("{input}: {message}")]
     Input {
         /// The name of the file or argument.
@@ -37,7 +37,7 @@ pub enum PlanError {
         /// The reason.
         message: String,
     },
-    /// Several inputs that do not fit together.
+    /// Inputs that conflict with each other.
     #[error("{message}")]
     Conflict {
         /// The reason.

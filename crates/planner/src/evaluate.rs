@@ -1,13 +1,13 @@
-//! The way of a candidate: each measure answers one question about it.
+//! The evaluation pipeline: runs each analysis on a candidate.
 //!
-//! | question | measure |
+//! | analysis | module |
 //! |---|---|
-//! | Does a read see every write that was acknowledged before? Which failures lose a write, or stop an operation? | [`facts`] |
-//! | How many operations per second can the nodes take? | [`cost`] |
-//! | How likely has some range lost its quorum? | [`lost_ranges`] |
-//! | How long do operations take, and how soon is a write seen? | [`timing`] |
-//! | Which sides of a partition are answered, and what do they see? | [`partitions`] |
-//! | Is another candidate nowhere worse and somewhere better? | [`compare`](crate::compare) |
+//! | read freshness, durability and fault tolerance | [`facts`] |
+//! | load and capacity | [`cost`] |
+//! | probability that some range loses its quorum | [`lost_ranges`] |
+//! | latency and staleness | [`timing`] |
+//! | availability and consistency under partitions | [`partitions`] |
+//! | Pareto dominance | [`compare`](crate::compare) |
 
 use quorum::Expression;
 use transport::NodeId;
@@ -22,11 +22,12 @@ use crate::plan::{Candidate, Kind, Plan};
 use crate::timing::{stale_reads, timing};
 
 impl Plan {
-    /// Evaluates and compares all candidates, one after the other. The limits of `[search]` apply; its time has none.
+    /// Runs the plan's search without a time limit, then evaluates and compares all candidates
+    /// sequentially.
     ///
     /// # Errors
     ///
-    /// [`search`](Self::search) and [`compare`](Self::compare) define them.
+    /// See [`search`](Self::search) and [`compare`](Self::compare).
     pub fn outcomes(&mut self) -> Result<Vec<Outcome>, PlanError> {
         self.search("no time", || true)?;
         let outcomes = self.candidates().iter();
@@ -34,9 +35,10 @@ impl Plan {
         self.compare(outcomes.collect())
     }
 
-    /// Evaluates one candidate. With `run`, state machines confirm its partitions.
+    /// Evaluates one candidate. If `run` is given, it checks the partition matrix against a real
+    /// state machine.
     ///
-    /// The candidates are independent: evaluate several at a time where that is useful, and give the outcomes to
+    /// Candidates are independent, so they can be evaluated in parallel. Pass the outcomes to
     /// [`compare`](Self::compare).
     pub fn evaluate(&self, candidate: &Candidate, run: Option<&Run<'_>>) -> Outcome {
         let (mut unknown, mut notes) = (Vec::new(), self.notes(candidate));
@@ -94,7 +96,7 @@ impl Plan {
         {
             let leader = self.name_of(leader);
             notes.push(format!(
-                "{leader} leads, as no `leader` is said: its zone decides how long operations take"
+                "{leader} leads, as no `leader` is set: its zone decides how long operations take"
             ));
         }
         let arbiters = candidate.arbiters();
@@ -107,7 +109,7 @@ impl Plan {
         }
         if candidate.has_elections_apart() {
             notes.push(
-                "its read quorums need not meet one another: ballots of Paxos allow that, terms of Raft could have \
+                "its read quorums need not intersect: Paxos allows that, but a Raft term could have \
                  two leaders"
                     .to_owned(),
             );

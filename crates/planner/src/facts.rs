@@ -1,8 +1,8 @@
-//! The answers that follow from the quorums alone: whether reads are fresh, which failures stop an operation or lose a
-//! write, and which sides of a cut go on.
+//! Properties that follow from the quorums alone: read freshness, durability, fault tolerance, and
+//! availability when a zone is isolated.
 //!
-//! A write that was acknowledged is at a write quorum, so it is lost only with all nodes of one. A side of a partition is
-//! answered if it holds what the operation needs.
+//! An acknowledged write is stored on a write quorum, so it is lost only if that whole quorum is
+//! lost. One side of a partition is available if it contains the quorums that the operation needs.
 
 use quorum::{Expression, ExpressionError};
 use transport::NodeId;
@@ -10,7 +10,7 @@ use transport::NodeId;
 use crate::outcome::{Answered, Facts, Failure, ZoneCut};
 use crate::plan::{Candidate, Kind, Plan};
 
-/// The nodes of a zone whose subsets are all tried, to see whether reads and writes of this zone meet.
+/// The maximum size of a zone for the brute-force check that its local quorums intersect.
 const LOCAL_NODES_MAX: usize = 12;
 
 /// Adds figures that could not be determined to `unknown`.
@@ -51,7 +51,7 @@ pub(crate) fn facts(
             let [reads, writes] = &needed;
             facts.read_resilience_beside_zone = beside(reads);
             facts.write_resilience_beside_zone = beside(writes);
-            // Which replica leads after a cut is decided outside of them.
+            // With in-sync replicas, an external controller chooses the leader after a partition.
             if candidate.kind != Kind::InSync {
                 facts.zone_cuts = cuts(plan, candidate, &needed);
             }
@@ -71,7 +71,7 @@ fn indispensable(plan: &Plan, candidate: &Candidate, needed: &Expression<NodeId>
     names
 }
 
-/// The nodes beside the leader that may fail while it goes on storing writes.
+/// The number of follower failures that the leader tolerates while still committing writes.
 fn beside_leader(writes: &Expression<NodeId>, leader: NodeId) -> Option<usize> {
     let price_of = |node: &NodeId| (*node != leader).then_some(1_u64);
     let fatal = writes.dual().cheapest(price_of).ok()?;
@@ -95,12 +95,12 @@ fn fresh(plan: &Plan, candidate: &Candidate) -> &'static str {
     }
 }
 
-/// The nodes of a zone that may fail while the others of this zone answer both operations alone.
+/// The number of node failures that an isolated zone tolerates while serving reads and writes.
 fn within_zone(plan: &Plan, candidate: &Candidate) -> Option<usize> {
     let zones = zones(plan, candidate);
     let alone = zones.iter().flat_map(|(_, nodes)| {
         [&candidate.reads, &candidate.writes].map(|needed| {
-            // The nodes of other zones are lost for nothing.
+            // Nodes in other zones are already unreachable, so they cost nothing.
             let price_of = |node: &NodeId| Some(u64::from(nodes.contains(node)));
             let fatal = needed.dual().cheapest(price_of).ok()??;
             usize::try_from(fatal.price).ok()?.checked_sub(1)
@@ -109,7 +109,8 @@ fn within_zone(plan: &Plan, candidate: &Candidate) -> Option<usize> {
     alone.min().flatten()
 }
 
-/// Whether every zone has quorums of its own, and those of one zone meet. Of counts, any node may be the first to answer.
+/// Whether every zone has its own intersecting quorums. False for candidates given by R and W,
+/// where any node may respond first.
 fn is_fresh_in_each_zone(plan: &Plan, candidate: &Candidate) -> bool {
     let is_local = candidate.kind == Kind::Partial && candidate.counts.is_none();
     let zones = zones(plan, candidate);
@@ -132,7 +133,7 @@ fn is_fresh_in_each_zone(plan: &Plan, candidate: &Candidate) -> bool {
     is_local && zones.len() > 1 && zones.iter().all(meets)
 }
 
-/// The zones in which the candidate has nodes, with these.
+/// The candidate's nodes, grouped by zone.
 fn zones(plan: &Plan, candidate: &Candidate) -> Vec<(usize, Vec<NodeId>)> {
     let zones = (0..plan.zones.len()).map(|zone| {
         let is_here = |node: &&NodeId| {
@@ -145,7 +146,7 @@ fn zones(plan: &Plan, candidate: &Candidate) -> Vec<(usize, Vec<NodeId>)> {
     zones.filter(|(_, nodes): &(usize, Vec<NodeId>)| !nodes.is_empty()).collect()
 }
 
-/// Each zone cut off from the others. Of two zones, that is one cut.
+/// The partitions that isolate one zone. With two zones there is only one.
 fn cuts(plan: &Plan, candidate: &Candidate, needed: &[Expression<NodeId>; 2]) -> Vec<ZoneCut> {
     let zones = zones(plan, candidate);
     let shown = match zones.len() {
@@ -179,9 +180,10 @@ fn cuts(plan: &Plan, candidate: &Candidate, needed: &[Expression<NodeId>; 2]) ->
 
 /// The quorums that must be up for a read, and for a write.
 ///
-/// A leader that fails is replaced by an election, which needs a read quorum: so both operations of a
-/// protocol with a leader need both quorums. So do those of a register, which ask before they write and
-/// write before they answer. Where arbiters vote, a leader answers reads as soon as it is elected.
+/// Replacing a failed leader takes an election, which needs a read quorum, so both operations of a
+/// leader-based protocol need both quorums. So do those of a register, which queries before a write
+/// and writes back before a read returns. With arbiters, a leader serves reads as soon as it is
+/// elected.
 pub(crate) fn needed(candidate: &Candidate) -> Result<[Expression<NodeId>; 2], ExpressionError> {
     match candidate.kind {
         _ if !candidate.arbiters().is_empty() => Ok([candidate.reads.clone(), candidate.both()?]),

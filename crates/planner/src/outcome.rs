@@ -1,24 +1,24 @@
-//! The figures of one candidate, as data that serde can write.
+//! Evaluation results for one candidate, serializable with serde.
 //!
-//! A figure that does not apply to the candidate is absent, never zero. Times are in milliseconds, shares and
-//! probabilities from 0 to 1. Nothing is rounded here.
+//! A metric that does not apply is absent, never zero. Times are in milliseconds, and fractions and
+//! probabilities are between 0 and 1. Values are not rounded.
 
 use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-/// Everything that one candidate costs and gives up.
+/// All metrics and guarantees of one candidate.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Outcome {
-    /// Its name in the file.
+    /// The candidate's name.
     pub name: String,
-    /// How it works: `quorum`, `partial`, `leader`, `lease`, `write-all`, `chain` or `local`.
+    /// The [name](crate::Kind::name) of its protocol, such as `quorum` or `leader`.
     pub protocol: String,
-    /// Whether the file names it, or the search found it.
+    /// Whether the search found this candidate, as opposed to the plan listing it.
     pub is_found: bool,
     /// Its nodes, in the order of the file.
     pub nodes: Vec<String>,
-    /// The first leader.
+    /// The initial leader.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leader: Option<String>,
     /// The quorums that a read contacts.
@@ -27,7 +27,7 @@ pub struct Outcome {
     /// The quorums that a write contacts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub writes: Option<String>,
-    /// The plain answers.
+    /// Read freshness, durability, and behaviour under zone failures.
     #[serde(flatten)]
     pub facts: Facts,
     /// The nodes that hold data and never vote.
@@ -36,146 +36,150 @@ pub struct Outcome {
     /// The fault tolerance.
     #[serde(flatten)]
     pub failure: Failure,
-    /// The ranges that lose their quorum after failures, if there are more servers than replicas.
+    /// The probability that ranges lose their quorum, if there are more servers than replicas.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lost_ranges: Option<LostRanges>,
     /// Load, capacity and strategy; absent if they are infeasible or unknown.
     #[serde(flatten)]
     pub cost: Option<Cost>,
-    /// Which limits no strategy of this candidate keeps, and what it could keep.
+    /// The limits that this candidate cannot satisfy, with their smallest feasible values.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub infeasible: Option<String>,
     /// Staleness and latency; absent unless the plan gives delays.
     #[serde(flatten)]
     pub timing: Option<Timing>,
-    /// For the clients of each zone, a read of the nearest copy, which may be old; only where a leader answers others.
+    /// The latency of a possibly stale read from the nearest replica, for each client zone. Only
+    /// for protocols whose normal reads go to the leader.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub stale_reads_from: Vec<StaleReads>,
-    /// The availability and consistency of each operation, in each shape of partition.
+    /// The partition matrix: availability and consistency for each partition, side and operation.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub partitions: Vec<PartitionRow>,
-    /// Every state of the links, counted; for pictures.
+    /// Availability counted over all states of the network links, for charts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub link_states: Option<LinkStates>,
-    /// CAP and PACELC, an operation each.
+    /// The CAP and PACELC classification of each operation.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub claims: Vec<Claim>,
-    /// The names of the candidates that are nowhere worse and somewhere better.
+    /// The names of the candidates that Pareto-dominate this one.
     pub dominated_by: Vec<String>,
-    /// Figures that could not be determined, with the reason.
+    /// Metrics that could not be computed, with the reason.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unknown: Vec<String>,
-    /// Remarks that a reader of the numbers needs.
+    /// Assumptions and caveats.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
-    /// How many of the notes, the first ones, are not about the partition matrix.
+    /// The number of leading `notes` that are not about the partition matrix.
     #[serde(skip)]
     pub notes_of_figures: usize,
 }
 
-/// The plain answers.
+/// Properties that follow from a candidate's quorums alone.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Facts {
-    /// Whether a read sees every write that was acknowledged before: `yes`, `no`, or under which condition.
+    /// Whether a read sees every previously acknowledged write: `yes`, `no`, or a condition.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub fresh_reads: String,
-    /// Any so many nodes may be lost for ever, and an acknowledged write is still somewhere.
+    /// The number of nodes that can be lost permanently without losing an acknowledged write.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub write_durability: Option<usize>,
-    /// The same in whole zones.
+    /// The number of zones that can be lost permanently without losing an acknowledged write.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub write_zone_durability: Option<usize>,
-    /// How many other nodes may fail while the leader goes on storing writes.
+    /// The number of follower failures that the leader tolerates while still committing writes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub write_resilience_of_leader: Option<usize>,
-    /// How many nodes may fail while a leader can still be elected, though perhaps no write is stored.
+    /// The number of node failures that an election tolerates, even if writes cannot commit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub election_resilience: Option<usize>,
-    /// The nodes that every read needs; empty if none, or if all are.
+    /// The nodes that are in every read quorum. Empty if there are none, or if all nodes are.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub reads_need: Vec<String>,
-    /// The same for writes.
+    /// The nodes that are in every write quorum. Empty if there are none, or if all nodes are.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub writes_need: Vec<String>,
-    /// How many more nodes may fail beside a whole zone; absent if the zone alone is too much.
+    /// The number of node failures that reads tolerate in addition to one zone failure. Absent if
+    /// they do not tolerate a zone failure.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub read_resilience_beside_zone: Option<usize>,
-    /// The same for writes.
+    /// The number of node failures that writes tolerate in addition to one zone failure.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub write_resilience_beside_zone: Option<usize>,
-    /// How many nodes of a zone may fail while it goes on alone; absent unless every zone has its own quorums, which
-    /// meet there.
+    /// The number of node failures that an isolated zone tolerates. Absent unless every zone has
+    /// its own intersecting quorums.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resilience_within_zone: Option<usize>,
-    /// Each zone without links to the others.
+    /// Availability when each zone in turn is isolated.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub zone_cuts: Vec<ZoneCut>,
 }
 
-/// One zone without links to the others, and which side of the cut is answered.
+/// The availability of reads and writes when one zone is partitioned from the others.
 #[derive(Clone, Debug, Serialize)]
 pub struct ZoneCut {
-    /// Its name.
+    /// The name of the isolated zone.
     pub zone: String,
-    /// The names of the others.
+    /// The names of the other zones.
     pub others: Vec<String>,
-    /// Where reads are answered.
+    /// Where reads are available.
     pub reads: Answered,
-    /// Where writes are answered.
+    /// Where writes are available.
     pub writes: Answered,
 }
 
-/// Whether an operation is answered inside the zone that is cut off, and outside.
+/// Whether an operation is available on each side of a [`ZoneCut`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize)]
 pub struct Answered {
-    /// In the zone that is cut off.
+    /// Available in the isolated zone.
     pub inside: bool,
-    /// In the others.
+    /// Available in the other zones.
     pub outside: bool,
 }
 
-/// The fault tolerance.
+/// The fault tolerance and unavailability of a candidate.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Failure {
-    /// Any so many nodes may fail, and there is still a read quorum.
+    /// The number of node failures that reads tolerate.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub read_resilience: Option<usize>,
-    /// The same for a write quorum.
+    /// The number of node failures that writes tolerate.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub write_resilience: Option<usize>,
-    /// The lesser of the two.
+    /// The minimum of the read and write resilience.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resilience: Option<usize>,
-    /// The same in whole zones.
+    /// The number of zone failures that reads tolerate.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub read_zone_resilience: Option<usize>,
-    /// The same for a write quorum.
+    /// The number of zone failures that writes tolerate.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub write_zone_resilience: Option<usize>,
-    /// How likely it is that no read quorum is up.
+    /// The probability that the quorums needed for a read are down.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub read_unavailability: Option<f64>,
-    /// The same for a write quorum.
+    /// The probability that the quorums needed for a write are down.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub write_unavailability: Option<f64>,
 }
 
-/// How likely ranges have lost their quorum, after failures in a cluster with more servers than a range has replicas.
+/// The risk that ranges (shards) lose their quorum, in a cluster with more servers than replicas
+/// per range.
 #[derive(Clone, Debug, Serialize)]
 pub struct LostRanges {
-    /// The servers of the cluster.
+    /// The number of servers in the cluster.
     pub servers: u32,
-    /// How many of them are down, whichever they are.
+    /// The number of failed servers, chosen uniformly at random.
     pub down: u32,
-    /// The ranges of the cluster, if their number is given.
+    /// The number of ranges, if given.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ranges: Option<u64>,
-    /// The share of the ranges without a quorum, on average.
+    /// The expected fraction of ranges without a quorum.
     pub share: f64,
-    /// How likely some range has none, if each is on random servers.
+    /// The probability that at least one range has no quorum, with random placement.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub some: Option<f64>,
-    /// The same if the servers form fixed groups that share their ranges; absent if they cannot.
+    /// The same probability if ranges are placed on fixed, disjoint groups of servers (copysets).
+    /// Absent if the servers cannot be divided into such groups.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub some_in_groups: Option<f64>,
 }
@@ -183,25 +187,26 @@ pub struct LostRanges {
 /// The costs of an optimal strategy.
 #[derive(Clone, Debug, Serialize)]
 pub struct Cost {
-    /// Seconds of the busiest node for each operation.
+    /// The load of the busiest node, in seconds per operation.
     pub load: f64,
-    /// Operations per second.
+    /// The throughput in operations per second.
     pub capacity: f64,
-    /// Nodes that an operation contacts.
+    /// The mean number of nodes that an operation contacts.
     pub network_load: f64,
-    /// Milliseconds.
+    /// The mean latency in milliseconds.
     pub latency: f64,
-    /// The costs of operations that ask all nodes, if the times are of those and the strategy contacts fewer.
+    /// The costs if operations contact all nodes. Present if [`Timing`] assumes that, but the
+    /// strategy contacts fewer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub asking_all: Option<AskingAll>,
-    /// The load as a fraction, where it is one.
+    /// The load as an exact fraction, if available.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub load_exact: Option<String>,
-    /// The proof of the strategy.
+    /// The optimality certificate of the strategy.
     pub certificate: Gap,
     /// The strategy itself.
     pub strategy: Quorums,
-    /// The least load at read fractions from 0 to 1, for the picture.
+    /// The minimum load at read fractions from 0 to 1, for charts.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub load_by_read_fraction: Vec<(f64, f64)>,
 }
@@ -214,29 +219,29 @@ impl Cost {
     }
 }
 
-/// Of operations that ask all nodes at once.
+/// The costs of operations that contact all nodes in parallel.
 #[derive(Clone, Debug, Serialize)]
 pub struct AskingAll {
-    /// Seconds of the busiest node for each operation.
+    /// The load of the busiest node, in seconds per operation.
     pub load: f64,
-    /// Operations per second.
+    /// The throughput in operations per second.
     pub capacity: f64,
-    /// Nodes that an operation contacts.
+    /// The mean number of nodes that an operation contacts.
     pub network_load: f64,
 }
 
-/// How far from the best the strategy may be.
+/// The duality gap of a strategy, which bounds its distance from the optimum.
 #[derive(Clone, Debug, Serialize)]
 pub struct Gap {
-    /// The figure that the strategy minimizes.
+    /// The objective value of the strategy.
     pub value: f64,
-    /// No strategy is below it.
+    /// The lower bound on the objective of all strategies.
     pub bound: f64,
-    /// Their distance.
+    /// The difference between `value` and `bound`.
     pub gap: f64,
 }
 
-/// A strategy: quorums and how often each is contacted.
+/// A strategy: quorums with the probability that each is contacted.
 #[derive(Clone, Debug, Serialize)]
 pub struct Quorums {
     /// The read quorums.
@@ -245,47 +250,49 @@ pub struct Quorums {
     pub writes: Vec<(Vec<String>, f64)>,
 }
 
-/// How stale and how slow.
+/// The staleness and latency of a candidate.
 #[derive(Clone, Debug, Serialize)]
 pub struct Timing {
-    /// How it was found: `exact`, `bounded` from both sides, or `sampled`.
+    /// The method used: `exact`, `bounded` (upper and lower bounds), or `sampled`.
     pub method: &'static str,
-    /// Of every probability: a bound if exact, half the width of the interval if sampled.
+    /// The error of each probability: a bound, or the half-width of the confidence interval if
+    /// sampled.
     pub error: f64,
-    /// Milliseconds after a write, and how likely a read sees it.
+    /// The probability that a read sees a write, keyed by the milliseconds since the write.
     pub consistent_at: BTreeMap<String, f64>,
-    /// How likely a read sees one of the last so many versions, for quorums that do not spread (closed
-    /// form); a lower bound where they do.
+    /// k-staleness: the probability that a read sees one of the last k versions, keyed by k. This
+    /// is a lower bound if writes propagate beyond their quorum.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub consistent_within_versions: BTreeMap<String, f64>,
-    /// How long after a write 99.9 % of the reads see it.
+    /// The time after a write from which 99.9 % of reads see it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub t_visibility_999_ms: Option<f64>,
-    /// Its confidence interval, if it is sampled.
+    /// The confidence interval of `t_visibility_999_ms`, if sampled.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub t_visibility_999_interval_ms: Option<[f64; 2]>,
     /// The latency of reads.
     pub read_latency: Percentiles,
     /// The latency of writes.
     pub write_latency: Percentiles,
-    /// The same for the clients of each zone.
+    /// The latencies for each client zone.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub latency_from: Vec<LatencyFrom>,
-    /// For the pictures: milliseconds and the share that is done by then.
+    /// The CDF of the read latency, as `(milliseconds, probability)` points for charts.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub read_cdf: Vec<(f64, f64)>,
-    /// The same for writes.
+    /// The CDF of the write latency, in the same form.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub write_cdf: Vec<(f64, f64)>,
-    /// Milliseconds after a write, and how likely a read sees it: low, middle and high.
+    /// Milliseconds since a write, with the probability that a read sees it: lower bound, estimate
+    /// and upper bound.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub consistency_curve: Vec<(f64, [f64; 3])>,
 }
 
-/// How long operations take for the clients of one zone.
+/// The latencies for the clients of one zone.
 #[derive(Clone, Debug, Serialize)]
 pub struct LatencyFrom {
-    /// Its name.
+    /// The name of the zone.
     pub zone: String,
     /// The latency of reads.
     pub read_latency: Percentiles,
@@ -293,16 +300,16 @@ pub struct LatencyFrom {
     pub write_latency: Percentiles,
 }
 
-/// How long a read of the nearest copy takes for the clients of one zone.
+/// The latency of a read from the nearest replica, for the clients of one zone.
 #[derive(Clone, Debug, Serialize)]
 pub struct StaleReads {
-    /// Its name.
+    /// The name of the zone.
     pub zone: String,
     /// The latency.
     pub latency: Percentiles,
 }
 
-/// Milliseconds.
+/// Latency percentiles in milliseconds.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Percentiles {
     /// The median.
@@ -311,17 +318,17 @@ pub struct Percentiles {
     pub p99: f64,
     /// The 99.9th percentile.
     pub p999: f64,
-    /// Between what the three are, if they are bounded; their confidence intervals, if they are sampled.
+    /// The bounds of the three percentiles, or their confidence intervals if sampled.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub intervals: Option<[[f64; 2]; 3]>,
 }
 
-/// One operation, in one shape, for the clients of one side.
+/// A row of the partition matrix: one operation, for the clients on one side of one partition.
 #[derive(Clone, Debug, Serialize)]
 pub struct PartitionRow {
-    /// As in `split {a b} | {c}`.
+    /// The partition, such as `split {a b} | {c}`.
     pub shape: String,
-    /// The shape's kind: `whole`, `split`, `bridge` …
+    /// The kind of partition, such as `whole` (no partition), `split` or `bridge`.
     pub kind: String,
     /// `read` or `write`.
     pub operation: String,
@@ -329,66 +336,68 @@ pub struct PartitionRow {
     pub side: Vec<String>,
     /// `total`, `sticky`, `side`, `partly`, `leader-bound` or `none`.
     pub availability: String,
-    /// The strongest model that this candidate keeps there; absent if nobody is answered.
+    /// The strongest consistency model that the candidate provides there. Absent if it is
+    /// unavailable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub model: Option<String>,
-    /// The strongest that any protocol with this availability could keep.
+    /// The strongest model that any protocol with this availability could provide.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub attainable: Option<String>,
-    /// How long until it answers again, in milliseconds, when a leader must change first.
+    /// The failover time in milliseconds, if a new leader must be elected first.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outage_ms: Option<Percentiles>,
-    /// Why: the quorum that is left, or the nodes that are missing.
+    /// The explanation: the remaining quorum, or the missing nodes.
     pub because: String,
-    /// The shape that stands for this one: only the names of the nodes set them apart, for this candidate.
+    /// An equivalent partition that represents this one. The two differ only in node names.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub as_in: Option<String>,
-    /// The history or the silence that shows it, in words; that of a shape that stands for this one is there.
+    /// A description of the observed history or timeout that confirms the row. If `as_in` is set,
+    /// see that partition's row.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub witness: Option<String>,
 }
 
-/// Every directed state of the links, up to renaming where that is possible.
+/// Availability counted over every up/down state of the directed network links.
 #[derive(Clone, Debug, Serialize)]
 pub struct LinkStates {
     /// The number of states.
     pub states: u64,
-    /// How many of them differ in more than the names of the nodes.
+    /// The number of states that are distinct up to renaming of nodes.
     pub classes: u64,
-    /// How many states by operation and availability.
+    /// The number of states, keyed by operation and then by availability.
     pub counts: BTreeMap<String, BTreeMap<String, u64>>,
 }
 
-/// The properties that one operation gives up.
+/// The CAP and PACELC classification of one operation, with its evidence.
 #[derive(Clone, Debug, Serialize)]
 pub struct Claim {
     /// `read` or `write`.
     pub operation: String,
-    /// `PA` or `PC`.
+    /// The choice during a partition: `PA` (availability) or `PC` (consistency).
     pub in_partition: String,
-    /// `EL` or `EC`, for the median client.
+    /// The choice without a partition, for the median client: `EL` (latency) or `EC` (consistency).
     #[serde(rename = "else")]
     pub otherwise: String,
-    /// How much longer the operation takes for each millisecond between zones, for the median client.
+    /// The added latency per millisecond of delay between zones, for the median client.
     pub delay_sensitivity: f64,
-    /// The same for the client that is most hurt.
+    /// The same for the worst-affected client.
     pub delay_sensitivity_max: f64,
-    /// `EL` or `EC` for the client that is most hurt, where that is another word.
+    /// `EL` or `EC` for the worst-affected client, if it differs from `otherwise`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub else_of_most_hurt: Option<String>,
-    /// The properties that it lost on some split: `availability`, `linearizability`, both, or none, if the other
-    /// operation pays.
+    /// The properties lost in some split: `availability`, `linearizability`, both, or neither if
+    /// the other operation bears the cost.
     pub gives_up: Vec<String>,
-    /// `O(0)`, `O(d)`, `O(d_zone)` or `O(d_wan)`.
+    /// The latency as a function of network delay: `O(0)`, `O(d)`, `O(d_zone)` or `O(d_wan)`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delay_order: Option<String>,
     /// The state machine that was run as evidence.
     pub machine: String,
-    /// The shape, the history and what the checker says of it.
+    /// The partition, the history, and the checker's verdict on it.
     pub witness: String,
-    /// A history that is not linearizable though nothing is cut.
+    /// A non-linearizable history that occurred without a partition.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub else_witness: Option<String>,
-    /// Whether the runs leave no doubt.
+    /// Whether the runs confirm the classification conclusively.
     pub is_confirmed: bool,
 }

@@ -1,14 +1,12 @@
-//! The partition matrix of a candidate: which sides of a partition are answered, and what they see.
+//! The partition matrix: availability and consistency on each side of each network partition
+//! (*shape*).
 //!
-//! # Rules
-//!
-//! 1. The matrix is computed from the quorums. A state machine can confirm it: the caller runs one ([`Run`]) on the
-//!    quorums of the candidate, and knows which protocols have one.
-//! 2. Every claim names its confirmation, or the reason why there is none. A row of the matrix is measured in its own
-//!    partition, or in one that differs only in the names of the nodes ([`Chosen`]). A row and a note say so in the
-//!    second case.
-//! 3. A row and a measurement agree if they promise the same answers; see `is_same`.
-//! 4. Nodes are numbered by their places in the candidate.
+//! 1. The matrix is computed from the quorums. The caller can confirm it by running a real state
+//!    machine on the same quorums ([`Run`]).
+//! 2. Every claim names its evidence, or the reason why there is none. A row is measured in its own
+//!    partition, or in one that differs only in node names ([`Chosen`]), which the row then names.
+//! 3. A row and a measurement agree if they guarantee the same responses; see `is_same`.
+//! 4. Nodes are numbered by their index in the candidate.
 
 mod evidence;
 pub use evidence::{Attested, Evidence, Experiment, Names, Run, Seen};
@@ -29,13 +27,13 @@ use crate::outcome::{LinkStates, Outcome, PartitionRow, Percentiles};
 use crate::plan::{Candidate, Kind, Plan};
 use crate::text::rounded;
 
-/// The states of the links of so many nodes are counted.
+/// The maximum number of nodes for which link states are counted.
 const COUNTED_MAX: u32 = 5;
 
-/// So many run: some 15 ms each, for seven nodes.
+/// The maximum number of partitions that are run. Each takes about 15 ms with seven nodes.
 const SHAPES_MAX: usize = 64;
 
-/// Adds what partitions do to a candidate: rows, counted states, claims, and notes.
+/// Adds the partition matrix, link state counts, claims and notes to the outcome.
 pub(crate) fn add(
     plan: &Plan,
     candidate: &Candidate,
@@ -47,7 +45,7 @@ pub(crate) fn add(
     }
 }
 
-/// An error is something that could not be found out.
+/// An error describes a result that could not be computed.
 fn matrix(
     plan: &Plan,
     candidate: &Candidate,
@@ -58,7 +56,7 @@ fn matrix(
         return Ok(());
     };
     if let Some(why) = untold(candidate) {
-        // The reason stands among the first notes if the command asked for shapes.
+        // If the plan asked for specific shapes, the reason goes among the leading notes.
         if plan.given.is_shape {
             outcome.notes.insert(outcome.notes_of_figures, why);
             outcome.notes_of_figures += 1;
@@ -116,15 +114,15 @@ fn matrix(
 fn untold(candidate: &Candidate) -> Option<String> {
     let is_apart = candidate.counts.is_none() && candidate.system.is_none();
     if candidate.nodes.len() > NODES_MAX as usize {
-        return Some(format!("partitions are told of at most {NODES_MAX} nodes"));
+        return Some(format!("partitions are analyzed for at most {NODES_MAX} nodes"));
     }
     let why = if candidate.kind == Kind::InSync {
-        "partitions are not told: which replica leads is decided outside of them"
+        "partitions are not analyzed: an external controller chooses the leader"
     } else if !candidate.witnesses.is_empty() || !candidate.arbiters().is_empty() {
         // The matrix would let them lead.
-        "shapes of partitions are not told of a candidate with an arbiter or a witness"
+        "partitions are not analyzed for a candidate with an arbiter or a witness"
     } else if candidate.has_elections_apart() || candidate.kind == Kind::Partial && is_apart {
-        "shapes of partitions are only known where these quorums meet"
+        "partitions are analyzed only if these quorums intersect"
     } else {
         return None;
     };
@@ -137,12 +135,12 @@ struct Matrix<'a> {
     names: Names<'a>,
     shapes: &'a [Shape],
     chosen: &'a Chosen,
-    /// Whether reads meet writes.
+    /// Whether read and write quorums intersect.
     is_meeting: bool,
 }
 
 impl Matrix<'_> {
-    /// Every row, with what its machine did there, if it was run.
+    /// Adds every row, with the state machine's observed behaviour if it was run.
     fn tell(&self, evidence: Option<&Evidence>, outcome: &mut Outcome) -> Result<(), String> {
         let (mut measured, mut disputed) = (0, 0);
         let mut split_votes = 0.0_f64;
@@ -160,7 +158,8 @@ impl Matrix<'_> {
                 let witness = attested.map(|attested| attested.witness);
                 let as_in = as_in.clone();
                 let mut told = row_of(&row, self.names, witness);
-                // Only a client whose own node has a copy and answers first keeps it.
+                // Read-your-writes holds only if the client's own node has a replica and responds
+                // first.
                 if !self.is_meeting && row.model == Some(Model::ReadYourWrites) {
                     told.model = None;
                 }
@@ -169,8 +168,8 @@ impl Matrix<'_> {
         }
         if split_votes > 0.0 {
             outcome.notes.push(format!(
-                "up to {} % of the elections elect nobody, as others stand at the same time: how long a change of the \
-                 leader takes is not told; draw `election_timeout_ms` from a wider range",
+                "up to {} % of the elections end in a split vote, so the failover time \
+                 is not reported; draw `election_timeout_ms` from a wider range",
                 rounded(100.0 * split_votes)
             ));
         }
@@ -178,7 +177,7 @@ impl Matrix<'_> {
             && disputed > 0
         {
             outcome.notes.push(format!(
-                "{} does otherwise than the model says in {disputed} of {measured} measured rows of the partition \
+                "{} disagrees with the model in {disputed} of {measured} measured rows of the partition \
                  matrix",
                 evidence.machine
             ));
@@ -188,11 +187,12 @@ impl Matrix<'_> {
 }
 
 impl Plan {
-    /// The candidate as a protocol of the matrix and of the state machines: its nodes are numbered by their places.
+    /// Converts a candidate into a `cap-model` protocol, with nodes numbered by their index in the
+    /// candidate.
     ///
     /// # Errors
     ///
-    /// The matrix does not know such a protocol.
+    /// The partition model does not support the candidate's protocol or quorums.
     pub fn protocol(&self, candidate: &Candidate) -> Result<Protocol, PlanError> {
         let timers = &self.leader;
         let place_of = |node: &NodeId| {
@@ -229,7 +229,7 @@ impl Plan {
             },
             Kind::Leader => Protocol::Leader(leadership()?),
             Kind::InSync => {
-                let why = "which replica leads is decided outside of them";
+                let why = "an external controller chooses the leader";
                 return Err(PlanError::conflict(why));
             }
             Kind::Lease => Protocol::Lease {
@@ -238,14 +238,14 @@ impl Plan {
                 are_clock_rates_bounded: timers.are_clock_rates_bounded,
             },
             Kind::WriteAll => Protocol::WriteAll(replicas),
-            // The candidate's nodes stand from head to tail.
+            // The candidate's nodes are ordered from head to tail.
             Kind::Chain => Protocol::Chain(replicas.nodes().collect()),
             Kind::Local => Protocol::Local { replicas, is_causal: false },
         })
     }
 }
 
-/// The zone of each node; each its own, if the file does not tell of two.
+/// The zone of each node. With fewer than two zones, each node is its own zone.
 fn zones(plan: &Plan, candidate: &Candidate) -> Vec<u32> {
     let zone = |node: &NodeId| {
         let zone = plan.nodes.get(node.0 as usize)?.zone?;
@@ -310,13 +310,13 @@ fn counted(protocol: &Protocol) -> Result<LinkStates, PartitionError> {
     Ok(link_states)
 }
 
-/// The shapes of a candidate, and which of them are run.
+/// The partitions of a candidate that are run.
 ///
-/// Partitions that differ for the candidate only in the names of the nodes are equivalent: the first one runs and stands
-/// for the others. At most [`SHAPES_MAX`] run, of each kind in turn, because a candidate of all different nodes has
-/// hundreds.
+/// Partitions that differ only in node names are equivalent, and the first represents the others.
+/// An asymmetric candidate has hundreds of classes, so at most [`SHAPES_MAX`] are run, chosen
+/// round-robin by kind.
 struct Chosen {
-    /// For each shape, the one that stands for it.
+    /// For each shape, the index of its representative.
     firsts: Vec<usize>,
     /// In order.
     run: Vec<usize>,
@@ -347,7 +347,7 @@ impl Chosen {
         run.cloned().collect()
     }
 
-    /// The shape that stands for this one, if that is another.
+    /// The representative of this shape, if that is another shape.
     fn first<'a>(&self, place: usize, shapes: &'a [Shape]) -> Option<&'a Shape> {
         let first = self.firsts.get(place).filter(|&&first| first != place)?;
         shapes.get(*first)
@@ -384,7 +384,7 @@ fn some_of(shapes: &[Shape]) -> Option<String> {
         .collect();
     (!some.is_empty()).then(|| {
         let some = some.join(", ");
-        format!("partitions are told by some shapes where there are too many: {some}")
+        format!("there are too many partitions, so only some are shown: {some}")
     })
 }
 

@@ -1,13 +1,15 @@
-//! More servers than replicas: how likely it is that some range has lost its quorum.
+//! Replica placement: the probability that some range (shard) loses its quorum when servers fail.
 //!
 //! # Model
 //!
-//! 1. Each range has its replicas on different servers. Any set of servers is as likely down as any other of its size.
-//! 2. Placed at random, each range is on any servers, independently of the others. The number of its replicas that are
-//!    down then has a hypergeometric distribution.
-//! 3. Placed in groups, the servers are divided into groups of as many as there are replicas, and each range is on one
-//!    group: replica sets, shards with replicas of their own, and the copysets of least scatter width (Cidon and others,
-//!    "Copysets: Reducing the Frequency of Data Loss in Cloud Storage", 2013). Every group has a range.
+//! 1. The replicas of a range are on distinct servers. All sets of failed servers of a given size
+//!    are equally likely.
+//! 2. With random placement, each range picks its servers independently, so its number of failed
+//!    replicas is hypergeometric.
+//! 3. With group placement, the servers form disjoint groups of the replication factor, and each
+//!    range is on one group. This models replica sets, and copysets of minimum scatter width (Cidon
+//!    et al., "Copysets: Reducing the Frequency of Data Loss in Cloud Storage", 2013). Every group
+//!    holds at least one range.
 
 use quorum::Expression;
 use transport::NodeId;
@@ -16,7 +18,7 @@ use crate::facts::needed;
 use crate::outcome::{Failure, LostRanges};
 use crate::plan::{Candidate, Plan, Servers};
 
-/// More steps than this are not taken for the groups.
+/// The work limit of the computation for group placement.
 const STEPS_MAX: u64 = 2_000_000;
 
 /// Adds what could not be determined to `unknown`.
@@ -39,7 +41,7 @@ pub(crate) fn lost_ranges(
     });
     let Some(resilience) = failure.resilience.filter(|_| is_counted) else {
         unknown.push(
-            "lost ranges: they are only known where any quorum of some size will do".to_owned(),
+            "lost ranges: they are computed only for quorums that are defined by size".to_owned(),
         );
         return None;
     };
@@ -56,7 +58,7 @@ pub(crate) fn lost_ranges(
     })
 }
 
-/// How likely so many replicas are down, from none to all, if so many of all servers are.
+/// The distribution of the number of failed replicas of a range, if `down` servers have failed.
 fn replicas_down(servers: u32, down: u32, replicas: u32) -> Vec<f64> {
     let mut shares = vec![0.0; replicas as usize + 1];
     shares[0] = 1.0;
@@ -73,19 +75,20 @@ fn replicas_down(servers: u32, down: u32, replicas: u32) -> Vec<f64> {
     shares
 }
 
-/// How likely a range has lost `fatal` replicas or more.
+/// The probability that a range has lost at least `fatal` replicas.
 fn lost(servers: u32, down: u32, replicas: u32, fatal: u32) -> f64 {
     let shares = replicas_down(servers, down, replicas);
     let lost = shares.iter().skip(fatal as usize).sum::<f64>();
     lost.min(1.0)
 }
 
-/// How likely one of so many ranges is lost, if each is with this probability.
+/// The probability that at least one range is lost, if each is lost with probability `share`.
 fn some_lost(share: f64, ranges: u64) -> f64 {
     -(ranges as f64 * (-share).ln_1p()).exp_m1()
 }
 
-/// How likely some group has lost `fatal` servers or more; nothing if the servers cannot be divided into groups.
+/// The probability that some group has lost at least `fatal` servers. `None` if the servers cannot
+/// be divided into groups.
 fn some_lost_in_groups(servers: u32, down: u32, replicas: u32, fatal: u32) -> Option<f64> {
     let steps = u64::from(servers) * u64::from(down + 1) * u64::from(replicas);
     if !servers.is_multiple_of(replicas) || steps > STEPS_MAX {
@@ -94,7 +97,8 @@ fn some_lost_in_groups(servers: u32, down: u32, replicas: u32, fatal: u32) -> Op
     if down < fatal {
         return Some(0.0);
     }
-    // How likely so many servers of the groups so far are down, and none of these groups is lost.
+    // For each number of failed servers in the groups so far, the probability of that number with
+    // no group lost.
     let mut alive = vec![0.0; down as usize + 1];
     alive[0] = 1.0;
     for first in (0..servers).step_by(replicas as usize) {

@@ -1,11 +1,10 @@
-//! Reads a plan: nodes, workload and candidates.
+//! `Plan`: parsing and validation of the nodes, workload and candidates.
 //!
-//! # Rules
-//!
-//! 1. Nothing is guessed. Set a capacity, latency, failure probability or zone on every node or on none.
-//! 2. Each value is checked where it stands. An error names the file, line, column and key.
-//! 3. A plan that exists is valid: names are unique, numbers are in range, and quorums intersect unless the candidate
-//!    allows that they do not.
+//! 1. Defaults are never mixed with given values. A capacity, latency, failure probability or zone
+//!    is set on every node or on none.
+//! 2. An error in a value names its file, line, column and key.
+//! 3. Every `Plan` is valid: names are unique, numbers are in range, and quorums intersect unless
+//!    the protocol allows partial quorums.
 
 mod candidate;
 pub use candidate::{Candidate, Kind};
@@ -46,10 +45,11 @@ use crate::text::rounded;
 /// The largest file that is read.
 const BYTES_MAX: u64 = 16 << 20;
 
-/// A plan without a file shows splits of at most so many nodes: they double with each.
+/// The maximum number of nodes for which a plan without a file shows splits, whose number is
+/// exponential.
 const SMALL_NODES_MAX: usize = 5;
 
-/// Replicas, their workload, and candidates: ways to replicate.
+/// A validated description of the nodes, the workload, and the replication schemes to compare.
 ///
 /// ```
 /// use planner::Plan;
@@ -65,9 +65,9 @@ pub struct Plan {
     /// The name of the file; empty if there is none.
     name: String,
     text: String,
-    /// The figures that the plan gives, and does not assume.
+    /// Which inputs the plan specifies explicitly.
     pub given: Given,
-    /// Whether outcomes have the figures that only pictures need: curves, and the counted states of the links.
+    /// Whether to compute data that only charts need: curves and link state counts.
     pub is_pictured: bool,
     /// In the order of the file; `NodeId(0)` is the first.
     pub(crate) nodes: Vec<Node>,
@@ -75,7 +75,7 @@ pub struct Plan {
     pub(crate) zones: Vec<Zone>,
     /// One-way delays between zones.
     pub(crate) delays: Option<Delays>,
-    /// The weight of each zone by its clients; empty if each has as many.
+    /// The relative number of clients in each zone. Empty if they are spread evenly.
     clients: Vec<f64>,
     /// Shares of reads and their weights, which add up to one.
     pub(crate) read_fractions: Vec<(f64, f64)>,
@@ -95,23 +95,25 @@ pub struct Plan {
     pub(crate) open: Vec<String>,
 }
 
-/// The figures that a plan gives. An output that is meant to be short leaves out those that follow from assumptions.
+/// Which inputs a plan specifies explicitly. A brief report can omit results that depend only on
+/// defaults.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Given {
-    /// The capacities of nodes.
+    /// Whether node capacities are given.
     pub is_capacity: bool,
-    /// The workload, or what a strategy minimizes.
+    /// Whether the workload or the objective is given.
     pub is_workload: bool,
-    /// Shapes of partitions that are neither whole nor split.
+    /// Whether the plan asks for partition shapes other than `whole` and `split`.
     pub is_shape: bool,
 }
 
 impl Plan {
-    /// A plan without a file. Half of the operations are reads.
+    /// Creates a plan without a file, with a read fraction of 0.5.
     ///
     /// # Errors
     ///
-    /// Two nodes have one name, a node has a value out of range, or a candidate contacts a node that is not there.
+    /// Two nodes have the same name, a node has a value out of range, or a candidate refers to a
+    /// node that does not exist.
     pub fn new(nodes: Vec<Node>, candidates: Vec<Candidate>) -> Result<Self, PlanError> {
         for (place, node) in nodes.iter().enumerate() {
             if nodes[..place].iter().any(|other| other.name == node.name) {
@@ -152,11 +154,11 @@ impl Plan {
         })
     }
 
-    /// The same, where this share of the operations reads.
+    /// Sets the read fraction.
     ///
     /// # Errors
     ///
-    /// The share is not from 0 to 1.
+    /// `share` is not in `0..=1`.
     pub fn with_reads(mut self, share: f64) -> Result<Self, PlanError> {
         if !(0.0..=1.0).contains(&share) {
             let message = format!("expected a share from 0 to 1, and found {share}");
@@ -167,20 +169,21 @@ impl Plan {
         Ok(self)
     }
 
-    /// The same, where messages take as long as in a published measurement.
+    /// Sets the message delays to a published latency distribution.
     ///
     /// # Errors
     ///
-    /// The fit has no delays.
+    /// The distribution cannot be constructed.
     pub fn with_fit(mut self, fit: Fit) -> Result<Self, PlanError> {
         let staleness = Staleness::of_fit(fit);
         self.staleness = Some(staleness.map_err(|error| PlanError::input(fit.name(), error))?);
         Ok(self)
     }
 
-    /// The same in a cluster of so many servers: the nodes are the replicas of one range, and each range is on other
-    /// servers. The outcomes say how likely ranges lose their quorum if `down` servers fail; by default, the fewest that
-    /// matter.
+    /// Treats the nodes as the replicas of one range (shard) in a larger cluster of servers.
+    ///
+    /// Outcomes then include the probability that ranges lose their quorum when `down` servers
+    /// fail. By default, `down` is the smallest number that can break a quorum.
     ///
     /// ```
     /// use planner::{Candidate, Node, Plan};
@@ -196,8 +199,8 @@ impl Plan {
     ///
     /// # Errors
     ///
-    /// There are fewer servers than nodes or more than 100,000, no range, or more servers down than there are; or the nodes
-    /// have zones.
+    /// There are fewer servers than nodes or more than 100,000, `ranges` is zero, `down` exceeds
+    /// the number of servers, or the nodes have zones.
     pub fn with_servers(
         mut self,
         servers: u32,
@@ -215,11 +218,11 @@ impl Plan {
         Ok(self)
     }
 
-    /// Reads a file of at most 16 MiB.
+    /// Reads a plan from a TOML file of at most 16 MiB.
     ///
     /// # Errors
     ///
-    /// The file cannot be read, or its text is no plan.
+    /// The file cannot be read, or is not a valid plan.
     pub fn open(path: &Path) -> Result<Self, PlanError> {
         let name = path.display().to_string();
         let failed = |error: std::io::Error| PlanError::input(&name, error);
@@ -241,11 +244,12 @@ impl Plan {
         Self::read(&name, &text)
     }
 
-    /// Reads the text of a file of this name.
+    /// Parses a plan from TOML text. `name` is the file name used in error messages.
     ///
     /// # Errors
     ///
-    /// The text is not TOML, or a key or a value is wrong: the error names its line and column.
+    /// The text is not valid TOML, or a key or value is invalid. The error gives the line and
+    /// column.
     pub fn read(name: &str, text: &str) -> Result<Self, PlanError> {
         let source = Source { name, text };
         let parsed = DeTable::parse(text).map_err(|error| {
@@ -340,7 +344,7 @@ impl Plan {
         })
     }
 
-    /// An error at a place of the file.
+    /// An error at a position in the file.
     pub(crate) fn complain(&self, place: &Place, message: impl fmt::Display) -> PlanError {
         let source = Source { name: &self.name, text: &self.text };
         if self.name.is_empty() {
@@ -349,7 +353,7 @@ impl Plan {
         source.complain(&place.span, &place.path, message)
     }
 
-    /// The candidates, in the order of the file; those that a search found stand behind them.
+    /// Returns the candidates in file order, followed by any that a search found.
     pub fn candidates(&self) -> &[Candidate] {
         &self.candidates
     }
@@ -367,7 +371,7 @@ impl Plan {
         zones.filter(|(_, weight)| *weight > 0.0).collect()
     }
 
-    /// Whether the file says how often anything fails.
+    /// Whether the plan gives any failure probability.
     pub(crate) fn has_failures(&self) -> bool {
         self.nodes.iter().any(|node| node.failure.is_some())
             || self.zones.iter().any(|zone| zone.failure.is_some())
@@ -381,7 +385,7 @@ impl Plan {
         names.into_iter().find(is_free).unwrap_or_else(|| name.to_owned())
     }
 
-    /// The file, or the only candidate.
+    /// Returns a title: the file name, or the name of the only candidate.
     pub fn title(&self) -> &str {
         match self.candidates.first() {
             Some(candidate) if self.name.is_empty() => &candidate.name,
@@ -389,7 +393,8 @@ impl Plan {
         }
     }
 
-    /// The question in a sentence; the share of reads where it is given, or if `is_whole`.
+    /// Returns a one-line description of the plan. It includes the read fraction if the plan gives
+    /// one, or if `is_whole` is set.
     pub fn about(&self, is_whole: bool) -> String {
         let count = |count: usize, one: &str| match count {
             1 => format!("1 {one}"),

@@ -8,15 +8,16 @@ use crate::error::PlanError;
 use crate::plan::{Candidate, Plan, Search};
 
 impl Plan {
-    /// Carries out `[search]`: the systems that no other one beats become candidates, the best first. A plan without
-    /// this section stays as it is, and so does one that was searched before.
+    /// Runs the `[search]` section, and appends the Pareto-optimal systems as candidates, best
+    /// first.
     ///
-    /// The search ends early when `is_on_time` returns false. The found candidates then have an unknown figure, which
-    /// names the `limit`, as in `60 s`.
+    /// Does nothing if the plan has no such section or was already searched. The search stops early
+    /// if `is_on_time` returns false. The candidates found then report this in
+    /// [`Outcome::unknown`](crate::Outcome::unknown), quoting `limit`, such as `60 s`.
     ///
     /// # Errors
     ///
-    /// No system over these nodes keeps the limits.
+    /// No system over these nodes satisfies the limits.
     pub fn search(
         &mut self,
         limit: &str,
@@ -34,12 +35,12 @@ impl Plan {
         let (looked_at, unsolved) = (outcome.looked_at, outcome.unsolved);
         if outcome.front.is_empty() && outcome.is_complete && unsolved == 0 {
             return Err(failed(&format_args!(
-                "none of the {looked_at} systems over these nodes keeps the limits and survives {} failures",
+                "none of the {looked_at} systems over these nodes satisfies the limits and tolerates {} failures",
                 asked.resilience_min
             )));
         }
         let what = if outcome.front.is_empty() {
-            "whether there is a system that keeps the limits"
+            "whether there is a system that satisfies the limits"
         } else {
             "whether there is a better system"
         };
@@ -49,7 +50,7 @@ impl Plan {
         }
         if unsolved > 0 {
             open.push(format!(
-                "{what}: of {unsolved} systems no best strategy was found, as roundings stood in the way"
+                "{what}: {unsolved} systems could not be solved because of rounding errors"
             ));
         }
         let mut found = Vec::new();

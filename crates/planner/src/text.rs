@@ -1,8 +1,8 @@
-//! Numbers and names for people.
+//! Formatting of numbers and names for terminal output.
 
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
-/// At most this width on a terminal, with an ellipsis at the end if there was more.
+/// Truncates `text` to `width_max` terminal columns, ending with an ellipsis if it was longer.
 ///
 /// ```
 /// assert_eq!(planner::text::cut("majority", 6), "major…");
@@ -21,7 +21,8 @@ pub fn cut(text: &str, width_max: usize) -> String {
     format!("{}…", kept.trim_end())
 }
 
-/// Four significant digits, without zeros at the end; very small and very large numbers by powers of ten.
+/// Formats a number with four significant digits and no trailing zeros. Very small and very large
+/// numbers use scientific notation.
 ///
 /// ```
 /// assert_eq!(planner::text::rounded(2.0 / 3.0), "0.6667");

@@ -1,9 +1,11 @@
-//! Staleness and latency, from the delays of messages.
+//! The latency and staleness model, based on message delay distributions.
 //!
 //! # Model
 //!
-//! Clients are in the zones that the plan names, or spread evenly over all. A message takes the delay between its zones
-//! in addition. An operation asks all replicas and ends when those that have answered are a quorum.
+//! Clients are in the zones that the plan names, or spread evenly. Messages between zones take an
+//! additional fixed delay. An operation contacts all replicas, and completes when the responses
+//! form a quorum. W, A, R and S are the delays of a write, its acknowledgement, a read and its
+//! response.
 //!
 //! | protocol | a read | a write |
 //! |---|---|---|
@@ -13,15 +15,15 @@
 //! | `lease` | R + S to the leader and back | the same as `leader` |
 //! | `in-sync` | R + S to the leader and back | R + S to the leader and back, and W + A of all replicas from there |
 //! | `chain` | R + S to the tail and back | W from one to the next, and A from the tail |
-//! | `local` | R + S of a replica that is near | W + A of it |
+//! | `local` | R + S of a local replica | W + A of a local replica |
 //!
-//! No write is under way while a register is read. A leader hears itself at once, but its disk takes as long as any
-//! other.
+//! Register reads are assumed not to overlap a write. A leader's messages to itself have no network
+//! delay, but its disk is as slow as any other.
 //!
 //! # Error
 //!
-//! For consecutive trips the percentiles lie between two bounds. All others are exact for the model, to 10^-8 of the
-//! probability for each node. See [`times`].
+//! For consecutive round trips, percentiles are bounded from both sides. Otherwise they are exact
+//! for the model, to 10^-8 in probability per node. See [`times`].
 
 mod times;
 
@@ -36,19 +38,19 @@ use self::times::{Done, Later, OfQuorum, OneOf, Sum, Times, Trip};
 use crate::outcome::{LatencyFrom, Percentiles, StaleReads, Timing};
 use crate::plan::{Candidate, Kind, Plan, Staleness};
 
-/// The versions back that are asked about.
+/// The values of k for which k-staleness is reported.
 const VERSIONS: [u32; 5] = [1, 2, 3, 5, 10];
 
 /// Times with a larger error than this are called bounded.
 const BOUNDED_MIN: f64 = 1e-6;
 
-/// The least error that is told.
+/// The smallest error that is reported.
 const ERROR_MIN: f64 = 1e-8;
 
 /// A longer chain takes a sum of too many trips.
 const CHAIN_MAX: usize = 16;
 
-/// How stale and how slow, if the plan says how long messages take.
+/// Staleness and latency, if the plan gives message delays.
 pub(crate) fn timing(
     plan: &Plan,
     candidate: &Candidate,
@@ -57,10 +59,11 @@ pub(crate) fn timing(
 ) -> Option<Timing> {
     let asked = plan.staleness.as_ref()?;
     if candidate.kind == Kind::Chain && candidate.nodes.len() > CHAIN_MAX {
-        notes.push(format!("how long a chain takes is told of at most {CHAIN_MAX} nodes"));
+        notes.push(format!("the latency of a chain is computed for at most {CHAIN_MAX} nodes"));
         return None;
     }
-    // Sums of a few trips are solved; partial quorums and reads that ask no more than they need are not sums.
+    // Sums of round trips are computed here. Partial quorums, and reads that contact only R nodes,
+    // use the `staleness` crate.
     let asks_few = asked.asks == Asks::Quorum && candidate.counts.is_some();
     let is_counted = candidate.kind == Kind::Partial
         || matches!(candidate.kind, Kind::Quorum | Kind::WriteAll) && asks_few;
@@ -73,22 +76,19 @@ pub(crate) fn timing(
             if timing.read_latency.p999.max(timing.write_latency.p999) < times::MS_MAX =>
         {
             if candidate.kind == Kind::Local {
-                notes.push(
-                    "what others see of a write, and when, is not told of a local candidate"
-                        .to_owned(),
-                );
+                notes.push("staleness is not computed for a local candidate".to_owned());
             }
-            // Of partial quorums the sample tells nothing about single places.
+            // The samples for partial quorums have no per-zone breakdown.
             if is_counted && !asks_few && plan.delays.is_some() {
                 let trips = of_trips(plan, candidate, asked);
                 timing.latency_from = trips.map_or_else(|_| Vec::new(), |trips| trips.latency_from);
             }
             return Some(timing);
         }
-        Ok(_) => "latency: the quorums are too entangled".to_owned(),
+        Ok(_) => "latency: the quorums are too complex to analyze".to_owned(),
         Err(error) => format!("staleness and latency: {error}"),
     };
-    // A plan that says nothing of messages within a zone is complete without its times.
+    // If the plan gives no `[staleness]`, missing latencies are not reported as unknown.
     if plan.is_staleness_assumed {
         notes.push(why);
     } else {
@@ -97,7 +97,7 @@ pub(crate) fn timing(
     None
 }
 
-/// How long a read of the nearest copy takes, where the leader answers all others: for the clients of each zone.
+/// For leader-based protocols, the latency of a read from the nearest replica, per client zone.
 pub(crate) fn stale_reads(plan: &Plan, candidate: &Candidate) -> Vec<StaleReads> {
     let asked = plan.staleness.as_ref().filter(|_| plan.delays.is_some());
     let Some(asked) = asked.filter(|_| candidate.kind.is_led()) else {
@@ -135,7 +135,8 @@ fn of_counts(
 ) -> Result<Timing, StalenessError> {
     let n = u32::try_from(candidate.nodes.len()).unwrap_or(u32::MAX);
     let quorums = Quorums::new(n, r, w)?;
-    // A read can repair the replicas that it asks. If quorums meet, repair has no visible effect.
+    // A read repairs the replicas that it contacts. This has no visible effect if quorums
+    // intersect.
     let answers = match asked.asks {
         Asks::All => n,
         Asks::Quorum => r,
@@ -259,7 +260,7 @@ fn of_trips(
     })
 }
 
-/// Where clients are, and how much later messages are.
+/// The locations of clients, and the additional delays between zones.
 struct Map<'a> {
     plan: &'a Plan,
     candidate: &'a Candidate,
@@ -305,7 +306,7 @@ impl Map<'_> {
                 let from = self.home_of(leader);
                 let acknowledging = candidate.acknowledging();
                 let commit = self.quorum_from(from, write, &acknowledging);
-                // A vote of an arbiter confirms too.
+                // An arbiter's vote also confirms leadership.
                 let confirming = if candidate.arbiters().is_empty() { writes } else { reads };
                 let confirm = OfQuorum {
                     later: self.later_but_for(leader, from),
@@ -327,7 +328,7 @@ impl Map<'_> {
                 let order = &candidate.nodes;
                 let [head, tail] = [order.first(), order.last()].map(|end| end.copied());
                 let (head, tail) = (head.unwrap_or_default(), tail.unwrap_or_default());
-                // From the tail on backwards: what is left when a node has the write.
+                // Works backwards from the tail: the remaining time once a node has the write.
                 let mut rest: Box<dyn Done + '_> = Box::new(write);
                 for pair in order.windows(2) {
                     let handed = Later {
@@ -344,14 +345,14 @@ impl Map<'_> {
         })
     }
 
-    /// All replicas asked, from every home.
+    /// The latency of contacting all replicas, over all client locations.
     fn gathered(&self, trip: &Trip, quorums: &Expression<NodeId>) -> Times {
         let homes = self.homes().into_iter();
         let each = homes.map(|(weight, home)| (weight, self.quorum_from(home, trip, quorums)));
         self.done_within(trip, &OneOf(each.collect()))
     }
 
-    /// All replicas asked from there.
+    /// The latency of contacting all replicas from one location.
     fn quorum_from<'a>(
         &'a self,
         home: Origin,
@@ -368,7 +369,7 @@ impl Map<'_> {
         }
     }
 
-    /// How much later all others answer a node.
+    /// The additional delay of every other node's response to this node.
     fn later_but_for(&self, node: NodeId, home: Origin) -> Vec<Option<f64>> {
         let nodes = self.candidate.nodes.iter();
         let later = nodes.map(|&other| {
@@ -393,7 +394,7 @@ impl Map<'_> {
         OneOf(each.collect())
     }
 
-    /// The places of the clients with their weights, which are above zero.
+    /// The client locations with their positive weights.
     fn homes(&self) -> Vec<(f64, Origin)> {
         if self.plan.delays.is_some() {
             let zones = self.plan.client_zones().into_iter();
@@ -419,12 +420,12 @@ impl Map<'_> {
         node.and_then(|node| node.zone).unwrap_or(0)
     }
 
-    /// How much later a message to a node is than one to a node that is near.
+    /// The additional delay of a request to a node, relative to a local one.
     fn one_way(&self, home: Origin, node: NodeId) -> f64 {
         self.later(home, node, |from, to| (from, to))
     }
 
-    /// The same of its answer.
+    /// The additional delay of its response.
     fn back(&self, home: Origin, node: NodeId) -> f64 {
         self.later(home, node, |from, to| (to, from))
     }

@@ -1,16 +1,16 @@
-//! The best strategy of a candidate that chooses among quorums, with its certificate.
+//! The optimal strategy of a candidate that can choose among quorums, with its certificate.
 //!
-//! Several strategies can be optimal. Ties go to the lowest load, then to the lowest latency, then to the fewest nodes,
-//! so that comparisons of candidates do not depend on chance.
+//! Ties are broken by load, then latency, then network load, so comparisons are deterministic.
 //!
 //! # Round trips
 //!
-//! 1. A register first asks a set that is a read quorum and a write quorum. A read ends there, because no other write
-//!    is under way and a whole write quorum agrees. A write then sends its value to a write quorum (Attiya, Bar-Noy and
-//!    Dolev 1995).
-//! 2. So an operation takes `rounds` round trips. One of them is to a read quorum: the share of reads is `1 / rounds`.
-//! 3. A cost that adds up over round trips (load, nodes contacted, latency) is `rounds` times the cost of one operation
-//!    on the quorums at that share of reads. So the same solver finds and proves these strategies.
+//! 1. An ABD register (Attiya, Bar-Noy and Dolev 1995) first queries a set that is both a read and
+//!    a write quorum. Assuming no concurrent write, a read then completes without a write-back. A
+//!    write takes a second round trip, to a write quorum.
+//! 2. An operation therefore takes `rounds` round trips on average, of which a fraction `1 /
+//!    rounds` are queries.
+//! 3. Load, network load and latency are additive over round trips. Each is `rounds` times its
+//!    value for single round trips at that read fraction, so the same solver applies.
 
 use quorum::QuorumSystem;
 use strategy::{
@@ -22,7 +22,7 @@ use transport::NodeId;
 use crate::outcome::{Cost, Gap, Quorums};
 use crate::plan::{Candidate, Kind, Plan, Wanted};
 
-/// A system of which the best strategy is asked.
+/// A quorum system whose optimal strategy is wanted.
 pub(super) struct Asked<'a> {
     pub(super) plan: &'a Plan,
     pub(super) system: QuorumSystem<NodeId>,
@@ -30,7 +30,7 @@ pub(super) struct Asked<'a> {
     pub(super) rounds: Rounds,
 }
 
-/// By how much a figure that is found may be missed, relatively, while the next one is looked for.
+/// The relative slack allowed in an optimized metric while the next one is optimized.
 const ROOM: f64 = 1e-13;
 
 /// The best strategy, in exact numbers where there are some.
@@ -79,7 +79,7 @@ impl Asked<'_> {
         })
     }
 
-    /// The least that a limited figure can be, if nothing else is limited.
+    /// The minimum of a metric without any limits.
     pub(super) fn least(&self, limit: Limit, fractions: &ReadFractions) -> Option<f64> {
         let objective = match limit {
             Limit::Load => Objective::Load,
@@ -91,7 +91,7 @@ impl Asked<'_> {
         Some(self.rounds.at(fractions.mean()) * best.certificate.value)
     }
 
-    /// The best in the other figures, too. Figures that are found already stay as they are, to the last digit.
+    /// Breaks ties by optimizing the remaining metrics, without changing those already optimized.
     fn refined(
         &self,
         mut best: Best,
@@ -110,7 +110,7 @@ impl Asked<'_> {
                 Objective::Latency => limits.latency_ms_max = room(best.metrics.latency_ms),
                 Objective::Network => limits.network_load_max = room(best.metrics.network_load),
             }
-            // Without an answer, the strategy that is there is as good by the objective.
+            // If this fails, the current strategy is still optimal for the objective.
             let Ok(other) = self.best(next, limits, fractions) else {
                 return best;
             };
@@ -134,7 +134,7 @@ impl Asked<'_> {
         best
     }
 
-    /// Of one round trip.
+    /// The optimum for a single round trip.
     fn best(
         &self,
         objective: Objective,
@@ -160,7 +160,7 @@ impl Asked<'_> {
                 load_exact: Some(exact.metrics.load.to_string()),
             },
             None => {
-                // Told is what the verifier finds, not what the search claims. No strategy is below zero.
+                // Report the verifier's values, not the solver's. Zero is always a lower bound.
                 let costs_of = |node: &NodeId| self.plan.costs_of(*node);
                 let verified = optimum.verify(&self.system, costs_of, &question);
                 let claimed = optimum.certificate.value;
@@ -175,7 +175,7 @@ impl Asked<'_> {
         })
     }
 
-    /// The mean, over the read fractions, of what the busiest node can take.
+    /// The capacity, averaged over the read fractions.
     fn capacity(&self, best: &Best, fractions: &ReadFractions) -> f64 {
         let each = fractions.parts().iter().map(|&(fraction, weight)| {
             let one = ReadFractions::one(self.rounds.fraction(fraction)).ok()?;
@@ -190,7 +190,7 @@ impl Asked<'_> {
         .unwrap_or(best.metrics.capacity)
     }
 
-    /// Of an operation, where this share of the operations reads.
+    /// The minimum load per operation at this read fraction.
     fn least_load(&self, read_fraction: f64) -> Option<(f64, f64)> {
         let fractions = ReadFractions::one(self.rounds.fraction(read_fraction)).ok()?;
         let best = self.best(Objective::Load, Limits::default(), &fractions).ok()?;
@@ -201,7 +201,7 @@ impl Asked<'_> {
 /// How many round trips the operations of a candidate make.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Rounds {
-    /// One, whatever is asked.
+    /// One for every operation.
     One,
     /// One for each read, two for each write.
     Register,
@@ -215,7 +215,7 @@ impl Rounds {
         }
     }
 
-    /// Of the mean operation, where this share of the operations reads.
+    /// The mean number of round trips per operation at this read fraction.
     pub(super) fn at(self, read_fraction: f64) -> f64 {
         match self {
             Self::One => 1.0,
@@ -231,7 +231,7 @@ impl Rounds {
         }
     }
 
-    /// The round trips' read fractions, each as often as there are such round trips.
+    /// The read fractions of the round trips, weighted by the number of round trips.
     pub(super) fn fractions(self, fractions: &ReadFractions) -> ReadFractions {
         if self == Self::One {
             return fractions.clone();
@@ -240,12 +240,12 @@ impl Rounds {
         let parts =
             parts.map(|(fraction, weight)| (self.fraction(*fraction), weight * self.at(*fraction)));
         let parts = ReadFractions::weighted(&parts.collect::<Vec<_>>());
-        // Shares and weights, as before.
+        // Unreachable: the fractions and weights are still valid.
         parts.unwrap_or_else(|_| fractions.clone())
     }
 }
 
-/// Limits of an operation, for one of its round trips.
+/// Converts per-operation limits into per-round-trip limits.
 fn of_round_trip(limits: &Limits, rounds: f64) -> Limits {
     let share = |limit: Option<f64>| limit.map(|limit| limit / rounds);
     Limits {
@@ -255,7 +255,7 @@ fn of_round_trip(limits: &Limits, rounds: f64) -> Limits {
     }
 }
 
-/// Converts a limit that one round trip cannot keep into that of an operation with `rounds` round trips.
+/// Converts an infeasible per-round-trip limit back into a per-operation limit.
 fn of_operation(error: StrategyError<NodeId>, rounds: f64) -> StrategyError<NodeId> {
     let StrategyError::Infeasible { shortfalls } = error else {
         return error;

@@ -1,4 +1,4 @@
-//! Runs of state machines as evidence for the partition matrix.
+//! The interface for checking the partition matrix against runs of real state machines.
 
 use cap_model::partition::{Protocol, Row};
 use cap_model::{Availability, Cell, Consistency, Shape, Side};
@@ -7,15 +7,16 @@ use transport::NodeId;
 
 use crate::outcome::Claim;
 
-/// Runs the state machine of a candidate in some partitions. An error says in words why nothing was run.
+/// A callback that runs a candidate's state machine under partitions. An error explains why nothing
+/// was run.
 pub type Run<'a> = dyn Fn(&Experiment<'_>) -> Result<Evidence, String> + Sync + 'a;
 
-/// The partitions in which a state machine is to run.
+/// The protocol and partitions that a [`Run`] should execute.
 #[derive(Clone, Copy, Debug)]
 pub struct Experiment<'a> {
     /// The protocol, its nodes numbered from zero.
     pub protocol: &'a Protocol,
-    /// Their names.
+    /// The names of the nodes.
     pub names: Names<'a>,
     /// The zone of each node.
     pub zones: &'a [u32],
@@ -23,25 +24,25 @@ pub struct Experiment<'a> {
     pub shapes: &'a [Shape],
 }
 
-/// The evidence for a candidate.
+/// The observations from a [`Run`].
 #[derive(Debug)]
 pub struct Evidence {
     /// The name of the state machine that ran.
     pub machine: &'static str,
-    /// One for each operation; none of a single node, which nothing can part.
+    /// The classification of each operation. Empty for a single node, which cannot be partitioned.
     pub claims: Vec<Claim>,
-    /// Each partition, side and operation.
+    /// The observation for each partition, side and operation.
     pub cells: Vec<Seen>,
 }
 
-/// One cell, as measured.
+/// The observed behaviour in one cell of the partition matrix.
 #[derive(Debug)]
 pub struct Seen {
     /// The partition.
     pub shape: Shape,
     /// The side, the operation and the measurement.
     pub cell: Cell,
-    /// The same in words.
+    /// A description of the observation.
     pub text: String,
 }
 
@@ -50,13 +51,13 @@ pub struct Seen {
 pub struct Names<'a>(pub &'a [String]);
 
 impl Names<'_> {
-    /// A node's name.
+    /// Returns the name of a node.
     pub fn name(self, node: NodeId) -> String {
         let name = self.0.get(node.0 as usize);
         name.map_or_else(|| node.to_string(), Clone::clone)
     }
 
-    /// With `n0`, `n1` … replaced by names, where they stand as words.
+    /// Replaces the words `n0`, `n1`, … in `text` with node names.
     pub fn renamed(self, text: &str) -> String {
         let (mut renamed, mut word) = (String::with_capacity(text.len()), String::new());
         for letter in text.chars().chain(['\0']) {
@@ -79,14 +80,14 @@ impl Names<'_> {
 /// The evidence of the state machine for a row of the matrix.
 #[derive(Debug, Eq, PartialEq)]
 pub struct Attested {
-    /// The answers, the silence or the history; it begins with the dispute, if there is one.
+    /// The observed responses, timeout or history, preceded by any disagreement with the matrix.
     pub witness: String,
-    /// Whether the machine did what the matrix says.
+    /// Whether the state machine behaved as the matrix predicts.
     pub is_agreed: bool,
 }
 
 impl Evidence {
-    /// The measurement for the cell of this row; `None` if there is none.
+    /// Compares a row of the matrix with its observation. Returns `None` if there is none.
     pub fn attest(&self, shape: &Shape, row: &Row, names: Names<'_>) -> Option<Attested> {
         let mut cells = self.cells.iter();
         let Seen { cell, text, .. } = cells.find(|seen| {
@@ -114,11 +115,11 @@ impl Evidence {
     }
 }
 
-/// Whether two words promise the same answers.
+/// Whether the observed and the predicted availability guarantee the same responses.
 ///
-/// Sessions, not answers, decide which clients may change nodes. The election of a leader is random. And a leader
-/// that is deposed may learn from its successor that its last write was committed: one answer, which the
-/// matrix does not count.
+/// The comparison is loose for three reasons. Stickiness is a property of sessions, not of
+/// responses. Leader election is randomized. And a deposed leader may learn from its successor that
+/// its last write committed, a response that the matrix does not count.
 fn is_same(seen: Availability, row: &Row) -> bool {
     let is_everywhere =
         |word: Availability| matches!(word, Availability::Total | Availability::Sticky);

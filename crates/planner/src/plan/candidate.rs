@@ -1,16 +1,16 @@
-//! `[[candidate]]`: what could be done with the nodes.
+//! `[[candidate]]`: a replication scheme, consisting of a protocol and its quorums.
 //!
-//! | protocol | a read | a write | quorums must meet |
+//! | protocol | read | write | required intersection |
 //! |---|---|---|---|
 //! | `quorum` | a read quorum | a write quorum | read with write |
-//! | `register` | a read quorum, and a write quorum unless it is one | a read quorum, then a write quorum | read with write |
-//! | `partial` | the first `r` of all | all, until `w` have it | no |
+//! | `register` | a read quorum, then a write-back if needed | a read quorum, then a write quorum | read with write |
+//! | `partial` | the first `r` responses | all nodes, until `w` acknowledge | none |
 //! | `leader` | the leader, and a read quorum | the leader, and a write quorum | read with write and with read |
-//! | `lease` | the leader alone, while its lease lasts | the same as `leader` | the same |
-//! | `in-sync` | the leader | all replicas that are in sync, at least `w` | by themselves |
-//! | `write-all` | any one node | all nodes | by themselves |
-//! | `chain` | the tail | all, from head to tail | by themselves |
-//! | `local` | the client's node | the client's node | no |
+//! | `lease` | the leader alone, during its lease | as for `leader` | as for `leader` |
+//! | `in-sync` | the leader | all in-sync replicas, at least `w` | by construction |
+//! | `write-all` | any one node | all nodes | by construction |
+//! | `chain` | the tail | all nodes, from head to tail | by construction |
+//! | `local` | the client's node | the client's node | none |
 
 mod kind;
 pub use kind::Kind;
@@ -30,7 +30,7 @@ use crate::error::PlanError;
 /// The most candidates of a file.
 const CANDIDATES_MAX: usize = 256;
 
-/// One way to replicate: a protocol on the quorums of some nodes.
+/// A replication scheme to evaluate: a protocol with its read and write quorums.
 ///
 /// ```
 /// use planner::{Candidate, Node, Plan};
@@ -44,27 +44,27 @@ const CANDIDATES_MAX: usize = 256;
 /// ```
 #[derive(Clone, Debug)]
 pub struct Candidate {
-    /// Its name, which no other candidate has.
+    /// The name, which is unique within the plan.
     pub name: String,
     /// Its protocol.
     pub kind: Kind,
-    /// Its nodes: of a chain from head to tail, otherwise in the order of the file.
+    /// The nodes: from head to tail for a chain, otherwise in file order.
     pub nodes: Vec<NodeId>,
     /// The quorums that a read contacts.
     pub reads: Expression<NodeId>,
     /// The quorums that a write contacts, or waits for.
     pub writes: Expression<NodeId>,
-    /// The two, if they meet.
+    /// The quorum system, if the read and write quorums intersect.
     pub(crate) system: Option<QuorumSystem<NodeId>>,
-    /// How many answer a read and acknowledge a write, if any such number will do.
+    /// The sizes `(R, W)`, if the quorums are defined by size alone.
     pub counts: Option<(u32, u32)>,
-    /// The first leader.
+    /// The initial leader.
     pub leader: Option<NodeId>,
-    /// Whether the file says so; otherwise it is the first node that stores anything.
+    /// Whether the plan names the leader. The default is the first node that stores data.
     pub(crate) is_leader_said: bool,
     /// Nodes that hold data and never vote.
     pub(crate) learners: Vec<NodeId>,
-    /// Nodes that vote and keep the log, and hold no data: they answer no reads and never lead.
+    /// Nodes that vote and keep the log, but hold no data. They never lead or serve reads.
     pub(crate) witnesses: Vec<NodeId>,
     pub(crate) wanted: Wanted,
     /// Whether the search found it.
@@ -72,7 +72,7 @@ pub struct Candidate {
 }
 
 impl Candidate {
-    /// The forms of an expression, for the message of an error.
+    /// A summary of the expression syntax, for error messages.
     pub const EXPRESSIONS: &str = system::EXPRESSIONS;
 
     /// The quorums of an operation that needs a read quorum and a write quorum.
@@ -86,7 +86,7 @@ impl Candidate {
         }
     }
 
-    /// Whether every read quorum meets every write quorum.
+    /// Whether every read quorum intersects every write quorum.
     pub(crate) fn is_meeting(&self) -> bool {
         let counts = self.counts.filter(|_| self.kind == Kind::Partial);
         let meet = |(r, w): (u32, u32)| (r + w) as usize > self.nodes.len();
@@ -121,15 +121,15 @@ impl Candidate {
         is_within(&self.reads, &self.writes)
     }
 
-    /// Whether each operation of this one is done when it would be in the other, or before, whatever delays there are.
+    /// Whether every operation completes no later than under `other`, for any delays.
     pub(crate) fn waits_for_no_more_than(&self, other: &Self) -> bool {
         (self.kind, self.leader) == (other.kind, other.leader)
             && is_within(&other.reads, &self.reads)
             && is_within(&other.writes, &self.writes)
     }
 
-    /// Any `r` of `n` nodes to read and any `w` to write. If they need not meet, the candidate is
-    /// [partial](Kind::Partial).
+    /// Creates a candidate that reads from any `r` and writes to any `w` of `n` nodes. It is
+    /// [partial](Kind::Partial) if `r + w <= n`.
     ///
     /// # Errors
     ///
@@ -146,11 +146,12 @@ impl Candidate {
         Ok(Self::of_made(name, kind, made))
     }
 
-    /// These quorums; writes by the dual of the reads unless they are given.
+    /// Creates a candidate from quorum expressions. The writes default to the dual of the reads.
     ///
     /// # Errors
     ///
-    /// The quorums do not meet, or are too many. The error names the `input` that they come from.
+    /// The quorums do not intersect, or are too complex to check. The error names `input` as its
+    /// source.
     pub fn of_expressions(
         input: &str,
         name: &str,
@@ -169,8 +170,8 @@ impl Candidate {
         Ok(Self::of_made(name, Kind::Quorum, made))
     }
 
-    /// The same, with a strategy for this objective that still works after some of the contacted nodes failed. An
-    /// error about these failures names the `input` that they come from.
+    /// Sets the strategy's objective, and the number of failures that it must tolerate without a
+    /// retry. An error about these failures names `input` as its source.
     pub fn with_strategy(mut self, objective: Objective, failures: usize, input: &str) -> Self {
         self.wanted = Wanted {
             objective,
@@ -210,8 +211,8 @@ impl Candidate {
     }
 }
 
-/// Whether every quorum of the one has a quorum of the other inside: then, and only then, it meets all that
-/// meet every quorum of the other.
+/// Whether every quorum of `one` contains a quorum of `other`, which holds if and only if `one`
+/// intersects the dual of `other`.
 fn is_within(one: &Expression<NodeId>, other: &Expression<NodeId>) -> bool {
     one == other || QuorumSystem::new(one.clone(), other.dual()).is_ok()
 }
@@ -343,7 +344,7 @@ fn candidate(
     })
 }
 
-/// The nodes that this key names, which follow a leader; some others must be left.
+/// The learners or witnesses listed under this key. At least one other node must remain.
 fn followers(
     table: &Table<'_>,
     key: &str,

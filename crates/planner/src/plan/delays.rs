@@ -20,7 +20,7 @@ impl Delays {
         }
     }
 
-    /// Two zones of which nothing is said, though something is of others.
+    /// A pair of zones without a delay, if other pairs have one.
     pub(super) fn missing(&self) -> Option<(usize, usize)> {
         if self.said.iter().all(Option::is_none) {
             return None;
@@ -29,12 +29,12 @@ impl Delays {
         pairs.into_iter().find(|&(from, to)| self.between(from, to).is_none())
     }
 
-    /// Nothing, if nothing was said.
+    /// `None` if no delay was given.
     pub(super) fn said(self) -> Option<Self> {
         self.said.iter().any(Option::is_some).then_some(self)
     }
 
-    /// Within a zone: no delay, unless it was said.
+    /// The delay within a zone defaults to zero.
     fn between(&self, from: usize, to: usize) -> Option<f64> {
         let at = |from: usize, to: usize| self.said.get(from * self.zones + to).copied().flatten();
         let own = (from == to).then_some(0.0);

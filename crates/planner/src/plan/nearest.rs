@@ -1,9 +1,9 @@
-//! "Did you mean": finds the known word that is nearest to an unknown one.
+//! "Did you mean" suggestions, by edit distance.
 
-/// So many characters of a word are compared.
+/// The maximum number of characters that are compared.
 const WORD_MAX: usize = 48;
 
-/// An unknown word of at least so many characters may be the beginning of a known one.
+/// The minimum length at which an unknown word can match as a prefix.
 const BEGINNING_MIN: usize = 3;
 
 /// ` (did you mean …?)` if some word is near enough: at most a third of it differs, or it begins with this one. Equal
@@ -24,7 +24,7 @@ pub(crate) fn nearest<'a>(word: &str, words: impl Iterator<Item = &'a str>) -> S
     }
 }
 
-/// How many letters must be added, taken away, changed, or exchanged with their neighbour.
+/// The edit distance, counting insertions, deletions, substitutions and adjacent transpositions.
 fn distance(one: &str, other: &str) -> usize {
     let one: Vec<char> = one.to_lowercase().chars().take(WORD_MAX).collect();
     let other: Vec<char> = other.to_lowercase().chars().take(WORD_MAX).collect();

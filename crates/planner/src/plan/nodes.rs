@@ -17,23 +17,23 @@ const ZONES_MAX: usize = 64;
 /// A replica.
 #[derive(Clone, Debug)]
 pub struct Node {
-    /// Its name.
+    /// The node's name.
     pub name: String,
-    /// Its capacities, and how long it takes to answer.
+    /// The node's capacities and latency.
     pub costs: Costs,
-    /// How likely it is down while its zone is up, if that is known.
+    /// The probability that the node is down while its zone is up, if known.
     pub failure: Option<f64>,
-    /// Its zone's place in the list of zones.
+    /// The index of the node's zone.
     pub(crate) zone: Option<usize>,
 }
 
 impl Node {
-    /// A node that stands in no zone, with one operation per second and no latency.
+    /// Creates a node with unit capacity, zero latency and no zone.
     pub fn new(name: impl Into<String>) -> Self {
         Self { name: name.into(), costs: Costs::UNIT, failure: None, zone: None }
     }
 
-    /// The first value that a file could not have.
+    /// Describes the first value that is out of range.
     pub(super) fn flaw(&self) -> Option<&'static str> {
         let is_capacity = |value: f64| (VERY_LITTLE..=VERY_MUCH).contains(&value);
         let Costs { read_capacity, write_capacity, latency_ms } = self.costs;
@@ -111,12 +111,12 @@ fn says_the_same(fields: &Table<'_>, other: &Table<'_>, name: &str) -> Result<()
                     entry => (*key, entry),
                 };
                 let message =
-                    format!("says `{key}`, and {name} does not: say it of all nodes or of none");
+                    format!("sets `{key}`, but {name} does not: set it on all nodes or on none");
                 return Err(entry.map_or_else(|| fields.wrong(&message), |it| it.wrong(&message)));
             }
             (false, true) => {
                 return Err(fields.wrong(format_args!(
-                    "does not say `{key}`, and {name} does: say it of all nodes or of none"
+                    "does not set `{key}`, but {name} does: set it on all nodes or on none"
                 )));
             }
             _ => {}
@@ -128,9 +128,9 @@ fn says_the_same(fields: &Table<'_>, other: &Table<'_>, name: &str) -> Result<()
 fn node(name: &str, fields: &Table<'_>, zones: &mut Vec<Zone>) -> Result<Node, PlanError> {
     let capacity = |key: &str| -> Result<f64, PlanError> {
         match (fields.get(key), fields.get("capacity")) {
-            (Some(entry), Some(_)) => {
-                Err(entry.wrong(format_args!("`capacity` is both capacities: say it, or `{key}`")))
-            }
+            (Some(entry), Some(_)) => Err(entry.wrong(format_args!(
+                "`capacity` sets both capacities: use it or `{key}`, not both"
+            ))),
             (Some(entry), None) | (None, Some(entry)) => {
                 entry.positive("operations per second, above 0 and at most 1e12")
             }
@@ -155,7 +155,7 @@ fn node(name: &str, fields: &Table<'_>, zones: &mut Vec<Zone>) -> Result<Node, P
     })
 }
 
-/// The place of the zone that a node names; it is added when it is new.
+/// The index of a node's zone, which is added if it is new.
 fn zone_of(entry: &Entry<'_>, zones: &mut Vec<Zone>) -> Result<usize, PlanError> {
     let name = entry.text("the name of a zone")?;
     if let Some(place) = zones.iter().position(|zone| zone.name == name) {
@@ -192,7 +192,7 @@ pub(super) fn zones(table: &Table<'_>, zones: &mut [Zone]) -> Result<Option<Dela
     for (key, entry) in &entries {
         let Some(place) = place_of(&key.text) else {
             let guess = nearest(&key.text, names());
-            return Err(key.wrong(format_args!("no node stands in this zone{guess}")));
+            return Err(key.wrong(format_args!("no node is in this zone{guess}")));
         };
         let fields = entry.table("a table, as in { failure = 0.001, delay_ms = { us = 40 } }")?;
         fields.only(&["failure", "delay_ms", "round_trip_ms"])?;
@@ -204,7 +204,9 @@ pub(super) fn zones(table: &Table<'_>, zones: &mut [Zone]) -> Result<Option<Dela
             (Some(entry), None) => (entry, 1.0),
             (None, Some(entry)) => (entry, 2.0),
             (Some(_), Some(entry)) => {
-                return Err(entry.wrong("`round_trip_ms` beside `delay_ms`: give one of them"));
+                return Err(
+                    entry.wrong("`round_trip_ms` conflicts with `delay_ms`: give one of them")
+                );
             }
         };
         for (key, entry) in
@@ -212,7 +214,7 @@ pub(super) fn zones(table: &Table<'_>, zones: &mut [Zone]) -> Result<Option<Dela
         {
             let Some(to) = place_of(&key.text) else {
                 let guess = nearest(&key.text, names());
-                return Err(key.wrong(format_args!("no node stands in this zone{guess}")));
+                return Err(key.wrong(format_args!("no node is in this zone{guess}")));
             };
             delays.say(place, to, entry.milliseconds()? / ways);
         }
@@ -222,12 +224,12 @@ pub(super) fn zones(table: &Table<'_>, zones: &mut [Zone]) -> Result<Option<Dela
     {
         let name = &zones[silent].name;
         return Err(table
-            .wrong(format_args!("zone {name} has no `failure`: say it of all zones or of none")));
+            .wrong(format_args!("zone {name} has no `failure`: set it on all zones or on none")));
     }
     if let Some((from, to)) = delays.missing() {
         let (from, to) = (&zones[from].name, &zones[to].name);
         return Err(table.wrong(format_args!(
-            "the delay between {from} and {to} is missing: say `delay_ms` or `round_trip_ms` between any two zones or between none"
+            "the delay between {from} and {to} is missing: set `delay_ms` or `round_trip_ms` for every pair of zones or for none"
         )));
     }
     for (zone, failure) in zones.iter_mut().zip(failures) {

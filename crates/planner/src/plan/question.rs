@@ -1,4 +1,4 @@
-//! `[workload]` and `[strategy]`: the share of reads, and what a strategy minimizes.
+//! `[workload]` and `[strategy]`: the read fraction, the objective and the limits.
 
 use strategy::{Limits, Objective};
 
@@ -19,12 +19,12 @@ pub(crate) struct Wanted {
     pub(crate) objective: Objective,
     pub(crate) limits: Limits,
     pub(crate) failures: usize,
-    /// Where the failures and the limits stand: either may turn out not to be feasible.
+    /// The positions of the failure count and the limits, for reporting infeasibility later.
     pub(crate) failures_place: Option<Place>,
     pub(crate) limits_place: Option<Place>,
 }
 
-/// The shares of reads with their weights, which add up to one; half are reads unless the file says.
+/// The read fractions with normalized weights. The default is 0.5.
 pub(super) fn workload(entry: Option<Entry<'_>>) -> Result<Vec<(f64, f64)>, PlanError> {
     let half = || vec![(0.5, 1.0)];
     let Some(entry) = entry else {
@@ -51,7 +51,7 @@ pub(super) fn clients(entry: Option<Entry<'_>>, zones: &[Zone]) -> Result<Vec<f6
     for (key, weight) in entry.table(what)?.entries() {
         let Some(place) = zones.iter().position(|zone| zone.name == key.text) else {
             let guess = nearest(&key.text, zones.iter().map(|zone| zone.name.as_str()));
-            return Err(key.wrong(format_args!("no node stands in this zone{guess}")));
+            return Err(key.wrong(format_args!("no node is in this zone{guess}")));
         };
         weights[place] = weight.number("a weight from 0 to 1e9", 0.0..=1e9)?;
     }
@@ -79,12 +79,12 @@ fn read_fractions(entry: &Entry<'_>) -> Result<Vec<(f64, f64)>, PlanError> {
     for (key, weight) in &shares {
         if weight.table("").is_ok() {
             return Err(key.wrong(
-                "a share stands in quotes, as in { \"0.9\" = 1 }: without them, its point parts two keys",
+                "a share must be quoted, as in { \"0.9\" = 1 }: otherwise TOML reads it as a dotted key",
             ));
         }
         let share = key.share("a share of reads, from 0 to 1")?;
         if parts.iter().any(|(known, _)| *known == share) {
-            return Err(key.wrong(format_args!("the share {share} stands here twice")));
+            return Err(key.wrong(format_args!("the share {share} is listed twice")));
         }
         parts.push((share, weight.number("a weight above 0, at most 1e9", 1e-9..=1e9)?));
     }
@@ -92,7 +92,7 @@ fn read_fractions(entry: &Entry<'_>) -> Result<Vec<(f64, f64)>, PlanError> {
     Ok(parts.into_iter().map(|(share, weight)| (share, weight / sum)).collect())
 }
 
-/// `[strategy]`, or a candidate's own: what it does not say stays as it is.
+/// Reads `[strategy]`, or a candidate's override. Omitted keys keep their values.
 pub(super) fn wanted(
     entry: Option<Entry<'_>>,
     otherwise: &Wanted,
@@ -103,7 +103,7 @@ pub(super) fn wanted(
     let has_latency = |entry: &Entry<'_>| match nodes.iter().any(is_slow) {
         true => Ok(()),
         false => {
-            Err(entry.wrong("no node says a `latency_ms` above 0, so there is none to compare"))
+            Err(entry.wrong("no node has a `latency_ms` above 0, so there is none to compare"))
         }
     };
     let Some(entry) = entry else {

@@ -1,5 +1,5 @@
-//! `[leader]`, `[partitions]`, `[search]` and `[servers]`: timers, the partitions to show, the systems to search for, and
-//! the cluster around the replicas.
+//! `[leader]`, `[partitions]`, `[search]` and `[servers]`: leader timers, partitions to analyze,
+//! search constraints, and cluster size.
 
 use cap_model::ShapeKind;
 use cap_model::partition::{Election, LeaderTiming, PartitionError};
@@ -14,12 +14,12 @@ use crate::error::PlanError;
 /// The timers of protocols with a leader.
 #[derive(Clone, Debug)]
 pub(crate) struct Leader {
-    /// How long a change of the leader takes follows from these, if the file says them.
+    /// The timers that determine the failover time, if given.
     pub(crate) timing: Option<LeaderTiming>,
     pub(crate) election: Election,
     /// How long a lease lasts from its last renewal.
     pub(crate) lease_ms: f64,
-    /// Whether no clock runs faster than another by more than a lease allows for.
+    /// Whether clock drift stays within the bound that the lease assumes.
     pub(crate) are_clock_rates_bounded: bool,
 }
 
@@ -53,7 +53,7 @@ pub(super) fn leader(entry: &Entry<'_>) -> Result<Leader, PlanError> {
         let [low, high] = list.as_slice() else {
             return Err(timeouts.expected(what));
         };
-        let heartbeat = table.need("heartbeat_ms", "how often a leader is heard")?;
+        let heartbeat = table.need("heartbeat_ms", "the heartbeat interval")?;
         let delay = table.need("delay_ms", "how long a message takes one way")?;
         let timing = LeaderTiming::new(
             [low.milliseconds()?, high.milliseconds()?],
@@ -74,9 +74,7 @@ pub(super) fn leader(entry: &Entry<'_>) -> Result<Leader, PlanError> {
     } else {
         for key in ["heartbeat_ms", "delay_ms"] {
             if let Some(entry) = table.get(key) {
-                return Err(
-                    entry.wrong(format_args!("`{key}` needs `election_timeout_ms` beside it"))
-                );
+                return Err(entry.wrong(format_args!("`{key}` requires `election_timeout_ms`")));
             }
         }
     }
@@ -110,7 +108,7 @@ impl Partitions {
         Self { kinds: vec![ShapeKind::Split], is_measured: true }
     }
 
-    /// Whether the file names a kind that is neither whole nor split: then its table belongs to the answer.
+    /// Whether the plan names a shape other than `whole` and `split`.
     pub(crate) fn names_shapes(&self) -> bool {
         let is_usual = |kind: &ShapeKind| matches!(kind, ShapeKind::Whole | ShapeKind::Split);
         !self.kinds.iter().all(is_usual)
@@ -162,11 +160,11 @@ pub(super) fn partitions(entry: &Entry<'_>) -> Result<Option<Partitions>, PlanEr
 #[derive(Clone, Debug)]
 pub(crate) struct Search {
     pub(crate) nodes: Vec<NodeId>,
-    /// At least so many nodes may fail.
+    /// The minimum number of node failures to tolerate.
     pub(crate) resilience_min: usize,
     pub(crate) depth_max: Option<usize>,
     pub(crate) unavailability_max: Option<f64>,
-    /// So many of those that nothing beats become candidates.
+    /// The maximum number of Pareto-optimal systems that become candidates.
     pub(crate) found_max: usize,
     pub(crate) place: Place,
 }
@@ -201,7 +199,7 @@ pub(super) fn search(
         && nodes.iter().all(|node| node.failure.is_none())
         && zones.iter().all(|zone| zone.failure.is_none())
     {
-        return Err(entry.wrong("no node and no zone says how likely its `failure` is"));
+        return Err(entry.wrong("no node or zone has a `failure` probability"));
     }
     Ok(Search {
         nodes: chosen,
@@ -221,16 +219,16 @@ const SERVERS_MAX: u32 = 100_000;
 pub(crate) struct Servers {
     pub(crate) servers: u32,
     pub(crate) ranges: Option<u64>,
-    /// How many are down; otherwise the fewest that matter.
+    /// The number of failed servers. The default is the smallest that can break a quorum.
     pub(crate) down: Option<u32>,
 }
 
 impl Servers {
-    /// Ranges that are spread over zones fail less often than these.
+    /// The model ignores zones, so it would overestimate the risk for zone-aware placement.
     pub(super) const WITHOUT_ZONES: &str =
         "ranges are placed on any servers here, whatever their zones: leave out the zones of nodes";
 
-    /// The first value that cannot be, with its key.
+    /// The first invalid value, with its key.
     pub(super) fn flaw(&self, replicas: usize) -> Option<(&'static str, String)> {
         let servers = self.servers;
         if (servers as usize) < replicas || servers > SERVERS_MAX {

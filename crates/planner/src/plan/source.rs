@@ -1,4 +1,4 @@
-//! Values of a file with their positions, so that an error can point at the value.
+//! TOML values with their source positions, for error messages that point at the value.
 
 use std::fmt;
 use std::ops::{Range, RangeInclusive};
@@ -10,10 +10,10 @@ use super::nearest::nearest;
 use crate::error::PlanError;
 use crate::text::cut;
 
-/// So many characters of a line are shown with an error.
+/// The maximum number of characters of a source line in an error.
 const EXCERPT_MAX: usize = 88;
 
-/// A message has at most so many characters: what it quotes may be long.
+/// The maximum length of a message, which may quote long input.
 const MESSAGE_MAX: usize = 600;
 
 /// A file's name and text.
@@ -24,7 +24,7 @@ pub(crate) struct Source<'a> {
 }
 
 impl Source<'_> {
-    /// An error at a place: file, line, column, key, message, and the line itself.
+    /// An error with file, line, column, key, message and source excerpt.
     pub(crate) fn complain(
         &self,
         span: &Range<usize>,
@@ -56,7 +56,7 @@ impl Source<'_> {
     }
 }
 
-/// The line, and marks below the place. The marks end with the line.
+/// The source line with the span underlined, up to the end of the line.
 fn excerpt(number: usize, line: &str, column: usize, width: usize) -> String {
     if line.trim().is_empty() {
         return String::new();
@@ -73,13 +73,13 @@ fn excerpt(number: usize, line: &str, column: usize, width: usize) -> String {
     format!("\n  {number} | {seen}\n  {margin} | {}{marks}", " ".repeat(indent))
 }
 
-/// Without characters that would move the cursor or hide.
+/// Replaces control and invisible characters.
 fn shown(text: &str) -> String {
     let of = |one: char| if one.is_control() { ' ' } else { one };
     text.chars().map(of).collect()
 }
 
-/// The nearest place at or before `at` where a character begins.
+/// The last character boundary at or before `at`.
 fn floor(text: &str, at: usize) -> usize {
     let mut at = at.min(text.len());
     while !text.is_char_boundary(at) {
@@ -88,7 +88,7 @@ fn floor(text: &str, at: usize) -> usize {
     at
 }
 
-/// A value, with its key and its place.
+/// A value with its key and position.
 #[derive(Clone, Debug)]
 pub(crate) struct Entry<'a> {
     source: &'a Source<'a>,
@@ -98,7 +98,7 @@ pub(crate) struct Entry<'a> {
 }
 
 impl<'a> Entry<'a> {
-    /// Something is wrong with this value.
+    /// An error at this value.
     pub(crate) fn wrong(&self, message: impl fmt::Display) -> PlanError {
         self.source.complain(&self.span, &self.path, message)
     }
@@ -112,7 +112,7 @@ impl<'a> Entry<'a> {
         Place { span: self.span.clone(), path: self.path.clone() }
     }
 
-    /// Something is wrong at this byte of the text that the value is.
+    /// An error at a byte offset within this string value.
     pub(crate) fn wrong_at(
         &self,
         byte: usize,
@@ -178,7 +178,7 @@ impl<'a> Entry<'a> {
             DeValue::Float(number) => number.as_str().parse().ok(),
             _ => None,
         };
-        // Written so that what is not a number is refused too.
+        // This also rejects NaN.
         let number = number.filter(|number| range.contains(number));
         number.map(|number| number + 0.0).ok_or_else(|| self.expected(what))
     }
@@ -192,12 +192,12 @@ impl<'a> Entry<'a> {
         self.number("a probability, from 0 to 1", 0.0..=1.0)
     }
 
-    /// Milliseconds, none or more.
+    /// A non-negative number of milliseconds.
     pub(crate) fn milliseconds(&self) -> Result<f64, PlanError> {
         self.number("milliseconds, from 0 to 1e9", 0.0..=MS_MAX)
     }
 
-    /// A whole number in a range.
+    /// An integer in a range.
     pub(crate) fn whole(&self, range: RangeInclusive<u64>) -> Result<u64, PlanError> {
         let number = match self.value {
             DeValue::Integer(number) => u64::from_str_radix(number.as_str(), number.radix()).ok(),
@@ -205,7 +205,7 @@ impl<'a> Entry<'a> {
         };
         number.filter(|number| range.contains(number)).ok_or_else(|| {
             let (low, high) = range.into_inner();
-            self.expected(format_args!("a whole number from {low} to {high}"))
+            self.expected(format_args!("an integer from {low} to {high}"))
         })
     }
 
@@ -217,7 +217,7 @@ impl<'a> Entry<'a> {
         let found = choices.iter().find(|(word, _)| *word == text);
         found.map(|(_, choice)| *choice).ok_or_else(|| {
             let guess = nearest(text, words.iter().copied());
-            self.wrong(format_args!("{text:?} is none of {list}{guess}"))
+            self.wrong(format_args!("{text:?} is not one of {list}{guess}"))
         })
     }
 
@@ -253,14 +253,14 @@ impl<'a> Entry<'a> {
     }
 }
 
-/// Numbers below would make loads that are no numbers.
+/// The smallest positive value. Smaller ones could make loads overflow.
 pub(super) const VERY_LITTLE: f64 = 1e-9;
 pub(super) const VERY_MUCH: f64 = 1e12;
 
 /// The longest time.
 pub(super) const MS_MAX: f64 = 1e9;
 
-/// Where something stands that may turn out wrong later.
+/// A saved source position, for errors that are found during evaluation.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Place {
     pub(crate) span: Range<usize>,
@@ -268,14 +268,14 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    /// An argument, not a place of a file.
+    /// The position of an argument that does not come from a file.
     pub(crate) fn of_input(input: &str) -> Self {
         let path = input.to_owned();
         Self { span: 0..0, path }
     }
 }
 
-/// A table, with its key and its place.
+/// A table with its key and position.
 #[derive(Clone, Debug)]
 pub(crate) struct Table<'a> {
     source: &'a Source<'a>,
@@ -298,7 +298,7 @@ impl<'a> Table<'a> {
         Place { span: self.span.clone(), path: self.path.clone() }
     }
 
-    /// Refuses every key but these.
+    /// Rejects every key except these.
     pub(crate) fn only(&self, keys: &[&str]) -> Result<(), PlanError> {
         match self.entries().into_iter().find(|(name, _)| !keys.contains(&name.text.as_str())) {
             None => Ok(()),
@@ -352,7 +352,7 @@ impl<'a> Table<'a> {
     }
 }
 
-/// A key, with its place.
+/// A key with its position.
 #[derive(Clone, Debug)]
 pub(crate) struct Key<'a> {
     source: &'a Source<'a>,
@@ -362,7 +362,7 @@ pub(crate) struct Key<'a> {
 }
 
 impl Key<'_> {
-    /// The number from 0 to 1 that the key is. `expected` names it in the error.
+    /// Parses the key as a number from 0 to 1. `expected` describes it in the error.
     pub(crate) fn share(&self, expected: &str) -> Result<f64, PlanError> {
         let share = self.text.parse().ok();
         let share = share.filter(|share| (0.0..=1.0).contains(share));

@@ -1,4 +1,5 @@
-//! `[staleness]`: message delays, and the ages at which reads are examined.
+//! `[staleness]`: message delay distributions, and the times after a write at which to evaluate
+//! reads.
 
 use staleness::{Asks, Distribution, Fit, Wars};
 
@@ -13,20 +14,20 @@ const MOMENTS_MAX: usize = 64;
 pub(crate) struct Staleness {
     /// The delays to and from a replica that is near.
     pub(crate) wars: Wars,
-    /// Of a published fit: how much later every message is to another place than the client's.
+    /// For a published fit, the additional delay of messages to a remote site.
     pub(crate) remote_ms: f64,
     pub(crate) asks: Asks,
-    /// How often the same key is read, by reads that repair what they find stale.
+    /// The rate of reads of the same key that perform read repair.
     pub(crate) repairs_per_s: Option<f64>,
     /// Milliseconds after a write returned, ascending.
     pub(crate) at_ms: Vec<f64>,
-    /// How many writes are drawn where the model is not solved.
+    /// The number of Monte Carlo trials, if the model cannot be solved numerically.
     pub(crate) trials: u64,
     pub(crate) seed: u64,
 }
 
 impl Staleness {
-    /// A published fit, asked the usual questions.
+    /// A published fit with the default settings.
     pub(crate) fn of_fit(fit: Fit) -> Result<Self, staleness::StalenessError> {
         Ok(Self {
             wars: fit.wars()?,
@@ -77,7 +78,9 @@ pub(super) fn read(entry: &Entry<'_>) -> Result<Staleness, PlanError> {
     let own = LEGS.iter().chain(&["each"]).find_map(|key| table.get(key));
     let mut staleness = match (table.get("fit"), own) {
         (Some(_), Some(own)) => {
-            return Err(own.wrong("a delay beside `fit`: give a published fit, or the delays"));
+            return Err(
+                own.wrong("a delay conflicts with `fit`: give a published fit, or the delays")
+            );
         }
         (Some(fit), None) => Staleness::of_fit(fit.choice(&Fit::ALL.map(|fit| (fit.name(), fit)))?)
             .map_err(failed)?,
@@ -142,7 +145,7 @@ fn wars(table: &Table<'_>) -> Result<Wars, PlanError> {
 const LAWS: &str = "a delay: one of exponential, pareto, log_normal, uniform, constant_ms, samples_ms, quantiles_ms \
                     and mixture, as in { exponential = { mean_ms = 5 } }";
 
-/// One law, perhaps later by a constant, or a mixture of laws. Mixtures are not mixed again.
+/// A distribution with an optional shift, or a mixture. Mixtures cannot be nested.
 fn distribution(entry: &Entry<'_>, may_mix: bool) -> Result<Distribution, PlanError> {
     let table = entry.table(LAWS)?;
     let laws = [
@@ -168,7 +171,7 @@ fn distribution(entry: &Entry<'_>, may_mix: bool) -> Result<Distribution, PlanEr
     };
     if let Some((other, value)) = given.next() {
         return Err(value.wrong(format_args!(
-            "`{other}` beside `{law}`: a delay has one law; `mixture` mixes several"
+            "`{other}` conflicts with `{law}`: a delay has one distribution; use `mixture` for several"
         )));
     }
     let law = of_law(law, &value)?;

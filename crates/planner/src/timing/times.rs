@@ -1,12 +1,10 @@
-//! The distribution of a duration: exact, or between two bounds.
+//! Latency distributions of quorum operations: exact, or bounded from both sides.
 //!
-//! # Rules
-//!
-//! 1. If each replica is down with the probability that its own answer takes longer than t, then a quorum has not
-//!    answered by t exactly when no quorum is up. So the failure formulas also give latencies.
-//! 2. For a sum of two durations, each is cut into cells of known mass. One bound moves the mass of a cell to its
-//!    earlier edge, the other to its later edge. Cells are narrower towards the tail, because percentiles are read
-//!    there.
+//! 1. Treat a replica as failed if its response takes longer than t. Then no quorum has responded
+//!    by t exactly if no quorum is up, so the availability formulas also give the latency CDF.
+//! 2. To convolve two distributions, each is discretized into cells of known mass. One bound moves
+//!    each cell's mass to its left edge, and the other to its right edge. Cells carry less mass in
+//!    the tail, where the reported percentiles lie.
 
 use quorum::Expression;
 use staleness::{Asks, Distribution, Exact, Quorums, StalenessError, Wars};
@@ -18,30 +16,30 @@ use crate::outcome::Percentiles;
 const CELLS: u32 = 192;
 const TAIL_CELLS: u32 = 120;
 
-/// No moment is looked at beyond this.
+/// The largest time that is evaluated.
 pub(super) const MS_MAX: f64 = 1e12;
 
 /// How precisely the edges of cells are found, and percentiles; always outward.
 const EDGE: f64 = 1e-6;
 const PERCENTILE: f64 = 1e-10;
 
-/// Bounds of a time that are relatively nearer are one time.
+/// Bounds with a smaller relative distance are reported as one value.
 const KNOWN: f64 = 1e-5;
 
-/// A share that is missing by less than this is reached, up to rounding. If half of the clients are near and half are
-/// far away, the median is the waiting time of the near ones.
+/// The rounding tolerance for reaching a quantile. If half of the clients are local and half
+/// remote, the median is that of the local ones.
 const SHARE: f64 = 1e-9;
 
 /// A time below this is zero, in milliseconds.
 const TIME_MIN: f64 = 1e-15;
 
-/// The times of each place are computed for at most so many.
+/// The maximum number of client locations that get their own percentiles.
 const PLACES_MAX: usize = 8;
 
-/// The shares of the picture.
+/// The number of quantiles in a chart.
 const PICTURE: u32 = 20;
 
-/// How likely something is done at a time: at least, and at most.
+/// Lower and upper bounds on the CDF of a duration.
 pub(super) trait Done {
     fn within(&self, t_ms: f64) -> [f64; 2];
 }
@@ -71,7 +69,7 @@ pub(super) enum Trip {
     Solved(Exact),
     /// One of the two is always the same.
     Later(Later<Distribution>),
-    /// A sum that the evaluator does not accept: both delays have single values with a probability of their own.
+    /// A convolution, used if both delays have point masses, which `Exact` rejects.
     Sum(Sum),
 }
 
@@ -103,7 +101,7 @@ impl Trip {
         }
     }
 
-    /// Of a probability.
+    /// The error bound of a probability.
     pub(super) const fn error(&self) -> f64 {
         match self {
             Self::Solved(exact) => exact.error_bound(),
@@ -122,12 +120,12 @@ impl Done for Trip {
     }
 }
 
-/// The same trip to all replicas at once, from one place, until those that have answered are a quorum.
+/// Parallel round trips to all replicas from one location, until the responses form a quorum.
 pub(super) struct OfQuorum<'a> {
     pub(super) trip: &'a Trip,
     pub(super) quorums: &'a Expression<NodeId>,
     pub(super) nodes: &'a [NodeId],
-    /// How much later each node's answer is; `None` if it needs no message.
+    /// The additional delay of each node's response, or `None` if it needs no message.
     pub(super) later: Vec<Option<f64>>,
 }
 
@@ -149,7 +147,7 @@ impl Done for OfQuorum<'_> {
     }
 }
 
-/// The same, so much later.
+/// A distribution shifted by a constant.
 pub(super) struct Later<D> {
     pub(super) of: D,
     pub(super) by_ms: f64,
@@ -161,7 +159,7 @@ impl<D: Done> Done for Later<D> {
     }
 }
 
-/// One of these, each with its weight.
+/// A weighted mixture.
 pub(super) struct OneOf<D>(pub(super) Vec<(f64, D)>);
 
 impl<D: Done> Done for OneOf<D> {
@@ -183,13 +181,13 @@ fn mean(each: impl Iterator<Item = (f64, [f64; 2])>) -> [f64; 2] {
     sums.map(|sum| sum / weights)
 }
 
-/// One after the other: cells of the two, from the least time on.
+/// The convolution of two discretized distributions, with cells in ascending order.
 pub(super) struct Sum {
     first: Vec<Cell>,
     second: Vec<Cell>,
 }
 
-/// Some of the mass, and between which times it is.
+/// A probability mass with its time interval.
 #[derive(Clone, Copy)]
 struct Cell {
     low_ms: f64,
@@ -237,7 +235,7 @@ impl Done for Sum {
     }
 }
 
-/// Between which times the share is reached, each to a relative `precision`.
+/// Bounds on a quantile, each to a relative `precision`.
 fn quantile(of: &impl Done, share: f64, precision: f64) -> [f64; 2] {
     let [early, late] = [1, 0].map(|bound| {
         let is_done = |t_ms: f64| of.within(t_ms)[bound] >= share - SHARE;
@@ -262,10 +260,10 @@ fn quantile(of: &impl Done, share: f64, precision: f64) -> [f64; 2] {
 #[derive(Clone)]
 pub(super) struct Times {
     pub(super) percentiles: Percentiles,
-    /// For the clients of each place, if there are few.
+    /// The percentiles for each client location, if there are few.
     pub(super) from: Vec<Percentiles>,
     pub(super) picture: Vec<(f64, f64)>,
-    /// Of a probability.
+    /// The error bound of a probability.
     pub(super) error: f64,
 }
 
@@ -299,7 +297,7 @@ impl Times {
     }
 }
 
-/// Between the bounds, and never where nothing ends: times at which some operation is done.
+/// Percentiles that lie between the bounds, and within the support of the distribution.
 fn percentiles(done: &impl Done) -> Percentiles {
     let shares = [0.5, 0.99, 0.999];
     let [p50, p99, p999] = shares.map(|share| quantile(&Middle(done), share, PERCENTILE)[1]);
@@ -312,7 +310,7 @@ fn percentiles(done: &impl Done) -> Percentiles {
     }
 }
 
-/// Where all is done at once the probability jumps, and the time is known nevertheless.
+/// At a point mass the CDF jumps, but the quantile is still known precisely.
 fn is_open([low, high]: [f64; 2]) -> bool {
     high - low > KNOWN * high
 }

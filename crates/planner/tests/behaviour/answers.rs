@@ -1,4 +1,4 @@
-//! Questions with published answers, asked through the library alone.
+//! Results of the library API, compared with published values.
 
 use planner::outcome::Answered;
 use planner::{Candidate, Node, Outcome, Plan, PlanError};

@@ -1,4 +1,4 @@
-//! Plans read, evaluated and compared, in one test program.
+//! Tests of parsing, evaluating and comparing plans, in one test binary.
 
 mod answers;
 mod spoilt;

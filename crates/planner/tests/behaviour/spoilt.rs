@@ -1,4 +1,4 @@
-//! Almost valid files: each one is a plan, or is refused with a position.
+//! Mutation fuzzing of plan files: each one parses, or is rejected with a position.
 
 use planner::Plan;
 
@@ -50,9 +50,9 @@ const PIECES: [&str; 28] = [
 ];
 
 /// Marsaglia's xorshift.
-struct Words(u64);
+struct Xorshift(u64);
 
-impl Words {
+impl Xorshift {
     fn below(&mut self, bound: usize) -> usize {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
@@ -62,18 +62,18 @@ impl Words {
 }
 
 /// A few pieces taken out, put in, doubled or exchanged.
-fn mutated(text: &str, words: &mut Words) -> String {
+fn mutated(text: &str, random: &mut Xorshift) -> String {
     let mut text: Vec<char> = text.chars().collect();
-    for _ in 0..=words.below(4) {
-        let at = words.below(text.len() + 1);
-        let to = (at + 1 + words.below(12)).min(text.len());
-        let piece: Vec<char> = match words.below(5) {
+    for _ in 0..=random.below(4) {
+        let at = random.below(text.len() + 1);
+        let to = (at + 1 + random.below(12)).min(text.len());
+        let piece: Vec<char> = match random.below(5) {
             0 => Vec::new(),
-            1 => PIECES[words.below(PIECES.len())].chars().collect(),
+            1 => PIECES[random.below(PIECES.len())].chars().collect(),
             2 => text[at..to].repeat(2),
             3 => text[at..to].iter().rev().copied().collect(),
             _ => {
-                let from = words.below(text.len() + 1);
+                let from = random.below(text.len() + 1);
                 text[from..(from + 20).min(text.len())].to_vec()
             }
         };
@@ -84,10 +84,10 @@ fn mutated(text: &str, words: &mut Words) -> String {
 
 #[test]
 fn two_thousand_spoilt_files_are_plans_or_are_refused_with_their_place() {
-    let mut words = Words(0x9e37_79b9_7f4a_7c15);
+    let mut random = Xorshift(0x9e37_79b9_7f4a_7c15);
     let (mut plans, mut refused) = (0, 0);
     for turn in 0..2_000 {
-        let text = mutated(SEEDS[turn % SEEDS.len()], &mut words);
+        let text = mutated(SEEDS[turn % SEEDS.len()], &mut random);
         match Plan::read("p.toml", &text) {
             Ok(_) => plans += 1,
             Err(error) => {

@@ -173,7 +173,7 @@ fn latencies_are_told_for_the_clients_of_each_region() {
     let elsewhere =
         plan(&format!("{REGIONS}{delays}[workload]\nclients = {{ us-eats = 1 }}\n"), &[]);
     assert_eq!(elsewhere.code, 2, "{elsewhere:?}");
-    let told = "no node stands in this zone (did you mean `us-east`?)";
+    let told = "no node is in this zone (did you mean `us-east`?)";
     assert!(elsewhere.err.contains(told), "{}", elsewhere.err);
 }
 
@@ -212,7 +212,7 @@ fn rows_of_a_grid_may_elect_in_paxos() {
         "{nodes}[[candidate]]\nname = 'grid'\nprotocol = 'leader'\nreads = 'a1*a2 + b1*b2'\n"
     ));
     says(&out, &["fresh reads: yes", "answers reads and writes after 1 failure"]);
-    assert!(out.contains("ballots of Paxos allow"), "{out}");
+    assert!(out.contains("Paxos allows that"), "{out}");
 }
 
 #[test]
@@ -268,7 +268,7 @@ fn the_fewest_replicas_in_sync_need_no_protocol() {
         ("protocol = 'leader'\nmin_insync_replicas = 2", "write protocol = \"in-sync\""),
         ("min_insync_replicas = 2\nw = 2", "give one of them"),
         ("min.insync.replicas = 2", "did you mean `min_insync_replicas`?"),
-        ("min_insync_replicas = 4", "a whole number from 1 to 3"),
+        ("min_insync_replicas = 4", "an integer from 1 to 3"),
     ] {
         let ran = plan(&topic(lines), &[]);
         assert_eq!(ran.code, 2, "{ran:?}");
@@ -296,7 +296,7 @@ fn an_arbiter_elects_and_stores_nothing() {
     assert_eq!(object["leader"], "primary", "the arbiter stands first");
     // A request for shapes is answered with the reason for their absence.
     let shapes = answer(&format!("{text}[partitions]\nshapes = ['bridge']\n"));
-    assert!(shapes.contains("note: shapes of partitions"), "{shapes}");
+    assert!(shapes.contains("note: partitions are "), "{shapes}");
 }
 
 /// A database that survives a zone has three voters at home, and a non-voting replica in each other region.

@@ -101,14 +101,14 @@ fn numbers_out_of_range_or_of_the_wrong_type_are_refused() {
 
 #[test]
 fn what_one_node_says_all_must_say() {
-    refused(&node(""), "line 3, column 5: nodes.b: does not say `failure`, and a does", &[]);
+    refused(&node(""), "line 3, column 5: nodes.b: does not set `failure`, but a does", &[]);
     refused(
         &node("failure = 0.1, zone = \"eu\""),
-        "line 3, column 29: nodes.b.zone: says `zone`, and a does not",
+        "line 3, column 29: nodes.b.zone: sets `zone`, but a does not",
         &[],
     );
     let both = "[nodes]\na = { capacity = 1, read_capacity = 2 }\n";
-    refused(both, "line 2, column 37: nodes.a.read_capacity: `capacity` is both capacities", &[]);
+    refused(both, "line 2, column 37: nodes.a.read_capacity: `capacity` sets both capacities", &[]);
 }
 
 #[test]
@@ -169,12 +169,12 @@ fn quorums_that_do_not_meet_are_shown() {
 fn a_candidate_gives_its_quorums_in_one_way_that_fits_its_protocol() {
     refused(
         &candidate(""),
-        "line 5, column 1: candidate[1]: the candidate says no quorums",
+        "line 5, column 1: candidate[1]: the candidate defines no quorums",
         &["`reads`"],
     );
     refused(
         &candidate("reads = \"a\"\nr = 2"),
-        "line 8, column 5: candidate[1].r: `r` beside `reads`",
+        "line 8, column 5: candidate[1].r: `r` conflicts with `reads`",
         &[],
     );
     refused(
@@ -182,15 +182,15 @@ fn a_candidate_gives_its_quorums_in_one_way_that_fits_its_protocol() {
         "line 7, column 5: candidate[1].n: expected 3, the number of",
         &["found 5"],
     );
-    refused(&candidate("n = 3"), "line 5, column 1: candidate[1]: `n` alone says nothing", &[]);
+    refused(&candidate("n = 3"), "line 5, column 1: candidate[1]: `n` alone is not enough", &[]);
     refused(
         &candidate("r = 4"),
-        "line 7, column 5: candidate[1].r: expected a whole number from 1 to 3",
+        "line 7, column 5: candidate[1].r: expected an integer from 1 to 3",
         &["found 4"],
     );
     refused(
         &candidate("protocol = \"ledaer\""),
-        "line 7, column 12: candidate[1].protocol: \"ledaer\" is none of quorum",
+        "line 7, column 12: candidate[1].protocol: \"ledaer\" is not one of quorum",
         &["did you mean `leader`?"],
     );
     refused(
@@ -262,7 +262,7 @@ fn zones_are_those_that_nodes_stand_in() {
         |lines: &str| format!("{nodes}[zones]\n{lines}\n[[candidate]]\nname = \"x\"\nr = 1\n");
     refused(
         &zones("su = { failure = 0.1 }"),
-        "line 5, column 1: zones.su: no node stands in this zone (did you",
+        "line 5, column 1: zones.su: no node is in this zone (did you",
         &[],
     );
     refused(
@@ -307,7 +307,7 @@ fn shares_limits_and_delays_are_checked_too() {
     );
     refused(
         &section("strategy = { f = 1.0 }"),
-        "line 1, column 18: strategy.f: expected a whole number",
+        "line 1, column 18: strategy.f: expected an integer",
         &["found 1.0"],
     );
     refused(
@@ -323,13 +323,13 @@ fn shares_limits_and_delays_are_checked_too() {
     refused(&section("staleness = {}"), "line 1, column 13: staleness: give `fit`", &[]);
     refused(
         &section("staleness = { fit = \"wan\", each = {} }"),
-        "line 1, column 35: staleness.each: a delay beside `fit`",
+        "line 1, column 35: staleness.each: a delay conflicts with `fit`",
         &[],
     );
     refused(
         &section("staleness.each = { constant_ms = 1, uniform = {} }"),
         "line 1, column",
-        &["a delay has one law"],
+        &["a delay has one distribution"],
     );
     refused(
         &section("staleness.each.pareto = { minimum_ms = 0, exponent = 2 }"),
@@ -389,7 +389,7 @@ fn flags_that_contradict_each_other_are_told() {
     );
     refused(
         &["--n", "3", "--r", "2", "--w", "2", "--f", "2"],
-        "--f: no candidate survives so many failures",
+        "--f: no candidate tolerates that many failures",
     );
     refused(&["--expr", "a*"], "--expr: line 1, column 3: expected a node");
     refused(
@@ -440,7 +440,7 @@ fn timers_shapes_and_searches_are_checked_too() {
     );
     refused(
         &section("search = { unavailability_max = 0.1 }"),
-        "line 1, column 33: search.unavailability_max: no node and no zone",
+        "line 1, column 33: search.unavailability_max: no node or zone",
         &[],
     );
     refused(
@@ -478,12 +478,12 @@ fn a_value_that_contradicts_another_is_told_by_its_own_key() {
 fn more_failures_than_any_candidate_survives_are_told_by_file_and_line() {
     refused(
         &format!("[strategy]\nf = 2\n{}", candidate("r = 2")),
-        "line 2, column 5: strategy.f: no candidate survives so many failures: x: f = 2 is too much",
+        "line 2, column 5: strategy.f: no candidate tolerates that many failures: x: f = 2 is infeasible",
         &[],
     );
     refused(
         &candidate("r = 2\nstrategy = { f = 2 }"),
-        "line 8, column 18: candidate[1].strategy.f: no candidate survives",
+        "line 8, column 18: candidate[1].strategy.f: no candidate tolerates",
         &[],
     );
 }
@@ -492,7 +492,7 @@ fn more_failures_than_any_candidate_survives_are_told_by_file_and_line() {
 fn latency_is_not_asked_of_nodes_that_tell_none() {
     refused(
         &format!("[strategy]\noptimize = \"latency\"\n{}", candidate("r = 2")),
-        "line 2, column 12: strategy.optimize: no node says a `latency_ms`",
+        "line 2, column 12: strategy.optimize: no node has a `latency_ms`",
         &[],
     );
     refused(

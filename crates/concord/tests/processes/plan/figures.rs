@@ -204,12 +204,12 @@ fn a_strategy_keeps_its_limits_or_says_which_it_cannot() {
     near(&objects(&plan_of("optimize = \"network\""))[0], "network_load", 2.5);
     let ran = plan(&plan_of("optimize = \"load\"\nlimits = { latency_ms_max = 1000 }"), &[]);
     assert_eq!((ran.code, ran.out.as_str()), (2, ""));
-    assert!(ran.err.starts_with("error: p.toml: line 12, column 10: strategy.limits: no candidate keeps the limits: grid: latency_ms_max = 1000 is infeasible, at least 3500 would be"), "{}", ran.err);
+    assert!(ran.err.starts_with("error: p.toml: line 12, column 10: strategy.limits: no candidate satisfies the limits: grid: latency_ms_max = 1000 is infeasible: the minimum is 3500"), "{}", ran.err);
     let ran = plan(
         &plan_of("optimize = \"load\"\nlimits = { latency_ms_max = 1000, load_max = 1 }"),
         &[],
     );
-    let only = "the limits: grid: latency_ms_max = 1000 is infeasible, at least 3500 would be\n";
+    let only = "the limits: grid: latency_ms_max = 1000 is infeasible: the minimum is 3500\n";
     assert!(ran.err.contains(only), "{}", ran.err);
     // Where each is out of reach, each is told by itself.
     let ran = plan(
@@ -217,8 +217,8 @@ fn a_strategy_keeps_its_limits_or_says_which_it_cannot() {
         &[],
     );
     for alone in [
-        "load_max = 1e-6 is infeasible even alone, at least 0.00",
-        "latency_ms_max = 1000 is infeasible even alone, at least 3500 would be",
+        "load_max = 1e-6 is infeasible even alone: the minimum is 0.00",
+        "latency_ms_max = 1000 is infeasible even alone: the minimum is 3500",
     ] {
         assert!(ran.err.contains(alone), "{}", ran.err);
     }
@@ -231,7 +231,7 @@ fn one_candidate_that_cannot_keep_a_limit_does_not_silence_the_others() {
     );
     let found = objects(&text);
     assert!(
-        found[0]["infeasible"].as_str().is_some_and(|why| why.contains("at least 3000 would be")),
+        found[0]["infeasible"].as_str().is_some_and(|why| why.contains("the minimum is 3000")),
         "{}",
         found[0]
     );
@@ -414,7 +414,7 @@ fn a_search_that_is_stopped_before_it_finds_anything_says_so() {
         let text = format!("{nodes}[search]\nresilience = 1\n{candidates}");
         let ran = plan(&text, &["--timeout", "0.000001"]);
         assert_eq!((ran.code, ran.err.as_str()), (3, ""), "{ran:?}");
-        let told = "whether there is a system that keeps the limits: ";
+        let told = "whether there is a system that satisfies the limits: ";
         assert!(ran.out.contains(told), "{}", ran.out);
     }
 }

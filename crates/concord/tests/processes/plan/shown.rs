@@ -70,7 +70,11 @@ fn elections_that_elect_nobody_hide_no_partition() {
     let ran = plan(text, &["--all"]);
     assert_eq!(ran.code, 0, "{ran:?}");
     assert!(ran.out.contains("\n  split "), "{}", ran.out);
-    assert!(ran.out.contains("note: up to 100 % of the elections elect nobody"), "{}", ran.out);
+    assert!(
+        ran.out.contains("note: up to 100 % of the elections end in a split vote"),
+        "{}",
+        ran.out
+    );
 }
 
 #[test]

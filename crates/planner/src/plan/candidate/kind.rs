@@ -7,23 +7,24 @@ use crate::plan::source::Entry;
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum Kind {
-    /// A read quorum answers a read, and a write quorum acknowledges a write.
+    /// Single-round quorums: a read contacts a read quorum, and a write contacts a write quorum.
     Quorum,
-    /// A linearizable register: a read writes back what it finds, unless a write quorum has it.
+    /// A linearizable (ABD) register: a read writes its result back unless a write quorum has it.
     Register,
-    /// As `Quorum`, but a read can miss a write.
+    /// Dynamo-style partial quorums, which need not intersect, so a read can miss a write.
     Partial,
-    /// A leader confirms with a quorum that it still leads.
+    /// Leader-based replication, in which the leader confirms its leadership with a quorum for each
+    /// read.
     Leader,
-    /// A leader answers reads alone while its lease lasts.
+    /// Leader-based replication, in which the leader serves reads locally during its lease.
     Lease,
-    /// A leader waits for all replicas that are in sync.
+    /// Kafka-style replication, in which the leader waits for all in-sync replicas.
     InSync,
-    /// Any node answers a read, and all store a write.
+    /// Read-one, write-all.
     WriteAll,
-    /// Writes pass from head to tail, and the tail answers reads.
+    /// Chain replication: writes pass from head to tail, and the tail serves reads.
     Chain,
-    /// The node of the client answers, and the others learn it later.
+    /// Asynchronous replication: the client's node responds at once, and updates the others later.
     Local,
 }
 
@@ -40,13 +41,13 @@ impl Kind {
         ("local", Self::Local),
     ];
 
-    /// As in the file.
+    /// Returns the name used in plan files.
     pub fn name(self) -> &'static str {
         let known = Self::ALL.iter().find(|(_, kind)| *kind == self);
         known.map_or("", |(name, _)| name)
     }
 
-    /// Whether all operations on a key have one order, and keep to real time.
+    /// Whether operations on a key are linearizable.
     pub(crate) const fn is_linearizable(self) -> bool {
         match self {
             Self::Register | Self::Leader | Self::Lease | Self::Chain => true,
@@ -71,7 +72,7 @@ impl Kind {
     }
 }
 
-/// Systems and papers, and what their protocol is called here.
+/// Names of well-known systems and algorithms, with the corresponding protocol.
 const KNOWN_AS: [(&[&str], &str); 6] = [
     (&["raft", "paxos", "multi-paxos", "multipaxos", "zab", "vr"], "`leader`"),
     (&["dynamo", "cassandra", "riak", "scylla"], "`partial`, or `quorum` where R + W > N"),

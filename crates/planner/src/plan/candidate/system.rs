@@ -1,4 +1,4 @@
-//! The quorums of a candidate: from expressions, from counts, or from a known construction.
+//! Parsing of a candidate's quorums from expressions, from sizes, or from a named construction.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ pub(super) struct Made {
     pub(super) counts: Option<(u32, u32)>,
 }
 
-/// Which of the ways to give quorums a candidate uses: one, and no keys of another.
+/// How a candidate specifies its quorums. The keys of different forms cannot be mixed.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Way {
     Expressions,
@@ -50,7 +50,7 @@ impl Way {
         ("order", Self::Order),
     ];
 
-    /// The one that is used, and whether the protocol can be given so.
+    /// Determines the form, and checks that the protocol allows it.
     fn of(table: &Table<'_>, kind: Kind) -> Result<Self, PlanError> {
         let mut used: Option<(&str, Self)> = None;
         for (key, way) in Self::KEYS {
@@ -78,7 +78,7 @@ impl Way {
             match used {
                 Some((other, known)) if known != way => {
                     return Err(entry.wrong(format_args!(
-                        "`{key}` beside `{other}`: give the quorums in one way"
+                        "`{key}` conflicts with `{other}`: define the quorums in one way"
                     )));
                 }
                 _ => used = Some((key, way)),
@@ -110,7 +110,7 @@ pub(super) fn made(
     let way = Way::of(table, kind)?;
     let chosen = match (way, table.get("nodes")) {
         (Way::Expressions | Way::Order, Some(entry)) => {
-            return Err(entry.wrong("the quorums say which nodes there are: leave `nodes` out"));
+            return Err(entry.wrong("the quorums determine the nodes: omit `nodes`"));
         }
         (_, Some(entry)) => list(&entry, nodes)?,
         // At most 1,024.
@@ -143,7 +143,7 @@ fn expressions(table: &Table<'_>, nodes: &[Node]) -> Result<Made, PlanError> {
     told(system, None, at.as_ref(), table, nodes)
 }
 
-/// Quorums that need not meet.
+/// Partial quorums, which need not intersect.
 fn apart(table: &Table<'_>, nodes: &[Node]) -> Result<Made, PlanError> {
     let parsed = |key: &str| {
         let entry = table.need(key, "the quorums, as in \"choose(2, a, b, c)\"")?;
@@ -162,7 +162,7 @@ fn apart(table: &Table<'_>, nodes: &[Node]) -> Result<Made, PlanError> {
     })
 }
 
-/// An expression of names of nodes; what is wrong in it is told at its place in the file.
+/// Parses an expression over node names. Errors point into the file.
 fn expression(entry: &Entry<'_>, nodes: &[Node]) -> Result<Expression<NodeId>, PlanError> {
     let text = entry.text("an expression, as in \"a*b + c*d\"")?;
     Expression::parse_with(text, |name| number_of(name, nodes)).map_err(|error| match &error {
@@ -209,11 +209,11 @@ fn counts(table: &Table<'_>, kind: Kind, chosen: Vec<NodeId>) -> Result<Made, Pl
     };
     let (r, w) = match (count("r")?, count("w")?) {
         (Some(r), Some(w)) => (r, w),
-        (None, None) => return Err(table.wrong("`n` alone says nothing: say `r` and `w`")),
+        (None, None) => return Err(table.wrong("`n` alone is not enough: set `r` and `w`")),
         _ if kind == Kind::Partial => {
             return Err(table.wrong("a candidate of protocol `partial` needs both `r` and `w`"));
         }
-        // The least that meets all.
+        // The smallest size that guarantees intersection.
         (Some(r), None) => (r, n - r + 1),
         (None, Some(w)) => (n - w + 1, w),
     };
@@ -232,7 +232,7 @@ fn counts(table: &Table<'_>, kind: Kind, chosen: Vec<NodeId>) -> Result<Made, Pl
 fn in_sync(table: &Table<'_>, chosen: Vec<NodeId>) -> Result<Made, PlanError> {
     let entry = match (table.get("min_insync_replicas"), table.get("w")) {
         (Some(entry), Some(_)) => {
-            return Err(entry.wrong("`w` says the same: give one of them"));
+            return Err(entry.wrong("this is a synonym of `w`: set only one of them"));
         }
         (Some(entry), None) => entry,
         (None, _) => table.need("w", "the fewest replicas that must have a write")?,
@@ -273,7 +273,7 @@ fn order(table: &Table<'_>, nodes: &[Node]) -> Result<Made, PlanError> {
     Ok(made)
 }
 
-/// Nothing is said but, perhaps, which nodes.
+/// The default quorums, if the candidate gives at most a list of nodes.
 fn nothing(table: &Table<'_>, kind: Kind, chosen: Vec<NodeId>) -> Result<Made, PlanError> {
     let n = chosen.len() as u32;
     let (r, w, is_strict) = match kind {
@@ -285,7 +285,9 @@ fn nothing(table: &Table<'_>, kind: Kind, chosen: Vec<NodeId>) -> Result<Made, P
         }
         Kind::Quorum | Kind::Register | Kind::Partial | Kind::InSync => {
             let instead = way_of(kind);
-            return Err(table.wrong(format_args!("the candidate says no quorums: give {instead}")));
+            return Err(
+                table.wrong(format_args!("the candidate defines no quorums: give {instead}"))
+            );
         }
     };
     of_counts(chosen, r, w, is_strict).map_err(|error| table.wrong(error))
@@ -406,7 +408,7 @@ pub(super) fn of_system(
     })
 }
 
-/// The same, and an error is told at its place.
+/// Like `of_system`, but reports an error at its position in the file.
 fn told(
     system: Result<QuorumSystem<NodeId>, QuorumError<NodeId>>,
     counts: Option<(u32, u32)>,
@@ -420,7 +422,7 @@ fn told(
     })
 }
 
-/// The error in words, with the names of the nodes.
+/// Formats the error with the names of the nodes.
 pub(super) fn message(error: &QuorumError<NodeId>, nodes: &[Node]) -> String {
     match error {
         QuorumError::Disjoint { read, write } => {
