@@ -1,8 +1,9 @@
-//! Dense merges under criterion: `cargo bench -p benches --bench vector_clock_merge`.
+//! Criterion benchmark of vector clock merges: `cargo bench -p benches --bench vector_clock_merge`.
 //!
-//! The contenders, laps and checks are those of `cargo xtask bench merge`, and the run ends with its table. Criterion runs
-//! the contenders one after the other. Its times are of the wall clock, and include one copy of the clock for every lap
-//! of up to 16 merges. The table is measured afterwards, in CPU time and in interleaved rounds.
+//! It uses the same implementations, batches and result checks as `cargo xtask bench merge`, and
+//! ends with that command's table. Criterion measures the implementations sequentially in
+//! wall-clock time, including one copy of the clock per batch of up to 16 merges. The table is
+//! measured afterwards, in CPU time and in interleaved rounds.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -53,7 +54,8 @@ fn merges(criterion: &mut Criterion) {
     group.finish();
 }
 
-/// Whole laps that come to at least so many merges, scaled to just as many.
+/// Runs whole batches of at least `merges` merges in total, and scales the time to exactly that
+/// many.
 fn time_of(contender: &mut Contender, merges: u64) -> Duration {
     let laps = merges.div_ceil(contender.operations());
     let start = Instant::now();

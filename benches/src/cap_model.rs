@@ -1,4 +1,5 @@
-//! Quorum systems and staleness: the CPU time of an answer, beside a peer where there is one.
+//! Benchmarks of quorum and staleness analyses: CPU time per result, compared with `quoracle` where
+//! it supports the case.
 
 mod table;
 pub use table::{Bar, Work, works};
@@ -18,11 +19,11 @@ mod peer;
 
 use crate::Error;
 
-/// Does one piece of work as one contender, in this process, again and again, and says what an answer cost.
+/// Measures one case with one contender in this process, repeating it if it is short.
 ///
 /// # Errors
 ///
-/// [`Error::Refused`]: the contender or the work is not known here, or the contender refused it.
+/// [`Error::Refused`] if the contender or the case is unknown, or if the contender fails.
 pub fn run(work: &str, contender: &str) -> Result<Done, Error> {
     match contender {
         table::OURS => ours::run(work),
@@ -35,7 +36,7 @@ pub fn run(work: &str, contender: &str) -> Result<Done, Error> {
     }
 }
 
-/// A contender's refusal in its own words.
+/// Wraps a contender's error message.
 fn refused(contender: &'static str, why: impl ToString) -> Error {
     Error::Refused { contender, why: why.to_string() }
 }

@@ -1,7 +1,9 @@
-//! Logical clocks beside their peers, in nanoseconds of CPU time an operation.
+//! Benchmarks of logical clocks against other libraries (*peers*), in CPU nanoseconds per
+//! operation.
 //!
-//! A [`Contender`] does a lap of operations; [`time`] checks that all contenders of a case answer
-//! alike, lets them run in turn, and gives one figure a round. A room a case says who takes part.
+//! A [`Contender`] is one implementation, which runs a batch (*lap*) of operations at a time.
+//! [`time`] checks that all contenders compute the same result, then measures them in interleaved
+//! rounds. Each submodule defines the contenders of one case.
 
 mod chart;
 pub use chart::{Line, Picture, chart};

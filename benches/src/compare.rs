@@ -1,7 +1,7 @@
-//! Interleaved runs and their ratios.
+//! Interleaved measurement of contenders, and their speed ratios.
 //!
-//! The machine is shared and its speed wanders, so contenders run A B A B and every ratio is taken
-//! within one round; the ratio printed is the median of those.
+//! The speed of a shared machine drifts, so contenders run in the order A B A B. Each ratio is
+//! computed within one round, and the median is reported.
 
 use serde::Serialize;
 
@@ -12,7 +12,7 @@ use crate::{Error, Sample, Spread};
 pub struct Rate {
     /// The name of the contender, with its version.
     pub name: String,
-    /// One sample a round.
+    /// One sample per round.
     pub samples: Vec<Sample>,
 }
 
@@ -51,7 +51,7 @@ impl Rate {
 pub struct Cost {
     /// CPU time in nanoseconds.
     pub cpu_ns: f64,
-    /// Calls of the allocator.
+    /// The number of allocations.
     pub allocations: f64,
     /// Bytes allocated.
     pub bytes: f64,
@@ -59,7 +59,7 @@ pub struct Cost {
     pub messages: f64,
 }
 
-/// One row of a benchmark: us beside one peer, in one case.
+/// A result row: our measurement and one peer's in one case.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Comparison {
     /// The benchmark.
@@ -70,9 +70,9 @@ pub struct Comparison {
     pub n: usize,
     /// The unit of `value`.
     pub unit: &'static str,
-    /// Ours: the median; `null` when we did not run.
+    /// Our median, or `null` if ours did not run.
     pub value: Option<f64>,
-    /// Ours: the smallest and the largest.
+    /// Our minimum and maximum.
     pub value_range: Option<[f64; 2]>,
     /// The peer, with its version; `null` when none ran.
     pub peer: Option<String>,
@@ -84,16 +84,16 @@ pub struct Comparison {
     pub ratio: Option<f64>,
     /// The smallest and largest ratio of a round.
     pub ratio_range: Option<[f64; 2]>,
-    /// The least ratio that the project asks of itself, where it has said one.
+    /// The project's target for the ratio, if any.
     pub bar: Option<f64>,
-    /// Ours, per operation.
+    /// Our cost per operation.
     pub cost: Option<Cost>,
-    /// The peer's, per operation.
+    /// The peer's cost per operation.
     pub peer_cost: Option<Cost>,
 }
 
 impl Comparison {
-    /// Sets `ours` beside `peer`; either may be missing.
+    /// Compares `ours` with `peer`. Either may be missing.
     ///
     /// ```
     /// use benches::{Comparison, Rate, Sample, Usage};
@@ -143,8 +143,7 @@ fn ratio(ours: &Rate, peer: &Rate) -> Option<Spread> {
     Spread::of(&ratios)
 }
 
-/// Runs every contender once a round, in turn, for `rounds` rounds; `run` is given the contender's
-/// place.
+/// Runs every contender once per round, for `rounds` rounds. `run` receives the contender's index.
 ///
 /// # Errors
 ///

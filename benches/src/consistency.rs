@@ -1,4 +1,4 @@
-//! The checkers beside their peers: CPU time and peak memory of a process of its own for each answer.
+//! Benchmarks of history checkers: CPU time and peak memory, with one process per measurement.
 
 mod child;
 pub use child::{Answer, Done, ask};
@@ -23,11 +23,11 @@ mod todc;
 use crate::Error;
 use std::path::Path;
 
-/// Does one piece of work as one contender, in this process, and says what it cost.
+/// Measures one case with one contender in this process.
 ///
 /// # Errors
 ///
-/// [`Error::Refused`]: the contender or the work is not known here, or an input is missing.
+/// [`Error::Refused`] if the contender or the case is unknown, or if an input is missing.
 pub fn run(work: &str, contender: &str, input: Option<&Path>) -> Result<Done, Error> {
     match contender {
         table::OURS => ours::run(work, input),

@@ -1,13 +1,13 @@
-//! Errors of a measurement: a number that cannot be trusted is never printed.
+//! Benchmark errors and output helpers. A measurement that cannot be trusted is never printed.
 
 use std::io::{self, Write};
 use std::process::ExitCode;
 
-/// Why a measurement gave no number.
+/// The reason why a measurement failed.
 ///
 /// ```
 /// let error = benches::Error::Refused { contender: "raft", why: "not the leader".to_owned() };
-/// assert_eq!(error.to_string(), "raft refused an input: not the leader");
+/// assert_eq!(error.to_string(), "raft rejected an input: not the leader");
 /// ```
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
@@ -19,7 +19,7 @@ pub enum Error {
         contender: &'static str,
         /// Operations done.
         done: u64,
-        /// Operations asked for.
+        /// Operations requested.
         wanted: u64,
     },
     /// The contender's nodes did not all see the same operations.
@@ -27,7 +27,7 @@ pub enum Error {
     Lost {
         /// The contender.
         contender: &'static str,
-        /// Which node, from zero.
+        /// The zero-based index of the node.
         node: usize,
         /// Operations it has.
         done: u64,
@@ -35,22 +35,22 @@ pub enum Error {
         wanted: u64,
     },
     /// The contender returned an error.
-    #[error("{contender} refused an input: {why}")]
+    #[error("{contender} rejected an input: {why}")]
     Refused {
         /// The contender.
         contender: &'static str,
-        /// Its words.
+        /// Its error message.
         why: String,
     },
-    /// The contender computes something else than we do.
-    #[error("{contender} computes something else in {case}")]
+    /// The contender computed a different result from ours.
+    #[error("{contender} computes a different result in {case}")]
     Differs {
         /// The contender.
         contender: String,
-        /// In which case.
+        /// The benchmark case.
         case: String,
     },
-    /// A peer that runs as a program of its own could not be run.
+    /// A contender's child process could not be run.
     #[error("cannot run {program}: {why}")]
     Child {
         /// The path of the program.
@@ -58,11 +58,11 @@ pub enum Error {
         /// The cause.
         why: String,
     },
-    /// No sample was asked for.
+    /// The number of samples is zero.
     #[error("at least one sample is needed")]
     NoSamples,
     /// The reader of the output has closed it, as `head` does.
-    #[error("nobody reads the result any more")]
+    #[error("standard output was closed")]
     Closed,
     /// The result could not be written.
     #[error("cannot write the result: {why}")]
@@ -72,7 +72,8 @@ pub enum Error {
     },
 }
 
-/// How a benchmark ends: an error is told on standard error, and a closed pipe is a quiet success.
+/// Converts a benchmark's result into an exit code. An error is printed to standard error, but a
+/// closed pipe counts as success.
 ///
 /// ```
 /// use std::process::ExitCode;
@@ -109,7 +110,7 @@ pub fn print_json(row: &impl serde::Serialize) -> Result<(), Error> {
     print_line(&line?)
 }
 
-/// Writes a line of prose to standard error, which may well be closed.
+/// Writes a line to standard error, ignoring failures.
 pub(crate) fn note(text: &str) {
     let _ = writeln!(io::stderr(), "{text}");
 }

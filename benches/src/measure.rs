@@ -1,15 +1,15 @@
-//! The cost of some work: CPU time of the whole process, and allocations of this thread.
+//! Resource measurement: CPU time of the process, and allocations of the current thread.
 
 use serde::{Deserialize, Serialize};
 
-/// The cost of some work.
+/// The CPU time and allocations of a measured run.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Usage {
-    /// CPU time of the whole process, user and system, in nanoseconds. A helper thread hides nothing.
+    /// User and system CPU time of the whole process, including helper threads, in nanoseconds.
     pub cpu_ns: u64,
-    /// Calls of the allocator by this thread (a growing block counts again).
+    /// The number of allocations by this thread, including reallocations.
     pub allocations: u64,
-    /// Bytes asked for in those calls.
+    /// The total bytes requested by those allocations.
     pub bytes: u64,
 }
 
@@ -18,7 +18,7 @@ pub struct Usage {
 pub struct Sample {
     /// The work done: commits for Raft, messages for a simulator.
     pub operations: u64,
-    /// Messages between nodes in the meantime.
+    /// The number of messages between nodes during the run.
     pub messages: u64,
     /// The cost of the run.
     #[serde(flatten)]
@@ -51,7 +51,7 @@ impl Sample {
     }
 }
 
-/// Runs `work` and says what it cost.
+/// Runs `work`, and returns its result and resource usage.
 ///
 /// ```
 /// let (answer, usage) = benches::measure(|| vec![7_u8; 64]);
@@ -87,7 +87,8 @@ pub fn cpu_ns() -> u64 {
     seconds.saturating_mul(1_000_000_000).saturating_add(nanos)
 }
 
-/// Wall time since the first call, in nanoseconds: this platform has no CPU clock that we read.
+/// Returns wall-clock nanoseconds since the first call, as a fallback on platforms without a
+/// supported CPU clock.
 #[cfg(not(unix))]
 #[must_use]
 pub fn cpu_ns() -> u64 {

@@ -19,14 +19,14 @@ use clap::Args;
 /// ```
 #[derive(Args, Clone, Copy, Debug, Default)]
 pub struct Options {
-    /// Fewer cases and fewer samples: well under half a minute
+    /// Run fewer cases and samples (under half a minute)
     #[arg(long)]
     pub quick: bool,
-    /// One JSON object per row on standard output (the README names the fields)
+    /// Print one JSON object per row on standard output (see the README for the fields)
     #[arg(long)]
     pub json: bool,
-    /// Samples of every case, interleaved between the contenders [default: 5, of `merge`,
-    /// `clocks` and `crdt` 9, with --quick 3]
+    /// Interleaved samples per case [default: 5; 9 for `merge`, `clocks` and `crdt`; 3 with
+    /// --quick]
     #[arg(long, value_name = "K", value_parser = clap::value_parser!(u32).range(1..))]
     pub samples: Option<u32>,
 }

@@ -1,6 +1,7 @@
-//! Raft: commits per CPU-second of whole clusters in one thread, and the partitions that each library survives.
+//! Raft benchmarks: commits per CPU-second of a single-threaded cluster, and recovery from partial
+//! partitions.
 //!
-//! One room a contender; all of them run the loop of [`drive`].
+//! Each library has an adapter module, and all run the same loop, [`drive`].
 
 mod cluster;
 pub use cluster::{Cluster, Contender, Tally, drive};
@@ -19,7 +20,7 @@ mod raft_core;
 #[cfg(feature = "consensus")]
 mod raft_rs;
 
-/// Everybody in this build, ours first. Without the feature `consensus` we are alone.
+/// Returns the contenders in this build, ours first. Peers need the feature `consensus`.
 ///
 /// ```
 /// let names: Vec<_> = benches::raft::contenders().iter().map(|c| c.name).collect();

@@ -1,12 +1,12 @@
-//! The result: a table for people, or JSON lines for programs.
+//! Output of throughput benchmarks: a text table, or JSON lines.
 
 use crate::error::{note, print_line};
 use crate::{Comparison, Error, Rate, Spread};
 
-/// Writes rows as they are measured.
+/// Prints rows as they are measured.
 ///
-/// For people, the table and the method go to standard output. With JSON, standard output carries
-/// one object a row and nothing else; the prose goes to standard error.
+/// In text mode, everything goes to standard output. In JSON mode, standard output has only one
+/// object per row, and explanatory text goes to standard error.
 #[derive(Clone, Copy, Debug)]
 pub struct Report {
     bench: &'static str,
@@ -29,14 +29,14 @@ impl Report {
         Self { bench, operation, unit, bar: None, json }
     }
 
-    /// Names the least ratio that the project asks of itself.
+    /// Sets the project's target for the ratio of our speed to a peer's.
     #[must_use]
     pub const fn with_bar(mut self, ratio: f64) -> Self {
         self.bar = Some(ratio);
         self
     }
 
-    /// Writes prose: the method, a caveat.
+    /// Prints explanatory text, such as the method or a caveat.
     ///
     /// # Errors
     ///
@@ -64,7 +64,7 @@ impl Report {
         print_line(&line)
     }
 
-    /// Writes one case: us, if we ran, beside every peer.
+    /// Prints one case: our result, if any, compared with each peer's.
     ///
     /// # Errors
     ///
@@ -132,7 +132,7 @@ impl Report {
             line += &format!("   {ratio:.2} ({low:.2}..{high:.2})");
             if let Some(bar) = self.bar {
                 let verdict = if ratio >= bar { "met" } else { "NOT met" };
-                line += &format!("  bar {bar:.0}x {verdict}");
+                line += &format!("  target {bar:.0}x {verdict}");
             }
         }
         line

@@ -1,7 +1,7 @@
-//! Simulators: messages per CPU-second.
+//! Simulator benchmarks: simulated messages per CPU-second.
 //!
-//! One room a contender. Both loads are the same for all: clients that keep some requests in flight
-//! to one server, which echoes each. A round trip is two messages.
+//! Each simulator has an adapter module. All run the same workloads, in which clients keep a fixed
+//! number of requests in flight to an echo server. A round trip counts as two messages.
 
 mod child;
 pub use child::Child;

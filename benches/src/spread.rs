@@ -1,4 +1,4 @@
-//! A few samples in three numbers.
+//! Summary statistics of samples: median, minimum and maximum.
 
 use serde::Serialize;
 

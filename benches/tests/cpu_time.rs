@@ -1,8 +1,8 @@
-//! The CPU clock, in a process of its own because it counts every thread.
+//! Test of the CPU clock. It is a separate binary, because the clock counts every thread.
 
 use std::time::Duration;
 
-/// Wall time would make a contender pay for its neighbours.
+/// Wall-clock time would include the load of other processes.
 #[cfg(unix)]
 #[test]
 fn cpu_time_stands_still_while_the_process_sleeps() {

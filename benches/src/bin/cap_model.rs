@@ -1,4 +1,4 @@
-//! Quorum systems and staleness: the CPU time of an answer, beside a peer where there is one.
+//! The `cap-model` benchmark binary: CPU time of quorum and staleness analyses.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -7,19 +7,19 @@ use benches::cap_model::{Answer, Page, Work, ask, run, works};
 use benches::{Error, Options, ended};
 use clap::Parser;
 
-/// Quorum systems and staleness: the CPU time of an answer, beside a peer where there is one
+/// Benchmarks quorum and staleness analyses in CPU time, compared with quoracle
 ///
-/// Every answer comes from a process of its own. The peer is in the build only with `--features quoracle`;
-/// `cargo xtask bench cap-model` does that.
+/// Each measurement runs in its own process. quoracle is built only with `--features quoracle`,
+/// which `cargo xtask bench cap-model` enables.
 #[derive(Parser)]
 #[command(after_help = "Example: cargo xtask bench cap-model -- --only search-5")]
 struct Command {
     #[command(flatten)]
     options: Options,
-    /// Only this piece of work
+    /// Run only this case
     #[arg(long, value_name = "NAME")]
     only: Option<String>,
-    /// Seconds of wall time after which a contender is given up
+    /// Timeout of each measurement, in seconds of wall-clock time
     #[arg(long, value_name = "SECONDS", default_value_t = 20)]
     patience: u64,
     #[arg(long, hide = true, requires = "by")]
@@ -30,15 +30,17 @@ struct Command {
 
 const METHOD: &str = "\
 Method
-  Each contender answers each question in a new process, in turn, A B A B. CPU is user and system time of
-  one answer, with making the system but without starting the process; answers under 100 ms are repeated
-  for so long after a first one, and the mean counts. The figure is the median of the rounds, and `x our
-  CPU` the median of the ratios of the rounds. A contender without an answer in time is ended and said so.
-  The answers are compared: beyond 1e-6 of each other there is no number.
-Traps
-  Capacities of the majorities are all 1 and of the `unlike` rows all different. The searches of ours find
-  the whole Pareto front, the peer's the best system only, except in search-7-mix. The peer's search makes
-  some systems several times. Samplers and exact staleness have no peer in the Rust registry.";
+  Each measurement runs in a new process, with contenders interleaved (A B A B). CPU is user and
+  system time per result, including construction of the system but not process startup.
+  Computations under 100 ms are repeated for that long after a warm-up, and averaged. Times are
+  medians over the rounds, and `x our CPU` is the median of the per-round ratios. A contender
+  that times out is killed and reported. If results differ by more than 1e-6, the benchmark
+  fails.
+Caveats
+  Capacities are all 1 in the majority rows, and all different in the `unlike` rows. Our
+  searches find the whole Pareto front, except in search-7-mix; the peer's find only the best
+  system, and generate some systems more than once. No Rust crate offers staleness analysis to
+  compare with.";
 
 fn main() -> ExitCode {
     let command = Command::parse();
@@ -48,7 +50,7 @@ fn main() -> ExitCode {
     ended(compare(&command))
 }
 
-/// The child's half: one line of JSON.
+/// Runs in the child process, and prints one line of JSON.
 fn answer(work: &str, contender: &str) -> Result<(), Error> {
     let done = run(work, contender)?;
     let line =
@@ -69,7 +71,7 @@ fn compare(command: &Command) -> Result<(), Error> {
     if let Some(only) = command.only.as_deref().filter(|only| !names.contains(only)) {
         return Err(Error::Refused {
             contender: "the benchmark",
-            why: format!("no work {only:?}: there are {}", names.join(", ")),
+            why: format!("unknown case {only:?}: the cases are {}", names.join(", ")),
         });
     }
     let patience = Duration::from_secs(command.patience);
@@ -88,10 +90,10 @@ fn compare(command: &Command) -> Result<(), Error> {
     page.end()
 }
 
-/// A contender's name, and its answers in all rounds.
+/// A contender's name, and its results in all rounds.
 type Answers = (&'static str, Vec<Answer>);
 
-/// Asks each contender once a round. A contender without an answer is not asked again.
+/// Runs each contender once per round. One that fails or times out is not run again.
 fn answers(work: &Work, rounds: usize, patience: Duration) -> Result<Vec<Answers>, Error> {
     let contenders = work.contenders();
     let mut answers: Vec<Answers> = contenders.iter().map(|name| (*name, Vec::new())).collect();

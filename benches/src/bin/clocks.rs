@@ -1,4 +1,4 @@
-//! Logical clocks beside their peers: nanoseconds, allocations and bytes.
+//! The `clocks` benchmark binary: time, allocations and encoded size of logical clocks.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -11,16 +11,16 @@ use benches::{Error, Options, ended};
 use clap::Parser;
 use clocks::kernel::Kernel;
 
-/// Logical clocks beside their peers: nanoseconds, allocations and bytes
+/// Benchmarks logical clocks against other libraries: time, allocations and encoded size
 ///
-/// All peers are in the build only with `--features peers,minerva`; `cargo xtask bench clocks` does
-/// that.
+/// Some libraries are built only with `--features peers,minerva`, which `cargo xtask bench clocks`
+/// enables.
 #[derive(Parser)]
 #[command(after_help = "Example: cargo xtask bench clocks -- --samples 3 --svg merge.svg")]
 struct Command {
     #[command(flatten)]
     options: Options,
-    /// Draws the merge curve to this file
+    /// Write a plot of merge time by clock size to this file
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
     /// Also compare the results with the project's own targets
@@ -30,29 +30,30 @@ struct Command {
 
 const METHOD: &str = "\
 Method
-  CPU time of the process, user and system. Before a case is measured every contender does its work
-  once and must come to the same answer as ours. Then all run in turn, A B C A B C, in rounds of about
-  2 ms (--quick: 1 ms) of whole laps; a figure is the median of the rounds, a ratio the median of the
-  ratios of the rounds. peer/ours above 1: we are faster. Inputs and outputs pass through black_box.
-Traps
-  Merging the same clock again changes nothing, which hides branch misses and stores: here a chain of
-  random clocks is merged, prepared beforehand, of which each changes half of the entries. The copy
-  that puts the clock back after each chain is measured alone in the same rounds and subtracted.
-  A chain has 16 merges, fewer where that keeps everything in 24 KiB (n = 1024: 1), so all of it is in
-  the first-level cache, for memcpy too. Real clocks are often colder, and then memory decides.
-  Buffers of our dense clocks above 8 entries, of our forced loops and of memcpy begin at multiples of
-  64 bytes; smaller clocks of ours have no buffer. Where they lie to each other still matters: dense rows
-  are of five sets of buffers, each made anew. memcpy never reads its target; a merge reads there
-  the result of the merge before.
-  crdts merges by value: one row clones, as its interface wants; one applies the dots by reference.
-  minerva makes a new clock for each merge.
-  The hash of the standard library's maps is seeded anew in each process.
-  The tutorial's map and the Fx variant are written here; the comparison stops as early as it can.
-  Names of actors are random numbers below 2^32 where clocks are sparse, since minerva has no larger.
-  uhlc locks, ours is owned: one row puts ours into a Mutex, and one is our clock for threads, all on
-  one thread. With a zero clock both only count.
-  treeclocks is measured on histories on which its answers are right (see the README).
-  The counting allocator is in everybody's time. No figure says what another machine does.";
+  CPU is user and system time of the process. Every contender must first compute the same result
+  as ours. They then run interleaved (A B C A B C), in rounds of about 2 ms (--quick: 1 ms).
+  Times are medians over the rounds, and ratios are medians of the per-round ratios. peer/ours
+  above 1 means that we are faster. Inputs and outputs pass through black_box.
+Caveats
+  Merging the same clock repeatedly would hide branch misses and stores. Instead, a chain of
+  pregenerated random clocks is merged, each of which changes half of the entries. The reset
+  after each chain is timed alone in the same rounds, and subtracted.
+  A chain has 16 merges, or fewer if needed to fit in 24 KiB (n = 1024: 1), so all data is in
+  the L1 cache, also for memcpy. Real clocks are often colder, and then memory latency
+  dominates.
+  The buffers of our dense clocks above 8 entries, of the forced kernels and of memcpy are
+  64-byte aligned; smaller clocks are inline. Relative placement still matters, so dense rows
+  pool five sets of buffers. memcpy never reads its target, whereas a merge reads the previous
+  result.
+  crdts merges by value: one row clones the argument, and one applies its dots by reference.
+  minerva allocates a new clock for each merge. Sparse actor IDs are random and below 2^32, its
+  limit.
+  The hash map clocks are implemented here, with early exit in comparisons. The standard hasher
+  is seeded randomly in each process.
+  uhlc takes a lock and our Hlc does not, so other rows show Hlc in a Mutex and AtomicHlc, all
+  on one thread. With a zero physical clock, only the logical counter advances.
+  treeclocks is measured on histories for which its results are correct (see the README).
+  All times include the counting allocator. Results apply to this machine only.";
 
 fn main() -> ExitCode {
     let Command { options, svg, targets } = Command::parse();
@@ -96,7 +97,7 @@ fn run(options: Options, svg: Option<&Path>, targets: bool) -> Result<(), Error>
 fn machine(kernel: &str, speed: Option<f64>) -> String {
     let speed = speed.map_or_else(
         || "unknown, so no cycles are printed".to_owned(),
-        |cycles| format!("{cycles:.2} cycles a nanosecond"),
+        |cycles| format!("{cycles:.2} cycles per nanosecond"),
     );
     let built_for = if cfg!(target_feature = "avx2") {
         "more than the baseline of its target: the flag `target-cpu` or the like was given"
@@ -231,7 +232,7 @@ fn intervals(page: &mut Page, effort: Effort, quick: bool) -> Result<(), Error> 
     page.prose("")?;
     for (name, wrong, asked) in interval::wrong_answers() {
         page.prose(&format!(
-            "{name}: {wrong} of {asked} comparisons contradict what happened (8 actors, random \
+            "{name}: {wrong} of {asked} comparisons are wrong (8 actors, random \
              histories)."
         ))?;
     }

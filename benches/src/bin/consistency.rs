@@ -1,4 +1,4 @@
-//! The checkers of histories beside their peers: CPU time and peak memory.
+//! The `consistency` benchmark binary: CPU time and peak memory of history checkers.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -8,24 +8,24 @@ use benches::consistency::{Answer, Page, Work, ask, prepare, run, works};
 use benches::{Error, Options, ended};
 use clap::Parser;
 
-/// The checkers of histories beside their peers: CPU time and peak memory
+/// Benchmarks the history checkers against other libraries: CPU time and peak memory
 ///
-/// Every answer comes from a process of its own, so peak memory is that contender's alone, its input
-/// included. The peers are in the build only with `--features peers`; `cargo xtask bench
-/// consistency` does that.
+/// Each measurement runs in its own process, so its peak memory covers only that checker and its
+/// input. The other libraries are built only with `--features peers`, which `cargo xtask bench
+/// consistency` enables.
 #[derive(Parser)]
 #[command(after_help = "Example: cargo xtask bench consistency -- --histories ~/histories")]
 struct Command {
     #[command(flatten)]
     options: Options,
-    /// Only this piece of work
+    /// Run only this case
     #[arg(long, value_name = "NAME")]
     only: Option<String>,
-    /// A folder with the real histories etcd_002.log, etcd_007.log, c10-ok.txt and c10-bad.txt of
-    /// porcupine's tests; without it their rows are left out
-    #[arg(long, value_name = "FOLDER")]
+    /// A directory with Porcupine's test histories etcd_002.log, etcd_007.log, c10-ok.txt and
+    /// c10-bad.txt; without it, those cases are skipped
+    #[arg(long, value_name = "DIR")]
     histories: Option<PathBuf>,
-    /// Seconds of wall time after which a contender is given up
+    /// Timeout of each measurement, in seconds of wall-clock time
     #[arg(long, value_name = "SECONDS", default_value_t = 60)]
     patience: u64,
     #[arg(long, hide = true, requires = "by")]
@@ -38,15 +38,15 @@ struct Command {
 
 const METHOD: &str = "\
 Method
-  Each contender answers each question in a new process, in turn, A B A B; CPU is user and system time
-  of the whole process over the check alone, the median of the samples; MiB is the largest resident
-  memory the process ever had, with its input. `x our CPU` is the median of the ratios of the rounds.
-  A contender without an answer in time is ended and said so; that is no bar met.
-  Inputs are made from a fixed seed by the crate's own generators, or are real histories.
-Traps
-  porcupine-rs and todc-utils get integer values and states, which is kinder than our shared texts.
-  todc-utils has no compare-and-set and no deadline. Peers' histories are made before the clock starts.
-  Figures marked `quoted` are others' measurements on other machines: never a ratio.";
+  Each measurement runs in a new process, with contenders interleaved (A B A B). CPU is the
+  median user and system time of the check alone. MiB is the peak resident memory, including the
+  input. `x our CPU` is the median of the per-round ratios. A contender that times out is killed
+  and reported, and meets no target. Inputs are generated from a fixed seed, or are recorded
+  histories.
+Caveats
+  porcupine-rs and todc-utils get integer values and states, which are cheaper than our shared
+  strings. Their histories are converted before timing starts. todc-utils has no compare-and-set
+  and no deadline. Figures marked `quoted` were measured elsewhere, and are not used in ratios.";
 
 fn main() -> ExitCode {
     let command = Command::parse();
@@ -56,7 +56,7 @@ fn main() -> ExitCode {
     ended(compare(&command))
 }
 
-/// The child's half: one line of JSON.
+/// Runs in the child process, and prints one line of JSON.
 fn answer(work: &str, contender: &str, command: &Command) -> Result<(), Error> {
     let done = run(work, contender, command.input.as_deref())?;
     let line =
@@ -76,7 +76,7 @@ fn compare(command: &Command) -> Result<(), Error> {
     if let Some(only) = command.only.as_deref().filter(|only| !names.contains(only)) {
         return Err(Error::Refused {
             contender: "the benchmark",
-            why: format!("no work {only:?}: there are {}", names.join(", ")),
+            why: format!("unknown case {only:?}: the cases are {}", names.join(", ")),
         });
     }
     let patience = Duration::from_secs(command.patience);
@@ -87,7 +87,7 @@ fn compare(command: &Command) -> Result<(), Error> {
         }
         if work.is_real && command.histories.is_none() {
             page.prose(&format!(
-                "\n{}: LEFT OUT, the real histories are not here (--histories FOLDER)",
+                "\n{}: SKIPPED, the recorded histories are missing (--histories DIR)",
                 work.name
             ))?;
             continue;
@@ -99,7 +99,7 @@ fn compare(command: &Command) -> Result<(), Error> {
         };
         let answers = answers(&work, input, options.samples(), patience);
         if let Some(file) = &prepared {
-            // A file left behind is only untidy.
+            // A leftover temporary file is harmless.
             drop(std::fs::remove_file(file));
         }
         page.work(&work, &answers?)?;
@@ -107,7 +107,7 @@ fn compare(command: &Command) -> Result<(), Error> {
     page.end()
 }
 
-/// A contender's name, and its answers in all rounds.
+/// A contender's name, and its results in all rounds.
 type Answers = (&'static str, Vec<Answer>);
 
 fn answers(

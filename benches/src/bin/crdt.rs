@@ -1,4 +1,4 @@
-//! Merges of the CRDTs of `stores` beside those of the crate `crdts`.
+//! The `crdt` benchmark binary: CRDT merges in `stores`, compared with the `crdts` crate.
 //!
 //! Both libraries run the same updates: a common history, then two replicas that diverge. One replica is merged into a
 //! fresh copy of the other. The time of the copy is measured alone and subtracted.
@@ -12,7 +12,7 @@ use clap::Parser;
 use crdts::{CmRDT, CvRDT, LWWReg, MVReg, Orswot, PNCounter};
 use stores::crdt::{Counter, HlcStamp, LwwRegister, Merge, MvRegister, OrSet};
 
-/// Merges of CRDTs beside the crate crdts
+/// Benchmarks CRDT merges against the crdts crate
 #[derive(Parser)]
 struct Command {
     #[command(flatten)]

@@ -1,4 +1,5 @@
-//! Vector clock merges beside memcpy, a hash map, `crdts` and `vclock`, on one screen.
+//! The `merge` benchmark binary: vector clock merges, compared with memcpy, a hash map, `crdts` and
+//! `vclock`.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -7,13 +8,13 @@ use benches::clocks::{Curve, Effort, Plot};
 use benches::{Error, Options, ended, print_json, print_line};
 use clap::Parser;
 
-/// Vector clock merges beside memcpy, a hash map, crdts and vclock
+/// Benchmarks vector clock merges against memcpy, a hash map, crdts and vclock
 #[derive(Parser)]
 #[command(after_help = "Example: cargo xtask bench merge -- --svg merge.svg")]
 struct Command {
     #[command(flatten)]
     options: Options,
-    /// Where to write the plot [default: merge.svg beside this program]
+    /// Where to write the plot [default: merge.svg next to this executable]
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
     /// Also compare the results with the project's own targets

@@ -1,4 +1,4 @@
-//! Raft beside its peers: commits per CPU-second, allocations and messages per commit.
+//! The `raft` benchmark binary: commits per CPU-second, and allocations and messages per commit.
 
 use std::process::ExitCode;
 
@@ -6,42 +6,45 @@ use benches::raft::{Load, Mode, Survival, contenders, survivals};
 use benches::{Error, Options, Report, ended, interleave};
 use clap::Parser;
 
-/// Raft beside its peers: commits per CPU-second, allocations and messages per commit
+/// Benchmarks Raft against other libraries: commits per CPU-second, allocations, messages
 ///
-/// Every library runs the same loop: all nodes in one thread, storage in memory, nothing lost.
-/// The peers are in the build only with `--features peers`; `cargo xtask bench raft` does that.
+/// Every library runs the same driver loop: all nodes in one thread, in-memory storage, no message
+/// loss. The other libraries are built only with `--features peers`, which `cargo xtask bench raft`
+/// enables.
 #[derive(Parser)]
 #[command(after_help = "Example: cargo xtask bench raft --quick")]
 struct Command {
     #[command(flatten)]
     options: Options,
-    /// No library cuts its log: payloads always land in fresh memory
+    /// Disable log compaction in all libraries, so payloads always use fresh memory
     #[arg(long)]
     uncut: bool,
-    /// Instead of speed: which partial partitions each library survives, and the time until it commits again
+    /// Instead of throughput, measure which partial partitions each library survives, and its
+    /// recovery time
     #[arg(long)]
     graphs: bool,
 }
 
 const METHOD: &str = "\
 Method
-  All nodes of a cluster run in one thread. A sweep takes, node by node, what each wants done (append
-  to storage in memory, apply, collect messages), then delivers all messages in order. Nothing is
-  lost. sync b=K: propose K, sweep until idle. pipe b=K: every sweep propose K while fewer than 1024
-  are uncommitted. timers: a heartbeat interval passes for every 64 proposals; otherwise time stands
-  still. Every proposal is a fresh copy of the payload; applying touches its first byte on every
-  node. A tenth as much work goes first, unmeasured; after the measured part every node must have
-  applied every command. Contenders run in turn, A B C A B C.
-  CPU is user and system time of the process. The counting allocator is in everybody's time.
-Traps
-  raft-rs defaults send one entry a message: here it has batch_append, 1 MiB messages, 256 in
-  flight, and a batch is one MsgPropose. With skip_bcast_commit followers learn the commit index
-  from the next append, as those of the others do.
-  noraft holds no payloads: its driver stores and carries them. It has no pre-vote, no quorum check,
-  no flow control and no reads.
-  Every contender cuts its log after 8192 applied entries. With --uncut none does: payloads then
-  always land in fresh memory, which costs most at 1 KiB.
-  1 KiB rows are mostly the cost of copying the payload.";
+  All nodes run in one thread, without message loss. A sweep processes each node's pending work
+  (append to in-memory storage, apply, collect messages), then delivers all messages in order.
+  sync b=K: propose K, then sweep until idle.
+  pipe b=K: propose K in every sweep while fewer than 1024 are uncommitted.
+  timers: one heartbeat interval passes per 64 proposals; in other rows time does not advance.
+  Every proposal is a fresh copy of the payload, and applying it reads its first byte. A warm-up
+  of a tenth of the work comes first. At the end, every node must have applied every command.
+  Contenders are interleaved (A B C A B C). CPU is user and system time of the process,
+  including the counting allocator.
+Caveats
+  By default raft-rs sends one entry per message. Here it has batch_append, 1 MiB messages, 256
+  in flight, and one MsgPropose per batch. With skip_bcast_commit, its followers learn the
+  commit index from the next append, as in the other libraries.
+  noraft does not handle payloads, so its driver stores and sends them. It has no PreVote,
+  CheckQuorum, flow control or reads.
+  Every contender compacts its log after 8192 applied entries. With --uncut none does, so
+  payloads always use fresh memory, which matters most at 1 KiB.
+  The 1 KiB rows mostly measure copying the payload.";
 
 fn main() -> ExitCode {
     let Command { options, uncut, graphs } = Command::parse();
@@ -50,12 +53,13 @@ fn main() -> ExitCode {
 
 const GRAPHS: &str = "\
 Method
-  Every graph of directed links, up to renaming, in which one node exchanges messages with a majority;
-  of five nodes every tenth. Before the links fail, a leader writes two commands that some nodes miss:
-  every choice of them, with five nodes none or one. Then it stays up or crashes, and clients propose to
-  every leader. A graph is survived if each of these histories leads to a commit within ten election
-  timeouts. Messages take no time. Times are in election timeouts, over the histories that went on;
-  after a graph's first failure its other histories are left out.";
+  Tries every directed link graph, up to renaming, in which some node can exchange messages with
+  a majority (every tenth graph for five nodes). Before the links fail, the leader writes two
+  commands that some nodes miss: any subset, or at most one of five nodes. It then stays up or
+  crashes, and clients propose to every leader. A library survives a graph if each such history
+  leads to a commit within ten election timeouts. Messages have no delay. Times are in election
+  timeouts, over the histories that recovered. After a graph's first failure, its other
+  histories are skipped.";
 
 fn survive(options: Options) -> Result<(), Error> {
     let report = Report::new("raft", "graph", "graphs", options.json);
@@ -83,7 +87,7 @@ fn run(options: Options, uncut: bool) -> Result<(), Error> {
     report.legend()?;
     if contenders.iter().all(|contender| contender.ours) {
         report.prose(
-            "\nNO PEERS IN THIS BUILD: lone numbers say little. `cargo xtask bench raft` builds the \
+            "\nNO PEERS IN THIS BUILD: there is nothing to compare with. `cargo xtask bench raft` builds the \
              peers.",
         )?;
     }

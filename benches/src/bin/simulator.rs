@@ -1,4 +1,4 @@
-//! The simulator beside its peers: messages per CPU-second.
+//! The `simulator` benchmark binary: simulated messages per CPU-second.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -7,37 +7,36 @@ use benches::simulator::{Child, Load, contenders};
 use benches::{Error, Options, Report, ended, interleave};
 use clap::Parser;
 
-/// The simulator beside its peers: messages per CPU-second
+/// Benchmarks the simulator against turmoil and madsim: messages per CPU-second
 ///
-/// turmoil is in the build only with `--features peers`. madsim needs `--cfg madsim` and so a
-/// program of its own, whose path is given. `cargo xtask bench simulator` does all that.
+/// turmoil is built only with `--features peers`. madsim needs `--cfg madsim`, so it runs as a
+/// separate binary. `cargo xtask bench simulator` builds both.
 #[derive(Parser)]
 #[command(after_help = "Example: cargo xtask bench simulator --quick")]
 struct Command {
     #[command(flatten)]
     options: Options,
-    /// The program `simulator_madsim`, built with `--cfg madsim`
+    /// Path of the `simulator_madsim` binary, built with `--cfg madsim`
     #[arg(long, value_name = "PATH", env = "CONCORD_BENCH_MADSIM")]
     madsim: Option<PathBuf>,
 }
 
 const METHOD: &str = "\
 Method
-  CLIENTSxIN_FLIGHT: clients that keep so many requests of 8 bytes in flight to one server, which
-  echoes them; every node is simulated. A round trip is two messages. Contenders run in turn,
-  A B C A B C; madsim in a child process. CPU is user and system time of the process that runs the
-  simulation, without building it. The counting allocator is in everybody's time.
-  Ours delays every message by 1 to 10 ms at random, records every choice on the tape and hashes
-  every event. The rows with faults on are us with loss, duplicates, other delays, partitions,
-  crashes, pauses and wrong clocks, and with clients that ask again after 50 ms, beside the same
-  peers without faults.
-Traps
-  turmoil works tick by tick (1 ms, its default): with one request in flight a message costs at
-  least one tick of every node, with many in flight they share it. Latency 1 ms is kind to it; the
-  row with 1-10 ms is like for like.
-  madsim runs its default latency, 1-10 ms; each send also waits a random moment of up to 5 us.
-  Both peers run unchanged async code on simulated sockets, which ours does not: ours steps a state
-  machine. That is the difference being measured.";
+  CLIENTSxIN_FLIGHT: each client keeps that many 8-byte requests in flight to one echo server.
+  Every node is simulated, and a round trip is two messages. Contenders are interleaved (A B C A
+  B C), with madsim in a child process. CPU is user and system time of the simulation, excluding
+  setup and including the counting allocator.
+  Our simulator delays every message by a random 1 to 10 ms, records every decision and hashes
+  every event. Rows with faults add loss, duplicates, delays, partitions, crashes, pauses and
+  clock skew, with clients that retry after 50 ms. The peers always run without faults.
+Caveats
+  turmoil advances in ticks of 1 ms, its default. With one request in flight, a message costs at
+  least one tick of every node; with many, they share it. A latency of 1 ms favours turmoil, and
+  the row with 1-10 ms is like for like.
+  madsim uses its default latency of 1-10 ms, and each send also waits up to 5 us.
+  Both peers run unmodified async code on simulated sockets, whereas ours steps a state machine.
+  That is the difference being measured.";
 
 fn main() -> ExitCode {
     let Command { options, madsim } = Command::parse();
@@ -50,7 +49,7 @@ fn run(options: Options, madsim: Option<Child>) -> Result<(), Error> {
     report.legend()?;
     if madsim.is_none() {
         report.prose(
-            "\nNO MADSIM: give its program with --madsim, or use `cargo xtask bench simulator`.",
+            "\nNO MADSIM: give its binary with --madsim, or use `cargo xtask bench simulator`.",
         )?;
     }
     if !cfg!(feature = "peers") {

@@ -1,5 +1,5 @@
-//! The load of `simulator` on madsim, once: `simulator_madsim CLIENTSxIN_FLIGHT MESSAGES` prints one
-//! sample as JSON. The benchmark `simulator` calls it; it needs `--cfg madsim`.
+//! The madsim binary of the `simulator` benchmark; it needs `--cfg madsim`. `simulator_madsim
+//! CLIENTSxIN_FLIGHT MESSAGES` runs the workload once, and prints one sample as JSON.
 
 use std::process::ExitCode;
 

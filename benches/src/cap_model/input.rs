@@ -1,8 +1,8 @@
-//! The inputs, as plain numbers that every contender takes.
+//! Library-independent inputs of the quorum and staleness benchmarks.
 
 use staleness::{Fit, Quorums};
 
-/// A node: operations per second, and seconds.
+/// A node's capacities in operations per second, and its latency in seconds.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Node {
     pub(super) read_capacity: f64,
@@ -20,7 +20,7 @@ pub(super) struct Search {
     pub(super) failures: usize,
     pub(super) latency_s_max: Option<u32>,
     pub(super) network_load_max: Option<f64>,
-    /// Ours looks for the whole front, too.
+    /// Whether our search also computes the whole Pareto front.
     pub(super) is_front_wanted: bool,
 }
 
@@ -29,7 +29,7 @@ pub(super) struct Search {
 pub(super) enum System {
     /// More than half of them.
     Majority(Vec<Node>),
-    /// So many rows and columns of nodes that are alike.
+    /// A square grid of identical nodes, with this side length.
     Grid(usize),
 }
 
@@ -47,7 +47,7 @@ fn unlike(count: usize) -> Vec<Node> {
     nodes.collect()
 }
 
-/// The system of a piece of work; half of its operations are reads.
+/// The system of a case. Half of its operations are reads.
 pub(super) fn system(work: &str) -> Option<System> {
     let alike = |count| System::Majority(vec![node(1.0, 1.0, 1); count]);
     Some(match work {
@@ -65,7 +65,8 @@ pub(super) fn system(work: &str) -> Option<System> {
     })
 }
 
-/// The published six nodes: every second half as quick, reads ten times as cheap as writes.
+/// The paper's six nodes: every second one is half as fast, and reads are ten times cheaper than
+/// writes.
 fn six() -> Vec<Node> {
     let writes = [1_000.0, 500.0].into_iter().cycle();
     let nodes = writes.zip(1..=6);
@@ -86,7 +87,7 @@ fn nine() -> Vec<(f64, f64)> {
     shares.zip(weights).collect()
 }
 
-/// The search of a piece of work.
+/// The search parameters of a case.
 pub(super) fn search(work: &str) -> Option<Search> {
     let of = |nodes, mix, resilience| Search {
         nodes,

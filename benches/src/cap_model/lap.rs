@@ -1,4 +1,4 @@
-//! One answer of one contender, from a process of its own, and how long such an answer takes.
+//! Timing of one case in a child process, with a timeout.
 
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -7,28 +7,28 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Error, cpu_ns};
 
-/// Short answers are repeated for so long.
+/// Short computations are repeated for this long.
 const LAPS_NS: u64 = 100_000_000;
 
 /// The result of a contender.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Serialize)]
 pub struct Done {
-    /// The answer: a load, or a probability.
+    /// The computed value: a load or a probability.
     pub value: f64,
-    /// CPU time of one answer, user and system, all threads: the mean of the repetitions.
+    /// The mean CPU time per repetition: user and system, over all threads.
     pub cpu_ns: f64,
-    /// How often the answer was computed.
+    /// The number of repetitions.
     pub laps: u64,
 }
 
 impl Done {
-    /// Measures `answer`, again and again if it is short.
+    /// Measures `answer`, repeating it if it is short.
     ///
     /// # Errors
     ///
     /// Those of `answer`.
     pub fn of(mut answer: impl FnMut() -> Result<f64, Error>) -> Result<Self, Error> {
-        // The first one warms up, unless it is long enough by itself.
+        // The first call is a warm-up, unless it is long enough to count by itself.
         let mut start = cpu_ns();
         let value = answer()?;
         let mut spent = cpu_ns().saturating_sub(start);
@@ -46,22 +46,22 @@ impl Done {
     }
 }
 
-/// How it ended.
+/// The outcome of a child process.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Answer {
-    /// An answer.
+    /// It completed.
     Done(Done),
-    /// Ended by us: no answer after so many seconds of wall time.
+    /// It was killed after this many seconds of wall-clock time.
     GivenUp(u64),
-    /// It failed, in its own words.
+    /// It failed with this message.
     Failed(String),
 }
 
-/// Asks `contender` to do `work` in a new process of this same program, for at most `patience`.
+/// Runs `work` with `contender` in a new process of this executable, with the timeout `patience`.
 ///
 /// # Errors
 ///
-/// [`Error::Child`]: it could not be started, or printed something else than an answer.
+/// [`Error::Child`] if the process cannot be started, or prints invalid output.
 pub fn ask(work: &str, contender: &str, patience: Duration) -> Result<Answer, Error> {
     let failed = |why: String| Error::Child { program: format!("{contender} on {work}"), why };
     let io = |error: std::io::Error| failed(error.to_string());
@@ -73,7 +73,7 @@ pub fn ask(work: &str, contender: &str, patience: Duration) -> Result<Answer, Er
         .stderr(Stdio::piped())
         .spawn()
         .map_err(io)?;
-    // It prints one short line, so nothing need be read meanwhile.
+    // The child prints one short line, so the pipe cannot fill while we wait.
     let start = Instant::now();
     while child.try_wait().map_err(io)?.is_none() {
         if start.elapsed() > patience {

@@ -1,4 +1,4 @@
-//! Our answers.
+//! The benchmark cases, computed with `strategy` and `staleness`.
 
 use quorum::QuorumSystem;
 use staleness::{Asks, Exact, Fit, Plan, Quorums, Sampler};
@@ -25,7 +25,7 @@ pub(super) fn run(work: &str) -> Result<Done, Error> {
             let pairs = [(1, 1), (1, 2), (2, 1), (2, 2), (3, 1), (1, 3)];
             Done::of(|| sampled(&pairs))
         }
-        _ => Err(refused("the benchmark", format!("no work {work:?}"))),
+        _ => Err(refused("the benchmark", format!("unknown case {work:?}"))),
     }
 }
 
@@ -37,7 +37,7 @@ fn costs(node: &Node) -> Costs {
     }
 }
 
-/// From the nodes to the load: making the system is part of it.
+/// Computes the optimal load. The time includes building the quorum system.
 fn load(system: &System) -> Result<f64, Error> {
     let failed = |error: &dyn ToString| refused(OURS, error.to_string());
     let (system, nodes) = match system {

@@ -1,4 +1,4 @@
-//! The page: a block a piece of work, a line a contender, and every bar with its verdict; or JSON lines.
+//! Output of the `cap-model` benchmark: text with one block per case, or JSON lines.
 
 use serde::Serialize;
 
@@ -6,10 +6,10 @@ use super::{Answer, Bar, Done, Work};
 use crate::error::{note, print_line};
 use crate::{Error, Spread};
 
-/// Answers further apart than this, relative to the larger, are different ones.
+/// The relative tolerance within which two results are equal.
 const SAME: f64 = 1e-6;
 
-/// Writes the answers as they come.
+/// Prints results as they are measured.
 #[derive(Debug)]
 pub struct Page {
     json: bool,
@@ -17,7 +17,7 @@ pub struct Page {
     missed: Vec<String>,
 }
 
-/// One contender on one piece of work.
+/// The result of one contender in one case.
 #[derive(Debug, Serialize)]
 struct Row<'a> {
     bench: &'static str,
@@ -39,13 +39,14 @@ struct Row<'a> {
 }
 
 impl Page {
-    /// A page; with `json`, one object a row on standard output and prose on standard error.
+    /// Creates the output. With `json`, rows go to standard output as JSON, and text to standard
+    /// error.
     #[must_use]
     pub const fn new(json: bool) -> Self {
         Self { json, bars: 0, missed: Vec::new() }
     }
 
-    /// Writes prose.
+    /// Prints explanatory text.
     ///
     /// # Errors
     ///
@@ -59,11 +60,12 @@ impl Page {
         }
     }
 
-    /// Writes one piece of work: for each contender, ours first, its answers of all rounds.
+    /// Prints one case, given each contender's results in all rounds, ours first.
     ///
     /// # Errors
     ///
-    /// [`Error::Differs`] when two contenders, or two rounds, have different answers; [`Error::Output`].
+    /// [`Error::Differs`] if two contenders or rounds computed different results, or
+    /// [`Error::Output`].
     pub fn work(&mut self, work: &Work, answers: &[(&str, Vec<Answer>)]) -> Result<(), Error> {
         let values = answers.iter().flat_map(|(contender, answers)| {
             let done = answers.iter().filter_map(done);
@@ -101,14 +103,14 @@ impl Page {
         Ok(())
     }
 
-    /// Ends the page with what was missed.
+    /// Prints the summary of missed targets.
     ///
     /// # Errors
     ///
     /// [`Error::Output`].
     pub fn end(&self) -> Result<(), Error> {
         let met = self.bars - self.missed.len();
-        self.prose(&format!("\nBars met: {met} of {}", self.bars))?;
+        self.prose(&format!("\nTargets met: {met} of {}", self.bars))?;
         for missed in &self.missed {
             self.prose(&format!("  NOT met  {missed}"))?;
         }
@@ -127,7 +129,7 @@ fn ms(answer: &Answer) -> Option<f64> {
     done(answer).map(|done| done.cpu_ns / 1e6)
 }
 
-/// A row for each contender; the bar stands in ours.
+/// One row per contender. The target is shown in ours.
 fn rows<'a>(work: &'a Work, answers: &'a [(&'a str, Vec<Answer>)]) -> Vec<Row<'a>> {
     let ours = answers.first().map_or(&[][..], |(_, answers)| answers);
     let mut rows: Vec<Row<'a>> = Vec::new();
@@ -190,16 +192,16 @@ fn line(row: &Row<'_>) -> String {
     }
     if let Some(bar) = &row.bar {
         line += &match row.met {
-            Some(true) => format!("  bar {bar} met"),
-            Some(false) => format!("  bar {bar} NOT met"),
-            None => format!("  bar {bar} NOT MEASURED, no peer"),
+            Some(true) => format!("  target {bar} met"),
+            Some(false) => format!("  target {bar} NOT met"),
+            None => format!("  target {bar} NOT MEASURED, no peer"),
         };
     }
     line
 }
 
 impl Bar {
-    /// Nothing when nothing is asked.
+    /// `None` if there is no target.
     fn text(&self) -> Option<String> {
         let parts = [
             self.ms_max.map(|most| format!("<= {most} ms")),
@@ -210,8 +212,8 @@ impl Bar {
         (!parts.is_empty()).then(|| parts.join(", "))
     }
 
-    /// `peer`: whether a peer was asked, and its CPU time divided by ours if it answered. A peer without an
-    /// answer in time was slower by an unknown factor: that is no ratio, and meets a bar of 1 alone.
+    /// `peer` says whether a peer ran, and gives its CPU time divided by ours if it finished. A
+    /// peer that timed out is slower by an unknown factor, which only meets a target ratio of 1.
     fn is_met(&self, ms: Option<f64>, peer: Option<Option<f64>>) -> Option<bool> {
         let Some(ms) = ms else {
             return Some(false);

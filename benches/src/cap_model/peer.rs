@@ -1,4 +1,4 @@
-//! The answers of `quoracle`.
+//! The benchmark cases, computed with `quoracle`.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ pub(super) fn run(work: &str) -> Result<Done, Error> {
     if let Some(asked) = input::search(work) {
         return Done::of(|| searched(&asked).map_err(|error| refused(QUORACLE, error)));
     }
-    Err(refused(QUORACLE, format!("no work {work:?}")))
+    Err(refused(QUORACLE, format!("unknown case {work:?}")))
 }
 
 fn nodes(nodes: &[input::Node]) -> Result<Vec<Node<u32>>, quoracle::Error> {
@@ -31,7 +31,7 @@ fn nodes(nodes: &[input::Node]) -> Result<Vec<Node<u32>>, quoracle::Error> {
     named.collect()
 }
 
-/// From the nodes to the load: making the system is part of it.
+/// Computes the optimal load. The time includes building the quorum system.
 fn load(system: &System) -> Result<f64, quoracle::Error> {
     let reads: Expr<u32> = match system {
         System::Majority(of) => majority(nodes(of)?.into_iter().map(Expr::Node).collect())?,

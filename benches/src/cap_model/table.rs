@@ -1,40 +1,40 @@
 //! The measured cases, and the project's targets for them.
 
-/// We.
+/// The name of our contender.
 pub(super) const OURS: &str = "cap-model";
-/// Quorums listed one by one, and a linear program over them.
+/// The peer, which enumerates all quorums and solves a linear program over them.
 pub(super) const QUORACLE: &str = "quoracle 2.1.1";
 
 /// The targets of a case; `None` sets no target.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Bar {
-    /// CPU milliseconds at most.
+    /// The maximum CPU time in milliseconds.
     pub ms_max: Option<f64>,
-    /// So many times the peer's speed at least.
+    /// The minimum speedup over the peer.
     pub ratio_min: Option<f64>,
-    /// An answer, however long it takes.
+    /// Whether finishing at all meets the target.
     pub is_answer_enough: bool,
 }
 
-/// One piece of work.
+/// A benchmark case.
 #[derive(Clone, Copy, Debug)]
 pub struct Work {
     /// Its name on the command line.
     pub name: &'static str,
     /// A description of the case.
     pub about: &'static str,
-    /// A description of the answer.
+    /// A description of the computed value.
     pub answer: &'static str,
     /// The project's target.
     pub bar: Bar,
-    /// Whether the peer can do it.
+    /// Whether the peer supports this case.
     pub has_peer: bool,
-    /// Whether `--quick` does it too.
+    /// Whether `--quick` includes this case.
     pub is_quick: bool,
 }
 
 impl Work {
-    /// We, and the peer of this build.
+    /// Returns our name, and the peer's if this build has it.
     #[must_use]
     pub fn contenders(&self) -> Vec<&'static str> {
         let peer = (self.has_peer && cfg!(feature = "quoracle")).then_some(QUORACLE);
@@ -75,7 +75,7 @@ const fn solved(name: &'static str, bar: Bar) -> Work {
     fresh(load(name, "staleness solved, and asked for 101 t and a quantile", bar))
 }
 
-/// Everything that is measured, in the order of the page.
+/// Returns all cases in output order.
 #[must_use]
 pub const fn works() -> [Work; 29] {
     [
@@ -116,7 +116,7 @@ pub const fn works() -> [Work; 29] {
         solved("exact-ymmr-3-1-1", within(10.0)),
         solved("exact-ymmr-3-1-2", within(10.0)),
         solved("exact-ymmr-3-2-1", within(10.0)),
-        // The dearest of any R and W with 15 replicas, and the dearest with R = 1.
+        // The slowest case with 15 replicas, and the slowest with R = 1.
         slow(solved("exact-lnkd-disk-15-2-1", NONE)),
         slow(solved("exact-lnkd-disk-15-1-1", NONE)),
         fresh(load("sampler-1", "1,000,000 trials: LNKD-DISK, N=3, R=W=1", within(120.0))),

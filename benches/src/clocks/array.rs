@@ -1,4 +1,4 @@
-//! Clocks of a few replicas whose number is known to the compiler.
+//! Merge benchmark for fixed-size array clocks.
 
 use std::hint::black_box;
 
@@ -7,10 +7,10 @@ use clocks::ArrayClock;
 use super::merge::{self, State};
 use super::{Chain, Contender};
 
-/// Us.
+/// The name of our contender.
 pub const OURS: &str = "clocks ArrayClock";
 
-/// Everybody who can do the merges of a chain over `N` replicas, us first.
+/// Returns the contenders that merge `chain` over `N` replicas, ours first.
 ///
 /// ```
 /// use benches::clocks::{Chain, Changing, Effort, array, time};

@@ -1,4 +1,4 @@
-//! Bytes of a message: a whole clock, and what changed in one.
+//! Encoded size and encoding speed of full clocks and deltas.
 
 use std::hint::black_box;
 
@@ -8,9 +8,9 @@ use clocks::{VectorClock, VectorDelta};
 use super::{Bar, Contender, Random, Row, merge};
 use crate::Error;
 
-/// Eight bytes a counter, the default of version 1.
+/// bincode with eight bytes per counter, the default of its version 1.
 pub const BINCODE_FIXED: &str = "bincode 2.0.1, fixed width";
-/// Its own short form.
+/// bincode with variable-length integers.
 pub const BINCODE_SHORT: &str = "bincode 2.0.1, variable width";
 
 /// A clock of `n` random counters below 2^20, and one that knows `changed` more actors' events.
@@ -26,12 +26,11 @@ fn clocks(n: usize, changed: usize) -> Result<[VectorClock; 2], Error> {
     Ok([base, clock])
 }
 
-/// The rows of clocks with `n` counters; those of 64 have the bars.
+/// Returns the size rows for clocks with `n` counters. Only `n` = 64 has targets.
 ///
 /// # Errors
 ///
-/// [`Error::Refused`] if something cannot be written, [`Error::Differs`] if it reads back as
-/// something else.
+/// [`Error::Refused`] if encoding fails, or [`Error::Differs`] if a value does not round-trip.
 ///
 /// ```
 /// let rows = benches::clocks::bytes::rows(64)?;
@@ -105,7 +104,7 @@ fn refused(error: clocks::ClockError) -> Error {
     Error::Refused { contender: "clocks", why: error.to_string() }
 }
 
-/// Writing a clock of `n` counters to a buffer and reading it back, beside bincode.
+/// Returns contenders that encode and decode a clock of `n` counters: ours and bincode.
 ///
 /// # Errors
 ///

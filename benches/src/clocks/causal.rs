@@ -1,4 +1,4 @@
-//! Causal delivery of broadcast messages, some of which arrive late.
+//! Benchmark of causal broadcast delivery, with some messages arriving late.
 
 use std::hint::black_box;
 
@@ -6,14 +6,14 @@ use clocks::{CausalBuffer, CausalMessage, VectorClock};
 
 use super::{Contender, Random};
 
-/// Us.
+/// The name of our contender.
 pub const OURS: &str = "clocks CausalBuffer";
-/// The queue of the textbooks, looked through from the start after every delivery.
+/// The textbook queue, which is rescanned from the start after every delivery.
 pub const RESCAN: &str = "a queue, rescanned";
 
 type Message = CausalMessage<u32>;
 
-/// The messages of a lap, in the order of their arrival at actor 0. Each carries its place there.
+/// The messages of one lap, in order of arrival at actor 0. Each carries its arrival index.
 #[derive(Clone, Debug)]
 pub struct Traffic {
     actors: usize,
@@ -21,8 +21,8 @@ pub struct Traffic {
 }
 
 impl Traffic {
-    /// `messages` broadcasts of all `actors` but the first, who have delivered what was sent some 0 to
-    /// 31 messages ago; one in `late` arrives up to 64 places later than it was sent.
+    /// Generates `messages` broadcasts from all actors except the first. Senders lag 0 to 31
+    /// messages behind, and one message in `late` arrives up to 64 positions late.
     #[must_use]
     pub fn new(actors: usize, messages: u32, late: u64) -> Self {
         let mut random = Random::new(13);
@@ -42,7 +42,7 @@ impl Traffic {
         Self { actors, arrivals }
     }
 
-    /// Messages that depend on one that arrives after them.
+    /// Returns the number of messages that arrive before one of their dependencies.
     #[must_use]
     pub fn early(&self) -> usize {
         let mut clock = vec![0; self.actors];
@@ -89,8 +89,8 @@ fn is_next(delivered: &[u64], message: &Message) -> bool {
     )
 }
 
-/// Everybody who delivers `traffic`, us first. The answer is how many messages came out, and how many
-/// of them before their time.
+/// Returns the contenders that deliver `traffic`, ours first. Each reports how many messages it
+/// delivered, and how many of them out of causal order.
 ///
 /// ```
 /// use benches::clocks::{Effort, causal, time};
@@ -140,7 +140,7 @@ impl Rescan {
     }
 }
 
-/// The arriving messages, and the place to which a delivered message returns for the next lap.
+/// The arriving messages, and the slots that delivered messages return to for the next lap.
 struct Lap<B> {
     buffer: Option<B>,
     arrivals: Vec<Option<Message>>,

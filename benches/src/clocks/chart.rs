@@ -1,4 +1,4 @@
-//! The merge curve as a picture, readable on light and on dark pages.
+//! The SVG plot of merge time by clock size, readable on light and dark backgrounds.
 
 use plotters::element::{DashedPathElement, PathElement};
 use plotters::prelude::*;
@@ -8,11 +8,11 @@ use crate::Error;
 
 const WIDTH: u32 = 960;
 const HEIGHT: u32 = 520;
-/// Room to the right of the lines, for their names.
+/// The right margin, for line labels.
 const MARGIN_RIGHT: u32 = 240;
-/// Room above them, for title and subtitle.
+/// The top margin, for the title and subtitle.
 const MARGIN_TOP: u32 = 72;
-/// Where the vertical axis stands.
+/// The position of the vertical axis.
 const AXIS: i32 = 86;
 
 /// One contender's line.
@@ -20,13 +20,13 @@ const AXIS: i32 = 86;
 pub struct Line<'a> {
     /// The name among the contenders.
     pub name: &'a str,
-    /// The name on the picture.
+    /// The label in the plot.
     pub label: &'a str,
-    /// Red, green, blue: a tone that shows on white and on black.
+    /// An RGB colour that is visible on both white and black.
     pub color: [u8; 3],
-    /// Thick for us, thin for others.
+    /// The stroke width: thick for ours, thin for peers.
     pub width: u32,
-    /// A bound, or a variant, rather than a contender.
+    /// Whether the line is dashed, which marks a lower bound or a variant.
     pub dashed: bool,
 }
 
@@ -39,7 +39,7 @@ pub struct Picture<'a> {
     pub subtitle: &'a str,
 }
 
-/// Draws nanoseconds a merge over the number of entries, both logarithmic: an SVG file's text.
+/// Returns an SVG log-log plot of nanoseconds per merge against the number of entries.
 ///
 /// # Errors
 ///
@@ -96,7 +96,7 @@ fn draw(
         .label_style(text(17))
         .axis_desc_style(text(18))
         .x_desc("entries of the clock")
-        .y_desc("nanoseconds a merge")
+        .y_desc("nanoseconds per merge")
         .x_labels(5)
         .x_label_formatter(&|doublings: &f64| format!("{:.0}", doublings.exp2()))
         .y_label_formatter(&|ns| format!("{ns:.0}"))
@@ -127,7 +127,7 @@ fn draw(
     Ok(())
 }
 
-/// Grey enough for both; a browser that knows the page's theme does better, see [`described`].
+/// A grey that works on both backgrounds. [`described`] adds a lighter one for dark themes.
 const TEXT: RGBColor = RGBColor(118, 118, 118);
 
 fn points(curve: &[(usize, Vec<Timed>)], line: &Line<'_>) -> Vec<(f64, f64)> {
@@ -150,7 +150,7 @@ fn apart(mut ends: Vec<(Line<'_>, (i32, i32))>) -> Vec<(Line<'_>, (i32, i32))> {
     ends
 }
 
-/// The lines in words: the figures at the largest number of entries.
+/// A text alternative: the values at the largest clock size.
 fn described_lines(curve: &[(usize, Vec<Timed>)], lines: &[Line<'_>]) -> String {
     let Some((n, timed)) = curve.last() else {
         return String::new();
@@ -162,10 +162,10 @@ fn described_lines(curve: &[(usize, Vec<Timed>)], lines: &[Line<'_>]) -> String 
             Some(format!("{} {:.0}", line.label, timed.median()))
         })
         .collect();
-    format!("Nanoseconds a merge at {n} entries: {}.", figures.join("; "))
+    format!("Nanoseconds per merge at {n} entries: {}.", figures.join("; "))
 }
 
-/// Says in words what is drawn, and lets the grey of texts and axes be lighter where the page is dark.
+/// Adds an accessible description and dark-theme colours to the SVG.
 fn described(svg: &str, picture: Picture<'_>, lines: &str) -> String {
     let Some(rest) = svg.strip_prefix("<svg ") else {
         return svg.to_owned();
@@ -210,7 +210,8 @@ mod tests {
         let picture = Picture { title: "A & B", subtitle: "Lower is better." };
         let svg = chart(&[(4, vec![timed.clone()]), (8, vec![timed])], &[line], picture).unwrap();
         assert!(svg.contains("<title id=\"title\">A &amp; B</title>"), "{svg}");
-        let words = "Lower is better. Nanoseconds a merge at 8 entries: Map&lt;K, V&gt; 70.</desc>";
+        let words =
+            "Lower is better. Nanoseconds per merge at 8 entries: Map&lt;K, V&gt; 70.</desc>";
         assert!(svg.contains(words), "{svg}");
     }
 }

@@ -1,4 +1,4 @@
-//! Comparisons: one that must look at every entry, and one of concurrent clocks.
+//! Benchmarks of clock comparison: a worst-case full scan, and concurrent clocks.
 
 use std::cmp::Ordering;
 use std::hint::black_box;
@@ -8,17 +8,17 @@ use clocks::{Causality, VectorClock, VersionVector};
 use super::merge::{self, crdts_clock, entries, vclock_clock};
 use super::{Contender, FxClock, MapClock, Random, SipClock, at_line};
 
-/// Us, when actors have names.
+/// The name of our sparse contender.
 pub const OURS_SPARSE: &str = "clocks VersionVector";
 
-/// The peers whose fastest the bar is about: those of the registry, and the tutorial's clock.
+/// The peers that the target refers to: published crates and the hash map clock.
 pub const PEERS: &[&str] = &[merge::HASH_MAP, CRDTS, merge::VCLOCK, merge::MINERVA];
 const CRDTS: &str = "crdts 7.3.2";
 
 /// The compared pair of clocks.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Pair {
-    /// The left happened before the right, and only the last entry says so.
+    /// The left clock happened before the right, and they differ only in the last entry.
     Full,
     /// Random counters on both sides.
     Concurrent,
@@ -45,7 +45,7 @@ fn pairs(n: usize, pair: Pair) -> Vec<[Vec<u64>; 2]> {
     (0..16).map(|_| make()).collect()
 }
 
-/// Everybody who can compare clocks of `n` entries, us first.
+/// Returns the contenders that compare clocks of `n` entries, ours first.
 ///
 /// ```
 /// use benches::clocks::{Effort, compare, merge, time};
@@ -113,7 +113,8 @@ pub fn contenders(n: usize, pair: Pair) -> Vec<Contender> {
     ]
 }
 
-/// The bound: the left copied over the right. It answers as they do only if it did.
+/// The lower bound: copies the left clock over the right. Its result matches only if the copy
+/// happened.
 fn memcpy(pairs: &[[Vec<u64>; 2]]) -> Contender {
     let answers: Vec<u64> = pairs
         .iter()

@@ -1,10 +1,10 @@
-//! Nanoseconds of short operations: laps of many, rounds of laps, contenders in turn.
+//! The microbenchmark harness: times batches (*laps*) of short operations in interleaved rounds.
 
 use std::hint::black_box;
 
 use crate::{Error, Options, Spread, cpu_ns, measure};
 
-/// A library that can do the work of a case, a lap of some operations at a time.
+/// One implementation of a benchmark case, which runs a batch (*lap*) of operations at a time.
 pub struct Contender {
     name: String,
     operations: u64,
@@ -60,8 +60,8 @@ where
 }
 
 impl Contender {
-    /// A contender whose `run` does `operations` operations on `state`, each on what stands there
-    /// after the one before. `answer` says what came out, in a form that all contenders share.
+    /// Creates a contender whose `run` performs `operations` consecutive operations on `state`.
+    /// `answer` extracts the result in a form that all contenders share.
     pub fn new<S: 'static>(
         name: impl Into<String>,
         operations: u64,
@@ -73,8 +73,8 @@ impl Contender {
         Self { name: name.into(), operations, lap: Box::new(Parts { state, reset, run, answer }) }
     }
 
-    /// As [`new`](Self::new), with a `reset` that puts the state back before each lap. It is measured
-    /// alone too, in the same rounds, and its time is subtracted.
+    /// Like [`new`](Self::new), with a `reset` that restores the state before each lap. The reset
+    /// is also timed alone in the same rounds, and subtracted.
     pub fn with_reset<S: 'static>(
         name: impl Into<String>,
         operations: u64,
@@ -93,7 +93,7 @@ impl Contender {
         &self.name
     }
 
-    /// Operations of a lap.
+    /// Returns the number of operations per lap.
     #[must_use]
     pub const fn operations(&self) -> u64 {
         self.operations
@@ -105,7 +105,7 @@ impl Contender {
         self.lap.run();
     }
 
-    /// Runs a lap and says what came out.
+    /// Runs a lap and returns its result.
     pub fn answer(&mut self) -> Vec<u64> {
         self.lap();
         self.lap.answer()
@@ -146,14 +146,14 @@ impl Contender {
 /// How long to measure.
 #[derive(Clone, Copy, Debug)]
 pub struct Effort {
-    /// Rounds, in each of which every contender runs once.
+    /// The number of rounds. Every contender runs once per round.
     pub rounds: usize,
-    /// CPU time of one contender in one round, about.
+    /// The approximate CPU time per contender and round.
     pub round_ns: u64,
 }
 
 impl Effort {
-    /// `rounds` rounds, the shorter kind with `quick`.
+    /// Creates an effort of `rounds` rounds, which are shorter if `quick` is set.
     #[must_use]
     pub const fn new(rounds: usize, quick: bool) -> Self {
         let round_ns = if quick { 1_000_000 } else { 2_000_000 };
@@ -173,14 +173,14 @@ impl Effort {
 pub struct Timed {
     /// The name of the contender.
     pub name: String,
-    /// CPU nanoseconds an operation, one figure a round.
+    /// CPU nanoseconds per operation, for each round.
     pub ns: Vec<f64>,
-    /// Calls of the allocator an operation.
+    /// Allocations per operation.
     pub allocations: f64,
 }
 
 impl Timed {
-    /// The rounds in three numbers.
+    /// Returns the median, minimum and maximum over the rounds.
     #[must_use]
     pub fn spread(&self) -> Option<Spread> {
         Spread::of(&self.ns)
@@ -192,7 +192,7 @@ impl Timed {
         self.spread().map_or(f64::NAN, |spread| spread.median)
     }
 
-    /// How many times our nanoseconds this one needs: the ratios of the rounds.
+    /// Returns this contender's time divided by ours, computed per round.
     #[must_use]
     pub fn ratio(&self, ours: &Self) -> Option<Spread> {
         let rounds = self.ns.iter().zip(&ours.ns);
@@ -201,11 +201,11 @@ impl Timed {
     }
 }
 
-/// Lets all contenders of a case run in turn, after checking that they answer alike.
+/// Checks that all contenders compute the same result, then measures them in interleaved rounds.
 ///
 /// # Errors
 ///
-/// [`Error::Differs`] if one computes something else than the first, [`Error::NoSamples`].
+/// [`Error::Differs`] if a result differs from the first contender's, or [`Error::NoSamples`].
 ///
 /// ```
 /// use benches::clocks::{Contender, Effort, time};
@@ -245,8 +245,8 @@ pub fn time(case: &str, contenders: &mut [Contender], effort: Effort) -> Result<
     Ok(timed)
 }
 
-/// As [`time`], five times with contenders made anew, which then lie elsewhere in memory: where two
-/// buffers lie to each other can be worth a third of a short row. The rounds of all count.
+/// Like [`time`], but pools the rounds of five freshly allocated sets of contenders. The relative
+/// placement of two buffers can change a short measurement by a third.
 ///
 /// # Errors
 ///
@@ -307,7 +307,7 @@ mod tests {
             |name: &str, value: u64| Contender::new(name, 1, value, |_| {}, |value| vec![*value]);
         let effort = Effort { rounds: 1, round_ns: 1000 };
         let error = time("ones", &mut [fixed("us", 1), fixed("them", 2)], effort).unwrap_err();
-        assert_eq!(error.to_string(), "them computes something else in ones");
+        assert_eq!(error.to_string(), "them computes a different result in ones");
     }
 
     #[test]

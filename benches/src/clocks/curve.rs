@@ -1,4 +1,4 @@
-//! The merge curve: the time of a dense merge at each size, as a table of one screen, as rows and as a plot.
+//! Dense merge time by clock size, as a table, as JSON rows and as a plot.
 
 use std::fmt::Write as _;
 use std::fs::File;
@@ -37,7 +37,7 @@ impl Curve {
         sizes.collect::<Result<_, _>>().map(Self)
     }
 
-    /// Sizes by rows and contenders by columns, within 80 columns.
+    /// Formats an 80-column table with one row per size and one column per contender.
     #[must_use]
     pub fn table(&self, plot: &Plot) -> String {
         let mut lines = vec![
@@ -87,7 +87,7 @@ impl Curve {
         rows
     }
 
-    /// The project's targets, one a line, each with its figure and verdict.
+    /// Formats the project's targets, one per line, with the measured value and verdict.
     #[must_use]
     pub fn targets(&self) -> String {
         let lines = self.rows(true).into_iter().filter_map(|row| {

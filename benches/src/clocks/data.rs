@@ -1,11 +1,12 @@
-//! The input of merges: random clocks prepared beforehand, such that each merge changes a known share.
+//! Merge inputs: pregenerated random clocks, in which each merge changes a known fraction of
+//! entries.
 
 /// How many entries each merge raises.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Changing {
-    /// No entry: a message that arrives again.
+    /// No entry, as for a duplicate message.
     None,
-    /// About half of the entries, at random places.
+    /// About half of the entries, at random positions.
     Half,
     /// Every entry.
     All,
@@ -22,7 +23,7 @@ pub struct Chain {
     pub end: Vec<u64>,
 }
 
-/// Everything that a chain touches fits in this: three quarters of a first-level cache of 32 KiB.
+/// The maximum working set of a chain: three quarters of a 32 KiB L1 cache.
 const WORKING_SET_BYTES: usize = 24 << 10;
 
 impl Chain {
@@ -60,7 +61,7 @@ impl Chain {
         Self { start, merged, end }
     }
 
-    /// How many merges the chain has.
+    /// Returns the number of merges in the chain.
     #[must_use]
     pub fn merges(&self) -> u64 {
         self.merged.len() as u64
@@ -97,8 +98,8 @@ impl Random {
     }
 }
 
-/// Makes values until one lies at a multiple of 64 bytes: where the allocator puts a buffer would
-/// otherwise decide a row. After 256 attempts it takes what it has.
+/// Calls `make` until the buffer is aligned to a 64-byte cache line, so that results do not depend
+/// on allocator placement. Gives up on alignment after 256 attempts.
 ///
 /// ```
 /// use benches::clocks::at_line;
@@ -106,7 +107,7 @@ impl Random {
 /// assert_eq!(buffer.as_ptr().addr() % 64, 0);
 /// ```
 pub fn at_line<T>(make: impl Fn() -> T, entries: impl Fn(&T) -> &[u64]) -> T {
-    // Those that lie wrong are kept until the end, so that the next one lies elsewhere.
+    // Keep the misaligned values, so that the next allocation gets another address.
     let mut wrong = Vec::with_capacity(256);
     loop {
         let value = make();

@@ -1,4 +1,4 @@
-//! Hybrid logical clocks: stamping an event, and receiving a stamp.
+//! Benchmarks of hybrid logical clocks: issuing and receiving timestamps.
 
 use std::hint::black_box;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -7,19 +7,19 @@ use clocks::{AtomicHlc, DriftPolicy, Hlc, HlcStamp};
 
 use super::{Contender, Random};
 
-/// Us, with the time passed in.
+/// Our clock, with the physical time passed in.
 pub const OURS: &str = "clocks Hlc";
-/// Us behind a lock, as the peer always is.
+/// Our clock behind a mutex, for comparison with the peer, which always locks.
 pub const OURS_LOCKED: &str = "clocks Hlc in a std Mutex";
-/// Us in one atomic number.
+/// Our atomic clock.
 pub const OURS_SHARED: &str = "clocks AtomicHlc";
-/// The peer with a clock that costs nothing.
+/// The peer, with a constant physical clock.
 pub const UHLC: &str = "uhlc 0.9.0";
 
 const STAMPS: usize = 1024;
 const POLICY: DriftPolicy = DriftPolicy::Reject { ahead_max_ms: 600_000 };
 
-/// Everybody who can stamp events while the wall clock stands at zero, us first.
+/// Returns the contenders that issue timestamps with the physical clock fixed at zero, ours first.
 ///
 /// ```
 /// use benches::clocks::{Effort, hlc, time};
@@ -67,7 +67,8 @@ pub fn tick() -> Vec<Contender> {
 
 struct Stamper(Hlc, std::sync::Mutex<Hlc>);
 
-/// Stamps to receive: about half of them are ahead of the receiver, whose wall clock stands at zero.
+/// Timestamps to receive. About half are ahead of the receiver, whose physical clock is fixed at
+/// zero.
 #[derive(Clone, Debug)]
 struct Received {
     /// Above what the receiver has seen when the lap begins.
@@ -96,7 +97,8 @@ impl Received {
     }
 }
 
-/// Everybody who can receive stamps while the wall clock stands at zero, us first.
+/// Returns the contenders that receive timestamps with the physical clock fixed at zero, ours
+/// first.
 #[must_use]
 pub fn receive() -> Vec<Contender> {
     let ours = Contender::new(
@@ -119,8 +121,8 @@ pub fn receive() -> Vec<Contender> {
     ]
 }
 
-/// Everybody who can stamp events by the system's clock, us first. The answer is that of 100 stamps
-/// each is above the one before.
+/// Returns the contenders that issue timestamps from the system clock, ours first. Each reports
+/// whether 100 consecutive timestamps increase.
 #[must_use]
 pub fn tick_by_system_clock() -> Vec<Contender> {
     let ours = Contender::new(

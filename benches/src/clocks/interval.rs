@@ -1,9 +1,9 @@
-//! Interval tree clocks after a history of events and messages among a fixed number of actors.
+//! Benchmarks of interval tree clocks, after a random history among a fixed number of actors.
 //!
-//! The peer joins some trees to more than both: a subtree of base `a` and a leaf `b` above `a` become
-//! the subtree lifted by `b - a`. [`wrong_answers`] counts what that does to comparisons. It needs a
-//! leaf above the base of a subtree; where only every second actor has events there is none, both
-//! answer alike, and those are the histories that are measured.
+//! The peer's join can exceed the least upper bound: a subtree of base `a` and a leaf `b > a`
+//! become the subtree lifted by `b - a`. [`wrong_answers`] counts the resulting wrong comparisons.
+//! The bug cannot occur if only every second actor has events, so timings use such histories, on
+//! which both libraries agree.
 
 use std::collections::BTreeSet;
 use std::hint::black_box;
@@ -13,19 +13,19 @@ use clocks::itc::{Events, Stamp};
 
 use super::{Contender, Random};
 
-/// Us.
+/// The name of our contender.
 pub const OURS: &str = "clocks itc";
-/// The peer whose trees are boxes, and whose operations take them by value.
+/// The peer, whose trees are boxed and passed by value.
 pub const TREECLOCKS: &str = "treeclocks 0.5.1";
 
 /// The measured operations.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Operation {
-    /// The join of two actors' events, into something new.
+    /// Joins the event trees of two actors into a new tree.
     Join,
-    /// How two actors' events stand to each other.
+    /// Compares the event trees of two actors.
     Compare,
-    /// One more event of an actor, on a copy of its stamp.
+    /// Records an event on a copy of an actor's stamp.
     Event,
 }
 
@@ -79,8 +79,8 @@ impl Library for Ours {
     }
 }
 
-/// Everybody who can do the operation among `actors`, us first. The answer is how what comes out
-/// stands to the events of every actor: the trees of two libraries may differ and mean the same.
+/// Returns the contenders for `operation` among `actors`, ours first. Results are checked by their
+/// causal order relative to every actor, because equivalent trees may differ between libraries.
 ///
 /// ```
 /// use benches::clocks::{Effort, interval, time};
@@ -98,8 +98,8 @@ pub fn contenders(actors: usize, operation: Operation) -> Vec<Contender> {
     ]
 }
 
-/// How many of how many comparisons contradict what happened, in 100 random histories of 8 actors
-/// who all have events: for each library that is in this build.
+/// Returns, for each library in this build, the number of wrong comparisons and the total, over 100
+/// random histories of 8 actors.
 ///
 /// ```
 /// let counts = benches::clocks::interval::wrong_answers();
@@ -129,7 +129,7 @@ fn wrong_answers_of<L: Library>(name: &'static str) -> (&'static str, usize, usi
     (name, wrong, asked)
 }
 
-/// How two sets of events stand to each other, by definition.
+/// The causal order of two sets of events, by set inclusion.
 fn contains(left: &BTreeSet<usize>, right: &BTreeSet<usize>) -> Causality {
     match (left.is_subset(right), right.is_subset(left)) {
         (true, true) => Causality::Equal,
@@ -150,13 +150,13 @@ struct Actor<L: Library> {
 fn history<L: Library>(actors: usize, one_in: usize, seed: u64) -> Vec<Actor<L>> {
     let mut stamps = vec![L::seed()];
     while stamps.len() < actors {
-        // Breadth first: everybody owns an equal part.
+        // Fork breadth-first, so that every actor owns an equal interval.
         for place in 0..stamps.len().min(actors - stamps.len()) {
             let stamp = L::fork(&mut stamps[place]);
             stamps.push(stamp);
         }
     }
-    // Neighbours in the tree stand half of the actors apart.
+    // The indexes of siblings in the tree differ by half the number of actors.
     let eventful = actors.div_ceil(one_in) as u64;
     let known = BTreeSet::new;
     let of_stamp = |stamp| Actor::<L> { stamp, known: known() };
@@ -180,7 +180,7 @@ fn of<L: Library>(name: &str, actors: usize, operation: Operation) -> Contender 
     let stamps: Vec<L::Stamp> = history.into_iter().map(|actor| actor.stamp).collect();
     let mut random = Random::new(19);
     let mut below = |bound: usize| random.below(bound as u64) as usize;
-    // An event is one of those who have had some.
+    // Record events only at actors that already have some.
     let pairs: Vec<(usize, usize)> =
         (0..16).map(|_| (below(actors.div_ceil(2)), below(actors))).collect();
     Contender::new(

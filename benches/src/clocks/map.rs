@@ -1,11 +1,11 @@
-//! The clock of the tutorials: a hash map from actor to counter.
+//! The baseline vector clock: a hash map from actor to counter.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, BuildHasherDefault, Hasher, RandomState};
 
 use clocks::Causality;
 
-/// A vector clock as a tutorial writes it.
+/// A textbook vector clock, backed by a hash map.
 ///
 /// ```
 /// use benches::clocks::SipClock;
@@ -18,10 +18,10 @@ pub struct MapClock<S> {
     counters: HashMap<usize, u64, S>,
 }
 
-/// With the standard library's hasher.
+/// A map clock with the standard library's SipHash.
 pub type SipClock = MapClock<RandomState>;
 
-/// With the hasher of the compiler and of some engines.
+/// A map clock with the Fx hash.
 pub type FxClock = MapClock<BuildHasherDefault<Fx>>;
 
 impl<S: Clone> Clone for MapClock<S> {
@@ -61,7 +61,7 @@ impl<S: BuildHasher + Default> MapClock<S> {
         entries.map(|(&actor, &counter)| (actor, counter)).collect()
     }
 
-    /// How this clock stands to another: stops as soon as that is known.
+    /// Compares two clocks, stopping as soon as the result is known.
     #[must_use]
     pub fn compare(&self, other: &Self) -> Causality {
         match (self.is_within(other), other.is_within(self)) {

@@ -1,4 +1,4 @@
-//! Dense merges: every entry of two clocks of equal width, half of them changing.
+//! Benchmark of dense merges: two clocks of equal width, in which half of the entries change.
 
 use std::hint::black_box;
 
@@ -11,28 +11,28 @@ use super::{Chain, Contender, FxClock, Line, SipClock, at_line};
 /// The numbers of entries that are measured.
 pub const SIZES: [usize; 7] = [3, 4, 8, 16, 64, 256, 1024];
 
-/// Us, in the row that everybody stands beside.
+/// Our clock, against which all others are compared.
 pub const OURS: &str = "clocks VectorClock";
-/// Our loops as every processor can run them.
+/// Our clock with the portable kernel.
 pub const OUR_BASELINE: &str = "clocks, forced baseline kernel";
-/// Our loops for processors with AVX2 and no AVX-512.
+/// Our clock with the AVX2 kernel.
 pub const OUR_AVX2: &str = "clocks, forced AVX2 kernel";
-/// The bound: the same bytes copied.
+/// The lower bound: a copy of the same number of bytes.
 pub const MEMCPY: &str = "memcpy of the same bytes";
-/// The tutorial's clock.
+/// The textbook hash map clock.
 pub const HASH_MAP: &str = "HashMap<usize, u64>";
-/// The tutorial's clock with a quicker hasher.
+/// The textbook clock with a faster hasher.
 pub const FX_MAP: &str = "HashMap<usize, u64>, Fx hash";
-/// By value, as its interface wants it: the clone is the caller's and in its time.
+/// `crdts`, whose merge takes its argument by value. The time includes the clone.
 pub const CRDTS: &str = "crdts 7.3.2, merge(clone)";
-/// Entry by entry, without the clone.
+/// `crdts`, applying each entry without a clone.
 pub const CRDTS_BY_REFERENCE: &str = "crdts 7.3.2, apply each dot";
-/// A crate with a hash map.
+/// `vclock`, which uses a hash map.
 pub const VCLOCK: &str = "vclock 0.4.4";
-/// Makes a new clock for each merge.
+/// `minerva`, which allocates a new clock for each merge.
 pub const MINERVA: &str = "minerva 0.3.1";
 
-/// The lines of the picture.
+/// The lines of the plot.
 pub const LINES: &[Line<'_>] = &[
     line(CRDTS, CRDTS, [206, 92, 0], 2, false),
     line(MINERVA, MINERVA, [173, 100, 190], 2, false),
@@ -53,7 +53,7 @@ const fn line<'a>(
     Line { name, label, color, width, dashed }
 }
 
-/// Everybody who can do the merges of `chain`, us first.
+/// Returns the contenders that merge `chain`, ours first.
 ///
 /// ```
 /// use benches::clocks::{Chain, Changing, Effort, merge, time};
@@ -86,7 +86,7 @@ pub fn main_contenders(chain: &Chain) -> Vec<Contender> {
     [ours(chain), memcpy(chain)].into_iter().chain(peers).collect()
 }
 
-/// The peers that name their actors, for a chain over the actors `ids` in rising order.
+/// The map-based peers, for a chain over the ascending actor IDs `ids`.
 pub(super) fn maps(chain: &Chain, ids: &[usize]) -> Vec<Contender> {
     vec![
         sip(chain, ids),
@@ -99,7 +99,7 @@ pub(super) fn maps(chain: &Chain, ids: &[usize]) -> Vec<Contender> {
     ]
 }
 
-/// The own clock, what it starts from, and what it meets.
+/// The target clock, its initial value, and the clocks to merge into it.
 pub(super) struct State<C> {
     own: C,
     start: C,
@@ -170,7 +170,7 @@ fn our_loops(chain: &Chain, name: &str, kernel: Kernel) -> Contender {
     )
 }
 
-/// Copies what others merge. It answers as they do only if it copied the last clock.
+/// Copies the clocks that others merge. Its result matches only if it copied the last one.
 fn memcpy(chain: &Chain) -> Contender {
     let make = |counters: &[u64]| at_line(|| counters.to_vec(), Vec::as_slice);
     let (end, last) = (chain.end.clone(), chain.merged.last().cloned());

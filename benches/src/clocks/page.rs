@@ -1,14 +1,14 @@
-//! The page: a table a case, then every bar with its verdict; or JSON lines.
+//! Output of the clock benchmarks: one text table per case, or JSON lines.
 
 use super::row::{nanoseconds, times};
 use super::{Bar, Row, Timed};
 use crate::Error;
 use crate::error::{note, print_json, print_line};
 
-/// On whose row a bar stands.
+/// The row that a target applies to.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum On<'a> {
-    /// Our own figure.
+    /// Our own row.
     Us,
     /// The row of one peer.
     Peer(&'a str),
@@ -19,9 +19,9 @@ pub enum On<'a> {
 /// The meaning of the `n` of a case.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Size {
-    /// Entries of a clock, all of which an operation goes through.
+    /// The number of entries, all of which an operation visits.
     Entries(usize),
-    /// Actors that take part: time divided by them would mean nothing.
+    /// The number of actors. Time per actor is not meaningful.
     Actors(usize),
 }
 
@@ -42,7 +42,7 @@ impl Size {
     }
 }
 
-/// Writes cases as they are measured, and keeps what has a bar.
+/// Prints cases as they are measured, and keeps the rows for the final summary.
 #[derive(Debug)]
 pub struct Page {
     json: bool,
@@ -53,20 +53,21 @@ pub struct Page {
 }
 
 impl Page {
-    /// A page; with `json`, one object a row on standard output and prose on standard error.
+    /// Creates the output. With `json`, rows go to standard output as JSON, and text to standard
+    /// error.
     #[must_use]
     pub const fn new(json: bool, kernel: Option<String>, cycles_per_ns: Option<f64>) -> Self {
         Self { json, has_targets: false, kernel, cycles_per_ns, rows: Vec::new() }
     }
 
-    /// Sets whether the page shows the project's own targets. By default it does not.
+    /// Sets whether the output shows the project's own targets. By default it does not.
     #[must_use]
     pub const fn with_targets(mut self, has_targets: bool) -> Self {
         self.has_targets = has_targets;
         self
     }
 
-    /// Writes prose.
+    /// Prints explanatory text.
     ///
     /// # Errors
     ///
@@ -80,11 +81,11 @@ impl Page {
         }
     }
 
-    /// Writes one case: the first of `timed` is us.
+    /// Prints one case. The first element of `timed` is ours.
     ///
     /// # Errors
     ///
-    /// [`Error::NoSamples`] without anybody, [`Error::Output`].
+    /// [`Error::NoSamples`] if `timed` is empty, or [`Error::Output`].
     pub fn case(
         &mut self,
         case: &str,
@@ -128,7 +129,7 @@ impl Page {
         self.keep(rows)
     }
 
-    /// Writes rows that are not about time.
+    /// Prints rows of encoded sizes.
     ///
     /// # Errors
     ///
@@ -152,7 +153,7 @@ impl Page {
         self.keep(rows)
     }
 
-    /// Writes every bar, and whether it is met.
+    /// Prints every target, and whether it is met.
     ///
     /// # Errors
     ///
@@ -178,7 +179,8 @@ impl Page {
         self.prose(&format!("  {} targets, {missed} NOT met", barred.count()))
     }
 
-    /// Writes every row in which a peer needs less time than we do: bounds and our own variants too.
+    /// Prints every row in which another contender is faster, including lower bounds and our own
+    /// variants.
     ///
     /// # Errors
     ///

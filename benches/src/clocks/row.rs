@@ -1,4 +1,4 @@
-//! One row of the page: us beside one peer in one case, and the bar if there is one.
+//! A result row: our measurement and one peer's in one case, with an optional target.
 
 use serde::Serialize;
 
@@ -7,13 +7,13 @@ use super::Timed;
 /// A target of the project.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Bar {
-    /// The peer needs at least so many times our time.
+    /// The minimum speedup over the peer.
     Times(f64),
-    /// We need at most so many times the time of the bound.
+    /// The maximum ratio of our time to the lower bound.
     WithinTimes(f64),
-    /// At most so many allocations an operation.
+    /// The maximum allocations per operation.
     Allocations(f64),
-    /// At most so many bytes.
+    /// The maximum encoded size in bytes.
     Bytes(usize),
 }
 
@@ -28,7 +28,7 @@ impl std::fmt::Display for Bar {
     }
 }
 
-/// Us beside one peer in one case. A field that does not apply is `null`.
+/// Our measurement and one peer's in one case. A field that does not apply is `null`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Row {
     /// `clocks`, or `crdt`.
@@ -37,42 +37,42 @@ pub struct Row {
     pub case: String,
     /// Entries of a clock, or actors.
     pub n: usize,
-    /// Ours: CPU nanoseconds an operation, the median of the rounds.
+    /// Our CPU nanoseconds per operation: the median over the rounds.
     pub ns: Option<f64>,
-    /// The smallest and the largest round.
+    /// Our minimum and maximum over the rounds.
     pub ns_range: Option<[f64; 2]>,
-    /// The peer, with its version; `null` when we stand alone.
+    /// The peer's name and version, or `null` if there is none.
     pub peer: Option<String>,
     /// The peer's nanoseconds.
     pub peer_ns: Option<f64>,
-    /// The smallest and the largest round.
+    /// The peer's minimum and maximum over the rounds.
     pub peer_ns_range: Option<[f64; 2]>,
     /// `peer_ns / ns`, the median of the ratios of the rounds: above 1 we are faster.
     pub ratio: Option<f64>,
     /// The smallest and the largest ratio of a round.
     pub ratio_range: Option<[f64; 2]>,
-    /// The bar on this row.
+    /// The target for this row.
     pub bar: Option<String>,
-    /// Whether the bar is met; `null` without one.
+    /// Whether the target is met, or `null` if there is none.
     pub met: Option<bool>,
-    /// The figure that the bar is about.
+    /// The measured value that the target refers to.
     pub figure: Option<String>,
-    /// Our calls of the allocator, an operation.
+    /// Our allocations per operation.
     pub allocations: Option<f64>,
-    /// The peer's.
+    /// The peer's allocations per operation.
     pub peer_allocations: Option<f64>,
-    /// Our bytes, where the case is about them.
+    /// Our encoded size, in cases that measure size.
     pub bytes: Option<usize>,
-    /// The peer's.
+    /// The peer's encoded size.
     pub peer_bytes: Option<usize>,
-    /// Our core cycles an entry, where the case has entries and the clock speed could be found.
+    /// Our CPU cycles per entry, if the case has entries and the clock rate is known.
     pub cycles_per_entry: Option<f64>,
     /// The kernel that our dense clocks chose on this machine.
     pub kernel: Option<String>,
 }
 
 impl Row {
-    /// Our time in a case, and the peer's beside it.
+    /// Creates a row of timings.
     #[must_use]
     pub fn new(case: &str, n: usize, ours: &Timed, peer: Option<&Timed>) -> Self {
         let range = |timed: &Timed| timed.spread().map(|spread| [spread.min, spread.max]);
@@ -94,7 +94,7 @@ impl Row {
         }
     }
 
-    /// Bytes in a case, and the peer's beside them.
+    /// Creates a row of encoded sizes.
     #[must_use]
     pub fn bytes(case: &str, n: usize, bytes: usize, peer: Option<(&str, usize)>) -> Self {
         Self {
@@ -108,7 +108,7 @@ impl Row {
         }
     }
 
-    /// Holds the row against a bar. What is not there does not meet it.
+    /// Checks the row against a target. A missing measurement does not meet it.
     ///
     /// ```
     /// use benches::clocks::{Bar, Row};
@@ -166,7 +166,7 @@ fn times_places(ratio: f64) -> usize {
     }
 }
 
-/// `figure` with `places` decimal places, or as many as show on which side of `bar` it is.
+/// Formats `figure` with `places` decimals, or more if needed to distinguish it from `bar`.
 fn told_apart(figure: f64, places: usize, bar: f64) -> String {
     const PLACES_MAX: usize = 9;
     let side = figure.partial_cmp(&bar);

@@ -1,4 +1,4 @@
-//! Sparse merges: clocks that name their actors, with as many in common as the case says.
+//! Benchmarks of sparse merges: version vectors with a given number of actors in common.
 
 use std::hint::black_box;
 
@@ -8,13 +8,13 @@ use crdts::{CmRDT, CvRDT};
 use super::merge::{self, State, crdts_clock, entries, vclock_clock};
 use super::{Chain, Contender, FxClock, Random, SipClock};
 
-/// Us: the join written to a new vector.
+/// Our join into a new vector.
 pub const OURS: &str = "clocks VersionVector";
-/// Us, as others must do it.
+/// Our clone followed by a merge, which is how the peers join.
 pub const OURS_CLONED: &str = "clocks, clone and merge";
-/// Us, where the caller keeps a vector to write to.
+/// Our join into a reused vector.
 pub const OURS_REUSED: &str = "clocks, join_into a kept one";
-/// Everybody's maps.
+/// The names of all map-based peers.
 pub const MAPS: &[&str] = &[
     merge::HASH_MAP,
     merge::FX_MAP,
@@ -26,15 +26,15 @@ pub const MAPS: &[&str] = &[
 
 type Entries = Vec<(usize, u64)>;
 
-/// Two clocks that meet.
+/// A pair of clocks to join.
 #[derive(Clone, Debug)]
 pub struct Meeting {
     left: Entries,
     right: Entries,
 }
 
-/// 16 meetings of clocks with `n` actors each, of which both know `common`. The names are random,
-/// below 2^32 because one peer has no larger ones.
+/// Returns 16 pairs of clocks with `n` actors each, `common` of them shared. Actor IDs are random
+/// and below 2^32, which is one peer's limit.
 #[must_use]
 pub fn meetings(n: usize, common: usize) -> Vec<Meeting> {
     let mut random = Random::new(7);
@@ -59,7 +59,7 @@ pub fn meetings(n: usize, common: usize) -> Vec<Meeting> {
     (0..16).map(|_| meeting()).collect()
 }
 
-/// Everybody who can join the two clocks of each meeting into a fresh one, us first.
+/// Returns the contenders that join each pair into a new clock, ours first.
 ///
 /// ```
 /// use benches::clocks::{Effort, sparse, time};
@@ -206,7 +206,7 @@ fn fresh_of<C: Clone + 'static>(
     )
 }
 
-/// Everybody who can merge a chain over the same random actors in place, us first.
+/// Returns the contenders that merge `chain` in place over the same random actors, ours first.
 ///
 /// ```
 /// use benches::clocks::{Chain, Changing, Effort, sparse, time};

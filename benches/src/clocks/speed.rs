@@ -1,13 +1,14 @@
-//! How many cycles a core does in a nanosecond, found by work of a known length.
+//! Estimation of the CPU clock rate, from a dependency chain of known latency.
 
 use std::hint::black_box;
 
 use crate::cpu_ns;
 
-/// Cycles of the core in a nanosecond of CPU time; `None` where the length of the work is not known.
+/// Returns the CPU cycles per nanosecond, or `None` on architectures where the chain's latency is
+/// unknown.
 ///
-/// A chain of dependent multiplications and exclusive ors takes 4 cycles a link on every x86-64 core
-/// of the last ten years (3 and 1), however wide the core. The best of nine chains counts.
+/// A dependent multiplication and XOR take 3 + 1 cycles on every x86-64 core of the last ten years,
+/// regardless of issue width. The fastest of nine runs is used.
 #[must_use]
 pub fn cycles_per_ns() -> Option<f64> {
     const LINKS: u64 = 1_000_000;
@@ -32,7 +33,7 @@ pub fn cycles_per_ns() -> Option<f64> {
 mod tests {
     #[test]
     fn a_core_runs_at_a_believable_speed() {
-        // Unoptimised the chain is longer, and the answer only smaller.
+        // An unoptimized build has a longer chain, which only lowers the estimate.
         if let Some(cycles) = super::cycles_per_ns() {
             assert!((0.05..10.0).contains(&cycles), "{cycles}");
         }

@@ -1,4 +1,4 @@
-//! Tree clocks beside dense ones: receipts along traces with more and less locality.
+//! Benchmark of tree clocks against dense clocks, on message traces of varying locality.
 
 use std::hint::black_box;
 
@@ -6,11 +6,11 @@ use clocks::{TreeClock, VectorClock};
 
 use super::{Contender, Random};
 
-/// Us, as one receives.
+/// Our dense clock, merging on every receive.
 pub const OURS: &str = "clocks VectorClock";
-/// The same with one look first: who knows the sender's last event has nothing to join.
+/// Our dense clock, skipping the merge if it already knows the sender's last event.
 pub const OURS_SKIPPING: &str = "clocks VectorClock, skip if known";
-/// The rival of our own house.
+/// Our tree clock.
 pub const TREE: &str = "clocks TreeClock";
 
 /// The pattern of senders and receivers.
@@ -18,11 +18,11 @@ pub const TREE: &str = "clocks TreeClock";
 pub enum Trace {
     /// Two random actors.
     Random,
-    /// A server in turn hears a random client and is heard by it.
+    /// A server alternately receives from a random client and replies to it.
     Star,
-    /// A random one hears the neighbour before it.
+    /// A random actor receives from its predecessor in a ring.
     Ring,
-    /// In groups of 4, with one receipt in a hundred from a stranger.
+    /// Groups of 4, with 1 % of messages from outside the group.
     Groups,
 }
 
@@ -35,7 +35,7 @@ impl Trace {
         (Self::Groups, "receive, groups of 4, 99 % local"),
     ];
 
-    /// `receipts` pairs of a receiver and another, its sender, among `actors`.
+    /// Generates `receipts` pairs of receiver and sender.
     fn pairs(self, actors: usize, receipts: usize) -> Vec<[usize; 2]> {
         let mut random = Random::new(23);
         let mut below = |bound: usize| random.below(bound as u64) as usize;
@@ -67,8 +67,8 @@ impl Trace {
     }
 }
 
-/// Both kinds of clock along the trace, the dense one first. A lap is 8 receipts an actor, at least
-/// 4096; the clocks go on from lap to lap.
+/// Returns the dense and tree clock contenders for a trace, dense first. A lap has 8 receives per
+/// actor, and at least 4096. Clocks are not reset between laps.
 ///
 /// ```
 /// use benches::clocks::{Effort, time, tree};

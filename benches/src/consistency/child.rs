@@ -1,5 +1,5 @@
-//! One answer of one contender, from a process of its own: so its peak memory is its alone, a peer that eats the
-//! machine can be ended, and no contender warms another's allocator.
+//! Measurement in a child process. This isolates peak memory and allocator state, and allows a
+//! runaway checker to be killed.
 
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -12,18 +12,18 @@ use crate::{Error, cpu_ns};
 /// The result of a contender.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub struct Done {
-    /// Its answer: `holds`, `violated`, or a summary of the input that it read.
+    /// The verdict: `holds`, `violated`, or a summary of the parsed input.
     pub verdict: String,
     /// Operations, transactions or bytes in the input.
     pub items: u64,
-    /// CPU time of the work alone, all threads, without making the input.
+    /// The CPU time of all threads, excluding input generation.
     pub cpu_ns: u64,
-    /// The largest memory the process ever had, input included.
+    /// The peak resident memory of the process, including the input.
     pub peak_bytes: u64,
 }
 
 impl Done {
-    /// Measures `work`, which answers a verdict.
+    /// Measures `work`, which returns a verdict.
     pub fn of(items: u64, work: impl FnOnce() -> String) -> Self {
         let start = cpu_ns();
         let verdict = work();
@@ -32,22 +32,22 @@ impl Done {
     }
 }
 
-/// How it ended.
+/// The outcome of a child process.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Answer {
-    /// An answer.
+    /// It completed.
     Done(Done),
-    /// Ended by us: no answer after so many seconds of wall time.
+    /// It was killed after this many seconds of wall-clock time.
     GivenUp(u64),
-    /// It failed, in its own words.
+    /// It failed with this message.
     Failed(String),
 }
 
-/// Asks `contender` to do `work` in a new process of this same program, for at most `patience`.
+/// Runs `work` with `contender` in a new process of this executable, with the timeout `patience`.
 ///
 /// # Errors
 ///
-/// [`Error::Child`]: it could not be started, or printed something else than an answer.
+/// [`Error::Child`] if the process cannot be started, or prints invalid output.
 pub fn ask(
     work: &str,
     contender: &str,
@@ -80,7 +80,7 @@ pub fn ask(
         .map_err(|error| failed(error.to_string()))
 }
 
-/// Waits for a child that prints one short line; ends it when it takes too long.
+/// Waits for a child that prints one short line, and kills it on timeout.
 fn wait(mut child: Child, patience: Duration) -> std::io::Result<Option<std::process::Output>> {
     let start = Instant::now();
     while child.try_wait()?.is_none() {
@@ -94,7 +94,7 @@ fn wait(mut child: Child, patience: Duration) -> std::io::Result<Option<std::pro
     child.wait_with_output().map(Some)
 }
 
-/// The largest resident memory this process had so far; 0 where the system does not say.
+/// The peak resident memory of this process, or 0 if the system does not report it.
 fn peak_bytes() -> u64 {
     let Ok(status) = std::fs::read_to_string("/proc/self/status") else {
         return 0;

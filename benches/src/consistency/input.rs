@@ -1,4 +1,4 @@
-//! The inputs: real histories from a folder, and made ones from a fixed seed.
+//! Checker inputs: recorded histories from a directory, and histories generated from a fixed seed.
 
 use std::fs::File;
 use std::io::{BufWriter, Write as _};
@@ -15,7 +15,7 @@ use consistency::{
 use super::Done;
 use crate::Error;
 
-/// Every made history begins from this seed.
+/// The seed of every generated history.
 pub(super) const SEED: u64 = 1;
 /// "Never written" for peers that hold integers.
 #[cfg(feature = "peers")]
@@ -49,7 +49,7 @@ fn read<M: Notation>(
     model: &M,
 ) -> Result<Operations<M>, Error> {
     let refused = |why: &dyn std::fmt::Display| refused("the benchmark", format!("{name}: {why}"));
-    let folder = histories.ok_or_else(|| refused(&"no --histories FOLDER"))?;
+    let folder = histories.ok_or_else(|| refused(&"no --histories DIR"))?;
     let bytes = std::fs::read(folder.join(name)).map_err(|error| refused(&error))?;
     let history = parse(&bytes, format).map_err(|error| refused(&error))?;
     history.operations(model).map_err(|error| refused(&error))
@@ -73,7 +73,7 @@ pub(super) fn digit(key: &Value) -> u8 {
     }
 }
 
-/// The settings of a made history: distinct values, everything returns.
+/// The settings of a generated history: values are distinct, and every operation completes.
 pub(super) const fn settings(operations: usize, clients: usize) -> Settings {
     Settings {
         seed: SEED,
@@ -86,7 +86,7 @@ pub(super) const fn settings(operations: usize, clients: usize) -> Settings {
     }
 }
 
-/// A register's history that peers take part in.
+/// A register history for the cases that peers also run.
 pub(super) fn register(work: &str) -> Registers {
     generate::register(&match work {
         "search-40k" => settings(40_000, 5),
@@ -156,10 +156,12 @@ pub(super) const LISTS: Plan = Plan {
     planted: None,
 };
 
-/// A file of a million reads and writes for a check of this name, in Plume's text; whoever asked deletes it.
+/// Writes the input file of a case: a million reads and writes in Plume's text format. The caller
+/// deletes it.
 ///
 /// # Errors
-/// [`Error::Refused`]: it cannot be written.
+///
+/// [`Error::Refused`] if the file cannot be written.
 pub fn prepare(work: &str) -> Result<PathBuf, Error> {
     let level = match work {
         "read-committed" => Consistency::StrongSessionMonotonicAtomicView,
@@ -192,7 +194,7 @@ fn write(history: &Transactions, path: &Path) -> std::io::Result<()> {
                 MicroOperation::Read { value: Some(value), .. } => ('r', value),
                 _ => continue,
             };
-            // Never written is 0 there, and no value of the generator is.
+            // Plume uses 0 for the initial value, which the generator never writes.
             let value = match value {
                 Value::Int(number) => *number,
                 _ => 0,
@@ -206,7 +208,7 @@ fn write(history: &Transactions, path: &Path) -> std::io::Result<()> {
     out.flush()
 }
 
-/// The tree reader's half of reading JSON lines.
+/// The `serde_json` contender for reading JSON lines.
 pub(super) fn with_serde_json() -> Result<Done, Error> {
     let text = json_lines()?;
     Ok(Done::of(text.len() as u64, || {

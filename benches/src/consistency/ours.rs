@@ -1,4 +1,4 @@
-//! Our answers.
+//! The benchmark cases, run with `consistency`.
 
 use std::fs::File;
 use std::io::Read as _;
@@ -69,14 +69,14 @@ pub(super) fn run(work: &str, input: Option<&Path>) -> Result<Done, Error> {
         }
         "read-json" => reading(&input::json_lines()?, Format::JsonLines),
         "read-edn" => reading(&input::edn()?, Format::JepsenEdn),
-        _ => Err(input::refused("consistency", format!("no work {work:?}"))),
+        _ => Err(input::refused("consistency", format!("unknown case {work:?}"))),
     }
 }
 
 const MILLION: Settings = input::settings(1_000_000, 20);
 const CROWDED: Settings = Settings { unknown_per_mille: 20, ..input::settings(2_000, 30) };
 
-/// With whatever decides fastest, and the verifier of witnesses not counted.
+/// Uses the fastest applicable algorithm, and excludes witness verification.
 fn full<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> Done {
     Done::of(history.len() as u64, || {
         let verdict = check_linearizable(model, history, &Limits::default(), &mut || true);
@@ -99,7 +99,7 @@ fn sessions(keys: usize, level: Consistency) -> Result<Done, Error> {
     }))
 }
 
-/// Reading the file in pieces, and the check.
+/// Measures reading the file in chunks, plus the check.
 fn weak(file: Option<&Path>, level: Consistency) -> Result<Done, Error> {
     let refused = |why: &dyn std::fmt::Display| input::refused("consistency", why);
     let mut file = match file.map(File::open) {

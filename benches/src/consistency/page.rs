@@ -1,4 +1,4 @@
-//! The page: a block a piece of work, a line a contender, and every bar with its verdict; or JSON lines.
+//! Output of the `consistency` benchmark: text with one block per case, or JSON lines.
 
 use serde::Serialize;
 
@@ -6,7 +6,7 @@ use super::{Answer, Bar, Work};
 use crate::error::{note, print_line};
 use crate::{Error, Spread};
 
-/// Writes the answers as they come.
+/// Prints results as they are measured.
 #[derive(Debug)]
 pub struct Page {
     json: bool,
@@ -14,7 +14,7 @@ pub struct Page {
     bars: usize,
 }
 
-/// One contender on one piece of work.
+/// The result of one contender in one case.
 #[derive(Debug, Serialize)]
 struct Row<'a> {
     bench: &'static str,
@@ -36,13 +36,14 @@ struct Row<'a> {
 }
 
 impl Page {
-    /// A page; with `json`, one object a row on standard output and prose on standard error.
+    /// Creates the output. With `json`, rows go to standard output as JSON, and text to standard
+    /// error.
     #[must_use]
     pub const fn new(json: bool) -> Self {
         Self { json, missed: Vec::new(), bars: 0 }
     }
 
-    /// Writes prose.
+    /// Prints explanatory text.
     ///
     /// # Errors
     ///
@@ -56,7 +57,7 @@ impl Page {
         }
     }
 
-    /// Writes one piece of work: for each contender, ours first, its answers of all rounds.
+    /// Prints one case, given each contender's results in all rounds, ours first.
     ///
     /// # Errors
     ///
@@ -88,14 +89,14 @@ impl Page {
         Ok(())
     }
 
-    /// Ends the page with what was missed.
+    /// Prints the summary of missed targets.
     ///
     /// # Errors
     ///
     /// [`Error::Output`].
     pub fn end(&self) -> Result<(), Error> {
         let met = self.bars - self.missed.len();
-        self.prose(&format!("\nBars met: {met} of {}", self.bars))?;
+        self.prose(&format!("\nTargets met: {met} of {}", self.bars))?;
         for missed in &self.missed {
             self.prose(&format!("  NOT met  {missed}"))?;
         }
@@ -174,7 +175,7 @@ fn line(row: &Row<'_>) -> String {
         line += &format!("  {ratio:.1} x our CPU");
     }
     if let (Some(bar), Some(met)) = (&row.bar, row.met) {
-        line += &format!("  bar {bar} {}", if met { "met" } else { "NOT met" });
+        line += &format!("  target {bar} {}", if met { "met" } else { "NOT met" });
     }
     line
 }

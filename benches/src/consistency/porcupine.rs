@@ -1,4 +1,4 @@
-//! The search of porcupine in Rust, with models over integers and plain strings.
+//! Adapter for the `porcupine-rs` linearizability checker, with models over integers and strings.
 
 use std::path::Path;
 
@@ -40,7 +40,7 @@ pub(super) fn run(work: &str, folder: Option<&Path>) -> Result<Done, Error> {
 }
 
 fn verdict<M: Model>(operations: &[porcupine_rs::Operation<M>]) -> &'static str {
-    // The parent ends us when it has waited long enough.
+    // The parent process enforces the timeout.
     let forever = std::time::Duration::from_secs(1 << 20);
     match check_operations_timeout(operations, forever) {
         CheckResult::Ok => "holds",
@@ -58,7 +58,7 @@ enum Step {
     Write(i64),
     Cas(i64, i64),
     Mismatch(i64),
-    /// A compare-and-set of which nobody heard.
+    /// A compare-and-set with an unknown outcome.
     MaybeCas(i64, i64),
     Nothing,
 }

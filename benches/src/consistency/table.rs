@@ -1,10 +1,10 @@
 //! The measured cases, and the project's targets for them.
 
-/// We.
+/// The name of our contender.
 pub(super) const OURS: &str = "consistency";
-/// The general search of a Go checker, in Rust.
+/// A Rust port of the Porcupine checker.
 pub(super) const PORCUPINE: &str = "porcupine-rs 0.3.0";
-/// Another general search.
+/// Another general linearizability checker.
 pub(super) const TODC: &str = "todc-utils 0.1.1";
 /// A JSON reader that builds a tree.
 pub(super) const SERDE_JSON: &str = "serde_json";
@@ -12,15 +12,15 @@ pub(super) const SERDE_JSON: &str = "serde_json";
 /// The targets of a case; `None` sets no target.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Bar {
-    /// CPU seconds at most.
+    /// The maximum CPU time in seconds.
     pub seconds_max: Option<f64>,
-    /// Mebibytes at most, at the peak.
+    /// The maximum peak memory in MiB.
     pub mebibytes_max: Option<f64>,
-    /// Items (operations, transactions, bytes) a CPU second at least.
+    /// The minimum number of items (operations, transactions or bytes) per CPU-second.
     pub rate_min: Option<f64>,
 }
 
-/// One piece of work.
+/// A benchmark case.
 #[derive(Clone, Copy, Debug)]
 pub struct Work {
     /// Its name on the command line.
@@ -31,20 +31,20 @@ pub struct Work {
     pub item: &'static str,
     /// The project's target.
     pub bar: Bar,
-    /// The peers that can do it.
+    /// The peers that support this case.
     pub peers: &'static [&'static str],
-    /// A figure somebody else published or measured elsewhere, and where; empty when there is none.
+    /// A result measured elsewhere, with its source. Empty if there is none.
     pub quoted: &'static str,
-    /// Whether the input is a real history that lies in the folder of `--histories`.
+    /// Whether the input is a recorded history in the `--histories` directory.
     pub is_real: bool,
     /// Whether the input is a file that [`prepare`](super::prepare) writes.
     pub is_prepared: bool,
-    /// Whether `--quick` does it too.
+    /// Whether `--quick` includes this case.
     pub is_quick: bool,
 }
 
 impl Work {
-    /// We, and the peers of this build.
+    /// Returns our name, and those of the peers in this build.
     #[must_use]
     pub fn contenders(&self) -> Vec<&'static str> {
         let is_built = |peer: &&&str| cfg!(feature = "peers") || **peer == SERDE_JSON;
@@ -74,7 +74,7 @@ const PEERS: &[&str] = &[PORCUPINE, TODC];
 const QUOTED_QUEUE: &str =
     "quoted: porcupine (Go), queue of 400 operations, 8 clients: no answer after 22 s CPU";
 
-/// Everything that is measured, in the order of the page.
+/// Returns all cases in output order.
 #[must_use]
 pub fn works() -> Vec<Work> {
     [searches(), fast_paths(), tallies(), weaker_models(), transactions(), parsers()].concat()

@@ -1,4 +1,4 @@
-//! The search of todc-utils, with a register of integers.
+//! Adapter for the `todc-utils` linearizability checker, with an integer register.
 
 use consistency::{Operation, RegisterCall, RegisterInput, RegisterOutput};
 use todc_utils::linearizability::WGLChecker;
@@ -48,7 +48,7 @@ impl Specification for Register {
     }
 }
 
-/// Calls and responses in the order in which they happened. Only of histories in which everything returned.
+/// Invocations and responses in real-time order. Every operation must have completed.
 fn actions(history: &[Operation<RegisterInput, RegisterOutput>]) -> Vec<(usize, Action<Step>)> {
     let mut placed = Vec::new();
     for operation in history {

@@ -1,9 +1,9 @@
-//! The loop: all nodes in one thread, nothing lost, storage in memory.
+//! The driver loop for Raft libraries: all nodes in one thread, in-memory storage, no message loss.
 //!
-//! A *sweep* takes, for every node in the order of their ids, what the node wants done (append to
-//! storage, apply what is committed, collect messages), and then delivers all collected messages in
-//! order. Applying counts a command and touches its first byte. Unless the load says otherwise, no
-//! clock runs: timers (heartbeats, elections) act only before the measured part.
+//! A *sweep* processes each node's pending work in ID order (append to storage, apply committed
+//! entries, collect messages), then delivers the collected messages in order. Applying a command
+//! counts it and reads its first byte. Unless the load enables timers, time advances only before
+//! the measurement.
 
 use crate::{Error, Sample, measure};
 
@@ -15,7 +15,7 @@ const FIRST_BYTE: u8 = 7;
 /// Commands applied by one node.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Tally {
-    /// How many.
+    /// The number of commands.
     pub count: u64,
     /// The sum of their first bytes.
     pub first_bytes: u64,
@@ -46,33 +46,33 @@ pub trait Cluster: Sized {
     /// Whether it has timers, and [`tick`](Self::tick) works.
     const HAS_TIMERS: bool = false;
 
-    /// A cluster of `nodes` voters whose first node leads. `cuts_log`: a library that can cut its log
-    /// does so every 8192 applied entries, and keeps 1024.
+    /// Creates a cluster of `nodes` voters, led by the first. With `cuts_log`, a library that
+    /// supports log compaction compacts every 8192 applied entries, and keeps 1024.
     ///
     /// # Errors
     ///
-    /// The library refused the configuration, or nobody was elected.
+    /// The library rejected the configuration, or no leader was elected.
     fn new(nodes: usize, cuts_log: bool) -> Result<Self, Error>;
 
     /// Proposes `count` fresh copies of `payload` at the leader.
     ///
     /// # Errors
     ///
-    /// The library refused.
+    /// The library rejected a proposal.
     fn propose(&mut self, payload: &[u8], count: usize) -> Result<(), Error>;
 
-    /// One sweep; `false` when there was nothing to do.
+    /// Runs one sweep. Returns `false` if there was nothing to do.
     ///
     /// # Errors
     ///
-    /// The library refused a message.
+    /// The library rejected a message.
     fn sweep(&mut self) -> Result<bool, Error>;
 
     /// Lets one heartbeat interval pass on every node.
     ///
     /// # Errors
     ///
-    /// The library refused, or has no timers.
+    /// The library returned an error, or has no timers.
     fn tick(&mut self) -> Result<(), Error> {
         Err(Error::Refused { contender: Self::NAME, why: "it has no timers".into() })
     }
@@ -115,7 +115,7 @@ impl Contender {
     ///
     /// # Errors
     ///
-    /// The cluster stalled, lost commands or refused an input.
+    /// The cluster stalled, lost commands or rejected an input.
     pub fn run(&self, load: &Load) -> Result<Sample, Error> {
         (self.run)(load)
     }
@@ -126,7 +126,7 @@ impl Contender {
 ///
 /// # Errors
 ///
-/// The cluster stalled, lost commands or refused an input.
+/// The cluster stalled, lost commands or rejected an input.
 pub fn drive<C: Cluster>(load: &Load) -> Result<Sample, Error> {
     let payload = vec![FIRST_BYTE; load.payload_bytes];
     let mut cluster = C::new(load.nodes, load.cuts_log)?;
@@ -186,8 +186,8 @@ fn work<C: Cluster>(
     Ok(())
 }
 
-/// One more proposal tells the followers what is committed; then every node must have applied all
-/// before it, with the right bytes.
+/// Checks that every node applied every command with the right bytes. One extra proposal first
+/// propagates the commit index to the followers.
 fn check<C: Cluster>(cluster: &mut C, load: &Load, payload: &[u8]) -> Result<(), Error> {
     while cluster.sweep()? {}
     let wanted = cluster.applied(0).count;

@@ -1,9 +1,10 @@
-//! Link graphs: which clusters go on when links fail in part, and how soon.
+//! Partial partition benchmark: which link failures each library survives, and its recovery time.
 //!
-//! Every graph has a node that exchanges messages with a majority. Before the links fail, a leader writes two commands that
-//! some nodes miss. Then it stays up or crashes, and clients propose to every leader. A cluster survives a graph if it commits
-//! such a proposal within ten election timeouts after every history. Messages take no time, and every library has the same
-//! election timeout.
+//! In every link graph, some node can exchange messages with a majority. Before the links fail, the
+//! leader writes two commands that some nodes miss. It then stays up or crashes, and clients
+//! propose to every leader. A library survives a graph if, after every such history, it commits a
+//! new proposal within ten election timeouts. Messages have no delay, and all libraries use the
+//! same election timeout.
 
 #[cfg(feature = "consensus")]
 mod noraft;
@@ -17,12 +18,12 @@ use transport::testing::{Links, graphs_with_a_hub};
 
 use crate::Error;
 
-/// The parts of an election timeout in which time passes.
+/// The number of ticks per election timeout.
 const TICKS: u32 = 10;
 /// Ten election timeouts.
 const PATIENCE: u32 = 10 * TICKS;
 
-/// The nodes that hear each other now. They are numbered from 1.
+/// The current connectivity between nodes, which are numbered from 1.
 #[derive(Clone, Debug, Default)]
 struct Paths {
     blocked: Vec<(u32, u32)>,
@@ -62,7 +63,7 @@ struct History {
 }
 
 fn histories(nodes: u32, graph: Links) -> Vec<History> {
-    // With five nodes, so many histories take hours: at most one lags.
+    // With five nodes, trying all histories would take hours, so at most one node lags.
     let lagging_max = if nodes > 4 { 1 } else { nodes };
     let mut histories = Vec::new();
     for leader in 1..=nodes {
@@ -92,9 +93,9 @@ fn run<N: Net>(nodes: u32, graph: Links, history: &History) -> Result<Option<u32
             break;
         }
     }
-    let refused = || Error::Refused { contender: N::NAME, why: "nobody was elected".to_owned() };
+    let refused = || Error::Refused { contender: N::NAME, why: "no leader was elected".to_owned() };
     let leader = leader.ok_or_else(refused)?;
-    // The node that the library made the leader takes the place of the one in the history.
+    // Swap the elected leader with the history's leader.
     let name = |node| match node {
         _ if node == leader => history.leader,
         _ if node == history.leader => leader,
@@ -123,18 +124,18 @@ fn run<N: Net>(nodes: u32, graph: Links, history: &History) -> Result<Option<u32
     Ok(None)
 }
 
-/// How a library did with the graphs of so many nodes.
+/// One library's results on the link graphs of one cluster size.
 #[derive(Clone, Copy, Debug, PartialEq, serde::Serialize)]
 pub struct Survival {
     /// The library and its version.
     pub name: &'static str,
-    /// The nodes of the clusters.
+    /// The cluster size.
     pub nodes: u32,
-    /// The graphs tried.
+    /// The number of graphs tried.
     pub graphs: usize,
-    /// The graphs after whose failures every history went on.
+    /// The number of graphs in which the cluster recovered after every history.
     pub survived: usize,
-    /// The median time until the first commit, in election timeouts, over the runs that went on.
+    /// The median time to the first commit, in election timeouts, over the runs that recovered.
     pub median: f64,
     /// The longest such time.
     pub longest: f64,
@@ -160,11 +161,11 @@ fn try_all<N: Net>(nodes: u32) -> Result<Survival, Error> {
     Ok(Survival { name: N::NAME, nodes, graphs: graphs.len(), survived, median, longest })
 }
 
-/// Tries every library of this build on the graphs of so many nodes, ours first.
+/// Runs every library in this build on the link graphs of `nodes` nodes, ours first.
 ///
 /// # Errors
 ///
-/// A library refused a configuration or a message, or elected nobody while all links worked.
+/// A library rejected a configuration or a message, or elected no leader while all links were up.
 ///
 /// ```
 /// let ours = benches::raft::survivals(3)?[0];

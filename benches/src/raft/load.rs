@@ -1,25 +1,26 @@
-//! The work that a cluster does in a benchmark.
+//! Raft workloads: cluster size, payload size and proposal pattern.
 
 use std::fmt;
 
-/// How proposals follow each other.
+/// The pattern in which commands are proposed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Mode {
-    /// Propose `batch`, then sweep until nothing happens any more; again.
+    /// Propose `batch` commands, sweep until the cluster is idle, and repeat.
     Sync {
-        /// Proposals a round.
+        /// Proposals per round.
         batch: usize,
     },
-    /// Every sweep, propose `batch` unless `window` or more are not committed yet; never wait.
+    /// Pipelined: propose `batch` commands in every sweep, unless at least `window` are
+    /// uncommitted.
     Pipe {
-        /// Proposals a sweep.
+        /// Proposals per sweep.
         batch: usize,
         /// Uncommitted proposals at which to pause.
         window: u64,
     },
     /// As `Sync`, while time passes: one heartbeat interval for every [`PROPOSALS_PER_TICK`] proposals.
     Timed {
-        /// Proposals a round.
+        /// Proposals per round.
         batch: usize,
     },
 }
@@ -27,23 +28,23 @@ pub enum Mode {
 /// Some 2,000 commits a second, with a heartbeat every 30 ms: a lightly loaded cluster.
 pub const PROPOSALS_PER_TICK: u64 = 64;
 
-/// One load: how many nodes, how large payloads, in which mode, how much.
+/// A Raft workload.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Load {
     /// Nodes of the cluster, all voters.
     pub nodes: usize,
     /// Bytes of a proposal.
     pub payload_bytes: usize,
-    /// How proposals follow each other.
+    /// The pattern in which commands are proposed.
     pub mode: Mode,
-    /// Measured proposals; a tenth more goes before them, unmeasured.
+    /// The number of measured proposals. A warm-up of a tenth as many precedes them.
     pub proposals: u64,
-    /// Whether a library that can cut its log does so.
+    /// Whether log compaction is enabled, in libraries that support it.
     pub cuts_log: bool,
 }
 
 impl Load {
-    /// The loads of the benchmark: `--quick` keeps the payload in focus, 128 bytes.
+    /// Returns the workloads of the benchmark. With `quick`, only those with 128-byte payloads.
     ///
     /// ```
     /// use benches::raft::Load;

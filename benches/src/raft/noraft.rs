@@ -1,4 +1,5 @@
-//! `noraft`: a core without payloads, so this driver stores them and carries them beside messages.
+//! Throughput adapter for `noraft`. The library does not handle payloads, so the adapter stores and
+//! sends them.
 
 use std::{collections::VecDeque, rc::Rc, sync::Arc};
 
@@ -7,9 +8,9 @@ use noraft::{Action, LogIndex, Message, Node, NodeId};
 use super::{Cluster, Tally};
 use crate::Error;
 
-/// Applied entries kept before the log is cut.
+/// The number of applied entries that triggers log compaction.
 const COMPACT_AFTER: u64 = 8192;
-/// Applied entries kept when it is cut.
+/// The number of applied entries that compaction keeps.
 const COMPACT_KEEP: u64 = 1024;
 
 /// A log slot: a command's payload, or nothing for entries of the protocol itself.
@@ -57,7 +58,7 @@ impl Cluster for Noraft {
         if cluster.replicas[0].node.role().is_leader() {
             Ok(cluster)
         } else {
-            Err(refused("nobody was elected"))
+            Err(refused("no leader was elected"))
         }
     }
 
@@ -117,7 +118,7 @@ impl Replica {
         }
     }
 
-    /// Carries out what the node asks; whether there was anything.
+    /// Performs the node's pending actions, and returns whether there were any.
     fn act(&mut self, place: usize, mail: &mut Vec<Mail>) -> bool {
         let mut busy = false;
         while let Some(action) = self.node.actions_mut().next() {
@@ -180,7 +181,7 @@ impl Replica {
         Ok(())
     }
 
-    /// Applies what is committed, and cuts the log now and then.
+    /// Applies committed entries, and compacts the log periodically.
     fn apply(&mut self) {
         let commit = self.node.commit_index().get();
         while self.applied < commit {

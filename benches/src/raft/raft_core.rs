@@ -1,4 +1,4 @@
-//! `raft-core`: ours, a process of the contract.
+//! Throughput adapter for `raft-core`.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::Error;
 
 /// Applied entries between two snapshots.
 const COMPACT_AFTER: u64 = 8192;
-/// The size of some 1024 entries, which stay when the log is cut.
+/// The size of about 1024 entries, which compaction keeps.
 const KEPT_BYTES: usize = 1 << 18;
 
 /// The interval of the configuration's default.
@@ -48,7 +48,7 @@ struct Mail {
     message: Message<Bytes>,
 }
 
-/// Election timeouts without chance: the first node waits the shortest, the others the longest.
+/// Deterministic election timeouts: the shortest for the first node, the longest for the others.
 enum Patience {
     Least,
     Most,
@@ -94,13 +94,13 @@ impl Cluster for RaftCore {
         for replica in &mut cluster.replicas {
             replica.step(Time::ZERO, Input::Start);
         }
-        // Time moves once, to the first election timeout, and then stands still.
+        // Advance time once, to the first election timeout, and then freeze it.
         cluster.now = cluster.replicas[0].node.deadline().unwrap_or(Time::ZERO);
         while cluster.sweep()? {}
         if cluster.replicas[0].node.role() == Role::Leader {
             Ok(cluster)
         } else {
-            Err(refused("nobody was elected"))
+            Err(refused("no leader was elected"))
         }
     }
 
@@ -150,8 +150,8 @@ impl Replica {
         self.node.step(input, &mut context);
     }
 
-    /// Wakes the node if it wants that, and carries out its effects; whether there was anything.
-    /// Memory is durable at once, so every gate is open when the mail leaves.
+    /// Fires the node's timer if it is due, performs its effects, and returns whether there were
+    /// any. In-memory writes are durable at once, so no message waits at the durability barrier.
     fn act(&mut self, id: NodeId, now: Time, mail: &mut Vec<Mail>) -> bool {
         let mut busy = false;
         if self.node.deadline().is_some_and(|due| due <= now) {

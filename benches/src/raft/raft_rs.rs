@@ -1,4 +1,5 @@
-//! `raft` (raft-rs) at its best: its defaults send one entry a message.
+//! Throughput adapter for `raft` (raft-rs), tuned for batching. Its defaults send one entry per
+//! message.
 
 use raft::eraftpb::{Entry, Message, MessageType};
 use raft::storage::MemStorage;
@@ -7,9 +8,9 @@ use raft::{Config, RawNode, StateRole, Storage as _};
 use super::{Cluster, Tally};
 use crate::Error;
 
-/// Applied entries kept before the log is cut.
+/// The number of applied entries that triggers log compaction.
 const COMPACT_AFTER: u64 = 8192;
-/// Applied entries kept when it is cut.
+/// The number of applied entries that compaction keeps.
 const COMPACT_KEEP: u64 = 1024;
 
 /// A cluster of `raft` nodes over its own in-memory storage.
@@ -64,7 +65,7 @@ impl Cluster for RaftRs {
         if cluster.replicas[0].node.raft.state == StateRole::Leader {
             Ok(cluster)
         } else {
-            Err(refused("nobody was elected"))
+            Err(refused("no leader was elected"))
         }
     }
 

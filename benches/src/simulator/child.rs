@@ -1,4 +1,4 @@
-//! A contender that is a program of its own.
+//! A simulator contender that runs in a child process.
 //!
 //! `madsim` replaces libc's clock and random source in the whole binary, so it is measured in a
 //! child process, which prints one [`Sample`] as JSON.

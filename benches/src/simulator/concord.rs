@@ -1,4 +1,4 @@
-//! `simulator`: ours, with the decision tape and the event hash on.
+//! Adapter for Concord's `simulator`, with decision recording and trace hashing enabled.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -15,10 +15,10 @@ use crate::{Error, Sample, measure};
 const SERVER: NodeId = NodeId(0);
 /// How long messages take, in nanoseconds.
 const DELAY: [u64; 2] = [1_000_000, 10_000_000];
-/// How long a client waits under faults until it asks again.
+/// The client's retry timeout when faults are injected.
 const PATIENCE: Duration = Duration::from_millis(50);
 
-/// Whether faults disturb the run.
+/// Whether faults are injected.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Faults {
     /// None: random delays only.
@@ -27,11 +27,11 @@ pub(super) enum Faults {
     On,
 }
 
-/// Runs `load` for so much virtual time as about `messages` messages take.
+/// Runs `load` for the virtual time that about `messages` messages take.
 ///
 /// # Errors
 ///
-/// The run found a violation, or a fault that was planned never came.
+/// The run found a violation, or a planned fault was never injected.
 pub(super) fn run_load(load: Load, messages: u64, faults: Faults) -> Result<Sample, Error> {
     let nodes = load.clients + 1;
     let in_flight = u64::from(load.clients) * u64::from(load.in_flight);
@@ -119,11 +119,11 @@ impl<P: Simulated> Workload<P> for Until {
 struct Role {
     /// Requests a client keeps in flight; the server keeps none.
     in_flight: u32,
-    /// How long a client waits until it asks again; without faults, for ever.
+    /// The retry timeout. `None` without faults.
     patience: Option<Duration>,
 }
 
-/// The server echoes. A client has so many slots; each holds one request at a time.
+/// An echo server, or a client with a fixed number of slots for outstanding requests.
 struct Echo {
     /// The number of each slot's request, and when it was sent.
     slots: Vec<(u32, Time)>,
@@ -150,7 +150,7 @@ impl Echo {
         }
     }
 
-    /// Asks again in the slots that waited for longer than `patience`.
+    /// Retries the requests that have waited longer than `patience`.
     fn check(&mut self, patience: Duration, cx: &mut Context<'_, Self>) {
         let now = cx.now();
         self.next_check = now + patience;
@@ -173,7 +173,7 @@ impl Process for Echo {
             Input::Message { from, message } if self.slots.is_empty() => cx.send(from, message),
             Input::Message { message, .. } => {
                 let slot = self.slots.get(message.slot as usize);
-                // A late or repeated answer must not start a second request in the slot.
+                // A late or duplicate response must not start a second request in the slot.
                 if slot.is_some_and(|(number, _)| *number == message.number) {
                     self.ask(message.slot, cx);
                 }

@@ -1,4 +1,4 @@
-//! The contenders, and the amount of work of each.
+//! The simulators under comparison, and the number of messages that each runs.
 
 use std::fmt;
 
@@ -12,8 +12,8 @@ pub struct Contender {
     pub name: &'static str,
     /// Which variant of ours it is; `None` for a peer.
     pub ours: Option<&'static str>,
-    /// Messages of one run of each load: `1x1`, then `4x64`. As many as take a good tenth of a
-    /// second, so they differ.
+    /// The messages per run of the `1x1` and `4x64` workloads, chosen so that a run takes about 0.1
+    /// s.
     messages: [u64; 2],
     run: Box<Run>,
 }
@@ -36,7 +36,7 @@ impl Contender {
     ///
     /// # Errors
     ///
-    /// The simulator stopped early or refused.
+    /// The simulator stopped early or returned an error.
     pub fn run(&self, load: Load) -> Result<Sample, Error> {
         let [one, many] = self.messages;
         (self.run)(load, if load == Load::PING_PONG { one } else { many })
@@ -52,7 +52,7 @@ impl fmt::Debug for Contender {
     }
 }
 
-/// Everybody in this build, ours first; madsim if its program is given.
+/// Returns the contenders in this build, ours first. Includes madsim if its binary is given.
 ///
 /// ```
 /// use benches::simulator::contenders;

@@ -1,4 +1,4 @@
-//! The load: the number of clients, and their requests in flight.
+//! Simulator workloads: the number of clients, and their requests in flight.
 
 use std::fmt;
 use std::str::FromStr;
@@ -19,8 +19,8 @@ impl Load {
     /// Four clients with 64 requests in flight each: many messages share a step of time.
     pub const FOUR_CLIENTS: Self = Self { clients: 4, in_flight: 64 };
 
-    /// Round trips that each client makes, so that all make about `messages / 2`; at least one a
-    /// request in flight.
+    /// Returns the round trips per client for about `messages` messages in total, and at least one
+    /// per request in flight.
     ///
     /// ```
     /// use benches::simulator::Load;
@@ -31,7 +31,7 @@ impl Load {
         (messages / 2 / u64::from(self.clients)).max(u64::from(self.in_flight))
     }
 
-    /// Messages, there and back, when every client makes `round_trips`.
+    /// Returns the total number of messages if every client makes `round_trips` round trips.
     #[must_use]
     pub fn messages(&self, round_trips: u64) -> u64 {
         round_trips * 2 * u64::from(self.clients)
@@ -55,7 +55,7 @@ impl FromStr for Load {
     /// assert!("4".parse::<Load>().is_err());
     /// ```
     fn from_str(text: &str) -> Result<Self, String> {
-        let wrong = || format!("`{text}` is not CLIENTSxIN_FLIGHT with two numbers from 1 on");
+        let wrong = || format!("`{text}` is not CLIENTSxIN_FLIGHT with two positive integers");
         let (clients, in_flight) = text.split_once('x').ok_or_else(wrong)?;
         let number = |digits: &str| digits.parse().ok().filter(|number| *number > 0);
         Ok(Self {

@@ -1,4 +1,4 @@
-//! `madsim`: its `Endpoint`, with its default latency of 1 to 10 ms.
+//! Adapter for `madsim`, using its `Endpoint` with the default latency of 1 to 10 ms.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -19,7 +19,7 @@ const PAYLOAD: [u8; 8] = [7; 8];
 ///
 /// # Errors
 ///
-/// An endpoint refused.
+/// An endpoint returned an error.
 pub fn run(load: Load, messages: u64) -> Result<Sample, Error> {
     let round_trips = load.round_trips(messages);
     let runtime = Runtime::with_seed_and_config(1, Config::default());

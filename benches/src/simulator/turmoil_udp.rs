@@ -1,4 +1,4 @@
-//! `turmoil`: real-looking UDP sockets on a tick loop.
+//! Adapter for `turmoil`, using its simulated UDP sockets.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -13,8 +13,8 @@ const PORT: u16 = 4000;
 /// Bytes of a request.
 const PAYLOAD: [u8; 8] = [7; 8];
 
-/// How long a message takes, in milliseconds. turmoil has no other latency than its ticks resolve:
-/// one tick is 1 ms here, its default.
+/// The range of message latency, in milliseconds. turmoil resolves latency only to its tick, which
+/// is the default of 1 ms.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Latency {
     /// At least.
@@ -27,7 +27,7 @@ pub(super) struct Latency {
 ///
 /// # Errors
 ///
-/// The simulation ended early or a socket refused.
+/// The simulation ended early, or a socket returned an error.
 pub(super) fn run(load: Load, messages: u64, latency: Latency) -> Result<Sample, Error> {
     let round_trips = load.round_trips(messages);
     let mut sim = turmoil::Builder::new()

@@ -1,4 +1,5 @@
-//! `noraft` with the timers that its page describes. It has no pre-vote and no quorum check.
+//! Partition adapter for `noraft`, with the timers that its documentation describes. It has neither
+//! PreVote nor CheckQuorum.
 
 use noraft::{Action, CommitStatus, LogPosition, Message, Node, NodeId};
 use transport::{Choose, Seeded};
@@ -8,7 +9,7 @@ use crate::Error;
 
 pub(super) struct Noraft {
     nodes: Vec<Node>,
-    /// When the timer of each node runs out.
+    /// The expiry time of each node's timer.
     due: Vec<u32>,
     now: u32,
     random: Seeded,

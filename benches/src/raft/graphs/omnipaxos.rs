@@ -1,4 +1,4 @@
-//! `omnipaxos`, which was made for partial partitions.
+//! Partition adapter for `omnipaxos`, which is designed for partial partitions.
 
 use omnipaxos::messages::Message;
 use omnipaxos::storage::{Entry, NoSnapshot};
@@ -50,7 +50,7 @@ impl Net for Omni {
     }
 
     fn tick(&mut self, paths: &Paths) -> Result<(), Error> {
-        // Its users have to say which links have come back.
+        // The library must be told which links have reconnected.
         let nodes = self.nodes.len() as u32;
         for from in 1..=nodes {
             for to in 1..=nodes {
@@ -87,7 +87,7 @@ impl Net for Omni {
     }
 
     fn propose(&mut self, node: u32, is_awaited: bool) {
-        // Refused only while members change.
+        // This fails only during a membership change.
         let _ = self.nodes[node as usize - 1].append(Command { is_awaited });
     }
 

@@ -1,4 +1,4 @@
-//! `raft-core`, as a user configures it.
+//! Partition adapter for `raft-core`, in its default configuration.
 
 use std::time::Duration;
 

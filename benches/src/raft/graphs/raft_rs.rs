@@ -1,4 +1,4 @@
-//! `raft` (raft-rs) with pre-vote and quorum check.
+//! Partition adapter for `raft` (raft-rs), with PreVote and CheckQuorum.
 
 use raft::eraftpb::Message;
 use raft::storage::MemStorage;
@@ -79,7 +79,7 @@ impl Net for RaftRs {
             for message in std::mem::take(&mut mail) {
                 if paths.works(message.from as u32, message.to as u32) {
                     let place = message.to as usize - 1;
-                    // It also refuses what comes too late, which is no failure.
+                    // It also rejects stale messages, which is not a failure.
                     let _ = self.nodes[place].step(message);
                     self.act(place, &mut mail)?;
                 }
