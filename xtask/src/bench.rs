@@ -1,4 +1,5 @@
-//! The benchmarks beside peers: only here are the peers built.
+//! `cargo xtask bench`: builds and runs the benchmarks. No other task builds the third-party
+//! libraries that they compare against.
 
 use std::ffi::OsString;
 use std::process::Command;
@@ -6,14 +7,14 @@ use std::process::Command;
 use crate::workspace::{Target, Workspace};
 use crate::{Answer, shell};
 
-/// A program with this ending is the peer's half of a benchmark: `madsim` replaces the clock and the
-/// random source of its whole process, and only in a build with a flag of its own.
+/// The suffix of a benchmark's `madsim` binary. `madsim` replaces the clock and random source of
+/// its whole process, and needs its own `cfg` flag, so it is built separately.
 const MADSIM: &str = "_madsim";
 
-/// Tells a benchmark where its other half is.
+/// The environment variable with the path of that binary.
 const MADSIM_PROGRAM: &str = "CONCORD_BENCH_MADSIM";
 
-/// Tells the benchmark `serve` where the server is.
+/// The environment variable with the path of the server, for the `serve` benchmark.
 const SERVER_PROGRAM: &str = "CONCORD_BENCH_SERVER";
 
 /// The benchmarks that show the project's targets only on request.
@@ -26,12 +27,12 @@ const WITH_TARGETS: [&str; 2] = ["merge", "clocks"];
           cargo xtask bench clocks -- --samples 3 --svg merge.svg
           cargo xtask bench clocks -- --help")]
 pub(crate) struct Args {
-    /// One benchmark; all of them without a name.
+    /// The benchmark to run [default: all].
     name: Option<String>,
-    /// Fewer and shorter runs, to see that it works.
+    /// Use fewer and shorter runs, as a smoke test.
     #[arg(long)]
     quick: bool,
-    /// One JSON object a result on standard output.
+    /// Print one JSON object per result on standard output.
     #[arg(long)]
     json: bool,
     /// Compare `merge` or `clocks` with the project's own targets.
@@ -92,7 +93,7 @@ fn benchmark(workspace: &Workspace, name: &str, args: &Args) -> Command {
         "raft" => command.args(["--features", "consensus"]),
         // Its one peer builds without the others.
         "cap-model" => command.args(["--features", "quoracle"]),
-        // Its peers are programs of the system.
+        // Its peers are installed system programs.
         "serve" => command.args(["--features", "serve"]),
         _ => command.args(["--features", "peers"]),
     };
@@ -101,12 +102,12 @@ fn benchmark(workspace: &Workspace, name: &str, args: &Args) -> Command {
     command.args(args.json.then_some("--json"));
     command.args((args.targets && WITH_TARGETS.contains(&name)).then_some("--targets"));
     command.args(&args.options);
-    // So that a file named there is where the person stands.
+    // Resolve relative paths against the caller's working directory.
     command.current_dir(".");
     command
 }
 
-/// The server as users have it.
+/// Builds the server with the release profile that users run.
 fn build_server(workspace: &Workspace) -> Result<std::path::PathBuf, String> {
     let command = workspace.cargo(&["build", "--release", "--package", "concord"]);
     if !shell::show(command)? {

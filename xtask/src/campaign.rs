@@ -1,4 +1,4 @@
-//! Campaigns: the simulator runs every protocol under faults, through the `concord` program.
+//! Simulation campaigns: runs `concord sim` on many seeds, and checks its results and determinism.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -28,11 +28,11 @@ pub(crate) struct Campaign {
     pub(crate) events: u64,
     pub(crate) faults: BTreeMap<String, Value>,
     pub(crate) violations: Vec<Value>,
-    /// Faults that were on and never happened: the campaign did not test them.
+    /// Faults that were enabled but never injected, and so were not tested.
     silent_faults: Vec<Value>,
     /// Seeds that ended without a verdict.
     unknowns: Vec<Value>,
-    /// Where the run of the first violating seed was written.
+    /// The path of the replay file for the first violating seed.
     artefact: Option<String>,
     pub(crate) trace_hash: Value,
 }
@@ -57,12 +57,12 @@ pub(crate) enum Profile {
 pub(crate) fn build(workspace: &Workspace, profile: Profile) -> Result<Program, String> {
     let mut command = workspace.cargo(&["build", "--quiet", "--bin", "concord"]);
     let folder = match profile {
-        // As the tests build it, so that it is there already.
+        // Use the same flags as the tests, to reuse their build.
         Profile::Debug => {
             command.args(workspace.everything());
             "debug"
         }
-        // As the README's first command does.
+        // Use the same flags as the README's first command.
         Profile::Release => {
             command.args(["--package", "concord", "--release"]);
             "release"
@@ -74,11 +74,11 @@ pub(crate) fn build(workspace: &Workspace, profile: Profile) -> Result<Program, 
     Ok(Program { path: workspace.program(folder, "concord"), runs })
 }
 
-/// A `concord` that is built.
+/// A built `concord` binary.
 #[derive(Debug)]
 pub(crate) struct Program {
     path: PathBuf,
-    /// Where it writes down the runs that fail.
+    /// The directory for the replay files of failing runs.
     runs: PathBuf,
 }
 
@@ -108,7 +108,7 @@ impl Program {
         shell::check(command)
     }
 
-    /// Runs `concord sim WORDS --json`. Violations are an answer, not an error.
+    /// Runs `concord sim WORDS --json`. Violations are returned as results, not as errors.
     pub(crate) fn sim(&self, words: &[&str]) -> Result<Vec<Campaign>, String> {
         let mut command = Command::new(&self.path);
         command.arg("sim").args(words).arg("--json");
@@ -118,7 +118,7 @@ impl Program {
         let campaigns = answer(output.status.code(), &String::from_utf8_lossy(&output.stdout));
         campaigns.map_err(|why| {
             let prose = shell::tail(&String::from_utf8_lossy(&output.stderr), 40);
-            format!("`{line}` ended with {}: {why}\n{prose}", output.status)
+            format!("`{line}` exited with {}: {why}\n{prose}", output.status)
         })
     }
 }
@@ -133,7 +133,7 @@ fn answer(code: Option<i32>, stdout: &str) -> Result<Vec<Campaign>, String> {
     match expected.reduce(worse) {
         None => Err("no result on its output".to_owned()),
         Some(expected) if code == Some(expected) => Ok(campaigns),
-        Some(expected) => Err(format!("by its own output it should end with {expected}")),
+        Some(expected) => Err(format!("its output implies exit code {expected}")),
     }
 }
 
@@ -159,7 +159,7 @@ impl Campaign {
         self.violations.iter().filter_map(seed).min()
     }
 
-    /// The rule that the first violating seed broke.
+    /// The invariant that the first violating seed broke.
     pub(crate) fn first_rule(&self) -> Option<String> {
         let first = self.first_violating_seed()?;
         let violation = self.violations.iter().find(|violation| seed(violation) == Some(first))?;
@@ -181,7 +181,7 @@ impl Campaign {
         }
     }
 
-    /// One sentence for each thing that keeps it from holding.
+    /// One message for each violation or incomplete result.
     pub(crate) fn failures(&self, place: &str) -> Vec<String> {
         let named = |what: &str, detail: &Value| format!("{what} {detail}");
         let violations = self.violations.iter().map(|detail| named("violated", detail));
@@ -222,7 +222,7 @@ impl Campaign {
     }
 }
 
-/// A seed is a number, or a string of digits where numbers are too small for it.
+/// A seed is a JSON number, or a string if it is too large for one.
 fn seed(violation: &Value) -> Option<u64> {
     let seed = violation.get("seed").unwrap_or(violation);
     seed.as_u64().or_else(|| seed.as_str()?.parse().ok())
@@ -272,7 +272,7 @@ pub(crate) fn determinism(workspace: &Workspace) -> Result<(Vec<String>, Vec<Str
         }
         notes.extend(first.iter().map(|c| format!("{} {runs} -> {}", c.protocol, c.trace_hash)));
     }
-    // Three replicas in a wide area are sampled: 200,000 trials, told to the last digit.
+    // This plan is sampled with 200,000 trials, and printed at full precision.
     let (one, other) = (release.plan()?, debug.plan()?);
     if one == other {
         notes.push("`concord plan` samples the same".to_owned());

@@ -1,15 +1,15 @@
-//! The read-only gate: steps, what each found, and a summary of all.
+//! `cargo xtask ci`: the read-only CI steps, their scheduling, and the summary.
 //!
-//! The steps stand in two halves. The first one is for each change: it takes minutes once `concord` is built. The rest
-//! compiles everything in other ways, and runs the long tests.
+//! The default steps are for every change, and take minutes once `concord` is built. `--all` adds
+//! other build configurations and the long tests.
 //!
-//! A failing step does not stop the others, so that one run shows everything. A tool that is not
-//! installed is named in the step's line and again at the end. A step that does not end is stopped, and fails with what it has
-//! printed: test runners name the tests that take long.
+//! A failing step does not stop the others, so one run shows every failure. A missing tool is
+//! reported with its step and again in the summary. A step that times out is killed and fails with
+//! its output so far, in which test runners name the slow tests.
 //!
-//! Steps of one group run side by side: alone, most of them leave a core idle. Real servers wait for clocks and disks more than
-//! they compute, so long tests and picked crates take the time that they leave, at a lower priority. The ordinary tests
-//! have the machine for themselves.
+//! The steps of a group run in parallel, because most would leave a core idle. Tests of real
+//! servers mostly wait for timers and disks, so the long tests and standalone builds run alongside
+//! them at a lower priority. The ordinary tests run alone.
 
 pub(crate) mod alone;
 mod campaigns;
@@ -41,13 +41,13 @@ pub(crate) struct Args {
     /// Run only what `--all` adds.
     #[arg(long, conflicts_with = "only")]
     rest: bool,
-    /// Run only these steps, in the order of the gate.
+    /// Run only these steps, in their usual order.
     #[arg(long, value_delimiter = ',', value_name = "STEP")]
     only: Vec<String>,
-    /// Give the campaigns of the long tests N times their seeds.
+    /// Run N times as many seeds in the long tests.
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     times: u32,
-    /// Compile incrementally: the first run takes longer, those after a small change less.
+    /// Compile incrementally: a slower first run, but faster runs after small changes.
     #[arg(long)]
     incremental: bool,
     /// Stop a step after this many minutes [default: 45, times `--times`].
@@ -60,9 +60,10 @@ pub(crate) struct Args {
 
 /// Three times the longest step on two slow cores.
 const MINUTES_MAX: u32 = 45;
-/// How often the programs of a late step are stopped: it goes on with its next command.
+/// The interval between kills of a timed-out step's processes. The step may start further commands.
 const STOP_PAUSE: Duration = Duration::from_millis(500);
-/// Then the gate gives up: a program that has lost its parent is not found, and may hold the output of a step.
+/// The number of kills before giving up. An orphaned process cannot be found, and may keep a step's
+/// output pipe open.
 const STOPS_MAX: u32 = 240;
 
 struct Step {
@@ -75,7 +76,7 @@ const fn step(name: &'static str, requires: &'static str, run: fn(&Workspace) ->
     Step { name, requires, run }
 }
 
-/// Steps that run side by side.
+/// Steps that run in parallel.
 type Group = &'static [Step];
 
 /// What `cargo xtask ci` runs.
@@ -83,16 +84,12 @@ const FIRST: &[Group] = &[
     &[
         step("format", "rustfmt would change nothing", cargo::format),
         step("floors", "each crate depends on lower layers only", layers::step),
-        step("tidy", "the house rules on files and their text", tidy::step),
-        step(
-            "mutants-apply",
-            "each mutant fits its file once, and its test is there",
-            mutants::step,
-        ),
+        step("tidy", "files follow the naming and text conventions", tidy::step),
+        step("mutants-apply", "each mutant applies once, and its test exists", mutants::step),
     ],
     &[
         step("compile", "the ordinary tests compile, all features on", cargo::compile),
-        step("clippy", "no lint warns", cargo::clippy),
+        step("clippy", "clippy has no warnings", cargo::clippy),
     ],
     &[step("tests", "every ordinary test passes", cargo::tests)],
     &[step("seeds", "every protocol holds in a short campaign", campaigns::short)],
@@ -106,7 +103,7 @@ const REST: &[Group] = &[
         step("examples", "every example program runs", examples::step),
         step(
             "clippy-rest",
-            "no lint warns in long tests, nor without features",
+            "no warnings in long tests or without features",
             cargo::clippy_of_the_rest,
         ),
         step("baseline", "clocks are right without vector instructions", cargo::baseline),
@@ -114,13 +111,13 @@ const REST: &[Group] = &[
     &[
         step("long-tests", "campaigns and exhaustive cases hold", cargo::long_tests),
         step("processes", "real servers, clients and browsers work", cargo::processes),
-        step("picked-alone", "each crate builds outside", alone::step),
-        step("no-std", "the promised crates compile without std", no_std::step),
+        step("picked-alone", "each crate builds standalone", alone::step),
+        step("no-std", "the no_std crates compile without std", no_std::step),
     ],
     &[
         step(
             "campaign",
-            "the main job holds, and the page of concord shows what it prints",
+            "the main campaign passes, and matches the documented output",
             campaigns::step,
         ),
         step("dist", "the archive for machines without Rust runs", dist::step),
@@ -163,7 +160,8 @@ fn list() -> Table {
     table
 }
 
-/// Shows each step as it ends, and calls `stop` while one outlasts `limit`. The results keep the order of the steps.
+/// Prints each step as it finishes, and calls `stop` while any exceeds `limit`. Results are in step
+/// order.
 fn side_by_side(
     group: &[&'static Step],
     workspace: &Workspace,
@@ -178,7 +176,7 @@ fn side_by_side(
             scope.spawn(move || sender.send((at, timed(step, workspace))))
         };
         let running: Vec<_> = group.iter().copied().enumerate().map(start).collect();
-        // Now the loop ends with the last step.
+        // The loop below then ends when the last step finishes.
         drop(sender);
         let mut results: Vec<(usize, Outcome)> = Vec::new();
         let mut stops = 0;
@@ -206,7 +204,7 @@ fn side_by_side(
                         let late =
                             (0..group.len()).filter(|at| results.iter().all(|it| it.0 != *at));
                         let late = late.map(|at| group[at].name).collect::<Vec<_>>().join(", ");
-                        eprintln!("error: {late} does not end, and cannot be stopped: {error}");
+                        eprintln!("error: {late} hangs, and cannot be stopped: {error}");
                         process::exit(2);
                     }
                 }

@@ -1,4 +1,4 @@
-//! The result of a step of the gate.
+//! The result of a CI step: failures, missing tools and notes.
 
 /// The result of a step.
 #[derive(Debug, Default)]
@@ -9,7 +9,7 @@ pub(crate) struct Findings {
     pub(crate) absent: Vec<String>,
     /// The work done, in a few words.
     pub(crate) notes: Vec<String>,
-    /// Nothing could be done at all, because of what is absent.
+    /// Whether the step could not run at all, because a tool is missing.
     pub(crate) idle: bool,
 }
 

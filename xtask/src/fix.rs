@@ -1,4 +1,4 @@
-//! The mutating counterpart of the gate: formats, and applies what clippy suggests.
+//! `cargo xtask fix`: applies clippy's suggestions and formats the workspace.
 
 use crate::workspace::Workspace;
 use crate::{Answer, shell};

@@ -1,4 +1,4 @@
-//! Server processes under real faults, for longer than the ordinary tests take.
+//! `cargo xtask hosts`: long fault injection tests on real server processes.
 
 use std::process::Command;
 
@@ -9,7 +9,8 @@ const FAULTS: &str =
     "serve::hosts::processes_stay_linearizable_while_they_are_killed_paused_and_cut_off";
 const OPERATORS: &str = "serve::operators::operators_lose_nothing_and_stop_no_healthy_majority";
 
-/// A machine within this one, where the tests may mount small disks, and where nobody else has a port. It needs no rights.
+/// Runs a command in unprivileged namespaces, where tests can mount small disks and have all ports
+/// to themselves.
 const APART: [&str; 6] = [
     "--map-root-user",
     "--mount",
@@ -23,19 +24,20 @@ const APART: [&str; 6] = [
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example: cargo xtask hosts --seeds 3 --seconds 60 --nodes 5")]
 pub(crate) struct Args {
-    /// Runs, one after the other: each seed draws other faults.
+    /// The number of consecutive runs; each seed injects different faults.
     #[arg(long, default_value_t = 10, value_name = "N")]
     seeds: u64,
     /// The first seed.
     #[arg(long, default_value_t = 0, value_name = "SEED")]
     first_seed: u64,
-    /// How long the faults of a run last.
+    /// The duration of fault injection in each run.
     #[arg(long, default_value_t = 30, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(8..))]
     seconds: u64,
-    /// Server processes.
+    /// The number of server processes.
     #[arg(long, default_value_t = 3, value_name = "N", value_parser = clap::value_parser!(u64).range(3..=5))]
     nodes: u64,
-    /// Draw the work and the mistakes of operators instead: edited lists, old folders, rescues, joins, clocks, full disks.
+    /// Inject operator actions and mistakes instead: edited member lists, old data directories,
+    /// forced recoveries, joins, wrong clocks, full disks.
     #[arg(long, conflicts_with = "nodes")]
     operators: bool,
 }
@@ -44,7 +46,7 @@ pub(crate) fn run(args: &Args) -> Answer {
     let workspace = Workspace::load()?;
     let test = if args.operators { OPERATORS } else { FAULTS };
     let words = ["test", "--release", "--package", "concord", "--test", "processes"];
-    // There is no network later.
+    // Build first, because the namespace has no network.
     let mut build = workspace.cargo(&words);
     build.arg("--no-run");
     if !shell::show(build)? {
@@ -64,7 +66,7 @@ pub(crate) fn run(args: &Args) -> Answer {
     shell::show(command)
 }
 
-/// The same command in a machine of its own, where the system allows that.
+/// Wraps the command in its own namespaces, if the system allows that.
 fn apart(command: Command) -> Command {
     let mut trial = Command::new("unshare");
     trial.args(APART).args(["sh", "true"]);

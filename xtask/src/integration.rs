@@ -1,12 +1,12 @@
-//! The campaigns in their long form: every protocol, on clusters of several sizes, under several
-//! sets of faults, the determinism check, and the tests that are marked `ignore`.
+//! `cargo xtask integration`: long simulation campaigns over protocols, cluster sizes and fault
+//! sets, the determinism check, and the tests marked `ignore`.
 
 use crate::Answer;
 use crate::campaign::{self, Profile};
 use crate::ci::ignored_tests;
 use crate::workspace::Workspace;
 
-/// Everything by lot, nothing, and each family of faults by itself.
+/// A random subset of all faults, no faults, and each fault family alone.
 const FAULT_SETS: [&str; 6] = [
     "all",
     "none",
@@ -26,14 +26,14 @@ pub(crate) struct Args {
     /// Cluster sizes.
     #[arg(long, value_delimiter = ',', default_value = "3,4,5,7", value_name = "LIST")]
     nodes: Vec<u32>,
-    /// Sets of faults, as `concord sim --faults` takes them: `all` draws a part of them for each
-    /// seed, a list has all of its faults in every seed. Repeat the option for several sets.
+    /// Fault sets, as for `concord sim --faults`: `all` picks a random subset for each seed, and a
+    /// list enables all its faults in every seed. Repeat the option for several sets.
     #[arg(long, default_values = FAULT_SETS, value_name = "SET")]
     faults: Vec<String>,
     /// One protocol only, by the name that `concord sim --protocol` takes.
     #[arg(long, default_value = "all", value_name = "NAME")]
     protocol: String,
-    /// Leave out the tests marked `ignore`, which take half an hour.
+    /// Skip the tests marked `ignore`, which take half an hour.
     #[arg(long)]
     only_campaigns: bool,
 }

@@ -35,23 +35,23 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Task {
-    /// The read-only gate: everything that must hold before a change goes in.
+    /// Runs the CI checks, without changing files.
     Ci(ci::Args),
-    /// The cross-crate campaigns in their long form, and the determinism check.
+    /// Runs long simulation campaigns and the determinism check.
     Integration(integration::Args),
-    /// Real server processes, killed, paused and cut off, with a checked history.
+    /// Kills, pauses and partitions real servers, and checks the clients' history.
     Hosts(hosts::Args),
-    /// Applies one-line mutants to a copy of the workspace and runs the tests that must notice.
+    /// Runs mutation tests: removing a safety check must fail a named test.
     Mutants(mutants::Args),
-    /// Runs the tests and README examples of an earlier commit against the sources of today.
+    /// Runs the tests and README examples of an earlier commit against the current sources.
     Compat(compat::Args),
-    /// The benchmarks beside peers.
+    /// Runs the benchmarks against other libraries.
     Bench(bench::Args),
-    /// Builds a program with each library alone, from an empty folder, and prints the CPU seconds.
+    /// Measures the CPU time of a clean build of each library.
     Builds(builds::Args),
-    /// Makes one archive of `concord` for machines without Rust.
+    /// Builds a binary release archive of `concord`.
     Dist(dist::Args),
-    /// Formats the workspace and applies clippy's suggestions: this one changes files.
+    /// Applies clippy's suggestions and formats the workspace (changes files).
     Fix(fix::Args),
 }
 

@@ -1,4 +1,4 @@
-//! Copies of the workspace that may be changed and built.
+//! Scratch copies of the workspace, for tasks that modify and build the sources.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -9,7 +9,7 @@ use crate::workspace::{Workspace, write};
 /// The content of every file, by its path from the root.
 pub(crate) type Files = BTreeMap<String, Vec<u8>>;
 
-/// The files that git tracks or would offer to track, as they are now.
+/// The current contents of all files that git does not ignore.
 pub(crate) fn files(workspace: &Workspace) -> Result<Files, String> {
     let names = workspace.files()?.into_iter();
     let read = |name: String| match fs::read(workspace.root.join(&name)) {
@@ -19,8 +19,8 @@ pub(crate) fn files(workspace: &Workspace) -> Result<Files, String> {
     names.map(read).collect()
 }
 
-/// Makes `folder` hold exactly `files`. A file that did not change is not touched, so that cargo
-/// rebuilds only what did.
+/// Synchronizes `folder` with `files`. Unchanged files are not touched, so cargo does not rebuild
+/// them.
 pub(crate) fn mirror(folder: &Path, files: &Files) -> Result<(), String> {
     for (name, bytes) in files {
         write(&folder.join(name), bytes)?;

@@ -1,14 +1,15 @@
-//! Mutants: each takes one guard away, and a named test must notice.
+//! `cargo xtask mutants`: mutation testing. Each mutant removes one safety check, and a named test
+//! must then fail.
 //!
-//! A guard whose removal nothing notices is untested. Mutants are data beside the tests of their crate
-//! (`tests/mutants.toml`); a copy of the workspace is changed, never the workspace itself. In that
-//! copy, for each mutant:
+//! Mutants are defined in each crate's `tests/mutants.toml`, and applied to a copy of the
+//! workspace. For each mutant:
 //!
-//! 1. the named test passes on the unchanged source (else `NO BASELINE`);
-//! 2. the change applies exactly once (else `DOES NOT APPLY`);
-//! 3. the changed source compiles (else `DOES NOT COMPILE`: the compiler's refusal proves nothing
-//!    about the tests);
-//! 4. the named test fails within a minute (`KILLED`; else `SURVIVED`, `TIMED OUT` or `CRASHED`).
+//! 1. The named test must pass on the unchanged source (otherwise `NO BASELINE`).
+//! 2. The change must apply exactly once (otherwise `DOES NOT APPLY`).
+//! 3. The changed source must compile, because a compile error says nothing about the tests
+//!    (otherwise `DOES NOT COMPILE`).
+//! 4. The named test must fail within a minute (`KILLED`; otherwise `SURVIVED`, `TIMED OUT` or
+//!    `CRASHED`).
 
 mod apply;
 mod copy;
@@ -43,16 +44,16 @@ pub(crate) struct Args {
     /// Only the mutants of this crate.
     #[arg(long, value_name = "NAME")]
     package: Option<String>,
-    /// List the mutants, the guard each takes away and the test that must notice.
+    /// List each mutant with the safety check it removes and the test that must fail.
     #[arg(long)]
     list: bool,
-    /// Mutants at a time, each in a copy of its own.
+    /// The number of mutants to test in parallel, each in its own copy of the workspace.
     #[arg(long, default_value_t = 1, value_name = "N")]
     jobs: usize,
-    /// Only check that each mutant applies exactly once, and that its test is there.
+    /// Only check that each mutant applies exactly once, and that its test exists.
     #[arg(long)]
     apply_only: bool,
-    /// Let the simulator look for the mutants it is expected to find, and show the seeds it needs.
+    /// Search for the mutants with the simulator, and show the number of seeds needed.
     #[arg(long)]
     simulator: bool,
 }
@@ -83,7 +84,7 @@ pub(crate) fn run(args: &Args) -> Answer {
     Ok(report(&rows))
 }
 
-/// The gate's step: every mutant still applies exactly once, and its test is there.
+/// The CI step: every mutant applies exactly once, and its test exists.
 pub(crate) fn step(workspace: &Workspace) -> Findings {
     let (all, mut failures) = files::all(workspace);
     let mutants: Vec<&Mutant> = all.iter().collect();
@@ -112,7 +113,7 @@ fn chosen<'a>(
 }
 
 fn list(mutants: &[&Mutant]) {
-    let mut table = Table::new(&["mutant", "guard it takes away", "killed by", "simulator"]);
+    let mut table = Table::new(&["mutant", "safety check removed", "killed by", "simulator"]);
     for mutant in mutants {
         let simulator = mutant.simulator.as_ref().map(ToString::to_string);
         table.row([
@@ -131,7 +132,7 @@ struct Row<'a> {
     elapsed: Duration,
 }
 
-/// All baselines first: each file is then rebuilt once a mutant, not twice.
+/// Runs all baselines first, so that each mutant causes one rebuild instead of two.
 fn kill_all<'a>(
     workspace: &Workspace,
     mutants: &[&'a Mutant],
@@ -157,7 +158,7 @@ fn kill_all<'a>(
     })
 }
 
-/// Shares `items` out among the copies, a thread each. The answers keep the order of the items.
+/// Distributes `items` over the copies, with one thread each. Results are in item order.
 fn share<T: Sync, R: Send>(
     copies: &[Copy],
     items: &[T],

@@ -1,4 +1,4 @@
-//! Running other programs: their output kept, their time limited.
+//! Subprocess helpers, with output capture and timeouts.
 
 use std::env;
 use std::io::{self, PipeReader, Read};
@@ -22,7 +22,8 @@ impl Run {
     }
 }
 
-/// The cargo that runs this task, without what it told us about our own package.
+/// The cargo that runs this task, without the environment variables that it set for xtask's own
+/// package.
 pub(crate) fn cargo() -> Command {
     let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     let ours = |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
@@ -34,7 +35,7 @@ pub(crate) fn cargo() -> Command {
     command
 }
 
-/// The same command, at a priority that gives way to whatever else runs here, where the system has `nice`.
+/// Runs the command at a low priority, if `nice` is available.
 pub(crate) fn patient(command: Command) -> Command {
     let mut nice = Command::new("nice");
     nice.arg("true");
@@ -97,7 +98,7 @@ fn finish(
     let failed = |error: io::Error| format!("cannot run `{line}`: {error}");
     let start = Instant::now();
     let mut child = command.spawn().map_err(failed)?;
-    // The writing ends live in `command`: without this the pipe would never end.
+    // `command` owns the write ends. Without dropping it, the pipe would never reach EOF.
     drop(command);
     let output = thread::spawn(move || {
         let mut bytes = Vec::new();
@@ -144,7 +145,7 @@ pub(crate) fn check(command: Command) -> Result<String, String> {
     }
 }
 
-/// Runs `command` with its output on ours, and tells whether it succeeded.
+/// Runs `command` with inherited output, and returns whether it succeeded.
 pub(crate) fn show(mut command: Command) -> Result<bool, String> {
     let line = line(&command);
     eprintln!("$ {line}");
@@ -152,7 +153,7 @@ pub(crate) fn show(mut command: Command) -> Result<bool, String> {
     Ok(status.success())
 }
 
-/// Runs `command` for its standard output; standard error is ours.
+/// Runs `command` and captures its standard output. Standard error is inherited.
 pub(crate) fn stdout(mut command: Command) -> Result<(ExitStatus, String), String> {
     let line = line(&command);
     let output = command

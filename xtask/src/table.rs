@@ -1,4 +1,4 @@
-//! Text tables: columns as wide as their widest cell, numbers to the right.
+//! Plain-text tables with aligned columns. Numbers are right-aligned.
 
 use std::fmt;
 use std::time::Duration;
@@ -52,7 +52,7 @@ fn is_number(cell: &str) -> bool {
     cell.chars().all(|c| c.is_ascii_digit() || ".,-_%".contains(c))
 }
 
-/// A number with its thousands apart: 12,345.
+/// A number with thousands separators: 12,345.
 pub(crate) fn thousands(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();

@@ -16,10 +16,10 @@ pub(crate) struct Workspace {
     pub(crate) root: PathBuf,
     target_directory: PathBuf,
     pub(crate) packages: Vec<Package>,
-    /// How many times their seeds the campaigns of the long tests have.
+    /// The multiplier for the number of seeds in the long tests.
     #[serde(default = "once")]
     pub(crate) times: u32,
-    /// Whether ordinary builds do without the cache that speeds up the next one.
+    /// Whether incremental compilation is disabled.
     #[serde(default)]
     pub(crate) is_built_once: bool,
 }
@@ -36,7 +36,7 @@ pub(crate) struct Package {
     pub(crate) dependencies: Vec<Dependency>,
     pub(crate) features: BTreeMap<String, Vec<String>>,
     pub(crate) targets: Vec<Target>,
-    /// The registries it may go to: empty for none, absent for any.
+    /// The registries that it may be published to: empty for none, absent for any.
     pub(crate) publish: Option<Vec<String>>,
 }
 
@@ -55,13 +55,13 @@ pub(crate) struct Target {
     pub(crate) name: String,
     pub(crate) kind: Vec<String>,
     pub(crate) src_path: PathBuf,
-    /// Whether `cargo test` runs it without being asked.
+    /// Whether `cargo test` runs it by default.
     #[serde(default)]
     pub(crate) test: bool,
 }
 
 impl Workspace {
-    /// Asks cargo.
+    /// Loads the workspace with `cargo metadata`.
     pub(crate) fn load() -> Result<Self, String> {
         let mut command = shell::cargo();
         command.args(["metadata", "--format-version", "1", "--no-deps"]).current_dir(root());
@@ -121,7 +121,7 @@ impl Workspace {
             .filter(|package| package.library().is_some())
     }
 
-    /// Every file that git tracks or would offer to track, relative to the root, sorted.
+    /// All files that git does not ignore, relative to the root, sorted.
     pub(crate) fn files(&self) -> Result<Vec<String>, String> {
         let mut command = Command::new("git");
         command.args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"]);
@@ -160,8 +160,8 @@ pub(crate) fn read(path: &Path) -> Result<String, String> {
     fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))
 }
 
-/// Writes a file and the folders above it, unless it already has this content: cargo rebuilds what
-/// is newer.
+/// Writes a file and creates its parent directories. An unchanged file is not touched, so cargo
+/// does not rebuild it.
 pub(crate) fn write(path: &Path, content: &[u8]) -> Result<(), String> {
     if fs::read(path).is_ok_and(|old| old == content) {
         return Ok(());

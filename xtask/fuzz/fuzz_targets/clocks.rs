@@ -1,4 +1,5 @@
-//! Clocks on the wire: the first byte chooses the kind. A clock that is read is written as the same bytes.
+//! Fuzzes clock decoding: a decoded clock re-encodes to the same bytes. The first byte selects the
+//! clock type.
 
 #![no_main]
 

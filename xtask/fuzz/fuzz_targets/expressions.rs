@@ -1,4 +1,4 @@
-//! Expressions of quorums: a written expression reads the same.
+//! Fuzzes the quorum expression parser: a parsed expression round-trips through its printed form.
 
 #![no_main]
 

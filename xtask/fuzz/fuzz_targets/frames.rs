@@ -1,4 +1,4 @@
-//! Frames of messages: what decodes also encodes, to a frame that decodes to the same.
+//! Fuzzes message framing: a decoded message round-trips through the encoder.
 
 #![no_main]
 
@@ -9,7 +9,7 @@ type Body = (u64, Vec<u8>, Option<String>);
 
 fuzz_target!(|bytes: &[u8]| {
     let framing = Framing::new(Bincode, 1 << 16);
-    // A frame with a right checksum is rare, so the body is also tried alone.
+    // Random input rarely has a valid checksum, so also decode it as a bare body.
     let bodies = [framing.decode::<Body>(bytes), framing.decode_body(bytes)];
     for body in bodies.into_iter().flatten() {
         let mut frame = Vec::new();

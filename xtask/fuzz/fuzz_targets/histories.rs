@@ -1,5 +1,5 @@
-//! Histories in every format: the first byte chooses the format and the length of the pieces. The content is the same
-//! for any division into pieces, and a written history reads the same.
+//! Fuzzes the history parsers: the result is independent of chunk boundaries, and round-trips
+//! through the writer. The first byte selects the format and the chunk size.
 
 #![no_main]
 

@@ -1,4 +1,4 @@
-//! Plan files. A text is a plan, or is refused with the place of the reason.
+//! Fuzzes the plan parser: any text either parses or is rejected with a position.
 
 #![no_main]
 

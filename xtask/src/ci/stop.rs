@@ -1,7 +1,8 @@
-//! Stops the programs of steps that do not end.
+//! Timeout handling: kills the processes of CI steps that hang.
 //!
-//! A test that hangs is the grandchild of a cargo, and holds the pipe from which its step reads. So all descendants of the gate
-//! are stopped. A process group for each step would keep an interrupt from the terminal away from them.
+//! A hung test is a descendant of cargo, and keeps its step's output pipe open. So all descendants
+//! of this process are killed. A process group per step is not used, because Ctrl-C would not reach
+//! it.
 
 use std::process::Command;
 
@@ -10,7 +11,8 @@ use crate::shell;
 /// Kills every program that `ancestor` has started, directly or not.
 pub(super) fn descendants(ancestor: u32) -> Result<(), String> {
     let found = below(ancestor, &shell::check(list())?);
-    // The shell has `kill` where the system has no such program. It fails for those that have ended meanwhile, such as `ps`.
+    // Use the shell builtin, because `kill` may not be installed. It fails for processes that have
+    // already exited, such as `ps`.
     let mut kill = Command::new("sh");
     kill.args(["-c", "kill -9 \"$@\"", "sh"]).args(found.iter().map(u32::to_string));
     shell::run(kill, None).map(drop)
@@ -22,8 +24,8 @@ fn list() -> Command {
     command
 }
 
-/// `list` has a line for each process: its number, and that of its parent. Parents come before their children in the result, so
-/// that none starts a successor.
+/// `list` has one line per process, with its PID and parent PID. The result lists parents before
+/// children, so that none can start a replacement.
 fn below(ancestor: u32, list: &str) -> Vec<u32> {
     let pair = |line: &str| {
         let mut numbers = line.split_whitespace().map(str::parse::<u32>);
@@ -56,7 +58,7 @@ mod tests {
         use std::process::Stdio;
 
         if !shell::works(list()) {
-            return println!("tool absent: ps: the gate cannot stop a step that does not end");
+            return println!("tool absent: ps: a step that hangs cannot be stopped");
         }
         let mut command = Command::new("sh");
         command.args(["-c", "sh -c 'sleep 30 & echo started; wait; echo slept'; echo over"]);

@@ -1,4 +1,4 @@
-//! Applying a mutant to the text of its file: exactly once, or not at all.
+//! Application of a mutant to source text. Its pattern must match exactly once.
 
 use super::table::Mutant;
 

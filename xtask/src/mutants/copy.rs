@@ -1,4 +1,4 @@
-//! A copy of the workspace that mutants may change, with a build folder of its own.
+//! A copy of the workspace for applying mutants, with its own target directory.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use crate::mirror::{files, mirror};
 use crate::shell;
 use crate::workspace::{Workspace, read, write};
 
-/// The files that git tracks or would offer to track, as they are now.
+/// A copy of all files that git does not ignore.
 #[derive(Debug)]
 pub(super) struct Copy {
     root: PathBuf,
@@ -39,14 +39,14 @@ impl Copy {
         self.target.join(profile).join(format!("{name}{}", std::env::consts::EXE_SUFFIX))
     }
 
-    /// A folder for what programs write.
+    /// A directory for the output files of runs.
     pub(super) fn runs(&self) -> Result<&Path, String> {
         fs::create_dir_all(&self.target)
             .map_err(|error| format!("{}: {error}", self.target.display()))?;
         Ok(&self.target)
     }
 
-    /// Applies `mutant`, calls `body`, and takes the mutant back whatever happened.
+    /// Applies `mutant`, calls `body`, and reverts the mutant even if `body` fails.
     pub(super) fn with<T>(
         &self,
         mutant: &Mutant,

@@ -1,4 +1,4 @@
-//! The mutants of the workspace: data beside the tests of their crate.
+//! Discovery of the workspace's mutant files.
 //!
 //! A crate has them in `tests/mutants.toml`, or in several files of `tests/mutants/`.
 
@@ -36,7 +36,7 @@ pub(super) fn all(workspace: &Workspace) -> (Vec<Mutant>, Vec<String>) {
     (mutants, errors)
 }
 
-/// The folder of the crate whose mutants this file has, if it has any.
+/// The directory of the crate that owns this file, if it is a mutant file.
 fn home(name: &str) -> Option<&str> {
     let (folder, rest) = name.rsplit_once("/tests/mutants")?;
     let is_data = rest == ".toml" || rest.starts_with('/') && rest.ends_with(".toml");

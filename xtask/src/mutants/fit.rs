@@ -1,7 +1,8 @@
-//! Whether mutants fit the sources: each applies exactly once, and the test that must notice is there.
+//! Static validation of mutants: each applies exactly once, and its test exists.
 //!
-//! The text of the sources decides, because to build every test takes minutes. The last part of a test's name is its
-//! function. Those before it, `tests` aside, are modules, and one of them is the file: macros make modules too.
+//! The check searches the source text, because building every test takes minutes. The last segment
+//! of a test path must be a function. The others, except `tests`, are modules. Only one of them has
+//! to match the file, because macros also generate modules.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -10,7 +11,7 @@ use super::apply;
 use super::table::{Mutant, Place, Test};
 use crate::workspace::{Workspace, read};
 
-/// The mutants that do not fit, with their place and the reason.
+/// The invalid mutants, each with its position and the reason.
 pub(super) fn misfits(workspace: &Workspace, mutants: &[&Mutant]) -> Vec<String> {
     match Sources::of(workspace) {
         Ok(sources) => sources.misfits(mutants),
@@ -53,7 +54,7 @@ impl Sources {
         misfits
     }
 
-    /// Whether the test is where its name says.
+    /// Whether the test exists at its path.
     fn have(&self, test: &Test) -> bool {
         let (modules, function) = test.name.rsplit_once("::").unwrap_or(("", &test.name));
         let modules = modules.split("::");
@@ -62,7 +63,7 @@ impl Sources {
             Place::Lib | Place::Program => (test.folder.join("src"), None),
             Place::File(name) => (test.folder.join("tests"), Some(name.as_str())),
         };
-        // At the root of a test program is its own file.
+        // A test at the root of a test binary is in that binary's own file.
         let mut names: Vec<&str> = modules.collect();
         names.extend(file.filter(|_| names.is_empty()));
         let head = format!("fn {function}(");

@@ -1,4 +1,4 @@
-//! Lets the simulator look for mutants, and counts the seeds it needs.
+//! `mutants --simulator`: measures how many seeds the simulator needs to detect each mutant.
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -58,7 +58,8 @@ pub(super) fn run(workspace: &Workspace, mutants: &[&Mutant]) -> Answer {
 fn hunt(copy: &Copy, expected: &Expected) -> Result<Quarry, String> {
     let seeds_max = expected.seeds_max;
     let mut build = copy.cargo(&["build", "--quiet", "--release", "--package", "concord"]);
-    // Each mutant is a build, and most are found in a few seeds, which are the same in every build.
+    // Each mutant needs a rebuild and most need few seeds, so skip optimization. Seeds behave
+    // identically in every build.
     build.args(["--config", "profile.release.package.concord.opt-level=0"]);
     build.env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "16");
     shell::check(build)?;
@@ -86,7 +87,7 @@ fn hunt(copy: &Copy, expected: &Expected) -> Result<Quarry, String> {
     }
 }
 
-/// A failure counts once the file that it wrote has been replayed, to the same hash and violation.
+/// A failure counts only if its replay file reproduces the same hash and violation.
 fn found_in(copy: &Copy, campaign: &Campaign) -> Result<Quarry, String> {
     let seed = campaign.first_violating_seed();
     let (Some(seed), Some(artefact)) = (seed, campaign.artefact()) else {
@@ -109,10 +110,10 @@ fn attempt(command: Command) -> Result<Vec<Campaign>, String> {
     let line = shell::line(&command);
     let run = shell::run_quietly(command, Some(ATTEMPT_LIMIT))?;
     let Some(status) = run.status else {
-        return Err(format!("`{line}` did not end within {} s", ATTEMPT_LIMIT.as_secs()));
+        return Err(format!("`{line}` did not finish within {} s", ATTEMPT_LIMIT.as_secs()));
     };
     match status.code() {
         Some(0 | 1 | 3) => campaign::parse(&run.output),
-        _ => Err(format!("`{line}` ended with {status}: no verdict")),
+        _ => Err(format!("`{line}` exited with {status}: no verdict")),
     }
 }

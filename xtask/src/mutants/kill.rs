@@ -1,4 +1,4 @@
-//! Runs the named test without the mutant, then with it.
+//! Mutant verdicts: runs the named test without the mutant, then with it.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -10,7 +10,7 @@ use super::copy::Copy;
 use super::table::{Mutant, Place, Test};
 use crate::shell::{self, Run};
 
-/// How long the named test may take to notice.
+/// The time limit of the named test.
 const TEST_LIMIT: Duration = Duration::from_secs(60);
 
 /// The result of a mutant. All but `Killed` are failures, with their evidence.
@@ -18,12 +18,12 @@ const TEST_LIMIT: Duration = Duration::from_secs(60);
 pub(super) enum Verdict {
     Killed,
     Survived,
-    /// The test failed, did not exist or did not end on the unchanged source.
+    /// The test failed, was missing or timed out on the unchanged source.
     NoBaseline(String),
     DoesNotApply(String),
     DoesNotCompile(String),
     TimedOut,
-    /// The test program ended without saying that the test failed.
+    /// The test binary exited without reporting that the test failed.
     Crashed(String),
 }
 
@@ -51,14 +51,14 @@ impl Verdict {
     }
 }
 
-/// Why the named test cannot judge, if the unchanged source does not pass it.
+/// A verdict if the test does not pass on the unchanged source.
 pub(super) fn baseline(copy: &Copy, test: &Test) -> Result<Option<Verdict>, String> {
     let evidence = match build(copy, test)? {
         Err(output) => output,
         Ok(program) => match judge(test, &program.run(test)?) {
             Verdict::Survived => return Ok(None),
             Verdict::Killed => "the test fails on the unchanged source".to_owned(),
-            verdict => verdict.evidence().unwrap_or("the test does not end").to_owned(),
+            verdict => verdict.evidence().unwrap_or("the test timed out").to_owned(),
         },
     };
     Ok(Some(Verdict::NoBaseline(evidence)))
@@ -77,7 +77,7 @@ pub(super) fn kill(copy: &Copy, mutant: &Mutant) -> Result<(Verdict, Duration), 
     .or_else(|error| Ok((Verdict::DoesNotApply(error), Duration::ZERO)))
 }
 
-/// A test program that is built, and the folder that cargo would run it in.
+/// A built test binary, and the directory that cargo would run it in.
 struct Program {
     path: PathBuf,
     folder: PathBuf,
@@ -105,7 +105,7 @@ fn build(copy: &Copy, test: &Test) -> Result<Result<Program, String>, String> {
     program(test, &run.output).map(Ok)
 }
 
-/// The test program among cargo's messages, one JSON object a line.
+/// Finds the test binary in cargo's JSON messages.
 fn program(test: &Test, messages: &str) -> Result<Program, String> {
     let target = match &test.place {
         Place::Lib => test.package.replace('-', "_"),
@@ -121,7 +121,7 @@ fn program(test: &Test, messages: &str) -> Result<Program, String> {
         let folder = manifest.parent()?.to_path_buf();
         (is_test && is_target).then(|| Program { path: path.into(), folder })
     });
-    found.ok_or_else(|| format!("cargo built no test program for {test}"))
+    found.ok_or_else(|| format!("cargo built no test binary for {test}"))
 }
 
 fn errors(messages: &str) -> String {
@@ -135,7 +135,7 @@ fn errors(messages: &str) -> String {
     shell::tail(&rendered, 40)
 }
 
-/// Reads what the test program printed about exactly this test.
+/// Derives the verdict from the test binary's output for this test.
 fn judge(test: &Test, run: &Run) -> Verdict {
     let Some(status) = run.status else {
         return Verdict::TimedOut;

@@ -1,4 +1,4 @@
-//! Reads the text of one data file. An error names file, line, mutant and key.
+//! The parser for mutant files. Errors name the file, line, mutant and key.
 
 use std::path::{Component, Path};
 
@@ -16,7 +16,7 @@ pub(super) struct Source<'a> {
     /// From the root of the workspace.
     pub(super) name: &'a str,
     pub(super) text: &'a str,
-    /// The folder of `home`, from the root of the workspace.
+    /// The directory of `home`, relative to the workspace root.
     pub(super) folder: &'a str,
     pub(super) home: &'a Package,
     pub(super) packages: &'a [Package],
@@ -25,7 +25,7 @@ pub(super) struct Source<'a> {
 impl Source<'_> {
     /// The mutants in the order of the file, and an error for each that cannot be read.
     pub(super) fn mutants(&self) -> (Vec<Mutant>, Vec<String>) {
-        // One error in the form causes others: only the first is shown.
+        // One syntax error causes others, so only the first is shown.
         let file = match DeTable::parse(self.text) {
             Ok(file) => file,
             Err(error) => return (Vec::new(), vec![self.refused(&error)]),
@@ -43,7 +43,7 @@ impl Source<'_> {
         (mutants, errors)
     }
 
-    /// The parser's message does not name the text that it refuses.
+    /// Adds the offending text, which the TOML parser's message omits.
     fn refused(&self, error: &toml::de::Error) -> String {
         let at = error.span().unwrap_or_default().start;
         let before = self.text.get(..at).unwrap_or_default();
@@ -69,7 +69,7 @@ impl Source<'_> {
         let file = fields.text("file")?;
         let is_inside = |part: Component<'_>| matches!(part, Component::Normal(_));
         if !Path::new(file).components().all(is_inside) {
-            return Err(fields.wrong("file", "expected a path from the crate's folder into it"));
+            return Err(fields.wrong("file", "expected a relative path inside the crate"));
         }
         let package = match fields.table.contains_key("package") {
             true => {
@@ -146,12 +146,12 @@ impl<'a> Fields<'a> {
 
     fn any_text(&self, key: &str) -> Result<&str, String> {
         let text = self.get(key)?.as_str();
-        text.ok_or_else(|| self.wrong(key, "expected a text"))
+        text.ok_or_else(|| self.wrong(key, "expected a string"))
     }
 
     fn text(&self, key: &str) -> Result<&str, String> {
         match self.any_text(key)? {
-            "" => Err(self.wrong(key, "expected a text that is not empty")),
+            "" => Err(self.wrong(key, "expected a non-empty string")),
             text => Ok(text),
         }
     }
@@ -160,7 +160,7 @@ impl<'a> Fields<'a> {
         let number = self.get(key)?.as_integer();
         let number = number.and_then(|n| u64::from_str_radix(n.as_str(), n.radix()).ok());
         let count = number.filter(|count| *count > 0);
-        count.ok_or_else(|| self.wrong(key, "expected a whole number above zero"))
+        count.ok_or_else(|| self.wrong(key, "expected a positive integer"))
     }
 
     fn simulator(&self) -> Result<Option<Expected>, String> {
@@ -270,10 +270,10 @@ package = "other"
 
     #[test]
     fn a_value_of_the_wrong_kind_is_refused() {
-        refused("\"one vote a term\"", "7", 3, &["votes-twice: guard", "a text"]);
-        refused("\"one vote a term\"", "\"\"", 3, &["votes-twice: guard", "not empty"]);
-        refused("2_000", "0", 10, &["simulator: seeds", "above zero"]);
-        refused("2_000", "\"many\"", 10, &["simulator: seeds", "above zero"]);
+        refused("\"one vote a term\"", "7", 3, &["votes-twice: guard", "a string"]);
+        refused("\"one vote a term\"", "\"\"", 3, &["votes-twice: guard", "non-empty"]);
+        refused("2_000", "0", 10, &["simulator: seeds", "positive integer"]);
+        refused("2_000", "\"many\"", 10, &["simulator: seeds", "positive integer"]);
         refused("{ protocol = \"raft\", nodes = 5, seeds = 2_000 }", "true", 10, &["a table"]);
         refused("\n[votes-twice]", "votes = 1\n[votes-twice]", 1, &["votes", "a table"]);
     }
@@ -286,7 +286,7 @@ package = "other"
     #[test]
     fn a_file_outside_the_crate_is_refused() {
         for path in ["../b/src/vote.rs", "/vote.rs"] {
-            refused("src/vote.rs", path, 4, &["votes-twice: file", "the crate's folder"]);
+            refused("src/vote.rs", path, 4, &["votes-twice: file", "inside the crate"]);
         }
     }
 

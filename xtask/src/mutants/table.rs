@@ -1,4 +1,4 @@
-//! A mutant, and the test that must notice it.
+//! Mutant definitions: the source change, and the test that must detect it.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use crate::ci::PROGRAMS;
 use crate::workspace::Package;
 
-/// A small change that takes one guard away.
+/// A small change that removes one safety check.
 #[derive(Debug)]
 pub(super) struct Mutant {
     /// File and line of its data.
@@ -32,29 +32,30 @@ pub(super) struct Expected {
     pub(super) seeds_max: u64,
 }
 
-/// The test that must notice.
+/// The test that must fail.
 #[derive(Debug)]
 pub(super) struct Test {
     pub(super) package: String,
-    /// The package's folder.
+    /// The package's directory.
     pub(super) folder: PathBuf,
     pub(super) place: Place,
-    /// As the test program prints it.
+    /// The name as the test binary prints it.
     pub(super) name: String,
 }
 
-/// Which of a package's test programs.
+/// One of a package's test binaries.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Place {
     Lib,
     Program,
-    /// A program of `tests/`.
+    /// An integration test in `tests/`.
     File(String),
 }
 
 impl Test {
-    /// Finds the program of a path. A module `tests` belongs to unit tests; any other path may begin with the name of
-    /// its program, and must where that is not the only ordinary one of the package.
+    /// Resolves a test path to its binary. A path with a `tests` module is a unit test. Any other
+    /// path may begin with the name of its binary, and must do so unless that is the package's only
+    /// ordinary integration test.
     pub(super) fn of(package: &Package, path: &str) -> Result<Self, String> {
         let test = |place, name: &str| Self {
             package: package.name.clone(),
@@ -80,9 +81,9 @@ impl Test {
         match (named, ordinary.as_slice()) {
             (Some((program, name)), _) => Ok(test(Place::File(program.to_owned()), name)),
             (None, [only]) => Ok(test(Place::File((*only).to_owned()), path)),
-            (None, []) => Err(format!("{} has no test program", package.name)),
+            (None, []) => Err(format!("{} has no test binary", package.name)),
             (None, _) => Err(format!(
-                "{path:?} must begin with a test program of {}: {}",
+                "{path:?} must begin with a test binary of {}: {}",
                 package.name,
                 ordinary.join(", ")
             )),
@@ -91,7 +92,7 @@ impl Test {
 }
 
 impl Place {
-    /// As cargo takes it, in the profile of its kind.
+    /// The cargo arguments that select this binary and its profile.
     pub(super) fn words(&self) -> Vec<&str> {
         match self {
             Self::Lib => vec!["--lib"],
