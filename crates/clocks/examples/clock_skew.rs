@@ -16,7 +16,8 @@ fn main() -> Result<(), ClockError> {
     println!("bob's clock is {SKEW_MS} ms behind, and the message takes {DELAY_MS} ms");
     println!("wall clocks:   sent at {alice_ms}, received at {bob_ms}: the order is wrong");
 
-    // A hybrid stamp is `milliseconds+count`. The receiver's stamp always exceeds that of the message.
+    // A hybrid stamp is `milliseconds+count`. The receiver's stamp always exceeds that of the
+    // message.
     let policy = DriftPolicy::Reject { ahead_max_ms: 500 };
     let (mut alice, mut bob) = (Hlc::new(policy), Hlc::new(policy));
     let sent = alice.send(alice_ms)?;

@@ -22,7 +22,8 @@ fn main() -> Result<(), ClockError> {
     println!("bob:   receives at time {received} = max({bob_local}, {sent}) + 1");
     assert!(sent < received);
 
-    // Concurrent events can have equal times. The process name breaks the tie, which gives a total order.
+    // Concurrent events can have equal times. The process name breaks the tie, which gives a total
+    // order.
     let first = LamportStamp::new(alice_local, "alice");
     let second = LamportStamp::new(bob_local, "bob");
     println!("total order of the two local events: {first} < {second}");

@@ -1,23 +1,22 @@
-//! An actor that can lose its memory: its name, and the number of its current life.
+//! Actor incarnations: a new identity for an actor that has lost its state.
 
 use core::fmt;
 
 use crate::ClockError;
 use crate::text::{Form, Name};
 
-/// An actor in one of its lives.
+/// An actor ID with an incarnation number.
 ///
-/// A clock is safe only as long as no actor counts the same number twice. An actor that lost its
-/// state, or was restored from a backup, has forgotten which numbers it used. Under its old name it
-/// would give old dots to new events, and every peer would drop them as already seen. It therefore
-/// goes on as another actor: the same `id`, the next `incarnation`.
+/// A clock is correct only if no actor uses a counter value twice. An actor that lost its state, or
+/// was restored from a backup, does not know which values it has used. Under its old name it would
+/// assign old dots to new events, and peers would discard those as duplicates. It must therefore
+/// continue with the same `id` and the next `incarnation`.
 ///
-/// The incarnation must come from somewhere that survives the loss, or is unique by construction:
-/// a counter in the cluster's configuration, a lease, the time of start where clocks can be trusted
-/// to have moved on, or random bits.
+/// The incarnation must survive the loss or be unique by construction. Use a counter in the cluster
+/// configuration, a lease, random bits, or the start time if the wall clock is trustworthy.
 ///
-/// Every clock treats the lives of one actor as different actors. The old one is dropped like any
-/// actor that has left, when [`Roster::retire`](crate::Roster::retire) allows it.
+/// Clocks treat incarnations as different actors. Remove an old one like any departed actor, with
+/// [`Roster::retire`](crate::Roster::retire).
 ///
 /// ```
 /// use clocks::Actor;
@@ -35,15 +34,15 @@ use crate::text::{Form, Name};
     serde(deny_unknown_fields)
 )]
 pub struct Actor<I> {
-    // The derived order compares the fields from the top: lives of one actor stand together.
-    /// The name that the actor keeps.
+    // The derived order follows the field order, so the incarnations of one actor are adjacent.
+    /// The stable ID of the actor.
     pub id: I,
-    /// The number of the life, greater for later ones.
+    /// The incarnation number, which increases after each loss of state.
     pub incarnation: u64,
 }
 
 impl<I> Actor<I> {
-    /// The actor `id` in the life numbered `incarnation`.
+    /// Creates an actor with this ID and incarnation.
     ///
     /// ```
     /// assert_eq!(clocks::Actor::new(7, 0).to_string(), "7#0");
@@ -53,7 +52,7 @@ impl<I> Actor<I> {
         Self { id, incarnation }
     }
 
-    /// The same actor in the life after this one.
+    /// The next incarnation of this actor.
     ///
     /// # Errors
     ///

@@ -1,7 +1,7 @@
-//! A dense clock of a few slots that are known when the program is compiled.
+//! A fixed-size vector clock whose width is a compile-time constant.
 //!
-//! The rules are those of [`VectorClock`] (Fidge 1988; Mattern 1989). The counters lie in the clock
-//! itself: nothing is allocated, nothing is looked up, and the loops are unrolled where they are used.
+//! The algorithm is that of [`VectorClock`] (Fidge 1988; Mattern 1989). The counters are stored
+//! inline, so nothing is allocated and the loops are unrolled at the call site.
 
 use core::cmp::Ordering;
 use core::fmt;
@@ -10,15 +10,14 @@ use core::slice;
 
 use crate::{Causality, ClockError, Dot, VectorClock, VectorDelta, kernel};
 
-/// A vector clock of `N` slots, held in place: `Copy`, and without any allocation.
+/// A vector clock with `N` inline slots. It is `Copy` and never allocates.
 ///
-/// For the usual three to seven replicas, where the number never changes while the program runs.
-/// Two such clocks always have the same width, so most questions need no error. The caller assigns
-/// the slots, and there is no epoch. If slots change hands, use a [`VectorClock`] over a
-/// [`Roster`](crate::Roster).
+/// It suits a fixed group of three to seven replicas. Both operands always have the same width, so
+/// most operations are infallible. The caller assigns the slots, and there is no epoch. If the
+/// membership can change, use a [`VectorClock`] with a [`Roster`](crate::Roster).
 ///
-/// `a < b` says that `a` happened before `b`; [`compare`](Self::compare) gives all four answers a
-/// name. Space: 8 bytes a slot.
+/// `a < b` means that `a` happened before `b`, and [`compare`](Self::compare) distinguishes all
+/// four relations. Space: 8 bytes per slot.
 ///
 /// ```
 /// use clocks::ArrayClock;
@@ -37,7 +36,7 @@ pub struct ArrayClock<const N: usize> {
 }
 
 impl<const N: usize> ArrayClock<N> {
-    /// A clock before any event: every counter is zero.
+    /// Creates a clock with all counters at zero.
     ///
     /// ```
     /// assert_eq!(clocks::ArrayClock::<3>::new().as_array(), &[0, 0, 0]);
@@ -47,7 +46,7 @@ impl<const N: usize> ArrayClock<N> {
         Self::from_counters([0; N])
     }
 
-    /// A clock with these counters in the order of their slots.
+    /// Creates a clock from one counter per slot.
     ///
     /// ```
     /// assert_eq!(clocks::ArrayClock::from_counters([4, 0, 2]).get(2), 2);
@@ -58,12 +57,12 @@ impl<const N: usize> ArrayClock<N> {
         Self { counters }
     }
 
-    /// Counts one event of the actor in `slot`, and returns its name: number 1 for the first. O(1).
+    /// Increments the counter in `slot` for a local event, and returns the event's dot. O(1).
     ///
     /// # Errors
     ///
-    /// [`ClockError::UnknownSlot`] from `N` on, [`ClockError::CounterExhausted`] at [`u64::MAX`]. The
-    /// clock is then unchanged.
+    /// [`ClockError::UnknownSlot`] if `slot >= N`, or [`ClockError::CounterExhausted`] at
+    /// [`u64::MAX`]. The clock is then unchanged.
     ///
     /// ```
     /// let mut clock = clocks::ArrayClock::<2>::new();
@@ -83,12 +82,12 @@ impl<const N: usize> ArrayClock<N> {
         Ok(dot)
     }
 
-    /// Counts the sending of a message by the actor in `slot`, and returns the clock that the message
-    /// must carry: a copy. O(`N`).
+    /// Records a send event in `slot`, and returns a copy of the clock to attach to the message.
+    /// O(`N`).
     ///
     /// # Errors
     ///
-    /// As [`tick`](Self::tick). The clock is then unchanged.
+    /// The same as for [`tick`](Self::tick). The clock is then unchanged.
     ///
     /// ```
     /// let mut clock = clocks::ArrayClock::<2>::new();
@@ -101,13 +100,13 @@ impl<const N: usize> ArrayClock<N> {
         Ok(*self)
     }
 
-    /// Counts the receipt, by the actor in `slot`, of a message that carries the clock `remote`, and
-    /// returns the name of that event. The clock becomes the join of both, then counts the receipt.
+    /// Merges `remote`, the clock of a received message, then records the receive event in `slot`
+    /// and returns its dot.
     ///
     /// # Errors
     ///
-    /// [`ClockError::UnknownSlot`] from `N` on; [`ClockError::CounterExhausted`] if either clock has
-    /// [`u64::MAX`] in `slot`. The clock is then unchanged: nothing of `remote` was merged.
+    /// [`ClockError::UnknownSlot`] if `slot >= N`; [`ClockError::CounterExhausted`] if either clock
+    /// has [`u64::MAX`] in `slot`. The clock is then unchanged.
     ///
     /// ```
     /// use clocks::ArrayClock;
@@ -126,8 +125,8 @@ impl<const N: usize> ArrayClock<N> {
         Ok(dot)
     }
 
-    /// Joins `other` into this clock, so that it knows every event that either knew, and returns
-    /// whether it learned something: the greater entry of each slot. O(`N`).
+    /// Sets this clock to the pointwise maximum (join) with `other`, and returns whether it
+    /// changed. O(`N`).
     ///
     /// ```
     /// use clocks::ArrayClock;
@@ -142,7 +141,7 @@ impl<const N: usize> ArrayClock<N> {
         kernel::join_array(&mut self.counters, &other.counters)
     }
 
-    /// Makes this clock the join of `left` and `right`, whatever it was before. O(`N`).
+    /// Overwrites this clock with the join of `left` and `right`. O(`N`).
     ///
     /// ```
     /// use clocks::ArrayClock;
@@ -156,8 +155,8 @@ impl<const N: usize> ArrayClock<N> {
         kernel::join_array_into(&mut self.counters, &left.counters, &right.counters);
     }
 
-    /// Lowers this clock to the events that both it and `other` know, and returns whether it
-    /// changed: the smaller entry of each slot. The dual of [`merge`](Self::merge). O(`N`).
+    /// Sets this clock to the pointwise minimum (meet) with `other`, and returns whether it
+    /// changed. O(`N`).
     ///
     /// ```
     /// use clocks::ArrayClock;
@@ -172,10 +171,10 @@ impl<const N: usize> ArrayClock<N> {
         kernel::meet_array(&mut self.counters, &other.counters)
     }
 
-    /// The events that this clock knows and `base` does not. [`apply`](Self::apply) adds them to
-    /// any clock that knows at least `base`. O(`N`); the delta allocates if it has events.
+    /// The delta from `base`: the events of this clock that `base` lacks. Any clock that contains
+    /// `base` can [`apply`](Self::apply) it. O(`N`); the delta allocates if it has events.
     ///
-    /// It is the delta of a [`VectorClock`] of epoch 0, which can apply it too.
+    /// The delta has epoch 0, so a [`VectorClock`] of that epoch can apply it too.
     ///
     /// ```
     /// use clocks::ArrayClock;
@@ -192,13 +191,13 @@ impl<const N: usize> ArrayClock<N> {
         VectorDelta::between(0, &self.counters, &base.counters)
     }
 
-    /// Learns the events of a delta, and returns whether one was new. O(spans of the delta).
+    /// Applies a delta, and returns whether any event was new. O(spans of the delta).
     ///
     /// # Errors
     ///
-    /// [`ClockError::EpochMismatch`] for a delta of another epoch than 0;
-    /// [`ClockError::UnknownSlot`] from `N` on; [`ClockError::DeltaGap`] if the delta continues after
-    /// events that this clock does not know. The clock is then unchanged.
+    /// [`ClockError::EpochMismatch`] if the delta's epoch is not 0; [`ClockError::UnknownSlot`] for
+    /// a slot outside `0..N`; [`ClockError::DeltaGap`] if this clock lacks events that precede the
+    /// delta. The clock is then unchanged.
     ///
     /// ```
     /// use clocks::{ArrayClock, ClockError};
@@ -240,7 +239,7 @@ impl<const N: usize> ArrayClock<N> {
         self.compare(other) == Causality::Before
     }
 
-    /// Whether each clock knows an event that the other does not.
+    /// Whether the two clocks are concurrent: each contains an event that the other lacks.
     ///
     /// ```
     /// use clocks::ArrayClock;
@@ -253,7 +252,7 @@ impl<const N: usize> ArrayClock<N> {
         self.compare(other) == Causality::Concurrent
     }
 
-    /// Whether this clock knows the event. O(1).
+    /// Whether this clock contains the event. O(1).
     ///
     /// ```
     /// use clocks::{ArrayClock, Dot};
@@ -268,7 +267,7 @@ impl<const N: usize> ArrayClock<N> {
         dot.number() <= self.get(dot.actor)
     }
 
-    /// How many events of the actor in `slot` this clock knows: zero from `N` on.
+    /// The counter in `slot`, or 0 if `slot >= N`.
     ///
     /// ```
     /// let clock = clocks::ArrayClock::from_counters([4, 2]);
@@ -280,7 +279,7 @@ impl<const N: usize> ArrayClock<N> {
         self.counters.get(slot).copied().unwrap_or(0)
     }
 
-    /// Every slot with its counter, zeros too, in the order of the slots.
+    /// Every slot with its counter, including zeros, in slot order.
     ///
     /// ```
     /// assert!(clocks::ArrayClock::from_counters([4, 0]).iter().eq([(0, 4), (1, 0)]));
@@ -289,7 +288,7 @@ impl<const N: usize> ArrayClock<N> {
         self.counters.iter().copied().enumerate()
     }
 
-    /// The counters in the order of the slots.
+    /// The counters in slot order.
     ///
     /// ```
     /// assert_eq!(clocks::ArrayClock::from_counters([4, 2]).as_array(), &[4, 2]);
@@ -300,7 +299,7 @@ impl<const N: usize> ArrayClock<N> {
         &self.counters
     }
 
-    /// The counters in the order of the slots, as a slice of length `N`.
+    /// The counters in slot order, as a slice of length `N`.
     ///
     /// ```
     /// assert_eq!(clocks::ArrayClock::from_counters([4, 2]).as_slice(), [4, 2]);
@@ -311,7 +310,7 @@ impl<const N: usize> ArrayClock<N> {
         &self.counters
     }
 
-    /// Whether it knows no event. O(`N`).
+    /// Whether it contains no event. O(`N`).
     ///
     /// ```
     /// assert!(clocks::ArrayClock::<5>::new().is_empty());
@@ -358,9 +357,9 @@ impl<const N: usize> From<ArrayClock<N>> for [u64; N] {
     }
 }
 
-/// The same counters with their width chosen while the program runs, in epoch 0.
+/// Converts to a dynamically sized clock in epoch 0.
 ///
-/// Refused above [`VectorClock::SLOTS_MAX`] with [`ClockError::TooManySlots`].
+/// Rejected above [`VectorClock::SLOTS_MAX`] with [`ClockError::TooManySlots`].
 ///
 /// ```
 /// use clocks::{ArrayClock, VectorClock};
@@ -377,10 +376,10 @@ impl<const N: usize> TryFrom<&ArrayClock<N>> for VectorClock {
     }
 }
 
-/// The same counters in `N` slots; an entry beyond a clock's width counts as zero.
+/// Converts to `N` slots, padding with zeros.
 ///
-/// Refused with [`ClockError::UnknownSlot`] if there is an event in a slot from `N` on, and with
-/// [`ClockError::EpochMismatch`] for a clock of another epoch than 0.
+/// Fails with [`ClockError::UnknownSlot`] if a slot outside `0..N` is non-zero, and with
+/// [`ClockError::EpochMismatch`] if the epoch is not 0.
 ///
 /// ```
 /// use clocks::{ArrayClock, ClockError, VectorClock};
@@ -420,7 +419,7 @@ impl<const N: usize> PartialOrd for ArrayClock<N> {
     }
 }
 
-/// The counters in the order of the slots, such as `ArrayClock[1, 0, 4]`.
+/// The counters in slot order, such as `ArrayClock[1, 0, 4]`.
 impl<const N: usize> fmt::Debug for ArrayClock<N> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("ArrayClock")?;
@@ -428,7 +427,7 @@ impl<const N: usize> fmt::Debug for ArrayClock<N> {
     }
 }
 
-/// The counters in the order of the slots, such as `[1, 0, 4]`.
+/// The counters in slot order, such as `[1, 0, 4]`.
 impl<const N: usize> fmt::Display for ArrayClock<N> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("[")?;

@@ -1,10 +1,10 @@
-//! A hybrid stamp as text that sorts in the order of the stamps: `#[serde(with = "clocks::as_sortable_text")]`.
+//! Serializes an HLC timestamp as sortable text: `#[serde(with = "clocks::as_sortable_text")]`.
 //!
-//! The text has a fixed width of 21 bytes, as `format!("{stamp:#}")` prints it. Use it where stamps are compared as
-//! strings: in JavaScript, in a text column of SQL, in file names. The shorter text of [`as_text`](crate::as_text) does
-//! not sort, because `"1020+10"` comes before `"1020+2"`.
+//! The text has a fixed width of 21 bytes, as `format!("{stamp:#}")` prints it. Use it where stamps
+//! are compared as strings: in JavaScript, in a text column of SQL, in file names. The shorter text
+//! of [`as_text`](crate::as_text) does not sort, because `"1020+10"` comes before `"1020+2"`.
 //!
-//! Both texts and the number are read. A binary format gets the number.
+//! Deserialization accepts both text forms and the number. Binary formats use the number.
 //!
 //! ```
 //! use clocks::HlcStamp;
@@ -27,11 +27,11 @@ use serde::{Serialize, Serializer};
 use crate::HlcStamp;
 pub use crate::as_text::deserialize;
 
-/// Writes the text of fixed width; a binary format gets the number.
+/// Serializes the timestamp as fixed-width text, or as a number in binary formats.
 ///
 /// # Errors
 ///
-/// Those of the format.
+/// Any error of the serializer.
 pub fn serialize<S: Serializer>(stamp: &HlcStamp, serializer: S) -> Result<S::Ok, S::Error> {
     if serializer.is_human_readable() {
         serializer.collect_str(&format_args!("{stamp:#}"))

@@ -1,12 +1,13 @@
-//! A hybrid stamp as text, for JSON that JavaScript reads: `#[serde(with = "clocks::as_text")]`.
+//! Serializes an HLC timestamp as text, for JavaScript clients: `#[serde(with =
+//! "clocks::as_text")]`.
 //!
-//! An [`HlcStamp`] is a number near 2^57 by default. **JavaScript rounds a JSON number above 2^53**, without
-//! an error: two stamps become equal, and the rounded one is a valid earlier stamp. As text, `"1020+1"`, it
-//! comes back unchanged. **This text does not sort**: where stamps are compared as strings, use
+//! By default an [`HlcStamp`] is serialized as a number near 2^57. **JavaScript silently rounds
+//! JSON numbers above 2^53**, so distinct timestamps can become equal. The text form, `"1020+1"`,
+//! round-trips unchanged. **It does not sort**: if timestamps are compared as strings, use
 //! [`as_sortable_text`](crate::as_sortable_text).
 //!
-//! Both forms are read, here and by default, so the two sides of a connection can change one after the other.
-//! A binary format gets the number.
+//! Deserialization accepts both forms, with or without this module, so the two ends of a connection
+//! can migrate separately. Binary formats use the number.
 //!
 //! ```
 //! use clocks::HlcStamp;
@@ -28,7 +29,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::HlcStamp;
 
-/// Writes the text that the stamp prints; a binary format gets the number.
+/// Serializes the timestamp as its `Display` text, or as a number in binary formats.
 ///
 /// ```
 /// let stamp = clocks::HlcStamp::new(1_020, 1)?;
@@ -38,7 +39,7 @@ use crate::HlcStamp;
 ///
 /// # Errors
 ///
-/// Those of the format.
+/// Any error of the serializer.
 pub fn serialize<S: Serializer>(stamp: &HlcStamp, serializer: S) -> Result<S::Ok, S::Error> {
     if serializer.is_human_readable() {
         serializer.collect_str(stamp)
@@ -47,7 +48,7 @@ pub fn serialize<S: Serializer>(stamp: &HlcStamp, serializer: S) -> Result<S::Ok
     }
 }
 
-/// Reads the text or the number.
+/// Deserializes a timestamp from text or a number.
 ///
 /// ```
 /// let stamp = clocks::as_text::deserialize(serde_json::json!("1020+1"))?;
@@ -57,7 +58,7 @@ pub fn serialize<S: Serializer>(stamp: &HlcStamp, serializer: S) -> Result<S::Ok
 ///
 /// # Errors
 ///
-/// Those of the format, and text that is no stamp.
+/// Any error of the deserializer, or text that is not a timestamp.
 pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<HlcStamp, D::Error> {
     HlcStamp::deserialize(deserializer)
 }

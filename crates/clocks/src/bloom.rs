@@ -1,16 +1,17 @@
-//! Causality in constant space, with a known chance of being wrong.
+//! Bloom clocks: probabilistic causality tracking in constant space.
 //!
-//! A Bloom clock is a counting Bloom filter of the events in the causal past (Ramabaja 2019). Rules,
-//! for `m` counters and `k` hashes:
-//! - an event raises the `k` counters that its name hashes to, each by one (hits may coincide, and
-//!   then one counter is raised as often as it is hit);
-//! - receive: every counter becomes the greater of the own and the message's, then an event;
-//! - if `a` happened before `b`, no counter of `a` is greater. The converse is only likely.
+//! A Bloom clock is a counting Bloom filter of the events in the causal past (Ramabaja 2019). With
+//! `m` counters and `k` hash functions:
+//! - an event increments the counter selected by each of its `k` hashes (a *hit*); one counter may
+//!   be hit several times;
+//! - a receive takes the pointwise maximum with the message's clock, then records an event;
+//! - if `a` happened before `b`, no counter of `a` exceeds that of `b`. The converse is only
+//!   probable.
 //!
-//! So "concurrent" is certain, and "before" is a guess with a chance of being wrong.
+//! So "concurrent" is certain, while "before" may be a false positive.
 //!
-//! Invariants: a counter never falls; `m` and `k` never change; a refused operation changes nothing;
-//! two clocks of one system share `m`, `k` and the hash, which is fixed for ever by test vectors.
+//! Invariants: counters never decrease; `m` and `k` are constant; a failed operation changes
+//! nothing; all clocks of a system share `m`, `k` and the hash function, which test vectors pin.
 
 mod hash;
 mod probability;
@@ -23,20 +24,20 @@ use core::fmt;
 use crate::wire::WireActor;
 use crate::{Causality, ClockError, Dot, kernel};
 
-/// A Bloom clock: `m` counters that stand for any number of actors.
+/// A Bloom clock: tracks causality among any number of actors with `m` counters, at the cost of
+/// false positives.
 ///
-/// It stores no actors, so the caller gives each event a [`Dot`] of its own. One dot for two events
-/// makes later answers wrong, and the clock cannot detect it.
+/// It stores no actors, so the caller must give each event a unique [`Dot`]. Reusing a dot causes
+/// wrong results that the clock cannot detect.
 ///
-/// It has no [`PartialOrd`], because it does not know the order: see [`BloomOrder`]. Equality
-/// compares the counters; it does not prove that two clocks stand for the same events.
+/// It does not implement [`PartialOrd`], because the order is only probable: see [`BloomOrder`].
+/// Equality compares the counters, and does not imply equal histories.
 ///
-/// Space: 8 bytes a counter, and 24. The more events the system has beside those of the two
-/// compared clocks, the more counters it takes to distinguish them.
-/// [`false_positive`](Self::false_positive) gives the error rate of a size.
+/// Space: 24 bytes plus 8 per counter. The more unrelated events a system has, the more counters it
+/// needs. [`false_positive`](Self::false_positive) estimates the error rate.
 ///
-/// Sources: Ramabaja, "The Bloom Clock" (2019); Misra and Kshemkalyani, "The Bloom Clock for Causality
-/// Testing" (2020).
+/// Sources: Ramabaja, "The Bloom Clock" (2019); Misra and Kshemkalyani, "The Bloom Clock for
+/// Causality Testing" (2020).
 ///
 /// ```
 /// use clocks::{BloomClock, BloomOrder, Dot};
@@ -59,7 +60,7 @@ pub struct BloomClock {
     counters: Box<[u64]>,
 }
 
-/// The order of two points in the history, as far as their Bloom clocks show it.
+/// The result of comparing two Bloom clocks.
 ///
 /// ```
 /// use clocks::{BloomClock, BloomOrder};
@@ -70,37 +71,35 @@ pub struct BloomClock {
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum BloomOrder {
-    /// Neither happened before the other. The only answer that is always right.
+    /// Neither happened before the other. This is the only result that is always correct.
     CertainlyConcurrent,
-    /// All counters are equal: one point in the history, or two that the clocks cannot distinguish.
+    /// All counters are equal. The histories are equal, or the clocks cannot distinguish them.
     Indistinguishable,
-    /// The second did not happen before the first. It seems that the first happened before the
-    /// second.
+    /// The first probably happened before the second. The reverse is ruled out.
     Before {
-        /// The probability of this answer for unrelated events: [`BloomClock::false_positive`].
+        /// The probability of this result for unrelated events: [`BloomClock::false_positive`].
         false_positive: f64,
     },
-    /// The first did not happen before the second. It seems that the second happened before the
-    /// first.
+    /// The second probably happened before the first. The reverse is ruled out.
     After {
-        /// The probability of this answer for unrelated events: [`BloomClock::false_positive`].
+        /// The probability of this result for unrelated events: [`BloomClock::false_positive`].
         false_positive: f64,
     },
 }
 
 impl BloomClock {
-    /// The most counters, also when decoded: 65,536, half a MiB.
+    /// The maximum number of counters, also enforced in decoding: 65,536 (512 KiB).
     pub const COUNTERS_MAX: usize = 1 << 16;
 
-    /// The most hashes, also when decoded.
+    /// The maximum number of hash functions, also enforced in decoding.
     pub const HASHES_MAX: u8 = 32;
 
-    /// A clock of `counters` counters (`m`) and `hashes` hashes (`k`) before any event.
+    /// Creates an empty clock with `counters` counters (`m`) and `hashes` hash functions (`k`).
     ///
     /// # Errors
     ///
-    /// [`ClockError::BloomShape`] unless there are 1 to [`COUNTERS_MAX`](Self::COUNTERS_MAX) counters
-    /// and 1 to [`HASHES_MAX`](Self::HASHES_MAX) hashes; nothing is allocated.
+    /// [`ClockError::BloomShape`] unless there are 1 to [`COUNTERS_MAX`](Self::COUNTERS_MAX)
+    /// counters and 1 to [`HASHES_MAX`](Self::HASHES_MAX) hashes; nothing is allocated.
     ///
     /// ```
     /// use clocks::BloomClock;
@@ -115,7 +114,7 @@ impl BloomClock {
         Ok(Self { hashes, counters })
     }
 
-    /// Counts the event of that name. O(k²), and two small allocations.
+    /// Records `event`. O(k²), with two small allocations.
     ///
     /// # Errors
     ///
@@ -136,7 +135,7 @@ impl BloomClock {
         Ok(())
     }
 
-    /// Learns all that a received message knows, then counts the event of receiving it. O(m).
+    /// Merges the clock of a received message, then records the receive event. O(m).
     ///
     /// # Errors
     ///
@@ -164,7 +163,7 @@ impl BloomClock {
         Ok(())
     }
 
-    /// Raises every counter to that of `other`, and returns whether one changed. O(m).
+    /// Takes the pointwise maximum with `other`, and returns whether this clock changed. O(m).
     ///
     /// # Errors
     ///
@@ -184,7 +183,7 @@ impl BloomClock {
         Ok(kernel::join(&mut self.counters, &other.counters))
     }
 
-    /// Compares the two points in the history, as far as the clocks show it.
+    /// Compares this clock with `other`.
     ///
     /// O(m) for concurrent clocks, otherwise the cost of [`false_positive`](Self::false_positive).
     ///
@@ -211,7 +210,7 @@ impl BloomClock {
         })
     }
 
-    /// Whether neither happened before the other. `true` is always right; `false` says nothing. O(m).
+    /// Whether the clocks are certainly concurrent. `false` is inconclusive. O(m).
     ///
     /// # Errors
     ///
@@ -228,18 +227,19 @@ impl BloomClock {
         Ok(self.compare_counters(other)? == Causality::Concurrent)
     }
 
-    /// The probability that a clock with as many hits as `later`, of events unrelated to those of
-    /// this clock, has no counter below this one's. It is the probability of a "before" by chance.
+    /// The probability of a false "before": that a clock of unrelated events, with as many hits as
+    /// `later`, dominates this clock.
     ///
-    /// With `S` the sum of the later counters, it is the product over this clock's counters `c` of
-    /// the probability that at least `c` of `S` hits fall on one of `m` places (Misra and
-    /// Kshemkalyani 2020, the probability of a positive outcome). It is right for clocks without a
-    /// common past. Concurrent clocks with a common past are more alike than it supposes, the more
-    /// so the longer that past: the tests of this crate find a wrong "before" 2 to 50 times as
-    /// often there. More counters help.
+    /// Let `S` be the sum of the counters of `later`. The result is the product, over this clock's
+    /// counters `c`, of the probability that at least `c` of `S` hits land on a given one of `m`
+    /// counters (Misra and Kshemkalyani 2020, the probability of a positive outcome). This model
+    /// holds for clocks without a common past. Concurrent clocks with a common past are more
+    /// similar, and increasingly so as it grows: for them, this crate's tests observe 2 to 50 times
+    /// as many false positives. More counters help.
     ///
-    /// From 0 to 1, never NaN; good to about six digits, and an upper bound if a counter is above
-    /// 65,536. O(m log m + the greatest counter, at most 65,536), and a copy of the counters.
+    /// The result is in `0.0..=1.0` and accurate to about six digits. It is an upper bound if a
+    /// counter exceeds 65,536. O(m log m + min(largest counter, 65,536)), plus a copy of the
+    /// counters.
     ///
     /// # Errors
     ///
@@ -262,7 +262,7 @@ impl BloomClock {
         Ok(probability::dominates_by_chance(&earlier, hits))
     }
 
-    /// Whether the event may be in the causal past. `false` is always right. O(k²).
+    /// Whether the event may be in the causal past. There are no false negatives. O(k²).
     ///
     /// ```
     /// use clocks::{BloomClock, Dot};
@@ -288,7 +288,7 @@ impl BloomClock {
         &self.counters
     }
 
-    /// How many hashes there are (`k`): how often an event is counted.
+    /// The number of hash functions, `k`.
     ///
     /// ```
     /// assert_eq!(clocks::BloomClock::new(2, 1)?.hashes(), 1);
@@ -299,7 +299,7 @@ impl BloomClock {
         self.hashes
     }
 
-    /// The clock with these counters, refused as by [`new`](Self::new).
+    /// The clock with these counters, rejected as by [`new`](Self::new).
     pub(crate) fn from_vec(hashes: u8, counters: Vec<u64>) -> Result<Self, ClockError> {
         Self::check_shape(counters.len(), hashes)?;
         let counters = counters.into_boxed_slice();
@@ -328,7 +328,7 @@ impl BloomClock {
         Ok(kernel::compare(&self.counters, &other.counters))
     }
 
-    /// Refuses hits for which a counter, joined with that of `message`, has no bits left.
+    /// Rejects hits that would overflow a counter after the merge with `message`.
     fn check_room(&self, hits: &[usize], message: Option<&Self>) -> Result<(), ClockError> {
         for &slot in hits {
             let joined = message.map_or(0, |message| message.get(slot));

@@ -1,18 +1,18 @@
-//! Delivers messages in causal order.
+//! Causal broadcast: a buffer that delivers messages in causal order.
 //!
-//! Rules (Birman, Schiper and Stephenson 1991, section 5.1), for a group that broadcasts:
-//! - entry `i` of a stamp counts the messages sent by `i`; receipts are not counted;
-//! - send: the own entry grows by one, and the message carries the clock of the delivered messages;
-//! - a message from `j` is delivered when it is `j`'s next, and every other entry of its stamp is
-//!   at or below the delivered count. Until then it is held.
+//! The algorithm is CBCAST (Birman, Schiper and Stephenson 1991, section 5.1):
+//! - entry `i` of a stamp counts the messages sent by `i`; receive events are not counted;
+//! - a sender increments its own entry, and stamps the message with its clock of delivered
+//!   messages;
+//! - a message from `j` is delivered when it is the next from `j` and no other entry of its stamp
+//!   exceeds the delivered count. Until then it is held.
 //!
-//! Each held message waits for one event at a time: the first that its stamp needs and that is
-//! missing. It is examined again only when that event arrives, so at most once per actor, and its
-//! stamp is read through once in all.
+//! A held message waits for one missing dependency at a time. It is re-examined only when that
+//! dependency arrives, so at most once per actor, and its stamp is scanned once in total.
 //!
-//! Invariants: `delivered` ≤ `scheduled`, and between the two lie exactly the messages that are
-//! ready; no two messages in the buffer are the same event; a held message waits for an event beyond
-//! `scheduled`; the number of messages is bounded.
+//! Invariants: `delivered` ≤ `scheduled`, and the ready messages are exactly those in between; no
+//! two buffered messages have the same dot; a held message waits for an event beyond `scheduled`;
+//! the number of messages is bounded.
 
 use alloc::vec::Vec;
 
@@ -26,52 +26,50 @@ pub use message::{CausalMessage, Receipt};
 use held::{NONE, Slab};
 use index::Index;
 
-/// One actor's end of a causal broadcast. Messages go in as they arrive, and come out in causal
-/// order: none before a message that its sender had delivered or sent.
+/// One member's delivery buffer for causal broadcast.
 ///
-/// It has no network and no clock of its own, so the caller decides about a message that never
-/// arrives. [`missing`](Self::missing) names the messages to ask for, [`discard`](Self::discard)
-/// drops a held message that waits in vain, and [`advance`](Self::advance) continues from a fetched
-/// state.
+/// It accepts messages in any order, and delivers each one after all messages that its sender had
+/// previously sent or delivered.
 ///
-/// **Stamps** come from [`send`](Self::send) of the same group, and every message goes to every member.
-/// An entry counts messages, not receipts: a stamp that went through
-/// [`VectorClock::receive`] counts more, and waits for ever. A slot is of one epoch; for the next, look
-/// it up again.
+/// It has no network or timer, so the caller handles message loss: [`missing`](Self::missing) lists
+/// the messages to request, [`discard`](Self::discard) drops an undeliverable message, and
+/// [`advance`](Self::advance) skips ahead after a state transfer.
 ///
-/// **Bounds.** At most `messages_max` messages wait. When that many wait, the buffer accepts only a
-/// message that can be delivered at once, and only while none is ready: take out the ready ones
-/// first. A message occupies one place, whatever its stamp claims.
+/// **Stamps** must come from [`send`](Self::send) in the same group, and every message must go to
+/// every member. Entries count sent messages only. A stamp that went through
+/// [`VectorClock::receive`] counts more, and is never delivered. Slots are valid for one epoch.
 ///
-/// **Recovery.** [`ClockError::BufferFull`] names a message to fetch before the refused one. If
-/// stamps are true and the named messages can be fetched, fetching only those never gets stuck,
-/// even with `messages_max` 0. Each fetched message is delivered, held or refused; after fewer
-/// consecutive refusals than there are slots, fetching the message that each names, one is
-/// delivered. So all held messages are delivered in the end, and a refused one is accepted when it
-/// is offered again.
+/// **Bounds.** At most `messages_max` messages are held. At that limit, the buffer accepts only an
+/// immediately deliverable message, and only if no other message is ready, so pop the ready ones
+/// first. Each message counts once, regardless of its stamp.
 ///
-/// **Trust.** Of messages with the same sender and number the first counts. Stamps of another epoch
-/// or width are refused, and so are stamps that know messages that this actor has not sent. The
-/// latter mean that this actor has lost its memory, and must go on as the next life of an
-/// [`Actor`](crate::Actor). A lying peer can otherwise make its own messages wait for ever, and
-/// those of actors that believe it. It can fill the buffer: messages that arrive in order still
-/// pass, and [`held`](Self::held) shows which to discard.
+/// **Recovery.** [`ClockError::BufferFull`] identifies a message to fetch before the rejected one.
+/// If stamps are honest and those messages are available, fetching only them guarantees progress,
+/// even with a `messages_max` of 0: a chain of rejections is shorter than the number of slots, and
+/// ends in a delivery. All held messages are therefore eventually delivered, and a rejected message
+/// is eventually accepted when offered again.
 ///
-/// **Change of the group.** A message of another epoch is refused, and a message still in flight
-/// when the epoch changes would be awaited in vain. The old epoch is therefore flushed first. All
-/// remaining members stop sending and exchange their [`delivered`](Self::delivered) clocks. Each
-/// keeps the old buffer until it has delivered the join of those clocks, and begins the next epoch
-/// with that join carried forward. All have then delivered the same messages in the old epoch. A
-/// member that is behind refuses messages of the new epoch and gets them handed back: keep them
-/// until it has followed.
+/// **Trust.** If two messages have the same sender and sequence number, the first wins. The buffer
+/// rejects stamps of another epoch or width, and stamps that count messages that this actor never
+/// sent. The latter indicates that this actor has lost its state, and must continue as a new
+/// incarnation ([`Actor`](crate::Actor)). A dishonest peer can still block its own messages, and
+/// those of actors that depend on them. It can also fill the buffer, but messages that arrive in
+/// order still pass, and [`held`](Self::held) shows which ones to discard.
 ///
-/// Complexity: [`receive`](Self::receive) and [`pop`](Self::pop) together O(slots) a message,
-/// however many wait, and nothing is allocated once the buffer has had its greatest size. A message
-/// that waits for an event far ahead, or is one, costs O(log held) more. The distance that counts
-/// as far grows with `messages_max`.
+/// **Membership changes.** Messages of another epoch are rejected, so the old epoch must be flushed
+/// first. All remaining members stop sending and exchange their [`delivered`](Self::delivered)
+/// clocks. Each keeps its old buffer until it has delivered the join of those clocks, then carries
+/// that join forward to start the next epoch. All members have then delivered the same messages in
+/// the old epoch. A lagging member rejects messages of the new epoch and returns them to the
+/// caller, who should keep them until it has caught up.
 ///
-/// Space: some 100 bytes and the stamp for each message held; from the start 48 bytes a slot, and
-/// with a greater `messages_max` up to 32 bytes for each, but no more than 2 MiB.
+/// Complexity: [`receive`](Self::receive) and [`pop`](Self::pop) together take O(slots) per
+/// message, regardless of the number held, and do not allocate once the buffer has reached its peak
+/// size. A message that is far ahead, or waits for one that is, costs an additional O(log held).
+/// The threshold for "far" grows with `messages_max`.
+///
+/// Space: about 100 bytes plus the stamp per held message. Preallocated: 48 bytes per slot, and up
+/// to 32 bytes per unit of `messages_max`, capped at 2 MiB.
 ///
 /// Source: Birman, Schiper and Stephenson, "Lightweight Causal and Atomic Group Multicast" (1991).
 /// The flush: Birman and Joseph, "Exploiting Virtual Synchrony in Distributed Systems" (1987).
@@ -96,7 +94,7 @@ use index::Index;
 /// # Ok::<(), Box<dyn core::error::Error>>(())
 /// ```
 ///
-/// The flush before another joins:
+/// Flushing the old epoch before a new member joins:
 ///
 /// ```
 /// use clocks::{CausalBuffer, Roster};
@@ -132,17 +130,17 @@ pub struct CausalBuffer<M> {
     held: Slab<M>,
     index: Index,
     ready_first: u32,
-    /// The end of that list, of no meaning while the list is empty.
+    /// The tail of the ready list. Undefined while the list is empty.
     ready_last: u32,
 }
 
 impl<M> CausalBuffer<M> {
-    /// The buffer of the actor in slot `own`. `delivered` counts the messages that it has delivered
-    /// and sent: nothing for a new group ([`Roster::clock`](crate::Roster::clock)), the clock
-    /// stored with the state for an actor that goes on. At most `messages_max` messages will wait.
+    /// Creates the buffer of the actor in slot `own`, which holds at most `messages_max` messages.
     ///
-    /// The clock gives the width and the epoch. O(slots + `messages_max`) time and space, and of the
-    /// latter no more than 2 MiB.
+    /// `delivered` counts the messages already sent and delivered, and determines the width and
+    /// epoch. Pass [`Roster::clock`](crate::Roster::clock) for a new group, or the stored clock
+    /// after a restart. O(slots + `messages_max`) time and space, with preallocation capped at 2
+    /// MiB.
     ///
     /// # Errors
     ///
@@ -174,10 +172,9 @@ impl<M> CausalBuffer<M> {
         })
     }
 
-    /// Counts the sending of a message to all others, and returns the stamp that it must carry:
-    /// borrowed, clone it into the message, or `clone_from` it into one that is used again. O(1).
+    /// Records a broadcast, and returns the stamp to clone into the message. O(1).
     ///
-    /// The own message counts as delivered here at once.
+    /// The message counts as locally delivered at once.
     ///
     /// # Errors
     ///
@@ -196,14 +193,14 @@ impl<M> CausalBuffer<M> {
         self.delivered.send(self.own)
     }
 
-    /// Takes a message from the actor in slot `from`, with its stamp. O(slots).
+    /// Accepts a stamped message from the actor in slot `from`. O(slots).
     ///
     /// # Errors
     ///
     /// [`ClockError::EpochMismatch`]; [`ClockError::WidthMismatch`]; [`ClockError::UnknownSlot`];
     /// [`ClockError::NoEvent`] if the stamp counts no message of `from`;
     /// [`ClockError::UnsentMessage`] if it counts messages that this actor has not sent;
-    /// [`ClockError::BufferFull`], which names the message to fetch first. The message is handed back.
+    /// [`ClockError::BufferFull`], which names the message to fetch first. The message is returned.
     ///
     /// ```
     /// use clocks::{CausalBuffer, ClockError, Dot, Receipt, VectorClock};
@@ -248,7 +245,7 @@ impl<M> CausalBuffer<M> {
         }
     }
 
-    /// The next message in causal order, or nothing while all that are here wait. O(1).
+    /// Delivers the next message in causal order, or returns `None` if none is ready. O(1).
     ///
     /// ```
     /// use clocks::{CausalBuffer, VectorClock};
@@ -270,11 +267,10 @@ impl<M> CausalBuffer<M> {
         Some(held.message)
     }
 
-    /// Drops a waiting message, and hands it back. Messages that wait for it continue to wait, and
-    /// it may be received again. O(held).
+    /// Removes and returns a held message. O(held).
     ///
-    /// For a message that can never be delivered, such as one after a message that is lost
-    /// everywhere.
+    /// Use it for a message that can never be delivered, for example because a dependency is
+    /// permanently lost. Messages that depend on it keep waiting, and it may be received again.
     ///
     /// ```
     /// use clocks::{CausalBuffer, Dot, VectorClock};
@@ -299,13 +295,14 @@ impl<M> CausalBuffer<M> {
         Some(removed.message)
     }
 
-    /// Continues from a fetched state in which all messages counted by `to` were delivered.
-    /// Messages that it counts are handed back; others may become ready. O(held · slots).
+    /// Marks all messages counted by `to` as delivered, after a state transfer. O(held · slots).
+    ///
+    /// Returns the buffered messages that `to` covers. Others may become ready.
     ///
     /// # Errors
     ///
-    /// [`ClockError::EpochMismatch`]; [`ClockError::WidthMismatch`]; [`ClockError::UnsentMessage`] if
-    /// `to` counts messages that this actor has not sent. The buffer is then unchanged.
+    /// [`ClockError::EpochMismatch`]; [`ClockError::WidthMismatch`]; [`ClockError::UnsentMessage`]
+    /// if `to` counts messages that this actor has not sent. The buffer is then unchanged.
     ///
     /// ```
     /// use clocks::{CausalBuffer, VectorClock};
@@ -339,10 +336,10 @@ impl<M> CausalBuffer<M> {
         Ok(covered)
     }
 
-    /// The waiting messages, in no order, each with the event that it currently waits for. O(held)
-    /// in all.
+    /// The held messages in arbitrary order, each with the dependency that it currently waits for.
+    /// O(held) in total.
     ///
-    /// Messages that can never be delivered may fill the buffer. They can be dropped:
+    /// Undeliverable messages may fill the buffer. To drop them:
     ///
     /// ```
     /// use clocks::{CausalBuffer, ClockError, Receipt, VectorClock};
@@ -372,8 +369,8 @@ impl<M> CausalBuffer<M> {
         })
     }
 
-    /// All messages in the buffer: the ready ones in causal order, then the waiting ones in no
-    /// order. O(held).
+    /// Returns all buffered messages: the ready ones in causal order, then the held ones in
+    /// arbitrary order. O(held).
     ///
     /// ```
     /// use clocks::{CausalBuffer, VectorClock};
@@ -410,11 +407,12 @@ impl<M> CausalBuffer<M> {
         Dot::new(slot, counter)
     }
 
-    /// The messages that have not arrived and for which held ones wait, each once, in no order.
+    /// The dependencies of held messages that have not arrived, each once, in arbitrary order.
     /// O(held).
     ///
-    /// Of the same actors, everything after [`delivered`](Self::delivered) is needed too. It is
-    /// enough to fetch these, and the messages that their refusals name: see [recovery](Self).
+    /// Earlier messages of the same actors, after [`delivered`](Self::delivered), are needed too.
+    /// It suffices to fetch these dependencies and the messages that their errors identify: see
+    /// [Recovery](Self).
     ///
     /// ```
     /// use clocks::{CausalBuffer, Dot, VectorClock};
@@ -436,7 +434,7 @@ impl<M> CausalBuffer<M> {
         })
     }
 
-    /// The events delivered and sent: store this clock with the state, and continue from it.
+    /// The clock of all sent and delivered messages. Persist it with the application state.
     #[must_use]
     pub const fn delivered(&self) -> &VectorClock {
         &self.delivered
@@ -454,13 +452,13 @@ impl<M> CausalBuffer<M> {
         self.held.len() == 0
     }
 
-    /// How many messages may wait.
+    /// The maximum number of held messages.
     #[must_use]
     pub const fn messages_max(&self) -> u32 {
         self.messages_max
     }
 
-    /// Decides whether to deliver, hold or refuse a message, before anything is changed.
+    /// Decides whether to deliver, hold or reject a message, before anything is changed.
     fn judge(&self, from: usize, stamp: &VectorClock) -> Result<Judgement, ClockError> {
         self.check_stamp(stamp)?;
         let (stamp, scheduled) = (stamp.as_slice(), self.scheduled.as_slice());
@@ -493,12 +491,12 @@ impl<M> CausalBuffer<M> {
         Ok(Judgement::Early { counter })
     }
 
-    /// A message that must come before one from `from`, is the next of its own sender, and is not
-    /// in the buffer.
+    /// Finds a dependency of a message from `from` that is its sender's next message and is not
+    /// buffered.
     ///
-    /// Consider the next messages of all actors from which one is needed. One of them comes before
-    /// no other; it could be delivered, so it does not wait in the buffer. So there is one to name,
-    /// if stamps are true. The messages that it needs in turn come from fewer actors.
+    /// Among the next messages of all needed actors, one is causally minimal. It would be
+    /// deliverable, so it cannot be held in the buffer. Such a message therefore exists if stamps
+    /// are honest, and its own dependencies come from fewer actors.
     fn first_needed(&self, from: usize, stamp: &[u64]) -> Option<Dot<usize>> {
         let entries = stamp.iter().zip(self.scheduled.as_slice()).enumerate();
         let needed = entries.filter(|&(slot, (&counter, &known))| {
@@ -511,7 +509,7 @@ impl<M> CausalBuffer<M> {
         nexts.find(|&dot| self.place(dot).is_none())
     }
 
-    /// Refuses the clock of another group, and one that knows unsent messages.
+    /// Rejects the clock of another group, and one that knows unsent messages.
     fn check_stamp(&self, stamp: &VectorClock) -> Result<(), ClockError> {
         let (own, other) = (self.delivered.epoch(), stamp.epoch());
         if own != other {
@@ -528,21 +526,21 @@ impl<M> CausalBuffer<M> {
         Ok(())
     }
 
-    /// Where a held message is.
+    /// The slab index of a held message.
     fn place(&self, dot: Dot<usize>) -> Option<u32> {
         let key = self.index.get(dot.actor, dot.number(), &self.scheduled);
         Some(key.message).filter(|&place| place != NONE)
     }
 
-    /// Lets a message wait for the first event that it needs and that is missing; one that needs
-    /// none becomes ready, and with it all that waited for it alone.
+    /// Registers a message on its first missing dependency. If there is none, the message becomes
+    /// ready, and so do those that waited only for it.
     fn settle(&mut self, place: u32) {
         if !self.wait(place) {
             self.schedule(place);
         }
     }
 
-    /// Lets a message wait, and returns whether there is anything to wait for.
+    /// Registers a message on its first missing dependency, and returns whether there is one.
     fn wait(&mut self, place: u32) -> bool {
         let scheduled = self.scheduled.as_slice();
         let Some((slot, counter)) = self.held.get_mut(place).and_then(|h| h.await_next(scheduled))
@@ -555,7 +553,7 @@ impl<M> CausalBuffer<M> {
         true
     }
 
-    /// Makes ready a message of which nothing is missing, and all that waited for it alone.
+    /// Marks a message as ready, and transitively those that waited only for it.
     fn schedule(&mut self, place: u32) {
         self.append_ready(place);
         // Those that become ready join the end of the list, and are looked at in turn.
@@ -587,7 +585,7 @@ impl<M> CausalBuffer<M> {
     }
 }
 
-/// The treatment of a message that is not refused.
+/// The treatment of a message that is not rejected.
 enum Judgement {
     Duplicate,
     /// Nothing that it needs is missing.

@@ -1,9 +1,9 @@
-//! The four possible relations of two events.
+//! The causal relation between two events.
 
 use core::cmp::Ordering;
 use core::fmt;
 
-/// The relation of one event, or the clock that stamps it, to another.
+/// The causal relation between two events or clocks.
 ///
 /// *Happened before* is the partial order of Lamport, "Time, Clocks, and the Ordering of Events in
 /// a Distributed System" (1978), section "The Partial Ordering". Two different events of which
@@ -21,7 +21,7 @@ use core::fmt;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Causality {
-    /// Both are the same point in the history.
+    /// Both have the same causal history.
     Equal,
     /// The first happened before the second.
     Before,
@@ -32,7 +32,7 @@ pub enum Causality {
 }
 
 impl Causality {
-    /// The answer with the two sides exchanged.
+    /// The relation with the operands swapped.
     ///
     /// ```
     /// use clocks::Causality;
@@ -49,7 +49,7 @@ impl Causality {
         }
     }
 
-    /// The same answer in the terms of [`PartialOrd`]: concurrent has no ordering.
+    /// Converts to the result of [`PartialOrd`], which is `None` for concurrent events.
     ///
     /// ```
     /// use clocks::Causality;
@@ -69,7 +69,7 @@ impl Causality {
     }
 }
 
-/// The field's word in lower case: `equal`, `before`, `after`, `concurrent`.
+/// Prints `equal`, `before`, `after` or `concurrent`.
 impl fmt::Display for Causality {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {

@@ -1,15 +1,16 @@
-//! The storage of a dense clock's counters: whole lines of eight, the first of them in the clock itself.
+//! Counter storage for dense clocks, in cache lines of eight counters.
 //!
-//! A clock of up to eight slots needs no allocation and no pointer. The counters of a wider one begin on a
-//! cache line, because a loop over vectors of 64 bytes that begin in the middle of a line touches two lines
-//! for each: on Zen 4 the merge of 64 slots takes 13.7 ns so, and 8.4 ns on lines. Safe code cannot request
-//! alignment from the allocator, but it can request a few entries more and begin where a line does.
+//! Up to eight slots are stored inline. Wider clocks are on the heap and aligned to a cache line,
+//! because an unaligned 64-byte vector access touches two lines: on Zen 4, a merge of 64 slots
+//! takes 13.7 ns unaligned and 8.4 ns aligned. Safe code cannot request alignment from the
+//! allocator, so it over-allocates and skips to a line boundary.
 //!
-//! Invariants: every entry beyond the slots is zero, so that an operation can take whole lines. On the heap
-//! there are `start` entries and then whole lines, enough for the slots. That `start` is the start of a
-//! cache line is only a matter of speed: nothing is wrong if an allocation has moved. No counter on the heap
-//! exceeds `bound`, which lets AVX2 merge counters below 2^32 with fewer instructions. So there is no mutable access to the
-//! slice: every write is a method that maintains the bound.
+//! Invariants:
+//! - Every entry beyond the slots is zero, so operations can process whole lines.
+//! - A heap allocation has `start` padding entries, followed by enough whole lines for the slots.
+//!   The alignment of `start` affects only speed.
+//! - No counter on the heap exceeds `bound`, which lets AVX2 merge counters below 2^32 with fewer
+//!   instructions. To maintain the bound, every write goes through a method.
 
 use alloc::vec::Vec;
 use core::ops::Deref;
@@ -18,7 +19,7 @@ use core::slice;
 use crate::Causality;
 use crate::kernel::{self, LINE, Line};
 
-/// So many entries too many are enough to begin where a line does.
+/// The extra entries that suffice to reach a line boundary.
 const SURPLUS: usize = LINE - 1;
 
 /// A slice of counters whose length never changes.
@@ -128,7 +129,8 @@ impl Counters {
         }
     }
 
-    /// As [`lines`](Self::lines). Entries beyond the slots must stay zero, and the bound must be maintained.
+    /// As [`lines`](Self::lines). Entries beyond the slots must stay zero, and the bound must be
+    /// maintained.
     #[inline]
     fn lines_mut(&mut self) -> &mut [Line] {
         match &mut self.room {
@@ -141,19 +143,21 @@ impl Counters {
     }
 }
 
-/// The bitwise or of all counters: at least their maximum, below the same powers of two, and cheaper.
+/// The bitwise or of all counters: at least their maximum, below the same powers of two, and
+/// cheaper.
 #[inline]
 fn bound_of(counters: &[u64]) -> u64 {
     counters.iter().fold(0, |bound, counter| bound | counter)
 }
 
-/// Up to so many counters, a loop in place takes less time than the call of a vector loop.
+/// Up to this many counters, an inlined loop is faster than a call to a SIMD kernel.
 const FEW: usize = 4;
 
-/// Operations on whole lines. None of them makes an entry beyond the slots of both clocks other than zero.
+/// Operations on whole lines. None of them makes an entry beyond the slots of both clocks other
+/// than zero.
 impl Counters {
-    /// Raises each counter to that of `other`, which has no event beyond these slots. Returns whether one
-    /// changed.
+    /// Raises each counter to that of `other`, which has no event beyond these slots. Returns
+    /// whether one changed.
     #[inline]
     pub(crate) fn join(&mut self, other: &Self) -> bool {
         let (Room::Inline(own), Room::Inline(other)) = (&mut self.room, &other.room) else {
@@ -166,7 +170,7 @@ impl Counters {
     }
 
     /// [`join`](Self::join) where at least one of them lies on the heap.
-    // Never inlined, so that a merge of few slots takes little room where it stands.
+    // Never inlined, to keep the call sites of small merges short.
     #[inline(never)]
     fn join_many(&mut self, other: &Self) -> bool {
         if let Room::Heap { entries: own, start: own_start, bound } = &mut self.room
@@ -245,7 +249,7 @@ impl Clone for Counters {
         }
     }
 
-    // A derive would allocate afresh.
+    // The derived implementation would allocate.
     #[inline]
     fn clone_from(&mut self, source: &Self) {
         if self.slots == source.slots {

@@ -1,8 +1,8 @@
-//! The events that one clock knows and another does not.
+//! Clock deltas: the events that one clock contains and another does not.
 //!
-//! A delta is a list of spans, one an actor: "the events after number `after`, up to number
-//! `last`". It states where it begins, so it can be applied only where nothing is missing before
-//! it, and a lost delta is detected. Applying is a merge, so a delta may come twice.
+//! A delta has one span per actor, covering the counters in `after + 1..=last`. Because each span
+//! states where it starts, a lost delta is detected as a gap. Applying a delta is a merge, so it is
+//! idempotent.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -11,7 +11,7 @@ use core::num::NonZeroU64;
 use crate::ClockError;
 use crate::text::{Form, Name};
 
-/// Events of one actor in a row: those after number `after`, up to and with number `last`.
+/// A range of consecutive events of one actor, with counters in `after + 1..=last`.
 ///
 /// Never empty: `after` is below [`last`](Self::last).
 ///
@@ -25,7 +25,7 @@ use crate::text::{Form, Name};
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Span<A> {
-    // The derived order compares the fields from the top: the actor must stay first.
+    // The derived order follows the field order: the actor must stay first.
     /// The actor of the events.
     pub actor: A,
     after: u64,
@@ -33,7 +33,7 @@ pub struct Span<A> {
 }
 
 impl<A> Span<A> {
-    /// The events of `actor` after number `after`, up to number `last`; `None` if there are none.
+    /// Creates the span `after + 1..=last` of `actor`, or returns `None` if it is empty.
     ///
     /// ```
     /// use clocks::Span;
@@ -78,7 +78,7 @@ impl<A> Span<A> {
         self.last.get().saturating_sub(self.after)
     }
 
-    /// The same events under another name of the actor.
+    /// Maps the actor.
     #[must_use]
     pub(crate) fn map<B>(self, rename: impl FnOnce(A) -> B) -> Span<B> {
         Span { actor: rename(self.actor), after: self.after, last: self.last }
@@ -88,7 +88,7 @@ impl<A> Span<A> {
         self.last
     }
 
-    /// Refuses a span that begins after events beyond `known`.
+    /// Rejects a span that begins after events beyond `known`.
     pub(crate) const fn check_follows(&self, known: u64) -> Result<(), ClockError> {
         if self.after > known {
             let after = self.after;
@@ -106,11 +106,11 @@ impl<A: fmt::Display> fmt::Display for Span<A> {
     }
 }
 
-/// The events that one [`VectorClock`](crate::VectorClock) knows and another of its epoch does not.
+/// A delta: the events of one [`VectorClock`](crate::VectorClock) that another of its epoch lacks.
 ///
-/// Made by [`VectorClock::diff`](crate::VectorClock::diff), learned by
-/// [`VectorClock::apply`](crate::VectorClock::apply). It is not a clock and has no order. Space: 24
-/// bytes an actor with new events.
+/// [`VectorClock::diff`](crate::VectorClock::diff) creates it, and
+/// [`VectorClock::apply`](crate::VectorClock::apply) applies it. It is not a clock and has no
+/// order. Space: 24 bytes per actor with new events.
 ///
 /// ```
 /// use clocks::VectorClock;
@@ -193,7 +193,7 @@ impl VectorDelta {
         self.epoch
     }
 
-    /// The new events, in the order of the slots, at most one span a slot.
+    /// The new events, in slot order, at most one span per slot.
     ///
     /// ```
     /// use clocks::{Span, VectorClock};
@@ -218,11 +218,11 @@ impl VectorDelta {
     }
 }
 
-/// The events that one [`VersionVector`](crate::VersionVector) knows and another does not.
+/// A delta: the events of one [`VersionVector`](crate::VersionVector) that another lacks.
 ///
-/// Made by [`VersionVector::diff`](crate::VersionVector::diff), learned by
-/// [`VersionVector::apply`](crate::VersionVector::apply). It is not a clock and has no order.
-/// Space: an actor and 16 bytes for each actor with new events.
+/// [`VersionVector::diff`](crate::VersionVector::diff) creates it, and
+/// [`VersionVector::apply`](crate::VersionVector::apply) applies it. It is not a clock and has no
+/// order. Space: the actor plus 16 bytes, per actor with new events.
 ///
 /// ```
 /// use clocks::VersionVector;
@@ -255,7 +255,7 @@ impl<A> Delta<A> {
         self.spans
     }
 
-    /// The new events, in the order of the actors, at most one span an actor.
+    /// The new events, in actor order, at most one span per actor.
     ///
     /// ```
     /// use clocks::{Span, VersionVector};

@@ -1,16 +1,15 @@
-//! The name of one event.
+//! Dots: unique event identifiers.
 
 use core::fmt;
 use core::num::NonZeroU64;
 
 use crate::text::{Form, Name};
 
-/// One event: the actor at which it happened, and the actor's number for it, 1 for the first.
+/// An event identifier: an actor and its event counter, which starts at 1.
 ///
-/// A counter of 0 means "no event" everywhere in this crate, so it cannot be written here: a dot
-/// always names an event. Dots are ordered by actor and then by counter, which for dots of one
-/// actor is the order in which they happened, and for others an arbitrary order that is the same
-/// everywhere.
+/// A counter of 0 means "no event" throughout this crate, so a dot cannot have it. Dots are ordered
+/// by actor, then by counter. For one actor this is the order of occurrence; across actors it is
+/// arbitrary but deterministic.
 ///
 /// Source: Preguiça, Baquero, Almeida, Fonte and Gonçalves, "Dotted Version Vectors: Logical Clocks
 /// for Optimistic Replication" (2010), section 4.
@@ -30,15 +29,15 @@ use crate::text::{Form, Name};
     serde(deny_unknown_fields)
 )]
 pub struct Dot<A> {
-    // The derived order compares the fields from the top: the actor must stay first.
+    // The derived order follows the field order: the actor must stay first.
     /// The actor at which the event happened.
     pub actor: A,
-    /// How many events the actor had had by then, this one included.
+    /// The sequence number of the event at its actor.
     pub counter: NonZeroU64,
 }
 
 impl<A> Dot<A> {
-    /// The event number `counter` of `actor`; `None` for a counter of 0, which names no event.
+    /// Creates a dot, or returns `None` if `counter` is 0.
     ///
     /// ```
     /// assert!(clocks::Dot::new(7, 1).is_some());
@@ -59,7 +58,7 @@ impl<A> Dot<A> {
         self.counter.get()
     }
 
-    /// The same event under another name of its actor, such as its slot in a roster.
+    /// Maps the actor, for example from a name to its slot in a roster.
     ///
     /// ```
     /// let dot = clocks::Dot::new(0_usize, 3).unwrap();

@@ -1,13 +1,12 @@
-//! The events that a replica knows, also when they came with gaps: a version vector, and the runs
-//! beyond it.
+//! Causal contexts: a version vector plus the events that arrived out of order.
 //!
-//! Rules (Malkhi and Terry 2005, "version vectors with exceptions", with the exceptions written as
-//! the runs that are known beyond the gap):
-//! - of each actor, the vector has the events up to the first gap, and the set those after it;
-//! - an event that closes a gap moves the events that it connects from the set to the vector.
+//! This is a "version vector with exceptions" (Malkhi and Terry 2005), which stores the runs of
+//! known events beyond each gap:
+//! - for each actor, the vector covers the events before the first gap, and the set those after it;
+//! - an event that closes a gap moves the now contiguous events from the set to the vector.
 //!
 //! Invariants: no run of the set touches the vector's events of its actor, so two contexts of the
-//! same events are the same value. The set has at most [`DotSet::RUNS_MAX`] runs; a refused
+//! same events are the same value. The set has at most [`DotSet::RUNS_MAX`] runs; a failed
 //! operation changes nothing.
 
 use core::cmp::Ordering;
@@ -16,18 +15,20 @@ use core::fmt;
 use crate::dot_set::{History, Run, align, combine, compare, spans, write_spans};
 use crate::{Causality, ClockError, Dot, DotSet, Span, VersionVector, kernel};
 
-/// A set of events that is a version vector as long as there are no gaps.
+/// A causal context: a set of dots, compressed into a version vector where it has no gaps.
 ///
-/// Use it to learn of events one by one and in any order. It records which of them were seen, and
-/// which number of an actor is free next. Events in order cost nothing beyond the entry in
-/// [`vector`](Self::vector); a gap costs a run of 16 bytes, however wide it is, until it is closed.
+/// Use it when events arrive individually and in any order, as in delta-state CRDTs. It tracks
+/// which events were seen, and each actor's next free counter. Contiguous events cost only their
+/// entry in [`vector`](Self::vector). A gap of any width costs one run of 16 bytes until it is
+/// closed.
 ///
 /// The order is inclusion, which for contexts without gaps is that of their vectors. It is partial;
-/// [`compare`](Self::compare) gives all four answers a name.
+/// [`compare`](Self::compare) distinguishes all four relations.
 ///
-/// Space: that of the vector and of the set, [`beyond`](Self::beyond). Two contexts without gaps are
-/// merged and compared as fast as their vectors; with gaps O(actors + runs) of both. One event is
-/// O(log actors + log runs), and O(actors) or O(runs of the actor) when it opens or closes a gap.
+/// Space: that of the vector and of the set, [`beyond`](Self::beyond). Two contexts without gaps
+/// are merged and compared as fast as their vectors; with gaps O(actors + runs) of both. One event
+/// is O(log actors + log runs), and O(actors) or O(runs of the actor) when it opens or closes a
+/// gap.
 ///
 /// Sources: Malkhi and Terry, "Concise Version Vectors in WinFS" (2005); Almeida, Shoker and
 /// Baquero, "Delta State Replicated Data Types" (2018), section 7.2, for the causal context.
@@ -52,7 +53,7 @@ pub struct DotContext<A> {
 }
 
 impl<A> DotContext<A> {
-    /// The context without any event.
+    /// Creates an empty context.
     ///
     /// ```
     /// assert!(clocks::DotContext::<u64>::new().is_empty());
@@ -97,7 +98,7 @@ impl<A> DotContext<A> {
         self.beyond.is_empty()
     }
 
-    /// Whether it has no event. O(1).
+    /// Whether it contains no event. O(1).
     ///
     /// ```
     /// assert!(clocks::DotContext::<u64>::default().is_empty());
@@ -109,8 +110,8 @@ impl<A> DotContext<A> {
 }
 
 impl<A: Ord + Clone> DotContext<A> {
-    /// Names the next event of `actor`: the one after the last that is known of it, with or without
-    /// a gap before. The context is unchanged. O(log actors).
+    /// The dot that follows the highest known event of `actor`, regardless of gaps. Does not modify
+    /// the context. O(log actors).
     ///
     /// # Errors
     ///
@@ -131,11 +132,11 @@ impl<A: Ord + Clone> DotContext<A> {
         kernel::next(actor.clone(), last)
     }
 
-    /// Counts one event of `actor`, and returns its name: [`next_dot`](Self::next_dot), inserted.
+    /// Inserts and returns the [`next_dot`](Self::next_dot) of `actor`.
     ///
     /// # Errors
     ///
-    /// As [`next_dot`](Self::next_dot). The context is then unchanged.
+    /// The same as for [`next_dot`](Self::next_dot). The context is then unchanged.
     ///
     /// ```
     /// let mut context = clocks::DotContext::new();
@@ -150,12 +151,12 @@ impl<A: Ord + Clone> DotContext<A> {
         Ok(dot)
     }
 
-    /// Learns an event, and returns whether it is new.
+    /// Inserts an event, and returns whether it is new.
     ///
     /// # Errors
     ///
-    /// [`ClockError::TooManyRuns`] if it opens a gap and the set has the greatest number of runs.
-    /// The context is then unchanged.
+    /// [`ClockError::TooManyRuns`] if the event needs a new run and the set is at its limit. The
+    /// context is then unchanged.
     ///
     /// ```
     /// use clocks::{Dot, DotContext};
@@ -170,11 +171,11 @@ impl<A: Ord + Clone> DotContext<A> {
         self.insert_run(&dot.actor, dot.into())
     }
 
-    /// Learns events in a row, and returns whether one is new.
+    /// Inserts a range of events, and returns whether any is new.
     ///
     /// # Errors
     ///
-    /// As [`insert`](Self::insert).
+    /// The same as for [`insert`](Self::insert).
     ///
     /// ```
     /// use clocks::{DotContext, Span};
@@ -205,8 +206,7 @@ impl<A: Ord + Clone> DotContext<A> {
         self.vector.contains(dot) || self.beyond.contains(dot)
     }
 
-    /// Learns every event of `other`, and returns whether one was new: the union, the join of the
-    /// order.
+    /// Sets this context to the union with `other`, and returns whether it changed.
     ///
     /// # Errors
     ///
@@ -233,7 +233,7 @@ impl<A: Ord + Clone> DotContext<A> {
         Ok(true)
     }
 
-    /// Makes this the union of `left` and `right`, whatever it held before.
+    /// Overwrites this context with the union of `left` and `right`.
     ///
     /// The allocation of the vector is reused where there are no gaps.
     ///
@@ -261,8 +261,7 @@ impl<A: Ord + Clone> DotContext<A> {
         Ok(())
     }
 
-    /// Keeps the events that `other` knows too, and returns whether one was dropped: the
-    /// intersection, the dual of [`merge`](Self::merge).
+    /// Sets this context to the intersection with `other`, and returns whether it changed.
     ///
     /// # Errors
     ///
@@ -287,9 +286,10 @@ impl<A: Ord + Clone> DotContext<A> {
         Ok(has_changed)
     }
 
-    /// The events of this context that `base` does not know. A context that
-    /// [`applies`](Self::apply) them need not know `base`: unlike a [`Delta`](crate::Delta), a set
-    /// of dots claims nothing else.
+    /// The events of this context that are not in `base`.
+    ///
+    /// Unlike a [`Delta`](crate::Delta), the result implies no earlier events, so any context can
+    /// [`apply`](Self::apply) it.
     ///
     /// # Errors
     ///
@@ -301,10 +301,10 @@ impl<A: Ord + Clone> DotContext<A> {
     ///
     /// let context = DotContext::from(VersionVector::from_pairs([("a", 5)])?);
     /// let base = DotContext::from(VersionVector::from_pairs([("a", 3)])?);
-    /// let news = context.diff(&base)?;
-    /// assert_eq!(news.to_string(), "{a:4-5}");
+    /// let delta = context.diff(&base)?;
+    /// assert_eq!(delta.to_string(), "{a:4-5}");
     /// let mut late = DotContext::new();
-    /// late.apply(&news)?;
+    /// late.apply(&delta)?;
     /// assert_eq!(late.to_string(), "{a:4-5}");
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
@@ -319,8 +319,8 @@ impl<A: Ord + Clone> DotContext<A> {
         Ok(set)
     }
 
-    /// Learns the events of a set, and returns whether one was new. It may come late, twice or
-    /// alone.
+    /// Inserts a set of events, and returns whether any is new. Sets may be applied in any order,
+    /// and repeatedly.
     ///
     /// # Errors
     ///
@@ -334,12 +334,12 @@ impl<A: Ord + Clone> DotContext<A> {
     /// assert_eq!(seen.vector().get(&"a"), 3);
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
-    pub fn apply(&mut self, news: &DotSet<A>) -> Result<bool, ClockError> {
-        let order = compare(self.histories(), news.histories());
+    pub fn apply(&mut self, delta: &DotSet<A>) -> Result<bool, ClockError> {
+        let order = compare(self.histories(), delta.histories());
         if matches!(order, Causality::Equal | Causality::After) {
             return Ok(false);
         }
-        *self = Self::combined(self.histories(), news.histories(), either)?;
+        *self = Self::combined(self.histories(), delta.histories(), either)?;
         Ok(true)
     }
 
@@ -376,7 +376,7 @@ impl<A: Ord + Clone> DotContext<A> {
         self.compare(other) == Causality::Before
     }
 
-    /// Whether each context knows an event that the other does not.
+    /// Whether the two contexts are concurrent: each contains an event that the other lacks.
     ///
     /// ```
     /// let (mut a, mut b) = (clocks::DotContext::new(), clocks::DotContext::new());
@@ -390,7 +390,7 @@ impl<A: Ord + Clone> DotContext<A> {
         self.compare(other) == Causality::Concurrent
     }
 
-    /// All its events as spans, in the order of the actors and then of the events.
+    /// All its events as spans, sorted by actor, then by counter.
     ///
     /// ```
     /// use clocks::{Dot, DotContext, Span};

@@ -1,8 +1,8 @@
-//! A set of events, whatever their actors and their gaps.
+//! Run-length encoded sets of dots.
 //!
-//! Invariants: actors are strictly sorted and each has a run; the runs of an actor are in order, and
-//! between two of them an event is missing. So two sets of the same events are the same value. There
-//! are at most [`DotSet::RUNS_MAX`] runs; a refused operation changes nothing.
+//! Invariants: actors are strictly sorted and each has a run; the runs of an actor are in order,
+//! and between two of them an event is missing. So two sets of the same events are the same value.
+//! There are at most [`DotSet::RUNS_MAX`] runs; a failed operation changes nothing.
 
 mod runs;
 
@@ -13,18 +13,18 @@ use core::fmt;
 use crate::{Causality, ClockError, Dot, Span};
 pub(crate) use runs::{History, Run, align, combine, compare, insert, too_many};
 
-/// A set of dots, kept as runs: events of one actor whose numbers follow each other.
+/// A set of dots, stored as *runs* of consecutive events of one actor.
 ///
-/// A run takes 16 bytes however many events it has, so a dot with a huge counter costs a run and
-/// not the events before it. At most [`RUNS_MAX`](Self::RUNS_MAX) runs are kept, so a peer that
-/// names every second event is refused and cannot use up the memory.
+/// A run takes 16 bytes regardless of its length, so a dot with a huge counter costs only one run.
+/// The set is limited to [`RUNS_MAX`](Self::RUNS_MAX) runs, so a peer that sends every second event
+/// cannot exhaust memory.
 ///
-/// The order is inclusion: `a < b` says that `b` has every event of `a` and more. It is partial;
-/// [`compare`](Self::compare) gives all four answers a name.
+/// The order is inclusion: `a < b` means that `b` has every event of `a` and more. It is partial;
+/// [`compare`](Self::compare) distinguishes all four relations.
 ///
-/// Space: for each actor its name and 24 bytes, for each run 16 bytes. With `n` for the runs of both
-/// sides, every operation on two sets is O(n); those on one dot are O(log actors + log runs), and
-/// O(actors) or O(runs of the actor) when they insert.
+/// Space: for each actor its name and 24 bytes, for each run 16 bytes. With `n` for the runs of
+/// both sides, every operation on two sets is O(n); those on one dot are O(log actors + log runs),
+/// and O(actors) or O(runs of the actor) when they insert.
 ///
 /// Source: Malkhi and Terry, "Concise Version Vectors in WinFS" (2005), for the exceptions that are
 /// kept beside a vector; see [`DotContext`](crate::DotContext).
@@ -47,10 +47,10 @@ pub struct DotSet<A> {
 }
 
 impl<A> DotSet<A> {
-    /// The most runs of a set: 65,536, a MiB.
+    /// The maximum number of runs: 65,536 (1 MiB).
     pub const RUNS_MAX: usize = runs::RUNS_MAX;
 
-    /// The set without any event.
+    /// Creates an empty set.
     ///
     /// ```
     /// assert!(clocks::DotSet::<u64>::new().is_empty());
@@ -60,7 +60,7 @@ impl<A> DotSet<A> {
         Self { rows: Vec::new(), runs: 0 }
     }
 
-    /// Its runs, in the order of the actors and then of the events.
+    /// Its runs, sorted by actor, then by counter.
     ///
     /// ```
     /// use clocks::{DotSet, Span};
@@ -86,7 +86,7 @@ impl<A> DotSet<A> {
         self.runs
     }
 
-    /// Whether it has no event. O(1).
+    /// Whether it contains no event. O(1).
     ///
     /// ```
     /// assert!(clocks::DotSet::<u64>::default().is_empty());
@@ -96,7 +96,7 @@ impl<A> DotSet<A> {
         self.runs == 0
     }
 
-    /// Each actor with its events, in the order of the actors.
+    /// Each actor with its events, in actor order.
     pub(crate) fn histories(&self) -> impl Iterator<Item = (&A, History<'_>)> {
         self.rows.iter().map(|(actor, runs)| {
             let known = 0;
@@ -157,8 +157,8 @@ impl<A: Ord + Clone> DotSet<A> {
     ///
     /// # Errors
     ///
-    /// [`ClockError::TooManyRuns`] if it would stand alone and the set has the greatest number of
-    /// runs. The set is then unchanged.
+    /// [`ClockError::TooManyRuns`] if the event needs a new run and the set is at its limit. The
+    /// set is then unchanged.
     ///
     /// ```
     /// use clocks::{Dot, DotSet};
@@ -173,11 +173,11 @@ impl<A: Ord + Clone> DotSet<A> {
         self.insert_run(&dot.actor, dot.into())
     }
 
-    /// Adds events in a row, and returns whether one is new.
+    /// Adds a range of events, and returns whether any is new.
     ///
     /// # Errors
     ///
-    /// As [`insert`](Self::insert).
+    /// The same as for [`insert`](Self::insert).
     ///
     /// ```
     /// use clocks::{DotSet, Span};
@@ -191,7 +191,7 @@ impl<A: Ord + Clone> DotSet<A> {
         self.insert_run(&span.actor, span.into())
     }
 
-    /// Whether it has the event.
+    /// Whether the set contains the event.
     ///
     /// ```
     /// use clocks::{Dot, DotSet, Span};
@@ -208,8 +208,7 @@ impl<A: Ord + Clone> DotSet<A> {
         run.is_some_and(|run| run.after < dot.number())
     }
 
-    /// Adds every event of `other`, and returns whether one was new: the union, the join of the
-    /// order.
+    /// Sets this set to the union with `other`, and returns whether it changed.
     ///
     /// # Errors
     ///
@@ -231,7 +230,7 @@ impl<A: Ord + Clone> DotSet<A> {
         Ok(true)
     }
 
-    /// Makes this the union of `left` and `right`, whatever it held before.
+    /// Overwrites this set with the union of `left` and `right`.
     ///
     /// # Errors
     ///
@@ -252,8 +251,7 @@ impl<A: Ord + Clone> DotSet<A> {
         Ok(())
     }
 
-    /// Keeps the events that `other` has too, and returns whether one was dropped: the
-    /// intersection, the dual of [`merge`](Self::merge).
+    /// Sets this set to the intersection with `other`, and returns whether it changed.
     ///
     /// # Errors
     ///
@@ -279,22 +277,22 @@ impl<A: Ord + Clone> DotSet<A> {
     ///
     /// # Errors
     ///
-    /// [`ClockError::TooManyRuns`]: a base with gaps can cut a run to pieces.
+    /// [`ClockError::TooManyRuns`]: gaps in `base` can split a run.
     ///
     /// ```
     /// use clocks::{DotSet, Span};
     ///
     /// let set = DotSet::from_spans(Span::new("a", 0, 9))?;
-    /// let news = set.diff(&DotSet::from_spans(Span::new("a", 4, 6))?)?;
-    /// assert_eq!(news.to_string(), "{a:1-4, a:7-9}");
+    /// let delta = set.diff(&DotSet::from_spans(Span::new("a", 4, 6))?)?;
+    /// assert_eq!(delta.to_string(), "{a:1-4, a:7-9}");
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     pub fn diff(&self, base: &Self) -> Result<Self, ClockError> {
         Self::combined(self, base, |left, right| left && !right)
     }
 
-    /// Adds the events of a [`diff`](Self::diff), and returns whether one was new: the same as
-    /// [`merge`](Self::merge). They may come late, twice or alone.
+    /// Applies a [`diff`](Self::diff). It is the same as [`merge`](Self::merge), so diffs may be
+    /// applied in any order, and repeatedly.
     ///
     /// # Errors
     ///
@@ -305,13 +303,13 @@ impl<A: Ord + Clone> DotSet<A> {
     ///
     /// let new = DotSet::from_spans(Span::new("a", 0, 5))?;
     /// let mut old = DotSet::from_spans(Span::new("a", 0, 3))?;
-    /// let news = new.diff(&old)?;
-    /// assert_eq!((old.apply(&news)?, old.apply(&news)?), (true, false));
+    /// let delta = new.diff(&old)?;
+    /// assert_eq!((old.apply(&delta)?, old.apply(&delta)?), (true, false));
     /// assert_eq!(old, new);
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
-    pub fn apply(&mut self, news: &Self) -> Result<bool, ClockError> {
-        self.merge(news)
+    pub fn apply(&mut self, delta: &Self) -> Result<bool, ClockError> {
+        self.merge(delta)
     }
 
     /// Compares this set with `other` by inclusion: `Before` if `other` has all its events and
@@ -395,8 +393,8 @@ impl<A: Ord + Clone> DotSet<A> {
         row.map_or(&[], |(_, runs)| runs)
     }
 
-    /// Takes out the runs that are within or touch the events up to `known`. Returns up to which
-    /// event they and those together reach.
+    /// Removes the runs that overlap or adjoin the events up to `known`, and returns the end of the
+    /// combined range.
     pub(crate) fn take_up_to(&mut self, actor: &A, known: u64) -> u64 {
         let Ok(index) = self.rows.binary_search_by(|(own, _)| own.cmp(actor)) else {
             return known;
@@ -451,7 +449,8 @@ impl<A: Ord + Clone> PartialOrd for DotSet<A> {
     }
 }
 
-/// The runs of each actor as pairs of first and last event, such as `DotSet{"a": [(1, 3), (5, 5)]}`.
+/// The runs of each actor as pairs of first and last event, such as
+/// `DotSet{"a": [(1, 3), (5, 5)]}`.
 impl<A: fmt::Debug> fmt::Debug for DotSet<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("DotSet")?;

@@ -1,4 +1,4 @@
-//! One event with its past, which may end before the event with a gap.
+//! Dotted version vectors: one event and its causal past, possibly separated by a gap.
 //!
 //! A dotted version vector is a pair `(d, v)`: the dot of the event itself, and a version vector of
 //! all that happened before it (Preguiça et al. 2010, section 4; Gonçalves et al. 2012). It stands
@@ -7,9 +7,9 @@
 //! event `b:3`.
 //!
 //! Rules:
-//! - `(d, v) < (e, w)` exactly if `d` is in `w`: the history of an event is in that of another as soon
-//!   as the event is;
-//! - two stamps with one dot are one event.
+//! - `(d, v) < (e, w)` if and only if `w` contains `d`, because a history that contains an event
+//!   also contains its past;
+//! - two stamps with the same dot are the same event.
 //!
 //! Invariant: the dot is not in its own past.
 
@@ -21,19 +21,19 @@ use crate::{Causality, ClockError, Dot, Refused, VersionVector, kernel};
 
 /// A dotted version vector: the dot of one event, and the version vector of its past.
 ///
-/// Comparing two costs a look-up for each dot, however long the vectors are, because an event's dot
-/// stands for its whole history. This requires stamps from one system, in which each dot is given
-/// once and each past is complete. If two stamps each have the other's event in their past, at
-/// least one is forged; they compare as concurrent, so that neither replaces the other.
+/// A comparison needs only one lookup per dot, because a dot represents its event's entire history.
+/// This requires that each dot is assigned once and each past is complete. If two stamps contain
+/// each other's event, at least one is forged. They then compare as concurrent, so that neither
+/// replaces the other.
 ///
 /// Equality, order and hash are those of the event, which its dot identifies.
 ///
-/// Space: the actor, 8 bytes, and the [`VersionVector`]. A store with several values of a key at a time
-/// keeps them in a [`DvvSet`](crate::DvvSet), which shares one vector among them.
+/// Space: the actor, 8 bytes, and the [`VersionVector`]. A store with several values of a key at a
+/// time keeps them in a [`DvvSet`](crate::DvvSet), which shares one vector among them.
 ///
-/// Sources: Preguiça, Baquero, Almeida, Fonte and Gonçalves, "Dotted Version Vectors: Logical Clocks for
-/// Optimistic Replication" (2010); the same, "Dotted Version Vectors: Efficient Causality Tracking for
-/// Distributed Key-Value Stores" (2012).
+/// Sources: Preguiça, Baquero, Almeida, Fonte and Gonçalves, "Dotted Version Vectors: Logical
+/// Clocks for Optimistic Replication" (2010); the same, "Dotted Version Vectors: Efficient
+/// Causality Tracking for Distributed Key-Value Stores" (2012).
 ///
 /// ```
 /// use clocks::{Causality, DottedVersionVector, VersionVector};
@@ -59,11 +59,11 @@ pub struct DottedVersionVector<A> {
 }
 
 impl<A: Ord + Clone> DottedVersionVector<A> {
-    /// The event of that dot, after all events of `past`. O(log entries).
+    /// Creates the stamp of the event `dot` with the causal past `past`. O(log entries).
     ///
     /// # Errors
     ///
-    /// [`ClockError::DotInPast`] if `past` has the dot; both are handed back.
+    /// [`ClockError::DotInPast`] if `past` has the dot; both are returned.
     ///
     /// ```
     /// use clocks::{ClockError, Dot, DottedVersionVector, VersionVector};
@@ -88,15 +88,15 @@ impl<A: Ord + Clone> DottedVersionVector<A> {
         Ok(Self { dot, past })
     }
 
-    /// The stamp of a write at the server `actor`. The server knows the events of `known`; the
-    /// writer had seen those of `seen`.
+    /// Stamps a write at the server `actor`, given the server's events `known` and the writer's
+    /// context `seen`.
     ///
-    /// The dot is the one after the last that the server knows of itself, so `known` must have every
-    /// event of its own. O(log entries).
+    /// The new dot follows the server's own entry in `known`, so `known` must include all of that
+    /// server's events. O(log entries).
     ///
     /// # Errors
     ///
-    /// `seen` is handed back with [`ClockError::ContextAhead`] if the writer has seen events of the
+    /// `seen` is returned with [`ClockError::ContextAhead`] if the writer has seen events of the
     /// server that it does not know (see [`DvvSet::update`](crate::DvvSet::update)), or with
     /// [`ClockError::CounterExhausted`].
     ///
@@ -126,12 +126,12 @@ impl<A: Ord + Clone> DottedVersionVector<A> {
         }
     }
 
-    /// The knowledge of a replica with these siblings as a version vector: the events that a reader
-    /// of all of them has seen.
+    /// Joins the siblings of a replica into a version vector: the context of a client that read
+    /// them all.
     ///
-    /// A gap below a dot is filled, because a replica has, or has seen overwritten, every event of
-    /// an actor up to its last. So pass all siblings of a replica, not some of them. O(entries of
-    /// all).
+    /// This fills any gap below a dot, which is sound because a replica has stored or overwritten
+    /// every earlier event of that actor. Pass all siblings of the replica, not a subset. O(total
+    /// entries).
     ///
     /// ```
     /// use clocks::{Dot, DottedVersionVector, VersionVector};

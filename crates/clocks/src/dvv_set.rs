@@ -1,19 +1,18 @@
-//! The values of one key that no write has overwritten yet, and the record of those that were
-//! overwritten.
+//! Dotted version vector sets: the concurrent versions of one key.
 //!
-//! A dotted version vector set (Almeida, Baquero, Gonçalves, Preguiça and Fonte 2014, section 4) has
-//! an entry for each server that took writes: its name, the number of its last known write, and the
-//! values of its last few writes. Rules, for the entry `(i, n, l)`:
-//! - the writes of `i` up to `n` are known; the last `|l|` of them still have their values, the
-//!   others were overwritten;
-//! - a write at server `i` comes with the context of a read: it overwrites the values that were
-//!   read and nothing else, and gets the number after `n`;
-//! - in a merge, the greater `n` and the greater `n - |l|` win: a value that one side knows to be
-//!   overwritten is overwritten. So a merge is a join, and no removed value returns.
+//! The set (Almeida, Baquero, Gonçalves, Preguiça and Fonte 2014, section 4) has an entry `(i, n,
+//! l)` for each server that accepted writes: its name, its latest known counter, and the values of
+//! its latest writes.
+//! - The writes of `i` up to `n` are known. The last `|l|` of them still have values; the others
+//!   were overwritten.
+//! - A write at server `i` carries the context of a read. It overwrites exactly the values that
+//!   were read, and gets the counter `n + 1`.
+//! - A merge takes the larger `n` and the larger `n - |l|`, so a value overwritten on either side
+//!   is dropped. A merge is therefore a join, and a removed value never reappears.
 //!
 //! Invariants: entries are in strictly increasing order of their actors; `n` is not 0; `|l|` is at
-//! most `n`; there are at most [`DvvSet::ACTORS_MAX`] entries and [`DvvSet::SIBLINGS_MAX`] values; a
-//! refused operation changes nothing.
+//! most `n`; there are at most [`DvvSet::ACTORS_MAX`] entries and [`DvvSet::SIBLINGS_MAX`] values;
+//! a failed operation changes nothing.
 
 mod context;
 mod entry;
@@ -33,36 +32,35 @@ use crate::{Causality, ClockError, Defect, Dot, Refused, kernel};
 
 /// A dotted version vector set: the concurrent values (siblings) of one key of a replicated store.
 ///
-/// A server answers a read with the [`values`](Self::values) and their [`context`](Self::context);
-/// the client hands that context back with its write, to [`update`](Self::update). Two writes that
-/// did not see each other both stay, until a write that has seen both replaces them. So there are
-/// never more siblings than concurrent writes: a client that reads before it writes has at most
-/// one.
+/// A server responds to a read with the [`values`](Self::values) and their
+/// [`context`](Self::context). The client returns that context with its write, which the server
+/// passes to [`update`](Self::update). Concurrent writes are kept as siblings until a write that
+/// has seen them replaces them. A client that always reads before writing contributes at most one
+/// sibling.
 ///
-/// `A` names the servers, not the clients: the set has an entry for each that ever took a write, and
-/// keeps it. Servers that can lose their state must be an [`Actor`](crate::Actor), with a new
+/// `A` identifies servers, not clients. The set permanently keeps an entry for each server that
+/// accepted a write. For servers that can lose their state, use [`Actor`](crate::Actor) with a new
 /// incarnation after each loss.
 ///
-/// The verbs of the reference implementation (`dvvset`) are here under these names: `sync` is
+/// The operations of the reference implementation (`dvvset`) have these names here: `sync` is
 /// [`merge`](Self::merge), `join` is [`context`](Self::context), `size` is [`len`](Self::len),
-/// `ids` is [`actors`](Self::actors), `less` is [`happened_before`](Self::happened_before). Two
-/// differ. There are no values without a dot: every write goes through [`update`](Self::update).
-/// And [`reconcile`](Self::reconcile) is a write like any other. Dropping the losing values in
-/// place would give the winner's value to the last loser's dot, and replicas could differ for ever.
+/// `ids` is [`actors`](Self::actors), and `less` is [`happened_before`](Self::happened_before).
+/// There are two differences. Every value has a dot, because every write goes through
+/// [`update`](Self::update). And [`reconcile`](Self::reconcile) is an ordinary write: resolving in
+/// place would attach the winning value to a loser's dot, so replicas could diverge permanently.
 ///
-/// **A forged context.** A client that invents a context can overwrite every sibling, as any client
-/// with the right to write can. It can also claim writes that do not exist yet: they count as
-/// overwritten when they arrive, and a claim of the greatest number leaves a server without numbers
-/// for this key. The server that takes the write detects claims about itself
-/// ([`ClockError::ContextAhead`]), and nothing wraps or panics. Against claims about others, give
-/// clients contexts that they cannot change (signed, or kept by the server), or refuse contexts
-/// that this replica does not [cover](Self::covers).
+/// **Forged contexts.** A client with a forged context can overwrite every sibling, as any
+/// authorized writer can. It can also claim writes that do not exist yet. These count as
+/// overwritten when they arrive, and claiming the maximum counter prevents a server from writing
+/// this key. The accepting server detects false claims about itself ([`ClockError::ContextAhead`]),
+/// and nothing overflows or panics. To prevent claims about other servers, sign contexts or store
+/// them on the server, or reject contexts that this replica does not [cover](Self::covers).
 ///
-/// Space: 32 bytes an entry, the actor, and the values.
+/// Space: 32 bytes per entry, the actor, and the values.
 ///
-/// Sources: Almeida, Baquero, Gonçalves, Preguiça and Fonte, "Scalable and Accurate Causality Tracking
-/// for Eventually Consistent Stores" (2014); Preguiça, Baquero, Almeida, Fonte and Gonçalves, "Dotted
-/// Version Vectors: Logical Clocks for Optimistic Replication" (2010).
+/// Sources: Almeida, Baquero, Gonçalves, Preguiça and Fonte, "Scalable and Accurate Causality
+/// Tracking for Eventually Consistent Stores" (2014); Preguiça, Baquero, Almeida, Fonte and
+/// Gonçalves, "Dotted Version Vectors: Logical Clocks for Optimistic Replication" (2010).
 ///
 /// ```
 /// use clocks::{DvvSet, ReadContext};
@@ -85,16 +83,15 @@ pub struct DvvSet<A, V> {
 }
 
 impl<A, V> DvvSet<A, V> {
-    /// The most actors of a set, also when it is decoded.
+    /// The maximum number of actors, also enforced in decoding.
     pub const ACTORS_MAX: usize = 1 << 16;
 
-    /// The most values of a set, also when it is decoded.
+    /// The maximum number of siblings, also enforced in decoding.
     ///
-    /// It is reached only by that many writes without a read between them; a write with the context
-    /// of a read replaces them.
+    /// Only that many concurrent writes can reach it. A write with a current context replaces them.
     pub const SIBLINGS_MAX: usize = 1 << 16;
 
-    /// A key before any write.
+    /// Creates an empty set.
     ///
     /// ```
     /// assert!(clocks::DvvSet::<u64, &str>::new().is_empty());
@@ -121,7 +118,7 @@ impl<A, V> DvvSet<A, V> {
         self.entries.iter().flat_map(Entry::newest_first)
     }
 
-    /// The siblings with the writes that made them, in the order of [`values`](Self::values).
+    /// The siblings with their dots, in the order of [`values`](Self::values).
     ///
     /// ```
     /// use clocks::{Dot, DvvSet, ReadContext};
@@ -135,7 +132,7 @@ impl<A, V> DvvSet<A, V> {
         self.entries.iter().flat_map(Entry::dots)
     }
 
-    /// Every actor that took a write, with the number of its last known one, in increasing order.
+    /// Each server that accepted a write, with its latest known counter, in ascending order.
     ///
     /// ```
     /// use clocks::{DvvSet, ReadContext};
@@ -170,15 +167,14 @@ impl<A, V> DvvSet<A, V> {
         self.entries.iter().all(|entry| entry.values.is_empty())
     }
 
-    /// The entries, in the order of their actors.
+    /// The entries, in actor order.
     pub(crate) fn entries(&self) -> &[Entry<A, V>] {
         &self.entries
     }
 }
 
 impl<A: Ord + Clone, V> DvvSet<A, V> {
-    /// The writes that a reader of this replica has seen, to be handed back with its own write.
-    /// O(actors).
+    /// The causal context for a reader to return with its next write. O(actors).
     ///
     /// ```
     /// use clocks::{DvvSet, ReadContext};
@@ -198,19 +194,18 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
         )
     }
 
-    /// Writes a value at the server `actor`, in the place of all values that the context has seen. The server
-    /// may be given in a borrowed form: `"server"` for a `String`.
+    /// Writes a value at the server `actor`, replacing all values that `context` has seen.
     ///
-    /// Gives the write a name, and leaves every sibling that the writer had not seen. Each server
-    /// writes under its own name only. O(actors + siblings).
+    /// The write gets a new dot, and concurrent siblings remain. A server must write only under its
+    /// own name, which may be borrowed, such as `"server"` for a `String`. O(actors + siblings).
     ///
     /// # Errors
     ///
-    /// The value is handed back with
-    /// - [`ClockError::ContextAhead`] if the context has seen writes of `actor` that this replica has
-    ///   not: the context is forged, or the server has lost its state and must go on under another
-    ///   [incarnation](crate::Actor);
-    /// - [`ClockError::CounterExhausted`] if `actor` has no number left;
+    /// The value is returned with
+    /// - [`ClockError::ContextAhead`] if the context has seen writes of `actor` that this replica
+    ///   has not: the context is forged, or the server has lost its state and must continue under
+    ///   another [incarnation](crate::Actor);
+    /// - [`ClockError::CounterExhausted`] if the counter of `actor` would overflow;
     /// - [`ClockError::TooManyActors`] or [`ClockError::TooManySiblings`] above the limits.
     ///
     /// ```
@@ -247,8 +242,8 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     /// Removes all values that the context has seen, at the server `actor`, and returns whether
     /// something changed.
     ///
-    /// A removal needs no write of its own. The values that the reader saw are removed here at
-    /// once, and elsewhere with the next merge; the others stay. O(actors + siblings).
+    /// A removal consumes no dot. It takes effect here immediately, and on other replicas at the
+    /// next merge. Concurrent values remain. O(actors + siblings).
     ///
     /// # Errors
     ///
@@ -273,11 +268,10 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
         Ok(outcome.is_change && self.absorb(context.seen(), |_| Vec::new()))
     }
 
-    /// Writes, at the server `actor`, one value in the place of all siblings: the result of
-    /// `resolve`, which gets them with the newest of each actor first.
+    /// Replaces all siblings with the result of `resolve`, as a write at the server `actor`.
     ///
-    /// Other replicas learn of it as of any write; a sibling that they have and this replica had
-    /// not stays. O(actors + siblings).
+    /// `resolve` receives the siblings with each actor's newest first. The result replicates like
+    /// any write, so siblings that this replica has not seen remain. O(actors + siblings).
     ///
     /// # Errors
     ///
@@ -303,11 +297,11 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
         self.update(&context, actor, value)
     }
 
-    /// The greatest sibling by an order such as that of wall-clock times; of equals, the one that
-    /// [`values`](Self::values) names last, which is the same at every replica. `None` without
-    /// siblings.
+    /// The maximum sibling under `order`, such as the order of wall-clock times, or `None` if the
+    /// set is empty.
     ///
-    /// This only chooses a value for the reader: the others stay until a write replaces them.
+    /// Ties go to the last in [`values`](Self::values), which is the same on every replica. The
+    /// other siblings remain until a write replaces them.
     ///
     /// ```
     /// use clocks::{DvvSet, ReadContext};
@@ -323,10 +317,10 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
         self.values().max_by(|a, b| order(a, b))
     }
 
-    /// Learns everything that another replica knows, and returns whether something changed.
+    /// Merges the state of another replica, and returns whether this set changed.
     ///
-    /// Keeps a value unless one of the two knows that it was overwritten. One dot must never stand for
-    /// two values: see [`Actor`](crate::Actor). O(actors + siblings of both).
+    /// A value survives unless either replica knows that it was overwritten. A dot must never be
+    /// used for two values: see [`Actor`](crate::Actor). O(actors + siblings of both).
     ///
     /// # Errors
     ///
@@ -418,7 +412,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
         self.compare(other) == Causality::Concurrent
     }
 
-    /// Whether this replica knows every write that the context has seen. A strict server refuses
+    /// Whether this replica knows every write that the context has seen. A strict server rejects
     /// other contexts until a merge has brought the writes. O(entries of the context · log actors).
     ///
     /// ```
@@ -476,7 +470,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
         Ok(set)
     }
 
-    /// The name that a write of `actor` would get, if it is allowed.
+    /// The dot that a write of `actor` would get, if it is allowed.
     fn prepare(&self, context: &ReadContext<A>, actor: A) -> Result<Dot<A>, ClockError> {
         self.check_ahead(context, &actor)?;
         let (known, is_new) = (self.get(&actor), self.search(&actor).is_err());
@@ -508,7 +502,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
         Ok(())
     }
 
-    /// The outcome of absorbing the entries, in the order of their actors.
+    /// The outcome of absorbing the entries, in actor order.
     fn foresee<'a>(&self, others: impl Iterator<Item = Walk<'a, A, V>>) -> Outcome
     where
         A: 'a,
@@ -525,15 +519,15 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
                 continue;
             };
             let kept = own.kept(&other);
-            // The own values are part of the sum.
+            // The local values are part of the sum.
             outcome.siblings = (outcome.siblings - own.values.len()).saturating_add(kept);
             outcome.is_change |= other.counter > own.counter || kept < own.values.len();
         }
         outcome
     }
 
-    /// Joins the entries, in the order of their actors, into the own ones. The values of an entry are
-    /// copied by `copy`. Always true, for "changed".
+    /// Joins the entries, in actor order, into the local ones. The values of an entry are copied by
+    /// `copy`. Always true, for "changed".
     fn absorb<'a>(
         &mut self,
         others: impl Iterator<Item = Walk<'a, A, V>>,

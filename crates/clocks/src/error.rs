@@ -1,11 +1,10 @@
-//! The reasons why a clock refuses an operation.
+//! Errors of clock operations and decoding.
 
 use core::fmt;
 
 use crate::{Dot, HlcStamp};
 
-/// The reason why a clock refused an operation. The clock is then exactly as it was before the
-/// call.
+/// An error from a clock operation. A failed operation leaves the clock unchanged.
 ///
 /// ```
 /// use clocks::{ClockError, VectorClock};
@@ -17,134 +16,131 @@ use crate::{Dot, HlcStamp};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ClockError {
-    /// The next time would not fit in 64 bits or, for a hybrid clock, its milliseconds not in 48.
+    /// The next time would overflow 64 bits, or 48 bits of milliseconds for a hybrid clock.
     TimeExhausted,
-    /// A hybrid time is farther ahead of the own wall clock than allowed.
+    /// An HLC timestamp is too far ahead of the local wall clock.
     TooFarAhead {
         /// How many milliseconds ahead the clock would be.
         ahead_ms: u64,
-        /// How many milliseconds it may be.
+        /// The allowed maximum.
         ahead_max_ms: u64,
     },
-    /// A hybrid clock's stamp is above the bound that was reserved: persist and reserve a new one.
+    /// An HLC timestamp exceeds the reserved bound. Persist and reserve a new bound.
     BeyondReserve {
         /// The stamp that would be needed, or was issued already.
         stamp: HlcStamp,
         /// The bound.
         reserved: HlcStamp,
     },
-    /// The next counter, of an actor's events, lives or frames or of a Bloom clock, would not fit in 64
-    /// bits.
+    /// A counter of events, incarnations, frames or Bloom hits would overflow 64 bits.
     CounterExhausted,
-    /// The clock has no such slot: the caller named one, or a merged clock has events in one.
+    /// A slot is out of range: either the requested one, or a non-zero slot of the other clock.
     UnknownSlot {
-        /// The slot that was asked for.
+        /// The requested slot.
         slot: usize,
         /// How many slots this clock has: the valid ones are `0..slots`.
         slots: usize,
     },
-    /// A clock or roster of that width is not allowed.
+    /// The clock or roster would exceed the maximum width.
     TooManySlots {
-        /// The width that was asked for.
+        /// The requested width.
         slots: usize,
-        /// The greatest width allowed: [`VectorClock::SLOTS_MAX`](crate::VectorClock::SLOTS_MAX), or
-        /// [`MatrixClock::SLOTS_MAX`](crate::MatrixClock::SLOTS_MAX) where each member has a row, or
-        /// the limit that a [`DeltaReceiver`](crate::wire::DeltaReceiver) was made with.
+        /// The maximum width: [`VectorClock::SLOTS_MAX`](crate::VectorClock::SLOTS_MAX), or
+        /// [`MatrixClock::SLOTS_MAX`](crate::MatrixClock::SLOTS_MAX) where each member has a row,
+        /// or the limit that a [`DeltaReceiver`](crate::wire::DeltaReceiver) was made with.
         slots_max: usize,
     },
-    /// A clock would know more actors than allowed.
+    /// A clock would have more actors than allowed.
     TooManyActors {
-        /// How many it would know.
+        /// The resulting count.
         actors: usize,
-        /// The most allowed: the limit passed to
-        /// [`merge_within`](crate::VersionVector::merge_within), or
+        /// The limit: the limit passed to [`merge_within`](crate::VersionVector::merge_within), or
         /// [`DvvSet::ACTORS_MAX`](crate::DvvSet::ACTORS_MAX).
         actors_max: usize,
     },
     /// A set of dots would have more runs than are allowed.
     TooManyRuns {
-        /// The most runs of a set: [`DotSet::RUNS_MAX`](crate::DotSet::RUNS_MAX).
+        /// The maximum number of runs: [`DotSet::RUNS_MAX`](crate::DotSet::RUNS_MAX).
         runs_max: usize,
     },
     /// Two clocks of different epochs: their slots may belong to different actors.
     EpochMismatch {
-        /// The epoch of the clock that was asked.
+        /// The epoch of `self`.
         own: u64,
         /// The epoch of the other clock, delta or cut, or the one that a roster follows.
         other: u64,
     },
-    /// A cut of another roster, or a roster that does not follow this one: the epoch's number is the
-    /// same, but its slots belong to other actors.
+    /// The epochs match, but the rosters do not: a cut belongs to another roster, or a roster is
+    /// not the successor of this one.
     RosterMismatch,
     /// The roster has no such actor.
     UnknownActor,
     /// A roster would have an actor twice.
     DuplicateActor {
-        /// Where the second one stands, from 0, among the sorted actors.
+        /// The index of the duplicate among the sorted actors.
         index: usize,
     },
-    /// A number for the next epoch would not fit in 64 bits.
+    /// The epoch would overflow 64 bits.
     EpochExhausted,
     /// A clock or stamp must have exactly the width of the other operand.
     WidthMismatch {
-        /// The width of the one that was asked.
+        /// The width of `self`.
         own: usize,
         /// The width of the other.
         other: usize,
     },
-    /// The actor has not left, so its next event may be on its way: it cannot be retired.
+    /// The actor cannot be retired because it has not left, and may still have events.
     StillMember,
-    /// The only remaining member cannot leave: no reports would remain to show which events are
-    /// seen.
+    /// The last member cannot leave, because stability would then have no reports.
     LastMember,
     /// The actor has left already, with another final count.
     LeftAlready {
         /// The number of its events, as announced first.
         last: u64,
     },
-    /// Not all events of an actor that has left are known. To drop the actor would lose that fact.
+    /// Some events of a departed actor are not known yet. Retiring it would hide that.
     MissingEvents {
         /// The number of the last known event of that actor.
         known: u64,
         /// The number of events that it had.
         last: u64,
     },
-    /// A clock claims events of an actor beyond the last that it had when it left.
+    /// A clock contains events beyond the final count of a departed actor.
     BeyondLast {
         /// The count that the clock claims.
         counter: u64,
         /// How many events the actor had.
         last: u64,
     },
-    /// The stamp of a message counts no message of its sender.
+    /// The sender's entry in a message's stamp is zero.
     NoEvent {
         /// The sender's slot.
         slot: usize,
     },
-    /// A stamp knows a message of this actor that it has not sent, or has forgotten.
+    /// A stamp counts a message that this actor never sent, or sent before it lost its state.
     UnsentMessage {
         /// The message's number.
         counter: u64,
         /// The number of messages that this actor has sent.
         sent: u64,
     },
-    /// The maximum number of messages wait.
+    /// The causal buffer is full.
     BufferFull {
         /// The maximum.
         messages_max: u32,
-        /// A message that is not here and must be delivered before the refused one: the one to
-        /// fetch next. `None` if it only lacks space, or if all messages that it needs next are in
-        /// the buffer and wait for each other, which only false stamps can cause.
+        /// The missing dependency to fetch next. `None` if the message only lacks space, or if its
+        /// next dependencies are all buffered and wait for each other, which only forged stamps can
+        /// cause.
         needs: Option<Dot<usize>>,
     },
-    /// A delta continues after events that this clock does not know.
+    /// The clock lacks events that precede the delta.
     DeltaGap {
         /// The delta continues after this event of some actor.
         after: u64,
         /// The last event of that actor that this clock knows.
         known: u64,
     },
-    /// A dot lies in the past that it should come after.
+    /// A dot is contained in its own causal past.
     DotInPast {
         /// The number of the dot.
         counter: u64,
@@ -154,85 +150,85 @@ pub enum ClockError {
     /// A context has seen writes of a server that the server itself does not know: it is forged, or
     /// the server has lost its state.
     ContextAhead {
-        /// The number of the server's last write, as the context has it.
+        /// The server's latest counter according to the context.
         claimed: u64,
-        /// The number of the server's last write, as the server has it.
+        /// The server's latest counter according to the server.
         known: u64,
     },
     /// A key would have more concurrent values than allowed.
     TooManySiblings {
-        /// How many it would have.
+        /// The resulting count.
         siblings: usize,
-        /// The most allowed: [`DvvSet::SIBLINGS_MAX`](crate::DvvSet::SIBLINGS_MAX).
+        /// The limit: [`DvvSet::SIBLINGS_MAX`](crate::DvvSet::SIBLINGS_MAX).
         siblings_max: usize,
     },
-    /// A Bloom clock of that shape is not allowed.
+    /// The number of counters or hash functions of a Bloom clock is out of range.
     BloomShape {
-        /// The counters that were asked for: from 1 to
+        /// The requested number of counters: from 1 to
         /// [`BloomClock::COUNTERS_MAX`](crate::BloomClock::COUNTERS_MAX) are allowed.
         counters: usize,
-        /// The hashes that were asked for: from 1 to
+        /// The requested number of hashes: from 1 to
         /// [`BloomClock::HASHES_MAX`](crate::BloomClock::HASHES_MAX) are allowed.
         hashes: u8,
     },
-    /// Two Bloom clocks of different shapes: their counters stand for different sets of events.
+    /// Two Bloom clocks differ in their number of counters or hash functions.
     BloomMismatch {
-        /// The counters and the hashes of the clock that was asked.
+        /// The counters and the hashes of `self`.
         own: (usize, u8),
         /// The counters and the hashes of the other clock.
         other: (usize, u8),
     },
-    /// Two interval tree clocks own the same part, so they are not two separate actors.
+    /// The identities of two interval tree clocks overlap.
     OverlappingIds,
-    /// An interval tree clock would be too deep to be divided once more.
+    /// An interval tree clock would exceed the maximum depth.
     TooDeep {
-        /// The greatest depth allowed: [`DEPTH_MAX`](crate::itc::DEPTH_MAX).
+        /// The maximum depth: [`DEPTH_MAX`](crate::itc::DEPTH_MAX).
         depth_max: u16,
     },
     /// An interval tree clock would have too many leaves.
     TooManyLeaves {
-        /// How many it would have.
+        /// The resulting count.
         leaves: usize,
-        /// The greatest number allowed: [`LEAVES_MAX`](crate::itc::LEAVES_MAX).
+        /// The maximum number: [`LEAVES_MAX`](crate::itc::LEAVES_MAX).
         leaves_max: usize,
     },
-    /// A frame, or the acknowledgement of one, belongs to another stream of stamps.
+    /// A frame or acknowledgement belongs to another delta stream.
     StreamMismatch {
-        /// The stream of the side that was asked.
+        /// The stream of `self`.
         own: u64,
         /// The stream of the frame.
         other: u64,
     },
-    /// A frame builds on another that is not held: it was never received, or long ago.
+    /// The base of a delta frame was never received, or has left the window.
     MissingBase {
         /// The number of the frame.
         frame: u64,
-        /// The number of the frame that it builds on.
+        /// The number of its base.
         base: u64,
     },
-    /// Two frames of one number bring different stamps: the sender has lost its state.
+    /// Two frames with the same number carry different stamps: the sender has lost its state.
     FrameConflict {
         /// The number.
         frame: u64,
     },
-    /// A frame was acknowledged that was never sent: the receiver read a forged one, or the sender has
-    /// lost its state. Frames are full from then on; make the receiver anew.
+    /// An unsent frame was acknowledged: the receiver read a forged frame, or the sender has lost
+    /// its state. The sender writes full frames until the receiver is recreated.
     UnknownFrame {
         /// The number of the frame.
         frame: u64,
         /// The number of the newest frame sent, 0 before the first.
         last: u64,
     },
-    /// An encoding is not one that this crate writes.
+    /// The input is not a valid encoding.
     Malformed {
-        /// The offset of the byte, from 0, that shows it.
+        /// The byte offset of the defect.
         offset: usize,
         /// The defect.
         defect: Defect,
     },
 }
 
-/// A defect of an encoding.
+/// The reason why an encoding is invalid.
 ///
 /// ```
 /// use clocks::{ClockError, Defect, wire::Reader};
@@ -243,17 +239,17 @@ pub enum ClockError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Defect {
-    /// It ends before it is complete.
+    /// The input is truncated.
     Ended,
-    /// Bytes follow after its end.
+    /// The input has trailing bytes.
     Surplus,
     /// A number does not fit in its type.
     TooLarge,
     /// A number is written with more bytes than it needs.
     Overlong,
-    /// A count promises more items than there are bytes left, or than are allowed.
+    /// A count exceeds the remaining input or the limit.
     TooMany,
-    /// An actor's counter is zero, which means that there is nothing to write.
+    /// An actor's counter is zero. Such entries must be omitted.
     ZeroCounter,
     /// The items are not in strictly increasing order.
     NotSorted,
@@ -265,9 +261,9 @@ pub enum Defect {
     NotCanonical,
     /// A tag byte has no known meaning.
     UnknownTag,
-    /// The encoding has a part that no value of this type has.
+    /// A component is invalid for this type.
     NotAllowed,
-    /// A text is not what a value of this type prints.
+    /// The text is not in the `Display` format of this type.
     NotPrinted,
     /// In a text, a counter is followed by another entry without a comma between them.
     MissingComma,
@@ -302,14 +298,16 @@ impl fmt::Display for ClockError {
             Self::EpochMismatch { own, other } => {
                 write!(f, "epoch {other} is not epoch {own}: its slots may belong to other actors")
             }
-            Self::RosterMismatch => f.write_str("the roster of that epoch is another one"),
+            Self::RosterMismatch => {
+                f.write_str("the epoch matches, but the roster is a different one")
+            }
             Self::UnknownActor => f.write_str("the roster has no such actor"),
             Self::DuplicateActor { index } => {
-                write!(f, "the actor at place {index} stands there twice")
+                write!(f, "the actor at index {index} is a duplicate")
             }
             Self::EpochExhausted => f.write_str("the epoch would exceed 64 bits"),
             Self::WidthMismatch { own, other } => {
-                write!(f, "a width of {other} slots is not the width of {own}")
+                write!(f, "expected a width of {own} slots, found {other}")
             }
             Self::StillMember => f.write_str("the actor has not left"),
             Self::LastMember => f.write_str("the last member cannot leave"),
@@ -320,16 +318,22 @@ impl fmt::Display for ClockError {
                 write!(f, "of the {last} events of an actor that left, only {known} are known")
             }
             Self::BeyondLast { counter, last } => {
-                write!(f, "event {counter} is claimed of an actor that left after event {last}")
+                write!(
+                    f,
+                    "the clock contains event {counter} of an actor that left after event {last}"
+                )
             }
             Self::NoEvent { slot } => {
                 write!(f, "the stamp counts no message of its sender in slot {slot}")
             }
             Self::UnsentMessage { counter, sent } => {
-                write!(f, "the stamp knows our message {counter}, of which we have sent {sent}")
+                write!(
+                    f,
+                    "the stamp counts {counter} messages of this actor, which has sent {sent}"
+                )
             }
             Self::BufferFull { messages_max, needs } => {
-                write!(f, "{messages_max} messages wait, and no more may")?;
+                write!(f, "the buffer is full with {messages_max} held messages")?;
                 needs.map_or(Ok(()), |dot| write!(f, "; message {dot} is needed first"))
             }
             Self::DeltaGap { after, known } => write!(
@@ -338,7 +342,7 @@ impl fmt::Display for ClockError {
             ),
             Self::DotInPast { counter, known } => write!(
                 f,
-                "event {counter} is in the past, which has the actor's events up to {known}"
+                "event {counter} is in its own causal past, which has the actor's events up to {known}"
             ),
             Self::ContextAhead { claimed, known } => {
                 write!(f, "the context has seen write {claimed} of a server that has made {known}")
@@ -354,7 +358,7 @@ impl fmt::Display for ClockError {
                 "a Bloom clock of {} counters and {} hashes is not one of {} and {}",
                 other.0, other.1, own.0, own.1
             ),
-            Self::OverlappingIds => f.write_str("both stamps own the same part"),
+            Self::OverlappingIds => f.write_str("the identities of the stamps overlap"),
             Self::TooDeep { depth_max } => {
                 write!(f, "the tree would be deeper than {depth_max}")
             }
@@ -365,10 +369,10 @@ impl fmt::Display for ClockError {
                 write!(f, "a frame of stream {other} is not one of stream {own}")
             }
             Self::MissingBase { frame, base } => {
-                write!(f, "frame {frame} builds on frame {base}, which is not held")
+                write!(f, "frame {frame} is a delta from frame {base}, which is not available")
             }
             Self::FrameConflict { frame } => {
-                write!(f, "frame {frame} came before with another stamp")
+                write!(f, "frame {frame} was already received with a different stamp")
             }
             Self::UnknownFrame { frame, last } => {
                 write!(f, "frame {frame} was acknowledged, but the last that was sent is {last}")
@@ -384,17 +388,17 @@ impl fmt::Display for Defect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Ended => "the encoding ends too early",
-            Self::Surplus => "bytes follow after the end",
+            Self::Surplus => "the encoding has trailing bytes",
             Self::TooLarge => "the number is too large for its type",
             Self::Overlong => "the number is written with more bytes than it needs",
-            Self::TooMany => "more items are promised than can follow",
+            Self::TooMany => "the item count exceeds the remaining input or the limit",
             Self::ZeroCounter => "a counter is zero",
             Self::NotSorted => "the items are not in strictly increasing order",
             Self::NotText => "the name is not valid UTF-8",
             Self::TooDeep => "the tree is too deep",
             Self::NotCanonical => "the value is not in its canonical form",
-            Self::UnknownTag => "nothing known begins like this",
-            Self::NotAllowed => "no value has such a part",
+            Self::UnknownTag => "the tag is unknown",
+            Self::NotAllowed => "a component is invalid for this type",
             Self::NotPrinted => "expected the form that `Display` prints for this type",
             Self::MissingComma => "expected a comma after the counter, or quotes around the name",
             Self::BadQuotes => "expected one quoted name, with the escapes of JSON",

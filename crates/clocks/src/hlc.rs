@@ -1,13 +1,14 @@
-//! Hybrid logical time: a number that grows along happened-before and stays close to wall time.
+//! Hybrid logical clocks (HLC): timestamps that respect causality and stay close to wall time.
 //!
-//! Rules (Kulkarni, Demirbas, Madappa, Avva and Leone 2014, figure 5), with the pair of physical
-//! and logical part packed into one number, so that their case distinctions become one maximum:
-//! - tick and send: the next stamp, or the start of the current millisecond if that is greater;
-//! - receive: the same, above the message's stamp as well.
+//! The algorithm is figure 5 of Kulkarni, Demirbas, Madappa, Avva and Leone (2014). The physical
+//! and logical parts are packed into one integer, which reduces its cases to a maximum:
+//! - tick and send: the successor of the last stamp, or the start of the current millisecond if
+//!   that is greater;
+//! - receive: the same, but also above the message's stamp.
 //!
-//! The caller passes the wall clock in, as milliseconds since the Unix epoch; it may stand still or
-//! jump back. Invariants: every stamp is above all that the clock issued and accepted before; no
-//! stamp is above the reserved bound; a refused operation changes nothing.
+//! The caller passes in the wall time, in milliseconds since the Unix epoch. It may stall or jump
+//! back. Invariants: every stamp exceeds all stamps issued or accepted before; no stamp exceeds the
+//! reserved bound; a failed operation changes nothing.
 
 #[cfg(target_has_atomic = "64")]
 mod atomic;
@@ -23,40 +24,38 @@ use crate::ClockError;
 
 /// A hybrid logical clock. The caller passes in the time of the wall clock.
 ///
-/// If event `a` happened before event `b`, then `stamp(a) < stamp(b)`; and a stamp is a time of
-/// day, as accurate as the worst wall clock among those that have exchanged messages. The converse
-/// of the first does not hold: a smaller stamp may be of a concurrent event.
+/// If event `a` happened before event `b`, then `stamp(a) < stamp(b)`. The converse does not hold:
+/// a smaller stamp may belong to a concurrent event. A stamp also approximates wall time, as
+/// accurately as the worst clock among the communicating nodes.
 ///
-/// **Drift.** A stamp runs ahead of `now` for three reasons: a peer's wall clock is ahead, which
-/// the [`DriftPolicy`] bounds; `now` jumped back, after which the clock goes on from its last stamp;
-/// or there were more than 65,536 events a millisecond, each further 65,536 of which lead by one
-/// more millisecond. [`ahead_ms`](Self::ahead_ms) shows the sum. Issuing is never refused for drift:
-/// a process whose machine slept, or whose clock was set back, can go on.
+/// **Drift.** A stamp can be ahead of `now` for three reasons: a peer's wall clock is ahead, which
+/// the [`DriftPolicy`] bounds; the local wall clock jumped back; or the logical counter carried,
+/// which adds one millisecond per 65,536 events. [`ahead_ms`](Self::ahead_ms) reports the total.
+/// Drift never prevents issuing a stamp, so a process survives a suspend or a clock reset.
 ///
-/// **A hostile peer** at the bound moves the clock once, to `now` and the bound. It cannot move it
-/// on from there to another millisecond before `now` does: each receipt is measured against `now`,
-/// not against the last stamp, and the carry of the count is part of the measure. Two effects
-/// remain. Every receipt is an event, and a peer may move the count through the first half of the
-/// last millisecond: beyond the bound, a millisecond takes at least 32,768 events instead of
-/// 65,536.
+/// **A malicious peer** can advance the clock to `now` plus the bound, but cannot ratchet it
+/// further: each received stamp, including any carry, is checked against `now` rather than the last
+/// stamp. Two effects remain. Every receive is an event, and a peer may advance the logical counter
+/// through the first half of its range. So beyond the bound, advancing by a millisecond takes at
+/// least 32,768 events instead of 65,536.
 ///
-/// **After a wall clock that was fast is repaired**, clocks that followed it stay ahead, each at
-/// its own millisecond, until `now` catches up. Meanwhile all of them issue stamps. Each accepts
-/// stamps of peers that are not above its last millisecond, or in the first half of that
-/// millisecond. A peer that is farther above is refused by [`DriftPolicy::Reject`]. An operator who
-/// cannot wait has two ways out, by [`set_policy`](Self::set_policy): [`DriftPolicy::Clamp`], which
-/// gives up the order against these messages; or a bound raised for as long as the clocks lead,
-/// above the greatest [`ahead_ms`](Self::ahead_ms) among them, which keeps the order but lets a
-/// lying peer move the clock that far.
+/// **After a fast wall clock is corrected**, the clocks that followed it stay ahead until `now`
+/// catches up, and keep issuing stamps. Each accepts stamps from before its last millisecond or
+/// from the first half of it, and [`DriftPolicy::Reject`] rejects later ones. An operator who
+/// cannot wait has two options with [`set_policy`](Self::set_policy):
 ///
-/// **Restarts.** A clock that forgets its last stamp may issue it again if its wall clock has jumped
-/// back. Persist a bound ahead of time, and [reserve](Self::reserve_until) stamps up to it: the clock
-/// issues none above. After a restart, [`restore`](Self::restore) continues above that bound. This
-/// costs a write once in a while instead of one a stamp. The clock itself has no serde form, so that
-/// it cannot be restored without that check.
+/// - Use [`DriftPolicy::Clamp`], which gives up the ordering with respect to those messages.
+/// - Temporarily raise the bound above the largest [`ahead_ms`](Self::ahead_ms). This preserves
+///   ordering, but lets a malicious peer advance the clock that far.
 ///
-/// Every operation takes constant time. Space: 32 bytes. The clock is not `Copy`, so that it cannot
-/// be advanced by mistake on a forgotten copy. Threads share an [`AtomicHlc`].
+/// **Restarts.** A clock that forgets its last stamp may reissue it if the wall clock has jumped
+/// back. To prevent this, persist an upper bound and [reserve](Self::reserve_until) stamps up to
+/// it. After a restart, [`restore`](Self::restore) continues above that bound. This needs an
+/// occasional write instead of one per stamp. The clock has no serde implementation, so that it
+/// cannot be restored without this check.
+///
+/// All operations are O(1). Space: 32 bytes. The clock is not `Copy`, so that a copy cannot be
+/// advanced by accident. To share it between threads, use [`AtomicHlc`].
 ///
 /// Source: Kulkarni, Demirbas, Madappa, Avva and Leone, "Logical Physical Clocks and Consistent
 /// Snapshots in Globally Distributed Databases" (2014), section 3; the persisted bound is that of
@@ -78,14 +77,14 @@ use crate::ClockError;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hlc {
     last: HlcStamp,
-    /// No stamp above is issued; the end of time if nothing is to be reserved.
+    /// The upper bound for issued stamps, or `HlcStamp::MAX` if reservations are not used.
     reserved: HlcStamp,
     policy: DriftPolicy,
 }
 
 impl Hlc {
-    /// A clock before any event, without reservations: for a process that never restarts. One that
-    /// will be restored begins with [`first_life`](Self::first_life).
+    /// Creates a clock without reservations, for a process that never restarts. Otherwise use
+    /// [`first_life`](Self::first_life).
     ///
     /// ```
     /// use clocks::{DriftPolicy, Hlc, HlcStamp};
@@ -97,9 +96,8 @@ impl Hlc {
         Self { last: HlcStamp::MIN, reserved: HlcStamp::MAX, policy }
     }
 
-    /// A clock before any event that issues nothing until a bound is
-    /// [reserved](Self::reserve_until): the first life of a clock that will be
-    /// [restored](Self::restore).
+    /// Creates the first incarnation of a clock that will later be [restored](Self::restore). It
+    /// issues no stamp until a bound is [reserved](Self::reserve_until).
     ///
     /// ```
     /// use clocks::{ClockError, DriftPolicy, Hlc, HlcStamp};
@@ -125,15 +123,15 @@ impl Hlc {
         Self { last: HlcStamp::MIN, reserved: HlcStamp::MIN, policy }
     }
 
-    /// A clock that continues above `bound`, the bound persisted by its former life.
+    /// Restores a clock after a restart. It continues above `bound`, the last persisted bound.
     ///
     /// It issues nothing until a new bound is [reserved](Self::reserve_until). A caller that
     /// persists every stamp, instead of a bound ahead, reserves [`HlcStamp::MAX`].
     ///
-    /// `ahead_max_ms` is how far `bound` may be ahead of `now_ms`: the margin with which it was
-    /// persisted, plus how far the wall clock may have jumped back since. Continuing from a bound
-    /// farther ahead cannot be undone, so it is refused and left to the operator; [`u64::MAX`]
-    /// continues from any.
+    /// `ahead_max_ms` limits how far `bound` may be ahead of `now_ms`. Use the margin with which it
+    /// was persisted, plus how far the wall clock may have jumped back since. Continuing from a
+    /// later bound is irreversible, so that is an error for the operator to resolve. [`u64::MAX`]
+    /// accepts any bound.
     ///
     /// # Errors
     ///
@@ -167,7 +165,7 @@ impl Hlc {
         Ok(Self { last: bound, reserved: bound, policy })
     }
 
-    /// Stamps an event inside the process, at `now_ms` on its wall clock.
+    /// Returns the stamp of a local event at wall time `now_ms`.
     ///
     /// The stamp is above the last one, and not below `now_ms`. It is not checked for drift.
     ///
@@ -192,8 +190,8 @@ impl Hlc {
         self.advance_past(self.last, HlcStamp::start_of(now_ms)?)
     }
 
-    /// Stamps the sending of a message, which must carry the stamp. The same as
-    /// [`tick`](Self::tick), and with the same errors.
+    /// Returns the stamp to attach to an outgoing message. It is the same as [`tick`](Self::tick),
+    /// with the same errors.
     ///
     /// ```
     /// use clocks::{DriftPolicy, Hlc};
@@ -207,19 +205,19 @@ impl Hlc {
         self.tick(now_ms)
     }
 
-    /// Stamps the receipt, at `now_ms`, of a message that carries the stamp `remote`.
+    /// Returns the stamp of the receive event for a message stamped `remote`, at wall time
+    /// `now_ms`.
     ///
     /// The stamp is above the last one and above `remote`, and not below `now_ms`. (With
     /// [`DriftPolicy::Clamp`] it is not above a `remote` that is too far ahead.)
     ///
-    /// A `remote` is accepted whatever `now_ms` says if it is not above the last stamp, or in the
-    /// first half of the last stamp's millisecond, by the count: it cannot move the clock to
-    /// another millisecond. So clocks that are ahead in the same millisecond still accept each
-    /// other's stamps after their wall clocks are repaired, for 32,768 events or until `now_ms`
-    /// catches up. A clock that is ahead of another by more accepts its stamps, but the other
-    /// refuses those of the first.
+    /// Regardless of `now_ms`, `remote` is accepted if it does not exceed the last stamp, or if it
+    /// is in the same millisecond with a logical counter below 32,768. Such a stamp cannot advance
+    /// the physical part. So after a wall clock is corrected, clocks that are ahead in the same
+    /// millisecond keep accepting each other's stamps, for 32,768 events or until `now_ms` catches
+    /// up. If they are in different milliseconds, only the later clock accepts the other's stamps.
     ///
-    /// The stamp must be used, or at least seen, and so cannot be forgotten:
+    /// The result must be used:
     ///
     /// ```compile_fail
     /// #![deny(unused_must_use)]
@@ -252,7 +250,7 @@ impl Hlc {
             if self.last.is_near_by_count(remote) {
                 remote
             } else {
-                // The bound may lie below the last stamp, which must be passed all the same.
+                // The drift bound may be below the last stamp, which must still be exceeded.
                 self.policy.admit(now_ms, remote)?.max(self.last)
             }
         } else {
@@ -263,9 +261,9 @@ impl Hlc {
 
     /// The bound to persist next: `margin_ms` above both `now_ms` and the last stamp.
     ///
-    /// After a restart the clock may be ahead by the margin. In return one write lasts for about
-    /// that long. The clock is unchanged: persist the bound, then [reserve](Self::reserve_until) up
-    /// to it.
+    /// One write then suffices for about `margin_ms`, and after a restart the clock may be ahead by
+    /// that much. This call does not modify the clock: persist the bound, then
+    /// [reserve](Self::reserve_until) up to it.
     ///
     /// # Errors
     ///
@@ -287,7 +285,7 @@ impl Hlc {
 
     /// Allows stamps up to and including `bound`, and none above. Call it once `bound` is durable.
     ///
-    /// The bound that was persisted last is the one that counts, also if it is the lower one.
+    /// The most recently persisted bound applies, even if it is lower than an earlier one.
     ///
     /// # Errors
     ///
@@ -339,7 +337,7 @@ impl Hlc {
         self.reserved
     }
 
-    /// The policy for stamps from too far ahead.
+    /// The drift policy for received stamps.
     ///
     /// ```
     /// use clocks::{DriftPolicy, Hlc};
@@ -351,7 +349,7 @@ impl Hlc {
         self.policy
     }
 
-    /// Changes the policy for stamps from too far ahead, from the next receipt on.
+    /// Sets the drift policy for subsequent receives.
     ///
     /// Use it after a wall clock was wrong; see [the type](Self).
     ///

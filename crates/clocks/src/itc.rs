@@ -1,18 +1,19 @@
-//! Interval tree clocks: causality among actors that come and go, without names for them.
+//! Interval tree clocks (ITC): causality tracking for dynamic sets of actors, without global IDs.
 //!
-//! Rules (Almeida, Baquero and Fonte 2008, section 3). A stamp is a pair: the part of the line from
-//! 0 to 1 that it owns, and the events that it knows.
-//! - fork: divides the owned part between two stamps that know the same;
-//! - event: counts one event, somewhere in the owned part and nowhere else;
-//! - join: one stamp that owns both parts and knows both sets of events;
-//! - peek: the known events, without ownership.
+//! A stamp (Almeida, Baquero and Fonte 2008, section 3) consists of an *identity*, the part of the
+//! interval from 0 to 1 that it owns, and the events that it has seen. There are four basic
+//! operations:
+//! - fork splits the identity between two stamps with the same events;
+//! - event records an event within the owned part of the interval;
+//! - join merges the identities and events of two stamps;
+//! - peek returns the events without an identity.
 //!
 //! The other operations combine these: send is event then peek; receive is join with a peeked
 //! stamp, then event; sync is join then fork.
 //!
 //! Invariants: no two stamps in use own the same point; every stamp owns something; both parts are
 //! in their canonical form; no tree is deeper than [`DEPTH_MAX`] or has more than [`LEAVES_MAX`]
-//! leaves; a refused operation changes nothing. No operation recurses.
+//! leaves; a failed operation changes nothing. No operation recurses.
 
 mod events;
 mod id;
@@ -31,22 +32,23 @@ pub use steps::{DEPTH_MAX, LEAVES_MAX};
 
 use crate::{Causality, ClockError, Refused};
 
-/// An interval tree clock: an identity that can be divided and given back, and the events it knows.
+/// An interval tree clock: a divisible identity and the events that it has seen.
 ///
-/// For systems whose actors come and go: there are no names to assign, no entries to retire. A new
-/// actor gets its stamp by a [`fork`](Self::fork) of any other's, without asking the rest; one that
-/// leaves [`join`](Self::join)s its stamp into any other's. In return a stamp's size depends on the
-/// order of forks and joins. **Give a stamp back to a neighbour**, the stamp with the fewest
-/// [`joined_id_leaves`](Self::joined_id_leaves): parts of the line that lie apart cannot become
-/// one, and each piece costs leaves in the events of every stamp. A table on the crate's front page
-/// gives measured sizes.
+/// It suits systems with changing membership, because there are no IDs to assign or retire. A new
+/// actor [`fork`](Self::fork)s the stamp of any existing actor, without coordination. A departing
+/// actor [`join`](Self::join)s its stamp into any other.
 ///
-/// A clone is the same identity, for a copy on disk or a model checker. Only one of them may go on:
-/// if both had events, they would be taken for the same. Their join is refused.
+/// The size of a stamp depends on the order of forks and joins. **Join a departing stamp into a
+/// neighbour**, the stamp with the fewest [`joined_id_leaves`](Self::joined_id_leaves).
+/// Non-adjacent intervals cannot be coalesced, and each fragment adds leaves to the events of every
+/// stamp. The [membership guide](crate::docs::membership) has measured sizes.
+///
+/// A clone has the same identity, and is meant for persistence or model checking. Only one copy may
+/// record events, because events of both would be confused. Joining the two fails.
 ///
 /// Messages carry [`Events`], which have no identity.
 ///
-/// Space: 16 bytes a leaf of the events, 6 a leaf of the identity. Time: each operation is one or
+/// Space: 16 bytes per leaf of the events, 6 a leaf of the identity. Time: each operation is one or
 /// two passes over the leaves of its inputs.
 ///
 /// Source: Almeida, Baquero and Fonte, "Interval Tree Clocks: A Logical Clock for Dynamic Systems"
@@ -76,8 +78,8 @@ pub struct Stamp {
 }
 
 impl Stamp {
-    /// The first stamp of a system, which owns the whole line. There must be no other: every further
-    /// one is forked from it.
+    /// Creates the initial stamp, which owns the whole interval. A system must have only one, and
+    /// fork all other stamps from it.
     ///
     /// ```
     /// assert_eq!(clocks::itc::Stamp::seed().to_string(), "1: 0");
@@ -87,15 +89,14 @@ impl Stamp {
         Self { id: Id::whole(), events: Events::none() }
     }
 
-    /// Divides this stamp: it keeps one part of the line that it owns, and the new stamp gets the
-    /// other. Both know the same.
+    /// Splits the identity, and returns a new stamp with one part of it and the same events.
     ///
     /// O(leaves).
     ///
     /// # Errors
     ///
-    /// [`ClockError::TooDeep`] beyond [`DEPTH_MAX`]; [`ClockError::TooManyLeaves`]. The stamp is then
-    /// unchanged.
+    /// [`ClockError::TooDeep`] beyond [`DEPTH_MAX`]; [`ClockError::TooManyLeaves`]. The stamp is
+    /// then unchanged.
     ///
     /// ```
     /// let mut alice = clocks::itc::Stamp::seed();
@@ -109,7 +110,7 @@ impl Stamp {
         Ok(Self { id: given, events: self.events.clone() })
     }
 
-    /// Takes over another stamp: its part of the line, and its events. The other is consumed.
+    /// Absorbs the identity and events of another stamp.
     ///
     /// O(leaves of both).
     ///
@@ -141,10 +142,9 @@ impl Stamp {
         }
     }
 
-    /// Makes two stamps know the same, and divides their joint part of the line between them anew.
+    /// Merges the events of two stamps, and redistributes their combined identity.
     ///
-    /// The same as a join and a fork: scattered parts may change hands, and become fewer. O(leaves
-    /// of both).
+    /// It is a join followed by a fork, which may reduce fragmentation. O(leaves of both).
     ///
     /// # Errors
     ///
@@ -167,7 +167,7 @@ impl Stamp {
         Ok(())
     }
 
-    /// Counts one event. Afterwards the stamp knows more than any stamp did before.
+    /// Records a local event.
     ///
     /// O(leaves).
     ///
@@ -186,7 +186,7 @@ impl Stamp {
         inflate::inflate(&self.id, &mut self.events)
     }
 
-    /// Counts the sending of a message, and returns the events that the message must carry.
+    /// Records a send event, and returns the events to attach to the message.
     ///
     /// # Errors
     ///
@@ -202,21 +202,20 @@ impl Stamp {
         Ok(self.events.clone())
     }
 
-    /// Learns the events that a message carries, and counts the receipt.
+    /// Merges the events of a received message, and records the receive event.
     ///
     /// # Errors
     ///
-    /// Those of [`merge`](Self::merge) and [`event`](Self::event), and [`ClockError::CounterExhausted`]
-    /// also if it would come only with the next event: a message after which the stamp could count
-    /// nothing more is refused. The stamp is then unchanged: nothing was learned.
+    /// Those of [`merge`](Self::merge) and [`event`](Self::event). It also returns
+    /// [`ClockError::CounterExhausted`] if the following event would overflow. The stamp is then
+    /// unchanged.
     ///
     /// # Trust
     ///
-    /// Events carry no proof, and no bound distinguishes a lie from a long life. A peer that claims
-    /// counts near [`u64::MAX`] leaves the stamp one more event, and perhaps no more than that. A
-    /// peer that claims a tree near [`LEAVES_MAX`] leaves it its own events, and perhaps no leaves
-    /// to learn those of others. Receive only from peers that are authenticated, and trusted that
-    /// far.
+    /// Events are not authenticated, and forged counts look like those of a long-running system. A
+    /// peer that claims counts near [`u64::MAX`] may leave the stamp room for only one more event.
+    /// A peer that claims a tree near [`LEAVES_MAX`] may leave it unable to merge further events,
+    /// although it can still record its own. Receive only from authenticated, trusted peers.
     ///
     /// ```
     /// let mut alice = clocks::itc::Stamp::seed();
@@ -235,12 +234,12 @@ impl Stamp {
         Ok(())
     }
 
-    /// Learns the events that a message carries, without an own event, and returns whether one was
-    /// new.
+    /// Merges the events of a message without recording an event, and returns whether the stamp
+    /// changed.
     ///
-    /// Unlike [`receive`](Self::receive) it does not look ahead: after forged counts or leaves the
-    /// stamp's next event may be refused. Prefer to receive messages from elsewhere, or merge them
-    /// into [`Events`] that belong to no stamp.
+    /// Unlike [`receive`](Self::receive), it does not check that the next event will succeed, so
+    /// forged input can make that fail. For external messages, prefer `receive`, or merge them into
+    /// standalone [`Events`].
     ///
     /// # Errors
     ///
@@ -256,7 +255,7 @@ impl Stamp {
         self.events.merge(message)
     }
 
-    /// The events that the stamp knows: clone them into a message, or compare them.
+    /// The stamp's events without its identity, for comparisons and messages.
     ///
     /// ```
     /// assert!(clocks::itc::Stamp::seed().peek().is_empty());
@@ -266,11 +265,10 @@ impl Stamp {
         &self.events
     }
 
-    /// Compares the events that this stamp knows with those that `other` knows. Their identities
-    /// play no part.
+    /// Compares the events of two stamps, and ignores their identities.
     ///
-    /// A stamp has no `PartialOrd`, because two that know the same are not the same. Compare
-    /// [`peek`](Self::peek)s with `<`.
+    /// `Stamp` does not implement `PartialOrd`, because stamps with equal events are not equal. Use
+    /// `<` on the results of [`peek`](Self::peek).
     ///
     /// ```
     /// use clocks::{Causality, itc::Stamp};
@@ -301,7 +299,7 @@ impl Stamp {
         self.events.happened_before(&other.events)
     }
 
-    /// Whether each stamp knows an event that the other does not.
+    /// Whether the two stamps are concurrent: each contains an event that the other lacks.
     ///
     /// ```
     /// let mut alice = clocks::itc::Stamp::seed();
@@ -316,7 +314,7 @@ impl Stamp {
         self.events.is_concurrent(&other.events)
     }
 
-    /// The number of leaves in the tree of its identity: 1 for the seed, more for scattered parts.
+    /// The number of leaves in the identity tree: 1 for the seed, more for a fragmented identity.
     ///
     /// ```
     /// assert_eq!(clocks::itc::Stamp::seed().id_leaves(), 1);
@@ -347,7 +345,7 @@ impl Stamp {
         Ok(self.id.sum(&other.id)?.steps().leaves().len())
     }
 
-    /// The depth of the deepest leaf of its identity: below [`DEPTH_MAX`], a fork is not too deep.
+    /// The depth of the identity tree. Below [`DEPTH_MAX`], a fork cannot exceed the limit.
     /// O(leaves).
     ///
     /// ```

@@ -1,20 +1,18 @@
-//! The inner loops by name, and the selection for this processor: for benchmarks and tests.
+//! SIMD kernels for dense clocks, and their selection at run time. Public for benchmarks and tests.
 //!
-//! A dense clock is a slice of counters, and its operations are loops over it. There are loops for
-//! several instruction sets, and the first call detects the best ones that this processor has
-//! ([`Kernel::selected`]). Clocks use them by themselves; no call is needed. A benchmark or a test can
-//! call each [`Kernel`] by name.
+//! The operations of a dense clock are loops over a slice of counters, with implementations for
+//! several instruction sets. The first call detects the best one for this CPU
+//! ([`Kernel::selected`]), and clocks use it automatically. Benchmarks and tests can call each
+//! [`Kernel`] explicitly.
 //!
-//! The loops take lines of eight counters. A clock is stored in whole lines, of which the last ends in zeros,
-//! so its operations have no rest to deal with. A merge or a comparison of at most 4 slots, and every
-//! operation of an [`ArrayClock`](crate::ArrayClock) of at most 7, stays where it stands in the program,
-//! without a call and without a selection.
+//! Kernels process *lines* of eight counters. Clocks are zero-padded to whole lines, so there is no
+//! remainder loop. Small operations are inlined and bypass the selection: merges and comparisons of
+//! at most 4 slots, and all operations of an [`ArrayClock`](crate::ArrayClock) with at most 7.
 //!
-//! Without the feature `std` the processor cannot be queried, and the baseline loops run. They are also
-//! the only ones on other processors than x86-64: the compiler makes vectors of them for NEON.
+//! Without the `std` feature there is no CPU detection, and the baseline kernel is used. It is also
+//! the only kernel outside x86-64; on ARM the compiler vectorizes it with NEON.
 //!
-//! Rules: an entry beyond the end of a slice counts as zero; every kernel gives the same answer, to
-//! the last bit.
+//! Entries beyond the end of a slice count as zero. All kernels produce identical results.
 
 use core::fmt;
 
@@ -28,16 +26,16 @@ mod x86;
 
 use target::{Target, best, find_best};
 
-/// Entries that lie together in a clock and are processed together: those of a cache line.
+/// The number of counters in a cache line, which are processed together.
 pub(crate) const LINE: usize = 8;
 
-/// So many counters. The last line of a clock ends in zeros.
+/// One cache line of counters. The last line of a clock is zero-padded.
 pub(crate) type Line = [u64; LINE];
 
-/// The inner loops for one kind of processor.
+/// The implementation of the clock operations for one instruction set.
 ///
-/// Asking for one that this processor cannot run is harmless: [`is_available`](Self::is_available)
-/// is false, and the baseline loops run in its place.
+/// Using an unsupported kernel is safe: [`is_available`](Self::is_available) returns `false`, and
+/// the baseline kernel runs instead.
 ///
 /// ```
 /// use clocks::kernel::Kernel;
@@ -57,13 +55,13 @@ pub enum Kernel {
     Sse42,
     /// x86-64 with AVX2: four counters at once.
     Avx2,
-    /// x86-64 with AVX-512, which has a maximum of unsigned 64-bit numbers: eight counters at once as of
-    /// Ice Lake and Zen 4, four on older processors, which lower their clock rate for wider vectors.
+    /// x86-64 with AVX-512, which has an unsigned 64-bit maximum. It processes eight counters at
+    /// once on Ice Lake, Zen 4 and later, and four on older CPUs, which throttle on wider vectors.
     Avx512,
 }
 
 impl Kernel {
-    /// Every kernel that was written, whether or not this processor can run it.
+    /// All kernels, including those that this CPU does not support.
     pub const ALL: [Self; 4] = [Self::Baseline, Self::Sse42, Self::Avx2, Self::Avx512];
 
     /// The kernels that this processor can run, the baseline first.
@@ -77,8 +75,8 @@ impl Kernel {
         Self::ALL.into_iter().filter(|kernel| kernel.is_available())
     }
 
-    /// The kernel that clocks use here, a [`VectorClock`](crate::VectorClock) above 4 slots and an
-    /// [`ArrayClock`](crate::ArrayClock) above 7.
+    /// The kernel that clocks use on this CPU: [`VectorClock`](crate::VectorClock) above 4 slots,
+    /// and [`ArrayClock`](crate::ArrayClock) above 7.
     ///
     /// ```
     /// assert!(clocks::kernel::Kernel::selected().is_available());
@@ -98,8 +96,8 @@ impl Kernel {
         Target::of(self).kernel() == self
     }
 
-    /// Raises each entry of `own` to that of `other`, as far as both reach, and returns whether one
-    /// changed.
+    /// Raises each entry of `own` to that of `other`, up to the shorter length, and returns whether
+    /// one changed.
     ///
     /// ```
     /// use clocks::kernel::Kernel;
@@ -126,7 +124,8 @@ impl Kernel {
         slices::meet(Target::of(self), own, other)
     }
 
-    /// Writes the greater of each two entries to `out`, as far as all three reach.
+    /// Writes the pointwise maximum of `left` and `right` to `out`, up to the shortest of the three
+    /// lengths.
     ///
     /// ```
     /// use clocks::kernel::Kernel;
@@ -153,8 +152,8 @@ impl Kernel {
     }
 }
 
-/// The name of the instructions: `baseline`, `SSE4.2`, `AVX2`, `AVX-512`; on a processor that runs AVX-512
-/// in narrow vectors, `AVX-512 (256 bits)`.
+/// The name of the instructions: `baseline`, `SSE4.2`, `AVX2`, `AVX-512`; on a processor that runs
+/// AVX-512 in narrow vectors, `AVX-512 (256 bits)`.
 impl fmt::Display for Kernel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
@@ -167,7 +166,8 @@ impl fmt::Display for Kernel {
     }
 }
 
-/// Raises each entry of `own` to that of `other`, as far as both reach. Returns whether one changed.
+/// Raises each entry of `own` to that of `other`, up to the shorter length. Returns whether one
+/// changed.
 pub(crate) fn join(own: &mut [u64], other: &[u64]) -> bool {
     slices::join(find_best(), own, other)
 }
@@ -190,7 +190,7 @@ pub(crate) fn join_line(own: &mut Line, other: &Line) -> bool {
     }
 }
 
-/// [`join`] of a number of entries that the compiler knows: fewer than a line in place.
+/// [`join`] for a constant length. It is inlined below one line.
 #[inline]
 pub(crate) fn join_array<const N: usize>(own: &mut [u64; N], other: &[u64; N]) -> bool {
     if N < LINE {
@@ -201,7 +201,8 @@ pub(crate) fn join_array<const N: usize>(own: &mut [u64; N], other: &[u64; N]) -
     join_lines(own, other, u64::MAX) | loops::few(own_rest, other_rest, loops::raise)
 }
 
-/// Lowers each entry of `own` to that of `other`, or to zero beyond it. Returns whether one changed.
+/// Lowers each entry of `own` to that of `other`, or to zero beyond it. Returns whether one
+/// changed.
 pub(crate) fn meet(own: &mut [u64], other: &[u64]) -> bool {
     slices::meet(find_best(), own, other)
 }
@@ -211,7 +212,7 @@ pub(crate) fn meet_lines(own: &mut [Line], other: &[Line]) -> bool {
     find_best().meet(own, other)
 }
 
-/// [`meet`] of a number of entries that the compiler knows: fewer than a line in place.
+/// [`meet`] for a constant length. It is inlined below one line.
 #[inline]
 pub(crate) fn meet_array<const N: usize>(own: &mut [u64; N], other: &[u64; N]) -> bool {
     if N < LINE {
@@ -220,12 +221,12 @@ pub(crate) fn meet_array<const N: usize>(own: &mut [u64; N], other: &[u64; N]) -
     meet(own, other)
 }
 
-/// Writes the greater of each two entries, as far as all three reach.
+/// Writes the pointwise maximum, up to the shortest of the three lengths.
 pub(crate) fn join_into(out: &mut [u64], left: &[u64], right: &[u64]) {
     slices::join_into(find_best(), out, left, right);
 }
 
-/// [`join_into`] of a number of entries that the compiler knows: fewer than a line in place.
+/// [`join_into`] for a constant length. It is inlined below one line.
 #[inline]
 pub(crate) fn join_array_into<const N: usize>(
     out: &mut [u64; N],
@@ -263,7 +264,7 @@ fn less_lines(left: &[Line], right: &[Line]) -> (bool, bool) {
     }
 }
 
-/// [`compare`] for a number of entries that the compiler knows: fewer than a line in place.
+/// [`compare`] for a constant length. It is inlined below one line.
 #[inline]
 pub(crate) fn compare_array<const N: usize>(left: &[u64; N], right: &[u64; N]) -> Causality {
     let (left, left_rest) = left.as_chunks();
@@ -276,7 +277,7 @@ pub(crate) fn compare_array<const N: usize>(left: &[u64; N], right: &[u64; N]) -
     causality((lines.0 | rest.0, lines.1 | rest.1))
 }
 
-/// The first call of all, which asks the processor. Apart from the others, so that these save no
+/// The first call, which detects the CPU. It is a separate function so that later calls save no
 /// registers.
 #[cold]
 #[inline(never)]

@@ -5,7 +5,7 @@
 //! - IR2: a message carries its sender's time, and its receiver sets its clock above that time.
 //!
 //! Invariant: if event `a` happened before event `b`, then `time(a) < time(b)`. The converse does
-//! not hold. Time never falls, and a refused operation leaves it alone.
+//! not hold. Time never decreases, and a failed operation changes nothing.
 
 use core::fmt;
 
@@ -14,9 +14,8 @@ use crate::text::{Form, Name};
 
 /// Lamport's logical clock: one 64-bit counter per process.
 ///
-/// Time 0 means that nothing has happened yet, so the first event has time 1. Every operation
-/// takes constant time. The clock is not `Copy`, so that it cannot be advanced by mistake on a
-/// forgotten copy.
+/// The clock starts at 0, so the first event has time 1. All operations are O(1). The clock is not
+/// `Copy`, so that a copy cannot be advanced by accident.
 ///
 /// Source: Lamport, "Time, Clocks, and the Ordering of Events in a Distributed System" (1978).
 ///
@@ -36,7 +35,7 @@ pub struct Lamport {
 }
 
 impl Lamport {
-    /// A clock at time 0, before any event.
+    /// Creates a clock at time 0.
     ///
     /// ```
     /// assert_eq!(clocks::Lamport::new().time(), 0);
@@ -57,7 +56,7 @@ impl Lamport {
         Self { time }
     }
 
-    /// Advances the clock for an event inside the process, and returns the time of that event.
+    /// Advances the clock for a local event, and returns the time of that event.
     ///
     /// # Errors
     ///
@@ -75,7 +74,7 @@ impl Lamport {
         self.advance_past(self.time)
     }
 
-    /// Advances the clock for the sending of a message, and returns the time the message carries.
+    /// Advances the clock for a send event, and returns the time to attach to the message.
     ///
     /// # Errors
     ///
@@ -89,13 +88,11 @@ impl Lamport {
         self.tick()
     }
 
-    /// Advances the clock for the receipt of a message that carries the time `remote`, and returns
-    /// the time of the receipt: one above both clocks.
+    /// Sets the clock to `max(time, remote) + 1` for a receive event, and returns that time.
     ///
     /// # Errors
     ///
-    /// [`ClockError::TimeExhausted`] if either clock stands at [`u64::MAX`]; the clock is
-    /// unchanged.
+    /// [`ClockError::TimeExhausted`] if either clock is at [`u64::MAX`]; the clock is unchanged.
     ///
     /// ```
     /// use clocks::{ClockError, Lamport};
@@ -133,7 +130,7 @@ impl fmt::Display for Lamport {
     }
 }
 
-/// A Lamport time and the actor whose event it stamps: Lamport's total order of all events.
+/// A Lamport time paired with its actor, which yields a total order of events.
 ///
 /// Ordered by time, and events of equal time by actor (Lamport 1978, section "Ordering the Events
 /// Totally"). The order extends happened-before; which of two concurrent events comes first is
@@ -157,10 +154,10 @@ impl fmt::Display for Lamport {
     serde(deny_unknown_fields)
 )]
 pub struct LamportStamp<A> {
-    // The derived order compares the fields from the top: time must stay first.
+    // The derived order follows the field order: time must stay first.
     /// The Lamport time of the event.
     pub time: u64,
-    /// The actor at which the event happened. Decides between equal times.
+    /// The actor at which the event happened. It breaks ties between equal times.
     pub actor: A,
 }
 

@@ -1,12 +1,17 @@
+//! [guarantees]: crate::docs::guarantees
+//! [guide]: crate::docs::guide
+//! [membership]: crate::docs::membership
+//! [serialization]: crate::docs::serialization
+//!
+// Rustdoc copies no images, so the plot is embedded. The first definition of a link wins.
 #![doc = concat!("[plot]: data:image/svg+xml;base64,", include_str!("../merge.svg.base64"), "\n")]
-// Rustdoc copies no images, so the line above embeds the plot. Of two definitions of a link, the first counts.
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 extern crate alloc;
-// Used only to detect the inner loops that the processor can run.
+// Used only for CPU feature detection.
 #[cfg(any(feature = "std", test))]
 extern crate std;
 
@@ -21,6 +26,9 @@ pub use dot::Dot;
 
 mod actor;
 pub use actor::Actor;
+
+#[cfg(any(doc, doctest))]
+pub mod docs;
 
 #[cfg(doctest)]
 mod front_page;

@@ -1,13 +1,13 @@
-//! The events that each member is known to know.
+//! Matrix clocks: track which events each member is known to have seen.
 //!
-//! Rules (Wuu and Bernstein 1984, section 3; Sarin and Lynch 1987), for the clock of the actor in
-//! slot `i`, whose row `k` holds the events that the actor in slot `k` is known to know:
-//! - tick and send: entry `i` of row `i` grows by one;
-//! - receive a message from `j`: row `i` is joined with the sender's row `j`, which holds the
-//!   sender's own knowledge, and every row `k` with the sender's row `k`; then it ticks.
+//! The algorithm (Wuu and Bernstein 1984, section 3; Sarin and Lynch 1987), for the actor in slot
+//! `i`, whose row `k` holds the events that actor `k` is known to have seen:
+//! - tick and send: increment entry `i` of row `i`;
+//! - receive from `j`: join row `i` with the sender's row `j`, join every row `k` with the sender's
+//!   row `k`, then tick.
 //!
-//! Invariants: the own row is at or above every row, since an event known to be known elsewhere is
-//! itself known; all rows have one epoch and one width, which is the number of rows.
+//! Invariants: the local row dominates every other row; all rows have the same epoch, and a width
+//! equal to the number of rows.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -15,18 +15,19 @@ use core::fmt;
 use crate::{ClockError, Defect, Dot, Roster, VectorClock, stability};
 
 /// A matrix clock: row `k` is a [`VectorClock`] of the events that the actor in slot `k` is known
-/// to know.
+/// to have seen.
 ///
-/// The own row is an ordinary vector clock. The others answer two questions that a vector clock
-/// cannot: whether another actor has seen an event ([`knows`](Self::knows)), and whether all have
-/// ([`cut`](Self::cut)). They include indirect reports. The price is its size. Where members report
-/// to each other directly, [`Stability`](crate::Stability) learns the same from vector clocks.
+/// The local row is an ordinary vector clock. The other rows tell whether a given actor has seen an
+/// event ([`knows`](Self::knows)), and whether all actors have ([`cut`](Self::cut)), even from
+/// indirect reports. If members report to each other directly, [`Stability`](crate::Stability)
+/// computes the same from vector clocks, with smaller messages.
 ///
-/// Space: 8 bytes for each pair of slots, also on the wire in the worst case; a row that lags little
-/// behind the own is written in a byte a slot. At most [`SLOTS_MAX`](Self::SLOTS_MAX) slots.
+/// Space: 8 bytes per pair of slots, in memory and at worst on the wire. A row that is close to the
+/// local row encodes in one byte per slot. The width is limited to [`SLOTS_MAX`](Self::SLOTS_MAX).
 ///
 /// Sources: Wuu and Bernstein, "Efficient Solutions to the Replicated Log and Dictionary Problems"
-/// (1984); Sarin and Lynch, "Discarding Obsolete Information in a Replicated Database System" (1987).
+/// (1984); Sarin and Lynch, "Discarding Obsolete Information in a Replicated Database System"
+/// (1987).
 ///
 /// ```
 /// use clocks::{Dot, MatrixClock, Roster};
@@ -51,10 +52,10 @@ pub struct MatrixClock {
 }
 
 impl MatrixClock {
-    /// The greatest width, also when it is decoded: 1,024 slots, 8 MiB.
+    /// The maximum width, also enforced in decoding: 1,024 slots (8 MiB).
     pub const SLOTS_MAX: usize = 1 << 10;
 
-    /// The clock of `actor` before any event. O(slots²).
+    /// Creates the zero clock of `actor`. O(slots²).
     ///
     /// # Errors
     ///
@@ -77,7 +78,7 @@ impl MatrixClock {
         Ok(Self { slot, own: roster.clock(), others: others.map(|_| roster.clock()).collect() })
     }
 
-    /// Counts one event of the own actor, and returns its name. O(1).
+    /// Records a local event, and returns its dot. O(1).
     ///
     /// # Errors
     ///
@@ -94,19 +95,18 @@ impl MatrixClock {
         self.own.tick(self.slot)
     }
 
-    /// Counts the sending of a message, and returns the clock that it must carry: borrowed, clone
-    /// it into the message. O(1).
+    /// Records a send event, and returns the clock to clone into the message. O(1).
     ///
     /// # Errors
     ///
-    /// As [`tick`](Self::tick).
+    /// The same as for [`tick`](Self::tick).
     pub fn send(&mut self) -> Result<&Self, ClockError> {
         self.tick()?;
         Ok(self)
     }
 
-    /// Counts the receipt of a message that carries the clock `remote`, and returns the name of that
-    /// event. O(slots²), no allocation.
+    /// Merges `remote`, the clock of a received message, then records the receive event and returns
+    /// its dot. O(slots²), no allocation.
     ///
     /// # Errors
     ///
@@ -133,8 +133,8 @@ impl MatrixClock {
         self.tick()
     }
 
-    /// Learns everything that `remote` knows, without counting an event, and returns whether
-    /// something was new. O(slots²), no allocation.
+    /// Merges `remote` without recording an event, and returns whether this clock changed.
+    /// O(slots²), no allocation.
     ///
     /// # Errors
     ///
@@ -151,19 +151,19 @@ impl MatrixClock {
     /// ```
     pub fn merge(&mut self, remote: &Self) -> Result<bool, ClockError> {
         self.check_fits(remote)?;
-        let mut is_news = false;
+        let mut is_new = false;
         let others = (0..remote.slots()).filter(|&slot| slot != self.slot);
         for (own, slot) in self.others.iter_mut().zip(others) {
             if let Some(row) = remote.row(slot) {
-                is_news |= own.merge(row)?;
+                is_new |= own.merge(row)?;
             }
         }
         // No row of the sender is above its own.
-        is_news |= self.own.merge(&remote.own)?;
-        Ok(is_news)
+        is_new |= self.own.merge(&remote.own)?;
+        Ok(is_new)
     }
 
-    /// Whether the actor in `slot` is known to know the event, and need not be sent it. O(1).
+    /// Whether the actor in `slot` is known to have seen the event. O(1).
     ///
     /// ```
     /// use clocks::{Dot, MatrixClock, Roster};
@@ -178,10 +178,10 @@ impl MatrixClock {
         self.row(slot).is_some_and(|row| row.contains(dot))
     }
 
-    /// The events that every member is known to know. O(slots²).
+    /// The stable cut: the events that every member is known to have seen. O(slots²).
     ///
-    /// The events that it contains may be dropped. It proves nothing about members that have left:
-    /// to [retire](Roster::retire) one, pass the clock to
+    /// These events can be garbage-collected. The cut says nothing about departed members: to
+    /// [retire](Roster::retire) one, pass the clock to
     /// [`Stability::report_matrix`](crate::Stability::report_matrix).
     ///
     /// ```
@@ -198,7 +198,7 @@ impl MatrixClock {
         stability::meet(empty, self.rows())
     }
 
-    /// The own vector clock: the events that this actor knows.
+    /// The local vector clock: the events that this actor knows.
     #[must_use]
     pub const fn clock(&self) -> &VectorClock {
         &self.own
@@ -210,11 +210,11 @@ impl MatrixClock {
         if slot == self.slot {
             return Some(&self.own);
         }
-        // The own row is not among the others.
+        // The local row is not among the others.
         self.others.get(slot - usize::from(slot > self.slot))
     }
 
-    /// Every row, in the order of the slots.
+    /// Every row, in slot order.
     pub fn rows(&self) -> impl Iterator<Item = &VectorClock> {
         (0..self.slots()).filter_map(|slot| self.row(slot))
     }
@@ -231,7 +231,7 @@ impl MatrixClock {
         self.others.len().saturating_add(1)
     }
 
-    /// The epoch of the roster under which it counts.
+    /// The epoch of the clock's roster.
     #[must_use]
     pub const fn epoch(&self) -> u64 {
         self.clock().epoch()
@@ -258,7 +258,7 @@ impl MatrixClock {
         if slot >= width || others.len() != width - 1 {
             return Err(Defect::NotCanonical);
         }
-        // Also refuses a row of another epoch.
+        // Also rejects a row of another epoch.
         if !others.iter().all(|row| row.slots() == width && *row <= own) {
             return Err(Defect::NotCanonical);
         }
@@ -289,7 +289,7 @@ impl Clone for MatrixClock {
         Self { slot: self.slot, own: self.own.clone(), others: self.others.clone() }
     }
 
-    // A derive would allocate afresh.
+    // The derived implementation would allocate.
     fn clone_from(&mut self, source: &Self) {
         self.slot = source.slot;
         self.own.clone_from(&source.own);
@@ -297,7 +297,7 @@ impl Clone for MatrixClock {
     }
 }
 
-/// The own slot and every row, such as `MatrixClock of 0 [VectorClock[1, 0], VectorClock[0, 0]]`.
+/// The local slot and every row, such as `MatrixClock of 0 [VectorClock[1, 0], VectorClock[0, 0]]`.
 impl fmt::Debug for MatrixClock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "MatrixClock of {} ", self.slot)?;

@@ -1,10 +1,10 @@
-//! A value that was refused, handed back.
+//! An error that returns ownership of the rejected value.
 
 use core::fmt;
 
 use crate::ClockError;
 
-/// A value that was not accepted, with the reason. The value can be used again.
+/// An error together with the rejected value, which the caller can reuse.
 ///
 /// ```
 /// use clocks::{ClockError, Refused};
@@ -15,9 +15,9 @@ use crate::ClockError;
 /// ```
 #[derive(Clone, PartialEq, Eq)]
 pub struct Refused<V> {
-    /// The value, as it was given.
+    /// The rejected value, unchanged.
     pub value: V,
-    /// The reason for the refusal.
+    /// The reason for the rejection.
     pub error: ClockError,
 }
 

@@ -1,20 +1,18 @@
-//! The assignment of slots to actors for dense clocks, by epoch.
+//! Rosters: the membership of an epoch, which maps actors to the slots of dense clocks.
 //!
-//! A dense clock counts by slot. A roster assigns the slots: the actors in sorted order, each in
-//! the slot of its rank. Two nodes that agree on the set therefore agree on the slots. Whenever the
-//! set changes the epoch does, and a clock carries the epoch under which it counts: clocks of
-//! different epochs never meet without a typed error.
+//! An actor's slot is its rank in sorted order, so nodes that agree on the members also agree on
+//! the slots. Every membership change starts a new epoch. Each clock carries its epoch, and
+//! combining clocks of different epochs is a typed error.
 //!
-//! Rules of change, one actor an epoch:
-//! - [`admit`](Roster::admit) adds an actor, with no event yet;
-//! - [`retire`](Roster::retire) drops an actor that has left, and of which every remaining member
-//!   has seen all events. From then on the epoch itself implies "has seen all of them", and no
-//!   clock needs an entry for it;
-//! - a clock moves to the next epoch only if that loses nothing: one that misses an event of the
-//!   dropped actor stays behind, and is compared by carrying the other one back.
+//! Each epoch adds or removes one actor:
+//! - [`admit`](Roster::admit) adds an actor without events;
+//! - [`retire`](Roster::retire) removes a departed actor whose events all remaining members have
+//!   seen. The new epoch implies those events, so clocks need no entry for the actor;
+//! - a clock moves to the next epoch only if no information is lost. A clock that lacks events of
+//!   the retired actor stays in the old epoch, and newer clocks are carried back for comparison.
 //!
-//! Invariants: actors are strictly sorted; a roster never changes, a change makes the roster of the
-//! next epoch; it remembers one change, so its size does not grow with the number of epochs.
+//! Invariants: actors are strictly sorted; a roster is immutable; it records only the latest
+//! change, so its size does not grow with the number of epochs.
 
 use alloc::vec::Vec;
 use core::borrow::Borrow;
@@ -23,7 +21,7 @@ use core::fmt;
 use crate::text::{Form, Name};
 use crate::{ClockError, Defect, StableCut, VectorClock, kernel};
 
-/// The change that made the roster of an epoch out of the one before.
+/// The membership change that produced a roster from its predecessor.
 ///
 /// ```
 /// use clocks::{Roster, Succession};
@@ -37,36 +35,36 @@ use crate::{ClockError, Defect, StableCut, VectorClock, kernel};
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(deny_unknown_fields))]
 pub enum Succession<A> {
-    /// It was made by [`Roster::new`]: no clock can be carried over to it.
+    /// The roster was created by [`Roster::new`], so no clock can be carried forward to it.
     First,
-    /// An actor came.
+    /// An actor was added.
     Admitted {
-        /// The slot that it has.
+        /// Its slot.
         slot: usize,
     },
-    /// An actor was dropped.
+    /// An actor was removed.
     Retired {
         /// The actor.
         actor: A,
-        /// The number of events that it had: every remaining member has seen them all.
+        /// Its final event count. Every remaining member has seen all these events.
         last: u64,
     },
 }
 
-/// The actors of an epoch, each with its slot.
+/// The membership of one epoch: maps actors to the slots of a [`VectorClock`].
 ///
-/// All nodes that exchange clocks of an epoch must have the same roster for it: agree on it as on
-/// any configuration, by consensus or by hand. Epoch 0 is that of clocks made without a roster.
+/// All nodes that exchange clocks of an epoch must have the same roster for it. Agree on it like
+/// any other configuration, by consensus or manually. Clocks created without a roster have epoch 0.
 ///
-/// **Change.** [`admit`](Self::admit) and [`retire`](Self::retire) make the roster of the next
-/// epoch. [`carry_forward`](Self::carry_forward) and [`carry_back`](Self::carry_back) move a clock
-/// between the two, and never change the order of clocks that they accept. To merge a stamp of the
-/// epoch before into a clock of this one, carry the clock back, merge, and carry it forward.
+/// **Membership changes.** [`admit`](Self::admit) and [`retire`](Self::retire) create the roster of
+/// the next epoch. [`carry_forward`](Self::carry_forward) and [`carry_back`](Self::carry_back)
+/// convert clocks between the two epochs, and preserve their order. To merge a stamp of the
+/// previous epoch into a current clock, carry the clock back, merge, and carry it forward.
 ///
-/// **A name that comes back** is, to clocks, another actor: it counts from 1 in a later epoch, and
-/// a clock with its new events cannot be carried back to the epoch of the old ones. A
-/// [`Dot`](crate::Dot) kept without its epoch does not show the difference, so prefer the next life
-/// of an [`Actor`](crate::Actor) to a name used again.
+/// **A reused name** is a new actor. Its counter restarts at 1, and a clock with its new events
+/// cannot be carried back to the epoch of the old ones. A [`Dot`](crate::Dot) stored without its
+/// epoch is then ambiguous, so prefer a new incarnation ([`Actor`](crate::Actor)) to reusing a
+/// name.
 ///
 /// Space: the actors. [`slot`](Self::slot) is O(log actors), [`actor`](Self::actor) O(1).
 ///
@@ -87,7 +85,7 @@ pub struct Roster<A> {
 }
 
 impl<A: Ord> Roster<A> {
-    /// The roster of these actors, in any order, for `epoch`. O(actors · log actors).
+    /// Creates the roster of `epoch` from actors in any order. O(actors · log actors).
     ///
     /// # Errors
     ///
@@ -102,7 +100,7 @@ impl<A: Ord> Roster<A> {
     /// # Ok::<(), ClockError>(())
     /// ```
     pub fn new(epoch: u64, actors: impl IntoIterator<Item = A>) -> Result<Self, ClockError> {
-        // One actor too many is enough to refuse, however many the caller offers.
+        // One actor too many is enough to reject, however many the caller offers.
         let mut actors: Vec<A> = actors.into_iter().take(VectorClock::SLOTS_MAX + 1).collect();
         VectorClock::check_width(actors.len())?;
         actors.sort_unstable();
@@ -114,13 +112,13 @@ impl<A: Ord> Roster<A> {
         Ok(Self { epoch, actors, succession: Succession::First })
     }
 
-    /// The roster of the next epoch, with one actor more. O(actors).
+    /// Returns the roster of the next epoch, with `actor` added. O(actors).
     ///
-    /// The slots after the newcomer's move up by one. The newcomer has had no event; it starts from
-    /// a clock that a member carried over, or from the empty one.
+    /// The new actor has no events. It starts from an empty clock, or from one that a member
+    /// carried forward.
     ///
-    /// **Slots move:** one that was looked up in this roster is another actor's in the next, and no
-    /// check can detect that. Look it up again.
+    /// **Slots move:** those after the new actor shift up by one. A stale slot may belong to
+    /// another actor, which no check can detect, so look up all slots again.
     ///
     /// # Errors
     ///
@@ -152,12 +150,11 @@ impl<A: Ord> Roster<A> {
         Ok(Self { epoch, actors, succession: Succession::Admitted { slot } })
     }
 
-    /// The roster of the next epoch, without an actor that is gone: the only way to drop one.
-    /// O(actors).
+    /// Returns the roster of the next epoch, with a departed actor removed. O(actors).
     ///
-    /// The cut must show that the actor has left, and that every member that remains has seen its
-    /// events to the last. Clocks grow no narrower in any other way: there is no pruning by size or
-    /// age, which reports false conflicts and, worse, misses real ones.
+    /// `cut` must show that the actor has left, and that every remaining member has seen all its
+    /// events. This is the only way to shrink clocks. Pruning by size or age is not offered,
+    /// because it reports false conflicts and misses real ones.
     ///
     /// Slots move, as with [`admit`](Self::admit): look them up again.
     ///
@@ -212,12 +209,11 @@ impl<A: Ord> Roster<A> {
         })
     }
 
-    /// A clock of the epoch before, as one of this epoch. O(actors).
+    /// Converts a clock from the previous epoch to this one, preserving order. O(actors).
     ///
-    /// The order between clocks that are carried over stays as it was. A clock that misses events
-    /// of the dropped actor has no counterpart: without its entry it would seem to know them. Such
-    /// a clock is an old stamp, from a time when some member had not yet seen them; compare it with
-    /// a clock that was [carried back](Self::carry_back).
+    /// A clock that lacks events of the retired actor cannot be converted, because it would then
+    /// appear to contain them. Such a clock predates the stable cut. Compare it with a clock that
+    /// was [carried back](Self::carry_back).
     ///
     /// # Errors
     ///
@@ -266,12 +262,12 @@ impl<A: Ord> Roster<A> {
         VectorClock::from_vec(self.epoch, counters)
     }
 
-    /// A clock of this epoch, as one of the epoch before, to compare it with stamps from then.
+    /// Converts a clock from this epoch to the previous one, for comparison with older stamps.
     /// O(actors).
     ///
-    /// Its entry for the dropped actor becomes that actor's final count: all members of this epoch
-    /// have seen its events. Carrying a clock there and back gives the same clock, and changes no
-    /// order.
+    /// The entry of a retired actor becomes its final count, because all members of this epoch have
+    /// seen its events. The conversion preserves order, and is the inverse of
+    /// [`carry_forward`](Self::carry_forward).
     ///
     /// # Errors
     ///
@@ -347,7 +343,7 @@ impl<A: Ord> Roster<A> {
         Ok(Self { epoch, actors, succession })
     }
 
-    /// Refuses a roster that this one does not follow: undoing the change must give its actors.
+    /// Rejects a roster that this one does not follow: undoing the change must give its actors.
     pub(crate) fn check_follows(&self, before: &Self) -> Result<(), ClockError> {
         let (own, other) = (before.epoch, self.previous_epoch());
         if own != other {
@@ -397,7 +393,7 @@ impl<A: Ord> Roster<A> {
 }
 
 impl<A> Roster<A> {
-    /// A clock of this epoch before any event, a slot for each actor. O(actors).
+    /// Creates a zero clock of this epoch, with one slot per actor. O(actors).
     ///
     /// ```
     /// let roster = clocks::Roster::new(4, ["a", "b"])?;
@@ -421,7 +417,7 @@ impl<A> Roster<A> {
         self.actors.get(slot)
     }
 
-    /// The event with its actor's name in place of the slot.
+    /// Replaces the slot in a dot with the actor's name.
     ///
     /// ```
     /// use clocks::{Dot, Roster};
@@ -436,19 +432,19 @@ impl<A> Roster<A> {
         Some(dot.map(|_| actor))
     }
 
-    /// Every actor in the order of the slots.
+    /// Every actor in slot order.
     #[must_use]
     pub fn actors(&self) -> &[A] {
         &self.actors
     }
 
-    /// The number of this roster among those that followed each other.
+    /// The epoch of this roster.
     #[must_use]
     pub const fn epoch(&self) -> u64 {
         self.epoch
     }
 
-    /// The change that made it out of the roster of the epoch before.
+    /// The membership change that produced this roster.
     #[must_use]
     pub const fn succession(&self) -> &Succession<A> {
         &self.succession
@@ -491,7 +487,7 @@ impl<A: fmt::Display> fmt::Display for Roster<A> {
     }
 }
 
-/// Refuses a clock with events in slots beyond a width.
+/// Rejects a clock with events in slots beyond a width.
 fn check_events_within(clock: &VectorClock, slots: usize) -> Result<(), ClockError> {
     let surplus = kernel::beyond(clock.as_slice(), slots);
     match surplus.iter().position(|&counter| counter > 0) {

@@ -1,8 +1,8 @@
-//! The serde form of a vector clock: its epoch, and the sequence of its counters, one per slot.
+//! Serde support for vector clocks: the epoch, and a sequence with one counter per slot.
 //!
-//! The width is the length, so every sequence of at most [`VectorClock::SLOTS_MAX`] counters is
-//! exactly one clock, zeros included. Decoding refuses a longer one as soon as its length is known,
-//! and grows only with the counters that have really arrived, whatever length the input claims.
+//! The length of the sequence is the width, so zeros are included. Decoding rejects more than
+//! [`VectorClock::SLOTS_MAX`] counters as soon as the length is known. Memory grows with the
+//! counters received, not with the declared length.
 
 mod array;
 mod bloom;

@@ -1,35 +1,34 @@
-//! The events that every member has seen, and that may therefore be dropped.
+//! Causal stability: finds the events that every member has seen, which can be garbage-collected.
 //!
-//! Rules, over the members that a roster declares:
-//! - a report is a clock that a member is known to have; reports of a member are joined, so late
-//!   and repeated ones do no harm;
-//! - the stable cut is the meet of the reports of all members that remain. A silent member counts
-//!   too: one that never reported has seen nothing;
-//! - a member that has left, with its final count announced, no longer has to report.
+//! For the members of a roster:
+//! - a *report* is a clock that a member is known to have reached. Reports are joined, so late and
+//!   duplicate ones are harmless;
+//! - the *stable cut* is the meet of the reports of all remaining members. A member that never
+//!   reported counts as having seen nothing;
+//! - a member that has left, with an announced final count, need not report.
 //!
 //! Source: Wuu and Bernstein, "Efficient Solutions to the Replicated Log and Dictionary Problems"
-//! (1984), section 3: an event may be dropped from the log when every node is known to know it.
+//! (1984), section 3.
 //!
-//! Invariants: no report has more events of an actor that left than its final count; a member
-//! remains, unless the roster is empty; the cut never falls within an epoch if the reports are
-//! true.
+//! Invariants: no report exceeds the final count of a departed actor; a member remains, unless the
+//! roster is empty; within an epoch the cut never decreases if the reports are truthful.
 
 use alloc::vec::Vec;
 use core::fmt;
 
 use crate::{ClockError, Dot, MatrixClock, Roster, Succession, VectorClock};
 
-/// The latest clock reported for each member of a roster, and the members that have left.
+/// Tracks causal stability: the latest reported clock of each member, and which members have left.
 ///
-/// Lighter than a [`MatrixClock`], which also travels: here only direct reports count, such as the
-/// stamps of the messages that members send anyway.
+/// Unlike a [`MatrixClock`], it is not sent to peers. It uses only direct reports, such as the
+/// stamps on ordinary messages.
 ///
-/// A member that crashes without leaving keeps the cut where it is. That is intended: only the
-/// members, by agreement, can declare it gone and fix the number of its events that count.
+/// A member that crashes without leaving blocks the cut. This is intentional: the other members
+/// must agree that it has left, and on its final event count.
 ///
-/// Space: 8 bytes for each pair of members, of which there may be [`SLOTS_MAX`](Self::SLOTS_MAX): a
-/// wider roster retires no member. [`report`](Self::report) is O(slots), [`cut`](Self::cut)
-/// O(slots²).
+/// Space: 8 bytes per pair of members. A roster with more than [`SLOTS_MAX`](Self::SLOTS_MAX)
+/// members is not supported, and so cannot retire any. [`report`](Self::report) is O(slots), and
+/// [`cut`](Self::cut) is O(slots²).
 ///
 /// ```
 /// use clocks::{Dot, Roster, Stability};
@@ -77,7 +76,7 @@ impl<A: Ord> Stability<A> {
         Ok(Self { roster, reports, lasts })
     }
 
-    /// Records that `member` has a clock, and returns whether that was new. O(slots), no
+    /// Records that `member` has reached `clock`, and returns whether that was new. O(slots), no
     /// allocation.
     ///
     /// A report that is late, repeated or older than another changes nothing. A report of a member
@@ -106,8 +105,7 @@ impl<A: Ord> Stability<A> {
         self.report_slot(slot, clock)
     }
 
-    /// Records everything that a matrix clock knows of others, and returns whether something was
-    /// new. O(slots²).
+    /// Records every row of a matrix clock as a report, and returns whether any was new. O(slots²).
     ///
     /// # Errors
     ///
@@ -136,20 +134,20 @@ impl<A: Ord> Stability<A> {
         }
         // No row of the matrix is above that of its owner.
         self.check_lasts(matrix.clock())?;
-        let mut is_news = false;
+        let mut is_new = false;
         for (slot, row) in matrix.rows().enumerate() {
-            is_news |= self.report_slot(slot, row)?;
+            is_new |= self.report_slot(slot, row)?;
         }
-        Ok(is_news)
+        Ok(is_new)
     }
 
     /// Records that `member` has left after its event number `last`, 0 if it had none, and returns
     /// whether that was new. O(slots).
     ///
-    /// It no longer has to report, and can be [retired](Roster::retire) once all remaining members
-    /// have seen its events. The number must be one that all agree on, as they agree on the roster.
-    /// For a member that crashed, they agree on the greatest number that one of them has seen, and
-    /// to take no later event of it.
+    /// The member need not report any more, and can be [retired](Roster::retire) once all remaining
+    /// members have seen its events. All members must agree on `last`, as they do on the roster.
+    /// For a crashed member, they agree on the highest counter that any of them has seen, and
+    /// accept no later event from it.
     ///
     /// # Errors
     ///
@@ -168,25 +166,25 @@ impl<A: Ord> Stability<A> {
     /// ```
     pub fn leave(&mut self, member: &A, last: u64) -> Result<bool, ClockError> {
         let slot = self.roster.slot(member).ok_or(ClockError::UnknownActor)?;
-        let is_news = self.check_leave(slot, last)?;
+        let is_new = self.check_leave(slot, last)?;
         if let Some(entry) = self.lasts.get_mut(slot) {
             *entry = Some(last);
         }
-        Ok(is_news)
+        Ok(is_new)
     }
 
-    /// The same knowledge in the next epoch: reports of remaining members are carried over, and a
-    /// member that has left but is not yet dropped has still left. O(slots²).
+    /// Converts the state to the next epoch, keeping the reports of remaining members and all
+    /// pending departures. O(slots²).
     ///
-    /// If an actor was dropped, it counts as having left, even if that was not recorded before.
+    /// An actor that `next` retired counts as having left, even if that was not recorded before.
     ///
     /// # Errors
     ///
     /// [`ClockError::EpochMismatch`] if `next` does not follow an epoch of this number;
     /// [`ClockError::RosterMismatch`] if it follows another roster of that number, or none;
     /// [`ClockError::TooManySlots`] above [`SLOTS_MAX`](Self::SLOTS_MAX); those of
-    /// [`leave`](Self::leave) for the actor that was dropped, such as [`ClockError::LeftAlready`] if
-    /// it left with another count; those of [`Roster::carry_forward`].
+    /// [`leave`](Self::leave) for the actor that was dropped, such as [`ClockError::LeftAlready`]
+    /// if it left with another count; those of [`Roster::carry_forward`].
     ///
     /// ```
     /// use clocks::{Roster, Stability};
@@ -233,10 +231,10 @@ impl<A: Ord> Stability<A> {
 }
 
 impl<A> Stability<A> {
-    /// The most members, as of a [`MatrixClock`]: 1,024, 8 MiB of reports.
+    /// The maximum number of members, as for [`MatrixClock`]: 1,024 (8 MiB of reports).
     pub const SLOTS_MAX: usize = MatrixClock::SLOTS_MAX;
 
-    /// The events that every remaining member is reported to know. O(slots²).
+    /// The stable cut: the events that every remaining member has reported seeing. O(slots²).
     ///
     /// ```
     /// use clocks::{Roster, Stability};
@@ -267,7 +265,7 @@ impl<A> Stability<A> {
         members.filter_map(|(report, last)| last.is_none().then_some(report))
     }
 
-    /// Whether it is new that the member in `slot` has left after event `last`. Refuses a
+    /// Whether it is new that the member in `slot` has left after event `last`. Rejects a
     /// contradiction.
     fn check_leave(&self, slot: usize, last: u64) -> Result<bool, ClockError> {
         match self.lasts.get(slot).copied().flatten() {
@@ -292,7 +290,7 @@ impl<A> Stability<A> {
         report.ok_or(ClockError::UnknownSlot { slot, slots })?.merge(clock)
     }
 
-    /// Refuses a clock with events of a member after that member left.
+    /// Rejects a clock with events of a member after that member left.
     fn check_lasts(&self, clock: &VectorClock) -> Result<(), ClockError> {
         if clock.epoch() != self.roster.epoch() {
             let (own, other) = (self.roster.epoch(), clock.epoch());
@@ -312,12 +310,11 @@ impl<A> Stability<A> {
 
 /// The events that every remaining member of an epoch has seen.
 ///
-/// Only [`Stability::cut`] makes one, and it is bound to its roster. It therefore proves that the
-/// events in it may be dropped, and that [`Roster::retire`] may drop the actors that left this
-/// roster, and none of another. It is not sent: other nodes get the reports, and derive their own
-/// cut.
+/// Only [`Stability::cut`] creates one, and it is tied to its roster. It is therefore proof that
+/// its events can be garbage-collected, and that [`Roster::retire`] may remove the departed actors
+/// of that roster. It is not sent to peers, which derive their own cut from reports.
 ///
-/// Space: 24 bytes a slot.
+/// Space: 24 bytes per slot.
 ///
 /// ```
 /// use clocks::{Dot, Roster, Stability};
@@ -342,7 +339,7 @@ impl<'a, A> StableCut<'a, A> {
         self.clock.contains(dot)
     }
 
-    /// The cut as a clock: every remaining member has seen the events below it.
+    /// The cut as a vector clock.
     #[must_use]
     pub const fn clock(&self) -> &VectorClock {
         &self.clock
@@ -354,7 +351,7 @@ impl<'a, A> StableCut<'a, A> {
         self.roster
     }
 
-    /// The epoch in which it holds.
+    /// The epoch of the cut.
     #[must_use]
     pub const fn epoch(&self) -> u64 {
         self.clock.epoch()
@@ -385,7 +382,7 @@ pub(crate) fn meet<'a>(
     };
     let mut cut = first.clone();
     for clock in clocks {
-        // All are of one epoch, so no meet is refused. A refused one must not count as seen.
+        // All are of one epoch, so no meet is rejected. A rejected one must not count as seen.
         if cut.meet(clock).is_err() {
             return empty;
         }

@@ -1,7 +1,7 @@
-//! Reading the text that `Display` prints.
+//! Parsers for the `Display` format of each type.
 //!
-//! Text comes from people and from logs, so entries may stand in any order, and spaces around a part are
-//! ignored. An error names the byte at which the text stops making sense.
+//! The text may come from people or logs, so entries may be in any order and surrounding spaces are
+//! ignored. Errors report a byte offset.
 //!
 //! [`name`] has the rules for the names of actors, and for the commas between entries.
 
@@ -18,7 +18,7 @@ use crate::{
     NamedClock, Roster, VectorClock, VersionVector,
 };
 
-/// A part of a text, with its place in the whole.
+/// A part of a text, with its position in the whole.
 #[derive(Clone, Copy)]
 struct Part<'a> {
     text: &'a str,
@@ -119,7 +119,7 @@ impl<'a> Part<'a> {
     }
 }
 
-/// As printed: `milliseconds+count`, also in the fixed width of `{:#}`.
+/// Parses the `Display` format: `milliseconds+count`, also in the fixed width of `{:#}`.
 ///
 /// ```
 /// use clocks::{ClockError, Defect, HlcStamp};
@@ -141,7 +141,7 @@ impl FromStr for HlcStamp {
     }
 }
 
-/// As printed: a number.
+/// Parses the `Display` format: a number.
 ///
 /// ```
 /// assert_eq!("7".parse::<clocks::Lamport>()?.to_string(), "7");
@@ -155,7 +155,7 @@ impl FromStr for Lamport {
     }
 }
 
-/// As printed: `time@actor`.
+/// Parses the `Display` format: `time@actor`.
 ///
 /// ```
 /// use clocks::LamportStamp;
@@ -173,7 +173,7 @@ impl<A: FromStr> FromStr for LamportStamp<A> {
     }
 }
 
-/// As printed: `actor:counter`. The name of the actor may contain colons.
+/// Parses the `Display` format: `actor:counter`. The name of the actor may contain colons.
 ///
 /// ```
 /// use clocks::{ClockError, Defect, Dot};
@@ -192,7 +192,7 @@ impl<A: FromStr> FromStr for Dot<A> {
     }
 }
 
-/// As printed: `id#incarnation`.
+/// Parses the `Display` format: `id#incarnation`.
 ///
 /// ```
 /// use clocks::Actor;
@@ -211,11 +211,13 @@ impl<I: FromStr> FromStr for Actor<I> {
     }
 }
 
-/// As printed: `{a:1, b:4}`, in any order. A counter of 0 means that there is no event.
+/// Parses the `Display` format: `{a:1, b:4}`, in any order. A counter of 0 means that there is no
+/// event.
 ///
-/// The space after a comma is optional. A name may be in double or single quotes, with the escapes of JSON, so the
-/// clocks in the logs of ShiViz and GoVector are read too. A name needs quotes if it contains `, `, or `:digits` before
-/// a comma, a semicolon or whitespace, or if it begins or ends with whitespace. `Display` adds them.
+/// The space after a comma is optional. A name may be in double or single quotes, with the escapes
+/// of JSON, so the clocks in the logs of ShiViz and GoVector are read too. A name needs quotes if
+/// it contains `, `, or `:digits` before a comma, a semicolon or whitespace, or if it begins or
+/// ends with whitespace. `Display` adds them.
 ///
 /// # Errors
 ///
@@ -239,7 +241,7 @@ impl<A: FromStr + Ord + Clone> FromStr for VersionVector<A> {
     }
 }
 
-/// As printed: `epoch 3: {a:1, b:4}`.
+/// Parses the `Display` format: `epoch 3: {a:1, b:4}`.
 ///
 /// ```
 /// use clocks::{NamedClock, VersionVector};
@@ -257,13 +259,14 @@ impl<A: FromStr + Ord + Clone> FromStr for NamedClock<A> {
     }
 }
 
-/// As printed: `epoch 4: a, b`, the actors in any order.
+/// Parses the `Display` format: `epoch 4: a, b`, the actors in any order.
 ///
 /// The text does not say which roster this one followed, so it is read as a first one, as by
 /// [`Roster::new`].
 ///
-/// **Separate bare names by a comma and a space.** A bare name may contain a comma, as `thread[x,5,main]` does, so
-/// `epoch 4: a,b` has one member, and prints as `epoch 4: "a,b"`. Quotes work as in a [`VersionVector`].
+/// **Separate bare names by a comma and a space.** A bare name may contain a comma, as
+/// `thread[x,5,main]` does, so `epoch 4: a,b` has one member, and prints as `epoch 4: "a,b"`.
+/// Quotes work as in a [`VersionVector`].
 ///
 /// # Errors
 ///
@@ -293,12 +296,14 @@ impl<A: FromStr + Ord + Clone> FromStr for Roster<A> {
 }
 
 impl<A> Roster<A> {
-    /// Parses a clock of this roster. Text without an epoch, as `Display` prints it, gets the epoch of the roster.
+    /// Parses a clock of this roster. Text without an epoch, as `Display` prints it, gets the epoch
+    /// of the roster.
     ///
     /// # Errors
     ///
-    /// [`ClockError::Malformed`]; [`ClockError::TooManySlots`]; [`ClockError::EpochMismatch`] if the text names another
-    /// epoch; [`ClockError::UnknownSlot`] if it has an event in a slot that the roster does not have.
+    /// [`ClockError::Malformed`]; [`ClockError::TooManySlots`]; [`ClockError::EpochMismatch`] if
+    /// the text names another epoch; [`ClockError::UnknownSlot`] if it has an event in a slot that
+    /// the roster does not have.
     ///
     /// ```
     /// let roster = clocks::Roster::new(4, ["a", "b"])?;
@@ -317,7 +322,8 @@ impl<A> Roster<A> {
 
 /// As `{:#}` prints it, `epoch 3: [1, 0, 4]`, or as `{}` prints it, `[1, 0, 4]`.
 ///
-/// Text without an epoch is read in epoch 0. [`Roster::parse_clock`] reads it in the epoch of a roster.
+/// Text without an epoch is read in epoch 0. [`Roster::parse_clock`] reads it in the epoch of a
+/// roster.
 ///
 /// # Errors
 ///
@@ -339,7 +345,7 @@ impl FromStr for VectorClock {
     }
 }
 
-/// As printed: `[1, 0, 4]`, with exactly `N` counters.
+/// Parses the `Display` format: `[1, 0, 4]`, with exactly `N` counters.
 ///
 /// # Errors
 ///
@@ -364,7 +370,7 @@ impl<const N: usize> FromStr for ArrayClock<N> {
     }
 }
 
-/// As printed: `equal`, `before`, `after` or `concurrent`.
+/// Parses the `Display` format: `equal`, `before`, `after` or `concurrent`.
 ///
 /// ```
 /// assert_eq!("before".parse(), Ok(clocks::Causality::Before));

@@ -1,18 +1,20 @@
-//! Vector time in a tree that records how it was learned, so that a join can skip known events.
+//! Tree clocks: vector time that records how each entry was learned, so that a join can skip known
+//! entries.
 //!
-//! Rules (Mathur, Pavlogiannis, Tunç and Viswanathan 2022, sections 3 and 4), for the clock of an
-//! actor, which is the root:
-//! - every event ticks, also a receipt; so a count of the root names one state of the whole clock;
-//! - a stamp is the sender's own clock, as it is just then: its root is the sender;
-//! - learning from a stamp hangs the sender, with the new entries below it, under the own root, and
-//!   records the own count at that moment.
+//! The algorithm (Mathur, Pavlogiannis, Tunç and Viswanathan 2022, sections 3 and 4). The local
+//! actor is the root:
+//! - every event ticks, including a receive, so the root's counter identifies the state of the
+//!   whole clock;
+//! - a stamp is a copy of the sender's clock, with the sender as its root;
+//! - a receive attaches the sender's subtree of new entries to the local root, and records the
+//!   local counter as its attachment time.
 //!
-//! Two short cuts follow. A clock that knows the sender's count knows the whole stamp. And a clock
-//! that knows a node's count `c` knows every node hung under it at or before `c`: children are
-//! sorted latest first, so the walk over them can stop there.
+//! This allows two shortcuts. A clock that has the sender's counter already contains the whole
+//! stamp. And a clock that has a node's counter `c` contains every child attached at or before `c`.
+//! Children are sorted latest first, so the traversal can stop there.
 //!
-//! Invariants: the slots with events, and the root, are the nodes of one tree; the children of a node
-//! stand in falling order of the count at which they were hung; a root without events is alone.
+//! Invariants: the root and the non-zero slots form one tree; children are in descending order of
+//! attachment time; a root without events has no children.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -26,17 +28,16 @@ const NONE: u32 = u32::MAX;
 /// A vector clock of one actor whose [`receive`](Self::receive) takes time proportional to the
 /// number of new entries, not to the number of actors.
 ///
-/// It holds the same counters as a [`VectorClock`] that ticks and receives alike. There is no merge
-/// without an event, because that would break the rule that makes it fast. A clone must not go on
-/// counting beside the original: a clone is a stamp.
+/// It has the same counters as a [`VectorClock`] after the same operations. It has no `merge`,
+/// because the shortcuts require every receive to tick. A clone is a stamp, and must not record
+/// events.
 ///
-/// **When it is slower than a dense clock**: nearly always. Each touched node is a step along
-/// pointers, far slower than an entry of a dense clock, of which the processor joins several at
-/// once. It is faster with very many actors that each talk to few others, so that a join changes a
-/// percent of the entries or less. A stamp is a copy of the tree, or a [`VectorClock`] for the
-/// wire.
+/// **It is nearly always slower than a dense clock**, because it chases pointers where a dense
+/// clock uses SIMD. It is faster with very many actors that each communicate with few others, so
+/// that a join changes at most about 1% of the entries. Send a copy of the tree as the stamp, or a
+/// [`VectorClock`] over the network.
 ///
-/// Space: 40 bytes a slot. [`tick`](Self::tick) and [`compare`](Self::compare) are O(1);
+/// Space: 40 bytes per slot. [`tick`](Self::tick) and [`compare`](Self::compare) are O(1);
 /// [`receive`](Self::receive) and [`copy_from`](Self::copy_from) O(entries changed), which
 /// [`nodes_touched`](Self::nodes_touched) reports.
 ///
@@ -69,7 +70,7 @@ pub struct TreeClock {
 #[derive(Clone, Copy)]
 struct Node {
     counter: u64,
-    /// The parent's count when this was hung under it.
+    /// The parent's counter when this node was attached.
     hung_at: u64,
     parent: u32,
     first: u32,
@@ -81,7 +82,7 @@ const ALONE: Node =
     Node { counter: 0, hung_at: 0, parent: NONE, first: NONE, next: NONE, previous: NONE };
 
 impl TreeClock {
-    /// The clock of the actor in `slot`, before any event, in epoch 0. O(`slots`).
+    /// Creates the zero clock of the actor in `slot`, in epoch 0. O(`slots`).
     ///
     /// # Errors
     ///
@@ -147,7 +148,7 @@ impl TreeClock {
         Ok(tree)
     }
 
-    /// Counts one event of the own actor, and returns its name. O(1).
+    /// Records a local event, and returns its dot. O(1).
     ///
     /// # Errors
     ///
@@ -167,12 +168,12 @@ impl TreeClock {
         Ok(dot)
     }
 
-    /// Counts the sending of a message, and returns the stamp that it must carry: clone it, or
-    /// [`copy_from`](Self::copy_from) it into one that is used again. O(1).
+    /// Records a send event, and returns the stamp for the message. Clone it, or reuse another
+    /// stamp with [`copy_from`](Self::copy_from). O(1).
     ///
     /// # Errors
     ///
-    /// As [`tick`](Self::tick).
+    /// The same as for [`tick`](Self::tick).
     ///
     /// ```
     /// let mut clock = clocks::TreeClock::new(2, 1)?;
@@ -184,14 +185,14 @@ impl TreeClock {
         Ok(self)
     }
 
-    /// Counts the receipt of a message with the sender's stamp, learns the events that the stamp
-    /// knows, and returns the name of the receipt. O(new entries), O(1) if there is none.
+    /// Merges the stamp of a received message, records the receive event, and returns its dot.
+    /// O(new entries), or O(1) if there are none.
     ///
     /// # Errors
     ///
-    /// [`ClockError::EpochMismatch`]; [`ClockError::WidthMismatch`]; [`ClockError::UnsentMessage`] if
-    /// the stamp knows more events of this actor than it has had; [`ClockError::CounterExhausted`].
-    /// The clock is then unchanged.
+    /// [`ClockError::EpochMismatch`]; [`ClockError::WidthMismatch`]; [`ClockError::UnsentMessage`]
+    /// if the stamp knows more events of this actor than it has had;
+    /// [`ClockError::CounterExhausted`]. The clock is then unchanged.
     ///
     /// ```
     /// use clocks::TreeClock;
@@ -224,8 +225,8 @@ impl TreeClock {
         Ok(dot)
     }
 
-    /// Becomes a copy of `source`, in O(entries changed) if this clock was an earlier stamp that
-    /// `source` knows, in O(slots) otherwise.
+    /// Overwrites this clock with `source`: in O(entries changed) if `source` contains it, and in
+    /// O(slots) otherwise.
     ///
     /// ```
     /// use clocks::TreeClock;
@@ -287,7 +288,7 @@ impl TreeClock {
     ///
     /// # Errors
     ///
-    /// As [`compare`](Self::compare).
+    /// The same as for [`compare`](Self::compare).
     ///
     /// ```
     /// use clocks::TreeClock;
@@ -301,11 +302,11 @@ impl TreeClock {
         Ok(self.compare(other)? == Causality::Before)
     }
 
-    /// Whether each clock knows an event that the other does not. O(1).
+    /// Whether the two clocks are concurrent: each contains an event that the other lacks. O(1).
     ///
     /// # Errors
     ///
-    /// As [`compare`](Self::compare).
+    /// The same as for [`compare`](Self::compare).
     ///
     /// ```
     /// use clocks::TreeClock;
@@ -320,7 +321,7 @@ impl TreeClock {
         Ok(self.compare(other)? == Causality::Concurrent)
     }
 
-    /// Whether this clock knows the event. O(1).
+    /// Whether this clock contains the event. O(1).
     ///
     /// ```
     /// let mut clock = clocks::TreeClock::new(2, 1)?;
@@ -399,7 +400,7 @@ impl TreeClock {
         self.nodes.len()
     }
 
-    /// The epoch under which it counts.
+    /// The epoch of the clock.
     ///
     /// ```
     /// use clocks::{TreeClock, VectorClock};
@@ -428,14 +429,14 @@ impl TreeClock {
             }
             self.touched += 1;
             let node = source.node(child);
-            let is_news = self.counter(child) < node.counter;
-            // A clock that knows the parent's count at which the child was hung knows the child,
-            // and every child hung before it.
-            let is_last = !is_news && node.hung_at <= self.counter(parent);
+            let is_new = self.counter(child) < node.counter;
+            // A clock that knows the parent's count at which the child was attached knows the
+            // child, and every child attached before it.
+            let is_last = !is_new && node.hung_at <= self.counter(parent);
             if let Some(last) = self.path.last_mut() {
                 last.1 = if is_last { NONE } else { node.next };
             }
-            if is_news {
+            if is_new {
                 self.path.push((child, node.first));
             } else if child == also {
                 self.moved.push(child);
@@ -443,7 +444,7 @@ impl TreeClock {
         }
     }
 
-    /// Takes the nodes to be moved out of the tree, and hangs them as they hang in `source`.
+    /// Detaches the nodes to be moved, and reattaches them as in `source`.
     fn rearrange(&mut self, source: &Self) {
         for index in 0..self.moved.len() {
             if let Some(&slot) = self.moved.get(index) {
@@ -515,7 +516,7 @@ impl TreeClock {
     }
 }
 
-/// The own slot and the counters, such as `TreeClock of 0 [1, 0, 4]`.
+/// The local slot and the counters, such as `TreeClock of 0 [1, 0, 4]`.
 impl fmt::Debug for TreeClock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "TreeClock of {} {}", self.root, self.to_vector())

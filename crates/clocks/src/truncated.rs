@@ -1,14 +1,13 @@
-//! A version vector cut to a limit, and the answers that remain certain.
+//! Truncated version vectors: comparisons that stay sound when entries are dropped.
 //!
-//! A foreign system may hold only so many entries. A vector cut to that size and then used as if it
-//! were whole gives wrong answers in both directions: a successor looks concurrent, and, worse, a
-//! concurrent vector looks like a successor. So a cut vector has a type of its own, which knows how
-//! many entries were dropped. Write `K` for the kept entries and `d` for the number of dropped
-//! ones: the original is `K` and `d` more actors, each with at least one event. An answer is given
-//! only if it holds for every such original.
+//! An external system may limit the number of entries. Treating a truncated vector as complete
+//! causes errors in both directions: a successor looks concurrent, or a concurrent vector looks
+//! like a successor. So a truncated vector has its own type, which records the number `d` of
+//! dropped entries. The original consists of the kept entries and `d` more actors, each with at
+//! least one event. A comparison returns only what holds for every such original.
 //!
-//! Invariants: nothing turns a cut vector back into a [`VersionVector`]; it cannot be merged; it has no
-//! [`PartialOrd`].
+//! Invariants: a vector with dropped entries cannot be converted back into a [`VersionVector`]; the
+//! type has no merge and no [`PartialOrd`].
 
 use alloc::vec::Vec;
 use core::cmp::{Ordering, Reverse};
@@ -17,13 +16,13 @@ use core::fmt;
 use crate::text::{Form, Name};
 use crate::{Causality, Dot, VersionVector};
 
-/// A version vector cut to a limit: some of its entries, and how many are missing.
+/// A truncated version vector: some of its entries, and the number of dropped ones.
 ///
-/// Made by [`VersionVector::truncate`]. Two that are equal need not come from equal vectors.
+/// [`VersionVector::truncate`] creates it. Equal values need not come from equal vectors.
 ///
-/// Do not cut by size to drop actors: it makes vectors incomparable, and replicas with different
-/// limits never agree. This crate drops an actor only when every remaining member is known to have
-/// seen all its events. A cut vector is for a message or a store that cannot take the whole one.
+/// Use it for a message or store with a size limit, not to prune actors: truncation makes vectors
+/// incomparable, and replicas with different limits never agree. To remove an actor safely, use
+/// [`Roster::retire`](crate::Roster::retire).
 ///
 /// ```
 /// use clocks::{Causality, TruncatedOrder, VersionVector};
@@ -59,7 +58,7 @@ pub struct Truncated<A> {
     dropped: usize,
 }
 
-/// The certain part of the order between a cut vector's original and another vector.
+/// What is certain about the order of two vectors when at least one is truncated.
 ///
 /// ```
 /// use clocks::{TruncatedOrder, VersionVector};
@@ -82,7 +81,7 @@ pub enum TruncatedOrder {
 }
 
 impl TruncatedOrder {
-    /// The answer with the two sides exchanged.
+    /// The result with the operands swapped.
     ///
     /// ```
     /// use clocks::TruncatedOrder;
@@ -101,8 +100,8 @@ impl TruncatedOrder {
 }
 
 impl<A: Ord + Clone> VersionVector<A> {
-    /// Cuts the vector to `entries_max` entries: those with the greatest counters; of equal
-    /// counters, those of the first actors.
+    /// Truncates the vector to the `entries_max` entries with the highest counters. Ties favour
+    /// actors that sort first.
     ///
     /// O(entries · log entries).
     ///
@@ -131,7 +130,7 @@ impl<A: Ord + Clone> VersionVector<A> {
 }
 
 impl<A> Truncated<A> {
-    /// The number of missing entries.
+    /// The number of dropped entries.
     ///
     /// ```
     /// let vector = clocks::VersionVector::from_pairs([("a", 5), ("b", 1)])?;
@@ -143,7 +142,7 @@ impl<A> Truncated<A> {
         self.dropped
     }
 
-    /// Whether nothing is missing.
+    /// Whether no entry was dropped.
     ///
     /// ```
     /// assert!(clocks::VersionVector::<u64>::new().truncate(0).is_complete());
@@ -153,8 +152,7 @@ impl<A> Truncated<A> {
         self.dropped == 0
     }
 
-    /// The entries that are left, in the order of their actors. Every event in them is one of the
-    /// original.
+    /// The kept entries, in actor order.
     ///
     /// ```
     /// let vector = clocks::VersionVector::from_pairs([("a", 5), ("b", 1)])?;
@@ -165,7 +163,7 @@ impl<A> Truncated<A> {
         self.kept.iter()
     }
 
-    /// The original itself, if nothing is missing.
+    /// The original vector, if no entry was dropped.
     ///
     /// ```
     /// let vector = clocks::VersionVector::from_pairs([("a", 5), ("b", 1)])?;

@@ -1,15 +1,14 @@
-//! Vector time over a fixed number of slots, one per actor.
+//! Dense vector clocks with one slot per actor.
 //!
-//! Rules (Fidge 1988; Mattern 1989), for the clock of the actor in slot `i`:
-//! - tick and send: entry `i` grows by one;
-//! - receive: every entry becomes the greater of the own and the message's, then entry `i` grows
-//!   by one;
-//! - `a` happened before `b` exactly when no entry of `a` is greater and one is smaller.
+//! The algorithm (Fidge 1988; Mattern 1989), for the actor in slot `i`:
+//! - tick and send: increment entry `i`;
+//! - receive: take the pointwise maximum with the message's clock, then increment entry `i`;
+//! - `a` happened before `b` if and only if no entry of `a` is greater and at least one is smaller.
 //!
-//! Invariants: an entry never falls; the width never changes; a refused operation changes nothing.
-//! The width is capacity, not part of the value: an entry beyond it counts as zero in every
-//! operation. The epoch is part of the value: slots of different epochs may belong to different
-//! actors, so clocks of different epochs are never joined, and their order is a typed error.
+//! Invariants: entries decrease only in a meet; a merge never changes the width; a failed operation
+//! changes nothing. The width is capacity, not part of the value: entries beyond it count as zero.
+//! The epoch is part of the value, because slots of different epochs may belong to different
+//! actors. Joining or comparing across epochs is a typed error.
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;
@@ -21,27 +20,28 @@ use core::slice;
 use crate::counters::Counters;
 use crate::{Causality, ClockError, Dot, VectorDelta, kernel};
 
-/// A dense vector clock: entry `i` counts the events known of the actor in slot `i`.
+/// A dense vector clock: entry `i` counts the known events of the actor in slot `i`.
 ///
-/// The number of slots is fixed when the clock is made, and at most [`SLOTS_MAX`](Self::SLOTS_MAX).
-/// Counters start at zero, which means "no event", so the first event of an actor is number 1.
+/// The *width*, or number of slots, is fixed at construction and at most
+/// [`SLOTS_MAX`](Self::SLOTS_MAX). Counters start at zero, so the first event of an actor has
+/// counter 1.
 ///
-/// **Clocks of different widths** may meet. An entry beyond a clock's width counts as zero:
-/// equality, hash, order and [`get`](Self::get) all follow that rule, so `[1]` equals `[1, 0]`. A
-/// merge never widens a clock and never drops an event: events in a slot that the clock does not
-/// have are refused with [`ClockError::UnknownSlot`].
+/// **Clocks of different widths are compatible.** Entries beyond the width count as zero in
+/// equality, hashing, ordering and [`get`](Self::get), so `[1]` equals `[1, 0]`. A merge never
+/// widens a clock or drops an event: it fails with [`ClockError::UnknownSlot`] instead.
 ///
-/// **Clocks of different epochs** never meet. The epoch is that of the [`Roster`](crate::Roster)
-/// that gave the slots to actors, 0 for a clock made without one. Comparing or joining across
-/// epochs returns [`ClockError::EpochMismatch`]; such clocks are neither equal nor ordered.
+/// **Clocks of different epochs are incompatible.** The epoch identifies the
+/// [`Roster`](crate::Roster) that assigned the slots, and is 0 without one. Comparing or merging
+/// across epochs returns [`ClockError::EpochMismatch`], and such clocks are neither equal nor
+/// ordered.
 ///
-/// The order is that of causality and so partial: `a < b` says that `a` happened before `b`, and
-/// `a.partial_cmp(&b)` is `None` for concurrent clocks and for clocks of different epochs. `!(a < b)`
-/// therefore does not say `a >= b`; [`compare`](Self::compare) gives all four answers a name.
+/// The order is partial. `a < b` means that `a` happened before `b`, and `a.partial_cmp(&b)` is
+/// `None` for concurrent clocks and across epochs. So `!(a < b)` does not imply `a >= b`. Use
+/// [`compare`](Self::compare) to distinguish all four relations.
 ///
-/// Space: 88 bytes, which hold the counters of up to 8 slots without an allocation. More slots take 8 bytes
-/// each on the heap, and up to 112 more, so that they fill whole cache lines. `clone_from` reuses the
-/// allocation of a clock of equal width.
+/// Space: 88 bytes, with up to 8 slots inline. Wider clocks use 8 bytes per slot on the heap, plus
+/// up to 112 bytes for cache-line alignment. `clone_from` reuses the allocation of a clock of equal
+/// width.
 ///
 /// Sources: Fidge, "Timestamps in Message-Passing Systems That Preserve the Partial Ordering"
 /// (1988); Mattern, "Virtual Time and Global States of Distributed Systems" (1989).
@@ -63,12 +63,12 @@ pub struct VectorClock {
 }
 
 impl VectorClock {
-    /// The greatest width of a clock, also when it is decoded: 65,536 slots, half a MiB.
+    /// The maximum width, also enforced in decoding: 65,536 slots (512 KiB).
     pub const SLOTS_MAX: usize = 1 << 16;
 
-    /// A clock of `slots` slots before any event: every counter is zero.
+    /// Creates a clock with `slots` zero counters.
     ///
-    /// O(`slots`). A clock of 0 slots is the [`Default`]: it knows no event and can have none.
+    /// O(`slots`). The [`Default`] clock has 0 slots, and cannot record events.
     ///
     /// # Errors
     ///
@@ -86,7 +86,7 @@ impl VectorClock {
         Ok(Self::zeros(0, slots))
     }
 
-    /// A clock as wide as `counters`, with these counters in the order of their slots.
+    /// Creates a clock from one counter per slot.
     ///
     /// O(slots).
     ///
@@ -104,8 +104,8 @@ impl VectorClock {
         Ok(Self { epoch: 0, counters: Counters::new(counters) })
     }
 
-    /// The same counters under another epoch: for clocks whose slots are managed by hand, and for
-    /// those that come from elsewhere with their epoch beside them.
+    /// Sets the epoch. Use it if you assign slots manually, or receive the epoch separately from
+    /// the counters.
     ///
     /// A clock over a [`Roster`](crate::Roster) never needs this.
     ///
@@ -122,7 +122,7 @@ impl VectorClock {
         Self { epoch, ..self }
     }
 
-    /// Counts one event of the actor in `slot`, and returns its name: number 1 for the first.
+    /// Increments the counter in `slot` for a local event, and returns the event's dot.
     ///
     /// O(1).
     ///
@@ -149,14 +149,13 @@ impl VectorClock {
         Ok(dot)
     }
 
-    /// Counts the sending of a message by the actor in `slot`, and returns the clock that the
-    /// message must carry.
+    /// Records a send event in `slot`, and returns the clock to attach to the message.
     ///
-    /// O(1): the stamp is borrowed. Clone it, or `clone_from` it into a message that is reused.
+    /// O(1), because the result is borrowed. Clone it, or use `clone_from` on a reused message.
     ///
     /// # Errors
     ///
-    /// As [`tick`](Self::tick). The clock is then unchanged.
+    /// The same as for [`tick`](Self::tick). The clock is then unchanged.
     ///
     /// ```
     /// let mut clock = clocks::VectorClock::new(2)?;
@@ -169,11 +168,10 @@ impl VectorClock {
         Ok(self)
     }
 
-    /// Counts the receipt, by the actor in `slot`, of a message that carries the clock `remote`,
-    /// and returns the name of that event.
+    /// Merges `remote`, the clock of a received message, then records the receive event in `slot`
+    /// and returns its dot.
     ///
-    /// The clock becomes the join of both, then counts the receipt in `slot`. O(slots), no
-    /// allocation.
+    /// O(slots), no allocation.
     ///
     /// # Errors
     ///
@@ -201,17 +199,17 @@ impl VectorClock {
         Ok(dot)
     }
 
-    /// Joins `other` into this clock, so that it knows every event that either knew, and returns
-    /// whether it learned something.
+    /// Sets this clock to the pointwise maximum (join) with `other`, and returns whether it
+    /// changed.
     ///
-    /// The join is the least upper bound: the greater entry of each slot. It counts no event, so
-    /// merging the same clock again changes nothing. O(slots), no allocation, no branch per entry.
+    /// A merge records no event, so it is idempotent. O(slots), with no allocation and no branch
+    /// per entry.
     ///
     /// # Errors
     ///
     /// [`ClockError::EpochMismatch`]; [`ClockError::UnknownSlot`] if `other` has an event in a slot
-    /// beyond the width. The clock is then unchanged. A wider `other` whose further entries are zero
-    /// is merged.
+    /// beyond the width. The clock is then unchanged. A wider `other` whose further entries are
+    /// zero is merged.
     ///
     /// ```
     /// use clocks::VectorClock;
@@ -230,8 +228,8 @@ impl VectorClock {
         Ok(self.counters.join(&other.counters))
     }
 
-    /// Writes the join of `left` and `right` into this clock, whatever it held before, and takes
-    /// over the epoch and the width of the wider of them.
+    /// Overwrites this clock with the join of `left` and `right`. It takes their epoch and the
+    /// larger of their widths.
     ///
     /// O(slots). Allocates only if this clock has another width.
     ///
@@ -260,9 +258,8 @@ impl VectorClock {
         Ok(())
     }
 
-    /// Lowers this clock to the events that both it and `other` know, and returns whether it
-    /// changed: the greatest lower bound, the smaller entry of each slot. The dual of
-    /// [`merge`](Self::merge).
+    /// Sets this clock to the pointwise minimum (meet) with `other`, and returns whether it
+    /// changed.
     ///
     /// O(slots), no allocation. The width stays; entries beyond that of `other` become zero.
     ///
@@ -285,8 +282,8 @@ impl VectorClock {
         Ok(self.counters.meet(&other.counters))
     }
 
-    /// The events that this clock knows and `base` does not. [`apply`](Self::apply) adds them to
-    /// any clock that knows at least `base`. O(slots).
+    /// The delta from `base`: the events of this clock that `base` lacks. Any clock that contains
+    /// `base` can [`apply`](Self::apply) it. O(slots).
     ///
     /// # Errors
     ///
@@ -307,15 +304,14 @@ impl VectorClock {
         Ok(VectorDelta::between(self.epoch, &self.counters, &base.counters))
     }
 
-    /// Learns the events of a delta, and returns whether one was new. O(spans of the delta).
+    /// Applies a delta, and returns whether any event was new. O(spans of the delta).
     ///
     /// Applying a delta again changes nothing, and deltas may come in any order that leaves no gap.
     ///
     /// # Errors
     ///
-    /// [`ClockError::EpochMismatch`]; [`ClockError::UnknownSlot`]; [`ClockError::DeltaGap`] if the
-    /// delta continues after events that this clock does not know, and would falsely claim them.
-    /// The clock is then unchanged.
+    /// [`ClockError::EpochMismatch`]; [`ClockError::UnknownSlot`]; [`ClockError::DeltaGap`] if this
+    /// clock lacks events that precede the delta. The clock is then unchanged.
     ///
     /// ```
     /// use clocks::{ClockError, VectorClock};
@@ -380,7 +376,7 @@ impl VectorClock {
         Ok(self.compare(other)? == Causality::Before)
     }
 
-    /// Whether each clock knows an event that the other does not.
+    /// Whether the two clocks are concurrent: each contains an event that the other lacks.
     ///
     /// # Errors
     ///
@@ -399,7 +395,7 @@ impl VectorClock {
         Ok(self.compare(other)? == Causality::Concurrent)
     }
 
-    /// Whether this clock knows the event. O(1).
+    /// Whether this clock contains the event. O(1).
     ///
     /// ```
     /// use clocks::{Dot, VectorClock};
@@ -414,7 +410,7 @@ impl VectorClock {
         dot.number() <= self.get(dot.actor)
     }
 
-    /// How many events of the actor in `slot` this clock knows: zero beyond the width.
+    /// The counter in `slot`, or 0 beyond the width.
     ///
     /// ```
     /// let clock = clocks::VectorClock::from_counters(&[4, 2])?;
@@ -427,7 +423,7 @@ impl VectorClock {
         self.counters.get(slot).copied().unwrap_or(0)
     }
 
-    /// Every slot with its counter, zeros too, in the order of the slots.
+    /// Every slot with its counter, including zeros, in slot order.
     ///
     /// ```
     /// let clock = clocks::VectorClock::from_counters(&[4, 0])?;
@@ -438,7 +434,7 @@ impl VectorClock {
         self.counters.iter().copied().enumerate()
     }
 
-    /// The counters in the order of the slots, as many as there are slots.
+    /// The counters, indexed by slot.
     ///
     /// ```
     /// assert_eq!(clocks::VectorClock::new(2)?.as_slice(), [0, 0]);
@@ -450,7 +446,7 @@ impl VectorClock {
         self.counters.as_slice()
     }
 
-    /// The width: how many slots this clock has.
+    /// The width: the number of slots.
     ///
     /// ```
     /// assert_eq!(clocks::VectorClock::new(5)?.slots(), 5);
@@ -462,7 +458,7 @@ impl VectorClock {
         self.counters.len()
     }
 
-    /// The epoch of the roster under which it counts, 0 for a clock made without one.
+    /// The epoch of the clock's roster, or 0 if it has none.
     ///
     /// ```
     /// assert_eq!(clocks::VectorClock::new(5)?.epoch(), 0);
@@ -473,7 +469,7 @@ impl VectorClock {
         self.epoch
     }
 
-    /// Whether it knows no event. O(slots).
+    /// Whether it contains no event. O(slots).
     ///
     /// ```
     /// assert!(clocks::VectorClock::new(5)?.is_empty());
@@ -519,7 +515,7 @@ impl VectorClock {
         if own == other { Ok(()) } else { Err(ClockError::EpochMismatch { own, other }) }
     }
 
-    /// Refuses a clock of another epoch, or with an event in a slot that this one does not have.
+    /// Rejects a clock of another epoch, or with an event in a slot that this one does not have.
     #[inline]
     fn check_fits(&self, other: &Self) -> Result<(), ClockError> {
         self.check_epoch(other)?;
@@ -529,7 +525,7 @@ impl VectorClock {
         self.check_surplus(other)
     }
 
-    /// Refuses a wider clock with an event in a slot that this one does not have.
+    /// Rejects a wider clock with an event in a slot that this one does not have.
     #[cold]
     fn check_surplus(&self, other: &Self) -> Result<(), ClockError> {
         let slots = self.slots();
@@ -573,7 +569,7 @@ impl Clone for VectorClock {
         Self { epoch: self.epoch, counters: self.counters.clone() }
     }
 
-    // A derive would allocate afresh.
+    // The derived implementation would allocate.
     #[inline]
     fn clone_from(&mut self, source: &Self) {
         self.epoch = source.epoch;
@@ -606,7 +602,7 @@ impl PartialOrd for VectorClock {
     }
 }
 
-/// The counters in the order of the slots, such as `VectorClock[1, 0, 4]`, and an epoch above 0.
+/// The counters in slot order, such as `VectorClock[1, 0, 4]`, and an epoch above 0.
 impl fmt::Debug for VectorClock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("VectorClock")?;
@@ -617,10 +613,10 @@ impl fmt::Debug for VectorClock {
     }
 }
 
-/// The counters in the order of the slots, such as `[1, 0, 4]`.
+/// The counters in slot order, such as `[1, 0, 4]`.
 ///
-/// `{:#}` adds the epoch, as in `epoch 3: [1, 0, 4]`. Use it for text that is parsed again: `parse` reads text without an
-/// epoch in epoch 0.
+/// `{:#}` adds the epoch, as in `epoch 3: [1, 0, 4]`. Use it for text that is parsed again: `parse`
+/// reads text without an epoch in epoch 0.
 impl fmt::Display for VectorClock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if f.alternate() {

@@ -1,18 +1,17 @@
-//! Vector time over any actors: an entry for each actor with a known event, and no others.
+//! Version vectors: sparse vector clocks keyed by actor.
 //!
-//! Rules (Parker et al. 1983; Fidge 1988; Mattern 1989), for the actor `i`:
-//! - tick and send: the entry of `i` grows by one;
-//! - receive: every entry becomes the greater of the own and the message's, then that of `i` grows
-//!   by one;
-//! - `a` happened before `b` exactly when no entry of `a` is greater and one is smaller, where an
-//!   actor without an entry counts as zero.
+//! The algorithm (Parker et al. 1983; Fidge 1988; Mattern 1989), for the actor `i`:
+//! - tick and send: increment the entry of `i`;
+//! - receive: take the pointwise maximum with the message's vector, then increment the entry of
+//!   `i`;
+//! - `a` happened before `b` if and only if no entry of `a` is greater and at least one is smaller.
+//!   A missing entry counts as zero.
 //!
-//! Invariants: actors are strictly sorted; no counter is zero; an entry never falls except by a
-//! meet; a refused operation changes nothing. So two vectors with the same events are the same
-//! value.
+//! Invariants: actors are strictly sorted; no counter is zero; entries decrease only in a meet; a
+//! failed operation changes nothing. So equal sets of events have the same representation.
 //!
-//! Deliberately absent: pruning, and the removal of an entry. A vector that dropped an actor treats
-//! its old events as new ones, and its new ones as concurrent with everything.
+//! There is deliberately no pruning. A vector that dropped an actor would treat that actor's old
+//! events as new, and its new events as concurrent with everything.
 
 mod entries;
 mod iter;
@@ -31,7 +30,7 @@ use crate::{Causality, ClockError, Delta, Dot, Span, kernel};
 use entries::{Entries, search};
 pub use iter::{VersionVectorIntoIter, VersionVectorIter};
 
-/// A sparse vector clock: for each known actor, how many of its events are known.
+/// A sparse vector clock: maps each actor to the number of its known events.
 ///
 /// A counter `n` means that the events 1 to `n` of the actor are known; an actor without an entry
 /// has no known event. Actors need no slots and no registration: the first event creates the entry.
@@ -39,15 +38,15 @@ pub use iter::{VersionVectorIntoIter, VersionVectorIter};
 /// actors, a [`VectorClock`](crate::VectorClock) over a [`Roster`](crate::Roster) is several times
 /// faster.
 ///
-/// The order is that of causality and so partial: `a < b` says that `a` happened before `b`, and
-/// `a.partial_cmp(&b)` is `None` for concurrent vectors. `!(a < b)` therefore does not say
-/// `a >= b`; [`compare`](Self::compare) gives all four answers a name.
+/// The order is partial. `a < b` means that `a` happened before `b`, and `a.partial_cmp(&b)` is
+/// `None` for concurrent vectors. So `!(a < b)` does not imply `a >= b`. Use
+/// [`compare`](Self::compare) to distinguish all four relations.
 ///
 /// An entry is never removed, so the vector grows with the number of actors that ever had an event:
 /// use servers as actors, not sessions. [`merge`](Self::merge) takes in every actor of the other
 /// vector; [`merge_within`](Self::merge_within) is for vectors from untrusted peers.
 ///
-/// Space: 4 entries in place, without an allocation; more on the heap, an actor and 8 bytes each.
+/// Space: up to 4 entries inline. Beyond that, the actor plus 8 bytes per entry on the heap.
 /// `clone_from` and [`join_into`](Self::join_into) reuse the allocation.
 ///
 /// Sources: Parker, Popek, Rudisin et al., "Detection of Mutual Inconsistency in Distributed
@@ -71,10 +70,10 @@ pub struct VersionVector<A> {
 }
 
 impl<A> VersionVector<A> {
-    /// The most entries of a decoded vector: 1,048,576.
+    /// The maximum number of entries that decoding accepts: 1,048,576.
     pub const ENTRIES_MAX: usize = 1 << 20;
 
-    /// A vector before any event.
+    /// Creates an empty vector.
     ///
     /// ```
     /// assert!(clocks::VersionVector::<u64>::new().is_empty());
@@ -84,7 +83,7 @@ impl<A> VersionVector<A> {
         Self { entries: Entries::new() }
     }
 
-    /// Every known actor with its counter, never zero, in the order of the actors.
+    /// Every known actor with its counter, never zero, in actor order.
     ///
     /// ```
     /// let vector = clocks::VersionVector::from_pairs([("b", 2), ("a", 1)])?;
@@ -106,7 +105,7 @@ impl<A> VersionVector<A> {
         self.entries.as_slice().len()
     }
 
-    /// Whether it knows no event. O(1).
+    /// Whether it contains no event. O(1).
     ///
     /// ```
     /// assert!(clocks::VersionVector::from_pairs([("a", 0)])?.is_empty());
@@ -119,8 +118,8 @@ impl<A> VersionVector<A> {
 }
 
 impl<A: Ord + Clone> VersionVector<A> {
-    /// The vector with these counters, in any order. A counter of 0 means that there is no event,
-    /// so such a pair is dropped.
+    /// Creates a vector from (actor, counter) pairs in any order. Pairs with a zero counter are
+    /// dropped.
     ///
     /// O(pairs · log pairs).
     ///
@@ -151,8 +150,8 @@ impl<A: Ord + Clone> VersionVector<A> {
         Ok(Self::from_sorted(dots.into_iter()))
     }
 
-    /// Counts one event of `actor`, and returns its name: number 1 for the first. The actor may be given in a
-    /// borrowed form: `"alice"` for a `String`.
+    /// Increments the counter of `actor` for a local event, and returns the event's dot. The actor
+    /// may be given in a borrowed form: `"alice"` for a `String`.
     ///
     /// O(log entries); the first event of an actor is inserted in O(entries).
     ///
@@ -178,15 +177,14 @@ impl<A: Ord + Clone> VersionVector<A> {
         Ok(dot)
     }
 
-    /// Counts the sending of a message by `actor`, and returns the vector that the message must
-    /// carry.
+    /// Records a send event of `actor`, and returns the vector to attach to the message.
     ///
-    /// As [`tick`](Self::tick): the stamp is borrowed. Clone it, or `clone_from` it into a message
-    /// that is reused.
+    /// The cost is that of [`tick`](Self::tick), because the result is borrowed. Clone it, or use
+    /// `clone_from` on a reused message.
     ///
     /// # Errors
     ///
-    /// As [`tick`](Self::tick). The vector is then unchanged.
+    /// The same as for [`tick`](Self::tick). The vector is then unchanged.
     ///
     /// ```
     /// let mut vector = clocks::VersionVector::new();
@@ -203,15 +201,15 @@ impl<A: Ord + Clone> VersionVector<A> {
         Ok(self)
     }
 
-    /// Counts the receipt, by `actor`, of a message that carries `remote`, and returns the name of
-    /// that event.
+    /// Merges `remote`, the vector of a received message, then records the receive event of `actor`
+    /// and returns its dot.
     ///
-    /// The vector becomes the join of both, then counts the receipt. O(entries of both).
+    /// O(entries of both).
     ///
     /// # Errors
     ///
-    /// [`ClockError::CounterExhausted`] if either vector has [`u64::MAX`] for `actor`. The vector is
-    /// then unchanged: nothing of `remote` was merged.
+    /// [`ClockError::CounterExhausted`] if either vector has [`u64::MAX`] for `actor`. The vector
+    /// is then unchanged: nothing of `remote` was merged.
     ///
     /// ```
     /// use clocks::VersionVector;
@@ -234,8 +232,8 @@ impl<A: Ord + Clone> VersionVector<A> {
         Ok(dot)
     }
 
-    /// Learns an event and all before it of its actor, and returns whether one was new: the join
-    /// with the least vector that contains the dot.
+    /// Raises the entry of the dot's actor to at least the dot's counter, and returns whether it
+    /// changed.
     ///
     /// O(log entries); the first event of an actor is inserted in O(entries).
     ///
@@ -265,12 +263,11 @@ impl<A: Ord + Clone> VersionVector<A> {
         }
     }
 
-    /// Joins `other` into this vector, so that it knows every event that either knew, and returns
-    /// whether it learned something.
+    /// Sets this vector to the pointwise maximum (join) with `other`, and returns whether it
+    /// changed.
     ///
-    /// The join is the least upper bound: the greater counter of each actor. It counts no event, so
-    /// merging the same vector again changes nothing. O(entries of both). No allocation unless an
-    /// actor is new here, and then at most one.
+    /// A merge records no event, so it is idempotent. O(entries of both). It allocates at most
+    /// once, and only if it adds an actor.
     ///
     /// ```
     /// use clocks::VersionVector;
@@ -287,8 +284,8 @@ impl<A: Ord + Clone> VersionVector<A> {
         merge::merge(&mut self.entries, other.entries.as_slice())
     }
 
-    /// As [`merge`](Self::merge), for vectors from untrusted peers: refuses to grow beyond
-    /// `actors_max` actors. O(entries of both).
+    /// Like [`merge`](Self::merge), but fails if the result would exceed `actors_max` actors. Use
+    /// it with untrusted peers. O(entries of both).
     ///
     /// # Errors
     ///
@@ -316,7 +313,7 @@ impl<A: Ord + Clone> VersionVector<A> {
         Ok(self.merge(other))
     }
 
-    /// Writes the join of `left` and `right` into this vector, whatever it held before.
+    /// Overwrites this vector with the join of `left` and `right`.
     ///
     /// O(entries of both). Allocates only if the capacity of this vector is too small, and then
     /// once.
@@ -336,9 +333,8 @@ impl<A: Ord + Clone> VersionVector<A> {
         merge::join_into(&mut self.entries, left, right);
     }
 
-    /// Lowers this vector to the events that both it and `other` know, and returns whether it
-    /// changed: the greatest lower bound, the smaller counter of each actor. The dual of
-    /// [`merge`](Self::merge).
+    /// Sets this vector to the pointwise minimum (meet) with `other`, and returns whether it
+    /// changed.
     ///
     /// O(entries of both), no allocation.
     ///
@@ -355,8 +351,8 @@ impl<A: Ord + Clone> VersionVector<A> {
         order::meet(&mut self.entries, other.entries.as_slice())
     }
 
-    /// The events that this vector knows and `base` does not. [`apply`](Self::apply) adds them to
-    /// any vector that knows at least `base`. O(entries of both).
+    /// The delta from `base`: the events of this vector that `base` lacks. Any vector that contains
+    /// `base` can [`apply`](Self::apply) it. O(entries of both).
     ///
     /// ```
     /// use clocks::VersionVector;
@@ -381,15 +377,15 @@ impl<A: Ord + Clone> VersionVector<A> {
         Delta::new(spans.collect())
     }
 
-    /// Learns the events of a delta, and returns whether one was new.
+    /// Applies a delta, and returns whether any event was new.
     ///
     /// O(spans · log entries), and O(entries) once if an actor is new here. Applying a delta again
     /// changes nothing, and deltas may come in any order that leaves no gap.
     ///
     /// # Errors
     ///
-    /// [`ClockError::DeltaGap`] if the delta continues after events that this vector does not know,
-    /// and would falsely claim them. The vector is then unchanged.
+    /// [`ClockError::DeltaGap`] if this vector lacks events that precede the delta. The vector is
+    /// then unchanged.
     ///
     /// ```
     /// use clocks::{ClockError, VersionVector};
@@ -448,7 +444,7 @@ impl<A: Ord + Clone> VersionVector<A> {
         self.compare(other) == Causality::Before
     }
 
-    /// Whether each vector knows an event that the other does not.
+    /// Whether the two vectors are concurrent: each contains an event that the other lacks.
     ///
     /// ```
     /// let a = clocks::VersionVector::from_pairs([("a", 1)])?;
@@ -461,7 +457,7 @@ impl<A: Ord + Clone> VersionVector<A> {
         self.compare(other) == Causality::Concurrent
     }
 
-    /// Whether this vector knows the event. O(log entries).
+    /// Whether this vector contains the event. O(log entries).
     ///
     /// ```
     /// use clocks::{Dot, VersionVector};
@@ -476,7 +472,7 @@ impl<A: Ord + Clone> VersionVector<A> {
         dot.number() <= self.get(&dot.actor)
     }
 
-    /// How many events of `actor` this vector knows: zero for an unknown actor. O(log entries).
+    /// The counter of `actor`, or 0 if it has no entry. O(log entries).
     ///
     /// ```
     /// let vector = clocks::VersionVector::from_pairs([("a", 2)])?;

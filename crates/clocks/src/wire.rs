@@ -1,14 +1,13 @@
-//! The compact encoding: small numbers in few bytes, and one encoding for each value.
+//! A compact, canonical binary encoding.
 //!
-//! Numbers are LEB128: seven bits a byte, the lowest first, the high bit set on every byte but the
-//! last. Sorted names are written as the distance from the one before.
+//! Integers are LEB128: seven bits per byte, least significant first, with the high bit set on all
+//! but the last byte. Sorted numeric actor IDs are delta-encoded.
 //!
-//! The form is canonical: decoding refuses bytes that encoding does not write, and a decoded value
-//! encodes to the same bytes. So equal bytes are equal values. The converse fails where equality
-//! ignores a part of the encoding: a [`VectorClock`](crate::VectorClock) keeps its width, which is
-//! not part of its value, and a [`DottedVersionVector`](crate::DottedVersionVector) equals another
-//! of the same dot. To sign or deduplicate bytes, keep to one width, as the clocks of one
-//! [`Roster`](crate::Roster) do.
+//! Decoding rejects any bytes that encoding would not produce, so a decoded value re-encodes to the
+//! same bytes. Equal bytes imply equal values. The converse fails where equality ignores part of
+//! the encoding: the width of a [`VectorClock`](crate::VectorClock), and the past of a
+//! [`DottedVersionVector`](crate::DottedVersionVector). To sign or deduplicate encoded clocks, use
+//! a single width, as the clocks of one [`Roster`](crate::Roster) do.
 //!
 //! ```
 //! use clocks::{VectorClock, wire::Wire};
@@ -19,8 +18,8 @@
 //! # Ok::<(), clocks::ClockError>(())
 //! ```
 //!
-//! Decoding accepts untrusted bytes: it never panics, and it allocates no more than a small
-//! multiple of the bytes that are there, whatever they claim.
+//! Decoding is safe for untrusted input: it never panics, and allocates at most a small multiple of
+//! the input size.
 
 mod actor;
 mod bloom;
@@ -68,14 +67,14 @@ pub trait Wire: Sized {
     /// [`ClockError::Malformed`] for bytes that [`encode`](Self::encode) does not write.
     fn decode(input: &mut Reader<'_>) -> Result<Self, ClockError>;
 
-    /// The encoding alone.
+    /// Encodes the value into a new vector.
     fn to_bytes(&self) -> Vec<u8> {
         let mut out = Vec::new();
         self.encode(&mut out);
         out
     }
 
-    /// Reads a value that is all of `bytes`.
+    /// Decodes a value that occupies all of `bytes`.
     ///
     /// # Errors
     ///

@@ -1,8 +1,8 @@
-//! Every clock answers alike: dense, in an array, sparse, and the definition over a plain map.
+//! Differential tests: dense, array and sparse clocks agree with a reference model over a map.
 //!
-//! Where there are few clocks, all of them are tried; the others come from numbered seeds. The
-//! comparison went wrong in Voldemort (#21), Hazelcast (#1683), ctripcorp's crdt-module (#73) and
-//! GoVector (#62, #69): all pairs of small clocks leave no such case out.
+//! Small domains are tested exhaustively, larger ones from fixed seeds. Exhaustive pairs cover the
+//! comparison bugs of Voldemort (#21), Hazelcast (#1683), ctripcorp's crdt-module (#73) and
+//! GoVector (#62, #69).
 
 use std::collections::BTreeMap;
 use std::fmt::{Debug, Display};

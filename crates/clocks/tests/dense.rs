@@ -1,4 +1,4 @@
-//! Dense clocks of any two widths: what the fast paths answer is what the definition says.
+//! The fast paths of dense clocks agree with the definition, for any two widths.
 
 use clocks::wire::Wire;
 use clocks::{Causality, ClockError, Defect, VectorClock};
@@ -114,9 +114,9 @@ fn a_delta_is_refused_exactly_where_an_event_before_a_span_is_missing() {
         match refused {
             None => {
                 applied_count += 1;
-                let is_news = |slot: usize| source.get(slot) > base.get(slot);
+                let is_new = |slot: usize| source.get(slot) > base.get(slot);
                 for (slot, counter) in &peer {
-                    let learned = if is_news(slot) { source.get(slot) } else { 0 };
+                    let learned = if is_new(slot) { source.get(slot) } else { 0 };
                     assert_eq!(counter, before.get(slot).max(learned), "{source} {base}");
                 }
                 assert_eq!(result, Ok(news.any(|slot| source.get(slot) > before.get(slot))));
@@ -191,7 +191,7 @@ fn a_compact_form_that_is_not_canonical_is_refused() {
     assert_eq!(VectorClock::from_bytes(&wide).unwrap().slots(), VectorClock::SLOTS_MAX);
 }
 
-// The reader takes 1, 2 and 3 bytes by a shorter way than the rest: both refuse and read alike.
+// The reader takes 1, 2 and 3 bytes by a shorter way than the rest: both reject and read alike.
 #[test]
 fn every_short_number_is_read_as_it_was_written_and_refused_if_overlong_or_cut() {
     use clocks::wire::{Reader, write_u64};

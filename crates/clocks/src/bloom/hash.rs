@@ -1,22 +1,23 @@
-//! Maps an event to the counters that it hits. The mapping is fixed for ever: stored clocks depend
-//! on it.
+//! The hash functions of a Bloom clock. They must never change, because stored clocks depend on
+//! them.
 //!
-//! FNV-1a over the compact encoding of the dot gives 64 bits; two mixings of them give a start and a
-//! step (double hashing, Kirsch and Mitzenmacher 2006), and the high bits of each sum give a slot.
+//! FNV-1a over the compact encoding of the dot gives 64 bits; two mixings of them give a start and
+//! a step (double hashing, Kirsch and Mitzenmacher 2006), and the high bits of each sum give a
+//! slot.
 
 use alloc::vec::Vec;
 
 use crate::Dot;
 use crate::wire::{WireActor, write_u64};
 
-/// The slots, of `slots`, that the event hits: `hashes` of them, not all different.
+/// The `hashes` indices in `0..slots` that the event hits. They need not be distinct.
 pub(super) fn hits<A: WireActor>(event: &Dot<A>, hashes: u8, slots: usize) -> Vec<usize> {
     let mut name = Vec::with_capacity(20);
     event.actor.encode_after(None, &mut name);
     write_u64(event.number(), &mut name);
     let digest = fnv_1a(&name);
     let start = mix(digest);
-    // An odd step never stands still.
+    // An odd step is never zero.
     let step = mix(digest ^ 0x5851_f42d_4c95_7f2d) | 1;
     (0..u64::from(hashes))
         .map(|round| reduce(start.wrapping_add(round.wrapping_mul(step)), slots))

@@ -1,7 +1,6 @@
-//! How likely one Bloom clock is above another by chance, with `core` alone: products and sums, no
-//! logarithms.
+//! The false-positive probability of Bloom clocks, computed without logarithms, which `core` lacks.
 
-/// The greatest counter that is evaluated. A greater one counts as reached with certainty, so the
+/// The maximum counter that is evaluated. A greater one counts as reached with certainty, so the
 /// answer can be too great, never too small.
 const COUNTER_MAX: u64 = 1 << 16;
 

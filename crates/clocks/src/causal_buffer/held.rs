@@ -1,10 +1,10 @@
-//! The messages that are here, each in a place that it keeps; places are linked into lists.
+//! The slab of buffered messages, with stable indices and intrusive linked lists.
 
 use alloc::vec::Vec;
 
 use super::CausalMessage;
 
-/// No place: the end of a list.
+/// The null index, which ends a list.
 pub(super) const NONE: u32 = u32::MAX;
 
 /// A message that waits or is ready.
@@ -24,15 +24,14 @@ impl<M> Held<M> {
         Some((slot, self.needs(slot)?))
     }
 
-    /// Moves on from the event that it waited for to the first that it needs and that is not known.
-    /// Events of slots before that stay known.
+    /// Advances to the first dependency that is not in `known`. Earlier slots stay satisfied.
     pub(super) fn await_next(&mut self, known: &[u64]) -> Option<(usize, u64)> {
         let start = self.waits_in as usize;
         let from = self.message.from;
         let stamp = self.message.stamp.as_slice();
         let entries = stamp.iter().zip(known).enumerate().skip(start);
         let mut missing = entries.map(|(slot, (&counter, &known))| {
-            // Of its sender it needs all but itself.
+            // From its sender it needs all earlier messages.
             let needed = counter.saturating_sub(u64::from(slot == from));
             (slot, needed, known)
         });
@@ -47,7 +46,7 @@ impl<M> Held<M> {
     }
 }
 
-/// Messages by place. A place that was left is used again.
+/// Messages by index. Free indices are reused.
 #[derive(Clone, Debug)]
 pub(super) struct Slab<M> {
     places: Vec<Option<Held<M>>>,
@@ -55,7 +54,7 @@ pub(super) struct Slab<M> {
 }
 
 impl<M> Slab<M> {
-    /// The greatest number of messages.
+    /// The maximum number of messages.
     pub(super) const LENGTH_MAX: u32 = NONE;
 
     pub(super) const fn new() -> Self {
@@ -108,7 +107,7 @@ impl<M> Slab<M> {
         }
     }
 
-    /// Takes a place that was removed out of the list that begins at `first`.
+    /// Takes a position that was removed out of the list that begins at `first`.
     pub(super) fn unlink(&mut self, first: u32, place: u32, next: u32) {
         let mut current = first;
         while let Some(held) = self.get_mut(current) {

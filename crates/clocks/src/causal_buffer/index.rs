@@ -1,8 +1,9 @@
-//! The messages that wait for an event, and whether that event's own message is in the buffer.
+//! The dependency index: maps an event to its buffered message and to the messages that wait for
+//! it.
 //!
-//! Events not far beyond the known ones of their actor are in a table per actor, where the event's
-//! number gives the place. A counter claimed by a peer therefore cannot make two events collide, as
-//! it could in a hash table. Events further on are in a map.
+//! Events within a window after the known ones are in a per-actor table, indexed by counter. Unlike
+//! in a hash table, a peer cannot choose counters that collide. Events beyond the window are in a
+//! map.
 //!
 //! Invariant: an event has one entry, in the table or in the map; events already known have none.
 

@@ -1,8 +1,8 @@
-//! Messages that go into the buffer, and the outcome of receiving them.
+//! Stamped messages of a causal buffer, and the outcome of receiving one.
 
 use crate::{Dot, VectorClock};
 
-/// A message, its sender, and the messages that the sender had delivered and sent by then.
+/// A broadcast message with its sender and its vector timestamp.
 ///
 /// ```
 /// use clocks::{CausalMessage, VectorClock};
@@ -24,7 +24,7 @@ pub struct CausalMessage<M> {
 }
 
 impl<M> CausalMessage<M> {
-    /// The event of its sending; `None` if the stamp counts none.
+    /// The dot of the send event, or `None` if the sender's entry is zero.
     #[must_use]
     pub fn dot(&self) -> Option<Dot<usize>> {
         Dot::new(self.from, self.stamp.get(self.from))
@@ -34,11 +34,11 @@ impl<M> CausalMessage<M> {
 /// The outcome of receiving a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Receipt<M> {
-    /// It can be delivered, and perhaps others that waited for it too: call
-    /// [`pop`](crate::CausalBuffer::pop) until nothing is left.
+    /// The message is deliverable, and may have unblocked others. Call
+    /// [`pop`](crate::CausalBuffer::pop) until it returns `None`.
     Ready,
-    /// It waits for messages that have not come.
+    /// The message is held until its dependencies arrive.
     Held,
-    /// It was received before. It is handed back, to be dropped or to reuse its stamp.
+    /// The message was already received. It is returned so that its stamp can be reused.
     Duplicate(CausalMessage<M>),
 }

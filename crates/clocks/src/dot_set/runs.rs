@@ -1,8 +1,8 @@
-//! Runs of events of one actor, and the operations of sets on them.
+//! Set operations on the sorted runs of one actor.
 //!
-//! A run is the numbers after `after` up to `last`, so two runs that touch share a number, and the
-//! ends of sorted runs are a list of cuts: at each the set begins or ends. Every operation is one
-//! walk over the cuts of both sides.
+//! A run covers the counters in `after + 1..=last`, so adjacent runs share an endpoint. The
+//! endpoints of sorted runs form a list of cuts, at each of which membership toggles. Every
+//! operation is a single sweep over the cuts of both operands.
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;
@@ -10,10 +10,10 @@ use core::iter::Peekable;
 
 use crate::{Causality, ClockError, Dot, Span};
 
-/// The most runs of a set.
+/// The maximum number of runs.
 pub(super) const RUNS_MAX: usize = 1 << 16;
 
-/// Events in a row, at least one: `after` is below `last`.
+/// A non-empty range of consecutive events: `after < last`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Run {
     pub(crate) after: u64,
@@ -149,7 +149,7 @@ pub(crate) fn compare<'a, A: Ord + 'a>(
     }
 }
 
-/// Hands each actor of the result with its runs to `take`, until that refuses.
+/// Passes each actor of the result, with its runs, to `take`. Stops at the first error.
 pub(crate) fn combine<'a, A: Ord + 'a>(
     left: impl Iterator<Item = (&'a A, History<'a>)>,
     right: impl Iterator<Item = (&'a A, History<'a>)>,

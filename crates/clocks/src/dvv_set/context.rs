@@ -1,4 +1,4 @@
-//! The writes that a reader has seen, for its next write.
+//! Read contexts: the causal context that a client returns with its next write.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -8,16 +8,17 @@ use super::entry::Walk;
 use crate::wire::{Reader, Wire, WireActor};
 use crate::{ClockError, Dot, VersionVector};
 
-/// The writes of a key that a client has seen. [`DvvSet::context`](crate::DvvSet::context) gives it
-/// with the values, and the client hands it back with its write.
+/// The causal context of a read: the writes to a key that a client has seen.
 ///
-/// It has one meaning, "I have seen all these writes", and one use, to overwrite them. It has no
-/// tick, so it cannot count an event that no server knows. It does not include the client's own
-/// write: the dot of that write may lie behind writes of the same server that the client has not
-/// seen, and claiming the dot would claim, and overwrite, those too. To have seen its own write, a
-/// client reads again.
+/// [`DvvSet::context`](crate::DvvSet::context) creates it, and the client returns it with its next
+/// write to overwrite those values. It has no `tick`, so it cannot contain an event that no server
+/// knows.
 ///
-/// A context of several reads is their [`merge`](Self::merge).
+/// It does not include the client's own write. That write's dot may follow concurrent writes at the
+/// same server, and including it would overwrite those too. To cover its own write, a client reads
+/// again.
+///
+/// Use [`merge`](Self::merge) to combine the contexts of several reads.
 ///
 /// ```
 /// use clocks::{DvvSet, ReadContext};

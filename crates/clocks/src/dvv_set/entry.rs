@@ -1,4 +1,4 @@
-//! The writes of one server, as a set knows them.
+//! The entry of one server in a dotted version vector set.
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;
@@ -17,7 +17,7 @@ pub(crate) struct Entry<A, V> {
     pub(crate) values: Vec<V>,
 }
 
-/// An entry as others see it; that of a context has no values.
+/// A borrowed view of an entry. The entries of a context have no values.
 pub(crate) struct Walk<'a, A, V> {
     pub(super) actor: &'a A,
     pub(super) counter: NonZeroU64,
@@ -89,7 +89,7 @@ pub(super) fn reach<A, V>(entry: Option<&Entry<A, V>>) -> (u64, u64) {
     })
 }
 
-/// Calls `visit` for each actor of either list, both in the order of their actors.
+/// Calls `visit` for each actor of either list, both in actor order.
 pub(super) fn pairs<'a, A: Ord, V>(
     mut own: &'a [Entry<A, V>],
     mut other: &'a [Entry<A, V>],

@@ -1,20 +1,22 @@
-//! A hybrid logical clock for several threads, in one atomic number.
+//! A lock-free hybrid logical clock in one atomic integer.
 //!
-//! Every step reads the last stamp, lets an [`Hlc`] that stands there take the step, and exchanges the last
-//! stamp for the new one if no other thread was faster. So all rules are those of [`Hlc`].
+//! Each operation loads the last stamp, applies the operation to an [`Hlc`] in that state, and
+//! publishes the result with compare-and-swap, retrying on contention. So the semantics are those
+//! of [`Hlc`].
 //!
-//! Invariants: the last stamp only grows, so stamps are unique; the reserved bound only grows, so a stamp
-//! that was allowed when its step began is still allowed when it is issued.
+//! Invariants: the last stamp only grows, so stamps are unique; the reserved bound only grows, so a
+//! stamp that was allowed when its step began is still allowed when it is issued.
 
 use core::sync::atomic::{AtomicU64, Ordering};
 
 use super::{DriftPolicy, Hlc, HlcStamp};
 use crate::ClockError;
 
-/// A [`Hlc`] that threads share without a lock. Its rules and errors are those of [`Hlc`].
+/// A lock-free [`Hlc`] that threads can share.
 ///
-/// It differs in two points: the [`DriftPolicy`] cannot change, and the reserved bound never falls.
-/// 24 bytes and the policy's parameter. It exists where the processor has atomic 64-bit numbers.
+/// Its semantics and errors are those of [`Hlc`], except that the [`DriftPolicy`] is fixed and the
+/// reserved bound never decreases. Space: 24 bytes plus the policy's parameter. It is available on
+/// targets with 64-bit atomics.
 ///
 /// ```
 /// use std::thread;
@@ -37,7 +39,7 @@ pub struct AtomicHlc {
 }
 
 impl AtomicHlc {
-    /// A shared clock that continues where `clock` stands, with its reserved bound and its policy.
+    /// Creates a shared clock with the state, reserved bound and policy of `clock`.
     ///
     /// ```
     /// use clocks::{AtomicHlc, DriftPolicy, Hlc, HlcStamp};
@@ -60,7 +62,7 @@ impl AtomicHlc {
     ///
     /// # Errors
     ///
-    /// As [`Hlc::tick`]. The clock is then unchanged.
+    /// The same as for [`Hlc::tick`]. The clock is then unchanged.
     ///
     /// ```
     /// use clocks::{AtomicHlc, DriftPolicy, Hlc};
@@ -75,11 +77,11 @@ impl AtomicHlc {
         self.step(|clock| clock.tick(now_ms))
     }
 
-    /// Stamps the sending of a message: [`Hlc::send`].
+    /// Returns the stamp for an outgoing message: [`Hlc::send`].
     ///
     /// # Errors
     ///
-    /// As [`Hlc::tick`]. The clock is then unchanged.
+    /// The same as for [`Hlc::tick`]. The clock is then unchanged.
     ///
     /// ```
     /// use clocks::{AtomicHlc, DriftPolicy, Hlc};
@@ -93,11 +95,11 @@ impl AtomicHlc {
         self.tick(now_ms)
     }
 
-    /// Stamps the receipt, at `now_ms`, of a message that carries the stamp `remote`: [`Hlc::receive`].
+    /// Returns the stamp of the receive event for a message stamped `remote`: [`Hlc::receive`].
     ///
     /// # Errors
     ///
-    /// As [`Hlc::receive`]. The clock is then unchanged.
+    /// The same as for [`Hlc::receive`]. The clock is then unchanged.
     ///
     /// ```
     /// use clocks::{AtomicHlc, DriftPolicy, Hlc, HlcStamp};
@@ -115,8 +117,8 @@ impl AtomicHlc {
 
     /// Allows stamps up to and including `bound`, once it is durable: [`Hlc::reserve_until`].
     ///
-    /// A bound below an earlier one changes nothing. So persist bounds one after the other, from one
-    /// thread: the persisted bound must be the greatest.
+    /// A bound below an earlier one changes nothing. So persist bounds one after the other, from
+    /// one thread: the persisted bound must be the greatest.
     ///
     /// ```
     /// use clocks::{AtomicHlc, DriftPolicy, Hlc};
@@ -145,10 +147,10 @@ impl AtomicHlc {
         HlcStamp::from_u64(self.last.load(Ordering::Acquire))
     }
 
-    /// A clock that stands where this one stood a moment ago, to ask it for
-    /// [`upper_bound`](Hlc::upper_bound) or [`ahead_ms`](Hlc::ahead_ms).
+    /// A copy of the current state, for calling [`upper_bound`](Hlc::upper_bound) or
+    /// [`ahead_ms`](Hlc::ahead_ms).
     ///
-    /// Its stamps are not unique beside those of this clock.
+    /// Do not issue stamps from it: they may duplicate those of this clock.
     ///
     /// ```
     /// use clocks::{AtomicHlc, DriftPolicy, Hlc};

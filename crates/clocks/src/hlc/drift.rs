@@ -1,22 +1,21 @@
-//! How far ahead of the own wall clock a received stamp may stand.
+//! Drift policies: bound how far a received stamp may be ahead of the local wall clock.
 
 use super::HlcStamp;
 use crate::ClockError;
 
-/// The treatment of a received stamp that is too far ahead of the own wall clock.
+/// How an HLC treats a received stamp that is too far ahead of the local wall clock.
 ///
-/// A hybrid clock moves up to the stamps that it receives. Without a bound, one peer with a wrong
-/// or hostile clock moves every clock into the future, and no clock can go back. The bound applies
-/// to received stamps only, never to sent ones, and only to those ahead: a stamp from long ago is
-/// always accepted, and so is one that moves a clock only in the first half of its last
-/// millisecond.
+/// A hybrid clock advances to the stamps that it receives and never goes back. Without a bound, one
+/// peer with a wrong clock would move every clock into the future. The bound applies only to
+/// received stamps that are ahead. Old stamps are always accepted, and so are stamps in the first
+/// half of the clock's last millisecond.
 ///
-/// The bound is the greatest difference between the wall clocks of honest peers. It does not limit
-/// how far a restarted clock may be ahead ([`Hlc::restore`](super::Hlc::restore) takes its own
-/// bound), nor does it detect that the own wall clock is wrong
-/// ([`Hlc::ahead_ms`](super::Hlc::ahead_ms) shows that).
+/// Set the bound to the maximum skew between correct peers. It does not limit how far a restarted
+/// clock may be ahead, for which [`Hlc::restore`](super::Hlc::restore) takes a separate bound. Nor
+/// does it detect a wrong local wall clock: monitor [`Hlc::ahead_ms`](super::Hlc::ahead_ms) for
+/// that.
 ///
-/// There is no default: choose.
+/// There is no default policy.
 ///
 /// ```
 /// use clocks::{ClockError, DriftPolicy, Hlc, HlcStamp};
@@ -34,28 +33,28 @@ use crate::ClockError;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum DriftPolicy {
-    /// Refuses the message: [`ClockError::TooFarAhead`]. Nothing that was accepted is ever
+    /// Rejects the message: [`ClockError::TooFarAhead`]. Nothing that was accepted is ever
     /// misordered. The usual bound is 500 ms; 0 accepts nothing beyond the current millisecond.
     Reject {
-        /// How many milliseconds ahead of `now` the receipt may be stamped.
+        /// How many milliseconds ahead of `now` the receive event may be stamped.
         ahead_max_ms: u64,
     },
     /// Receives the message as if its stamp were at the bound.
     ///
-    /// The receipt is still stamped above everything this clock issued or accepted, and within the
-    /// bound. The order against this one message is lost: the receipt is **not** above its stamp. A
-    /// caller detects it by `received <= remote`.
+    /// The receive event is still stamped above everything this clock issued or accepted, and
+    /// within the bound. The order against this one message is lost: the receive event is **not**
+    /// above its stamp. A caller detects it by `received <= remote`.
     Clamp {
-        /// How many milliseconds ahead of `now` the receipt may be stamped.
+        /// How many milliseconds ahead of `now` the receive event may be stamped.
         ahead_max_ms: u64,
     },
-    /// Accepts every stamp. One message can then move the clock to the end of time, after which it
-    /// issues nothing more. Only for peers that cannot be wrong, such as a simulation's.
+    /// Accepts every stamp. One message can then advance the clock to [`HlcStamp::MAX`], after
+    /// which it issues no more stamps. Use it only with trusted clocks, as in a simulation.
     Off,
 }
 
 impl DriftPolicy {
-    /// The stamp above which a receipt at `now_ms` must stand, or why the message is refused.
+    /// The stamp that a receive at `now_ms` must exceed, or the reason to reject the message.
     #[inline]
     pub(super) fn admit(self, now_ms: u64, remote: HlcStamp) -> Result<HlcStamp, ClockError> {
         let (Self::Reject { ahead_max_ms } | Self::Clamp { ahead_max_ms }) = self else {

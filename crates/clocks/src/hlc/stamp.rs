@@ -1,23 +1,21 @@
-//! One 64-bit number for a hybrid logical time.
+//! HLC timestamps, packed into 64 bits.
 
 use core::fmt;
 
 use crate::ClockError;
 
-/// The time of one event on a hybrid logical clock: milliseconds since the Unix epoch in the upper
-/// 48 bits, and a count of events within the millisecond in the lower 16.
+/// A hybrid logical timestamp: 48 bits of milliseconds since the Unix epoch, followed by a 16-bit
+/// logical counter.
 ///
-/// Ordered as the number is: by milliseconds, then by count. The count is not a separate field that
-/// can overflow: after 65,535 comes 0 of the next millisecond, so the stamp after any but the last
-/// is the number after it. 48 bits of milliseconds last until the year 10889.
+/// Stamps are ordered as integers. The logical counter carries into the milliseconds instead of
+/// overflowing. The milliseconds last until the year 10889.
 ///
-/// Stamps of one clock are unique. Two clocks may issue equal stamps: the pair `(HlcStamp, A)` of a
-/// stamp and its actor is the total order of all events, as [`LamportStamp`](crate::LamportStamp)
-/// is for Lamport times.
+/// The stamps of one clock are unique, but two clocks may issue equal stamps. For a total order of
+/// events, pair a stamp with its actor, as [`LamportStamp`](crate::LamportStamp) does.
 ///
-/// Every 64-bit number is a stamp, so [`from_u64`](Self::from_u64) and decoding cannot fail. 8 bytes,
-/// in memory and on the wire. JavaScript rounds such a number in JSON: write it there as text, with the
-/// feature `serde` and `#[serde(with = "clocks::as_sortable_text")]`.
+/// Every `u64` is a valid stamp, so [`from_u64`](Self::from_u64) and decoding cannot fail. It takes
+/// 8 bytes in memory and on the wire. JavaScript rounds JSON numbers of this size, so use
+/// `#[serde(with = "clocks::as_sortable_text")]` (feature `serde`) for JSON.
 ///
 /// Source: Kulkarni, Demirbas, Madappa, Avva and Leone, "Logical Physical Clocks and Consistent
 /// Snapshots in Globally Distributed Databases" (2014), on compact timestamping.
@@ -36,19 +34,19 @@ use crate::ClockError;
 pub struct HlcStamp(u64);
 
 impl HlcStamp {
-    /// How many of the bits count events within a millisecond.
+    /// The width of the logical counter in bits.
     pub const LOGICAL_BITS: u32 = u16::BITS;
 
-    /// The greatest number of milliseconds since the epoch: 2^48 - 1.
+    /// The maximum number of milliseconds since the epoch: 2^48 - 1.
     pub const PHYSICAL_MS_MAX: u64 = u64::MAX >> Self::LOGICAL_BITS;
 
-    /// The stamp below all others: the epoch itself. No clock issues it.
+    /// The smallest stamp, at the Unix epoch. No clock issues it.
     pub const MIN: Self = Self(0);
 
-    /// The stamp above all others: the end of time.
+    /// The largest stamp.
     pub const MAX: Self = Self(u64::MAX);
 
-    /// The stamp with this many milliseconds since the Unix epoch, and this count.
+    /// Creates a stamp from milliseconds since the Unix epoch and a logical counter.
     ///
     /// # Errors
     ///
@@ -66,7 +64,7 @@ impl HlcStamp {
         Ok(Self((physical_ms << Self::LOGICAL_BITS) | logical as u64))
     }
 
-    /// The stamp that is this number.
+    /// Creates a stamp from its integer representation.
     ///
     /// ```
     /// assert_eq!(clocks::HlcStamp::from_u64(65_536).physical_ms(), 1);
@@ -75,7 +73,7 @@ impl HlcStamp {
         Self(number)
     }
 
-    /// The stamp as a number, in the same order.
+    /// The integer representation, which preserves the order.
     ///
     /// ```
     /// assert_eq!(clocks::HlcStamp::new(1, 2)?.as_u64(), 65_538);
@@ -86,7 +84,7 @@ impl HlcStamp {
         self.0
     }
 
-    /// Eight bytes whose order, compared as text or as keys of a store, is that of the stamps.
+    /// The big-endian bytes, whose lexicographic order is that of the stamps.
     ///
     /// ```
     /// use clocks::HlcStamp;
@@ -100,7 +98,7 @@ impl HlcStamp {
         self.0.to_be_bytes()
     }
 
-    /// The stamp of which [`to_be_bytes`](Self::to_be_bytes) gave these bytes.
+    /// The inverse of [`to_be_bytes`](Self::to_be_bytes).
     ///
     /// ```
     /// assert_eq!(clocks::HlcStamp::from_be_bytes([0, 0, 0, 0, 0, 1, 0, 2]).to_string(), "1+2");
@@ -119,7 +117,7 @@ impl HlcStamp {
         self.0 >> Self::LOGICAL_BITS
     }
 
-    /// The count within the millisecond.
+    /// The logical counter within the millisecond.
     ///
     /// ```
     /// assert_eq!(clocks::HlcStamp::MAX.logical(), 0xffff);
@@ -139,7 +137,7 @@ impl HlcStamp {
         Self::new(physical_ms, 0)
     }
 
-    /// The last stamp whose successor still lies in this millisecond; the end of time if there is
+    /// The last stamp whose successor still lies in this millisecond; `HlcStamp::MAX` if there is
     /// no later millisecond.
     pub(super) const fn last_followed_within(physical_ms: u64) -> Self {
         if physical_ms >= Self::PHYSICAL_MS_MAX {
@@ -162,7 +160,7 @@ impl HlcStamp {
         self.physical_ms().saturating_add(has_carry as u64)
     }
 
-    /// The next stamp; nothing after the end of time.
+    /// The next stamp; nothing after `HlcStamp::MAX`.
     pub(super) const fn next(self) -> Option<Self> {
         match self.0.checked_add(1) {
             Some(next) => Some(Self(next)),
@@ -171,7 +169,8 @@ impl HlcStamp {
     }
 }
 
-/// `milliseconds+count`. This text does not sort; that of `{:#}` has a fixed width, and sorts as the stamps do.
+/// `milliseconds+count`. This text does not sort; that of `{:#}` has a fixed width, and sorts as
+/// the stamps do.
 ///
 /// ```
 /// let stamp = clocks::HlcStamp::new(1_020, 2)?;

@@ -1,4 +1,4 @@
-//! The events that a stamp knows: their number at each point of the line.
+//! The event tree of an interval tree clock: an event count for each point of the interval.
 
 use core::cmp::Ordering;
 use core::fmt;
@@ -6,18 +6,17 @@ use core::fmt;
 use super::steps::{Steps, deeper, overlay, write_nested};
 use crate::{Causality, ClockError};
 
-/// The events that a [`Stamp`](super::Stamp) knows: messages carry them, and comparisons use them.
+/// The event tree of a [`Stamp`](super::Stamp), as used in messages and comparisons.
 ///
-/// The paper's anonymous stamp: a past without an identity, so it can be copied, kept and sent, and
-/// cannot have events or be forked. For each point of the line from 0 to 1, it counts the events
-/// that owners of that point had there.
+/// This is the paper's *anonymous stamp*. It has no identity, so it can be freely copied, but
+/// cannot record events or fork. For each point of the interval from 0 to 1, it counts the events
+/// that the point's owners recorded there.
 ///
-/// The order is that of causality and so partial: `a < b` says that `a` happened before `b`;
-/// [`compare`](Self::compare) gives all four answers a name. There is a join,
-/// [`merge`](Self::merge). There is no meet: the literature has none, and the pointwise minimum may
-/// hold a part of an event.
+/// `a < b` means that `a` happened before `b`, and [`compare`](Self::compare) distinguishes all
+/// four relations. The join is [`merge`](Self::merge). There is no meet: the literature defines
+/// none, and a pointwise minimum could contain only part of an event.
 ///
-/// Space: 16 bytes a leaf.
+/// Space: 16 bytes per leaf.
 ///
 /// ```
 /// use clocks::{Causality, itc::Stamp};
@@ -34,7 +33,7 @@ use crate::{Causality, ClockError};
 pub struct Events(Steps<u64>);
 
 impl Events {
-    /// No event anywhere. Every stamp knows at least this.
+    /// The empty event tree.
     ///
     /// ```
     /// use clocks::itc::{Events, Stamp};
@@ -46,8 +45,7 @@ impl Events {
         Self(Steps::constant(0))
     }
 
-    /// Joins `other` into these, so that they hold every event that either held, and returns
-    /// whether they changed.
+    /// Joins `other` into this tree, and returns whether it changed.
     ///
     /// The join is the least upper bound: the greater count at each point. O(leaves of both).
     /// Allocates nothing if they do not change.
@@ -82,7 +80,7 @@ impl Events {
         }
     }
 
-    /// Writes the join of `left` and `right` into these, whatever they held before.
+    /// Overwrites this tree with the join of `left` and `right`.
     ///
     /// O(leaves of both).
     ///
@@ -105,7 +103,7 @@ impl Events {
         Ok(())
     }
 
-    /// How these stand to `other`. O(leaves of both), less for most concurrent ones.
+    /// Compares this tree with `other`. O(leaves of both), and less for most concurrent trees.
     ///
     /// ```
     /// use clocks::{Causality, itc::Stamp};
@@ -226,7 +224,7 @@ impl Clone for Events {
         Self(self.0.clone())
     }
 
-    // A derive would allocate afresh.
+    // The derived implementation would allocate.
     fn clone_from(&mut self, source: &Self) {
         self.0.clone_from(&source.0);
     }

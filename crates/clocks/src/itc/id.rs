@@ -1,12 +1,12 @@
-//! The part of the line that a stamp owns, with its division and reunion.
+//! The identity tree of an interval tree clock, with `split` and `sum`.
 
 use core::fmt;
 
 use super::steps::{DEPTH_MAX, Leaf, Steps, deeper, overlay, write_nested};
 use crate::ClockError;
 
-/// The part of the line that a stamp owns. It is never empty, because it is the right to have
-/// events.
+/// The part of the interval that a stamp owns. It is never empty, because events need an owned
+/// part.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Id(Steps<bool>);
 

@@ -1,8 +1,8 @@
-//! The paper's `event`: counts one event somewhere in the part that the stamp owns (section 5.3).
+//! The `event` operation of interval tree clocks (section 5.3 of the paper).
 //!
-//! Any growth within the own part of the line, and only there, would be right. This one keeps the
-//! tree small: `fill` makes each owned node one leaf, with the greatest count in it, and raises it
-//! to the smallest count of its sibling; if that raises nothing, `grow` adds 1 where that adds the
+//! Any increase confined to the owned part of the interval would be correct. This one keeps the
+//! tree small. `fill` collapses each owned node into one leaf with its maximum count, and raises it
+//! to the minimum count of its sibling. If that changes nothing, `grow` adds 1 where it adds the
 //! fewest leaves.
 
 use alloc::vec::Vec;
@@ -151,7 +151,7 @@ fn combine(left: Node, right: Node, leaves: &mut Vec<Leaf<u64>>) -> Node {
     left.parent(&right, left_min.min(right_min))
 }
 
-/// The paper's `grow`: adds 1 at the place.
+/// The paper's `grow`: adds 1 at the position.
 fn grow(id: &Steps<bool>, events: &mut Steps<u64>, place: Place) -> Result<(), ClockError> {
     let count = events.leaves_mut().get_mut(place.leaf);
     let count = count.ok_or(ClockError::CounterExhausted)?;

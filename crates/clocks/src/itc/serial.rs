@@ -1,8 +1,8 @@
-//! The serde form of an interval tree clock: the leaves of a tree from left to right, each with its
-//! depth.
+//! Serde support for interval tree clocks: the leaves of each tree from left to right, with their
+//! depths.
 //!
-//! Decoding refuses a form that is not canonical at the first leaf that shows it, and grows only
-//! with the leaves that have really arrived, whatever length the input claims.
+//! Decoding rejects non-canonical input at the first offending leaf. Memory grows with the leaves
+//! received, not with the declared length.
 
 use core::fmt;
 use core::marker::PhantomData;

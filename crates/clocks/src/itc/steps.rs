@@ -1,18 +1,18 @@
-//! A step function over the line from 0 to 1, cut at halves of halves. Both parts of a stamp are
-//! such functions.
+//! Step functions on the interval from 0 to 1, with dyadic breakpoints: the representation of both
+//! identity and event trees.
 //!
-//! The paper writes such a function as a binary tree whose leaves are the steps, each node holding
-//! the common part of its leaves. This form holds the leaves alone, from left to right, with their
-//! whole value. No value moves between levels and no operation descends: each is one pass.
+//! The paper uses a binary tree whose inner nodes hold the common part of their leaves. This
+//! representation stores only the leaves, from left to right, with absolute values. So every
+//! operation is a single pass without recursion.
 //!
 //! A leaf has its depth, and the number of branches that open between the leaf before and itself.
 //! The start of a leaf determines the depth at which a right child begins there, so `depth - opens`
-//! depends on the place alone: two functions, walked side by side, agree on it wherever both begin
-//! a leaf.
+//! depends on the position alone: two functions, walked side by side, agree on it wherever both
+//! begin a leaf.
 //!
-//! Invariants: the leaves cover the line exactly; none is deeper than [`DEPTH_MAX`]; there are at
-//! most [`LEAVES_MAX`]; and no two siblings have the same value, which makes the form canonical. A
-//! leaf is a right child exactly if it opens no branch, so two siblings are a leaf that opens one
+//! Invariants: the leaves cover the interval exactly; none is deeper than [`DEPTH_MAX`]; there are
+//! at most [`LEAVES_MAX`]; and no two siblings have the same value, which makes the form canonical.
+//! A leaf is a right child exactly if it opens no branch, so two siblings are a leaf that opens one
 //! and a next leaf that does not.
 
 use alloc::vec;
@@ -21,13 +21,13 @@ use core::fmt;
 
 use crate::{ClockError, Defect};
 
-/// The greatest depth of a stamp's trees, also when it is decoded.
+/// The maximum depth of a stamp's trees, also enforced in decoding.
 ///
-/// A fork adds one to the depth if the owned part cannot be divided otherwise. A stamp that forks
-/// repeatedly, and joins nothing, can do so this often.
+/// A fork adds one level if the identity is a single leaf, so a stamp can fork this many times
+/// without a join.
 pub const DEPTH_MAX: u16 = 1 << 10;
 
-/// The greatest number of leaves in a stamp's trees, also when it is decoded: 65,536, a MiB.
+/// The maximum number of leaves in a stamp's trees, also enforced in decoding: 65,536 (1 MiB).
 pub const LEAVES_MAX: usize = 1 << 16;
 
 /// One step: where it lies in the tree, and its value.
@@ -54,22 +54,22 @@ impl<V> Leaf<V> {
         self.depth.saturating_sub(self.opens)
     }
 
-    /// The same place with another value.
+    /// The same position with another value.
     pub(super) const fn with<W>(&self, value: W) -> Leaf<W> {
         Leaf { depth: self.depth, opens: self.opens, value }
     }
 
-    /// The place of its left half.
+    /// The position of its left half.
     pub(super) const fn left_half<W>(&self, value: W) -> Leaf<W> {
         Leaf { depth: self.depth.saturating_add(1), opens: self.opens.saturating_add(1), value }
     }
 
-    /// The place of its right half.
+    /// The position of its right half.
     pub(super) const fn right_half<W>(&self, value: W) -> Leaf<W> {
         Leaf { depth: self.depth.saturating_add(1), opens: 0, value }
     }
 
-    /// The place of its parent, for a left child.
+    /// The position of its parent, for a left child.
     pub(super) const fn widened<W>(&self, value: W) -> Leaf<W> {
         Leaf { depth: self.depth.saturating_sub(1), opens: self.opens.saturating_sub(1), value }
     }
@@ -113,7 +113,7 @@ impl<V: Copy + Eq> Steps<V> {
         self.0.push(leaf);
     }
 
-    /// Refuses more leaves than a stamp may have.
+    /// Rejects more leaves than a stamp may have.
     pub(super) fn check_size(self) -> Result<Self, ClockError> {
         let (leaves, leaves_max) = (self.0.len(), LEAVES_MAX);
         if leaves > leaves_max {
@@ -128,14 +128,14 @@ impl<V: Copy> Clone for Steps<V> {
         Self(self.0.clone())
     }
 
-    // A derive would allocate afresh.
+    // The derived implementation would allocate.
     fn clone_from(&mut self, source: &Self) {
         self.0.clone_from(&source.0);
     }
 }
 
-/// Visits each piece of the line on which both functions are constant, from left to right, with the
-/// two leaves that cover it, until `visit` stops it. The piece is the deeper of the two leaves.
+/// Visits each piece of the interval on which both functions are constant, from left to right, with
+/// the two leaves that cover it, until `visit` stops it. The piece is the deeper of the two leaves.
 ///
 /// O(leaves of both).
 #[inline]
@@ -189,7 +189,7 @@ pub(super) fn deeper<A, B, V>(left: &Leaf<A>, right: &Leaf<B>, value: V) -> Leaf
     if left.depth() < right.depth() { right.with(value) } else { left.with(value) }
 }
 
-/// Assembles steps from untrusted leaves, and refuses a form that is not canonical.
+/// Assembles steps from untrusted leaves, and rejects a form that is not canonical.
 #[derive(Debug)]
 pub(crate) struct Builder<V> {
     steps: Vec<Leaf<V>>,
@@ -225,7 +225,7 @@ impl<V: Copy + Eq> Builder<V> {
         Ok(())
     }
 
-    /// The steps, if they cover the line.
+    /// The steps, if they cover the interval.
     pub(crate) fn finish(self) -> Result<Steps<V>, Defect> {
         if self.is_complete { Ok(Steps(self.steps)) } else { Err(Defect::Ended) }
     }

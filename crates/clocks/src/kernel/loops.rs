@@ -1,17 +1,17 @@
-//! The loops as every processor can run them: no branch per entry, so that the compiler can make vectors
-//! of them where the target has some that fit.
+//! Portable kernels. They have no branch per entry, so that the compiler can vectorize them.
 
-/// Entries compared between two tests for an early exit. With 32, LLVM 22 unrolls the block before it
-/// looks for vectors, and finds none: four times slower with AVX2.
+/// Entries compared between two tests for an early exit. With 32, LLVM 22 unrolls the block before
+/// it looks for vectors, and finds none: four times slower with AVX2.
 const BLOCK: usize = 64;
 
 /// Entries compared before the blocks: most concurrent clocks show it early.
 const PEEK: usize = 4;
 
-/// Raises each entry of `own` to that of `other`, as far as both reach. Returns whether one changed.
+/// Raises each entry of `own` to that of `other`, up to the shorter length. Returns whether one
+/// changed.
 ///
-/// By a mask, not by `max`, of which the compiler makes masked stores for some targets, and here SSE2
-/// code that is a seventh slower.
+/// By a mask, not by `max`, of which the compiler makes masked stores for some targets, and here
+/// SSE2 code that is a seventh slower.
 #[inline(always)]
 pub(super) fn join(own: &mut [u64], other: &[u64]) -> bool {
     let mut difference = 0;
@@ -23,7 +23,8 @@ pub(super) fn join(own: &mut [u64], other: &[u64]) -> bool {
     difference != 0
 }
 
-/// Lowers each entry of `own` to that of `other`, as far as both reach. Returns whether one changed.
+/// Lowers each entry of `own` to that of `other`, up to the shorter length. Returns whether one
+/// changed.
 #[inline(always)]
 pub(super) fn meet(own: &mut [u64], other: &[u64]) -> bool {
     let mut difference = 0;
@@ -35,7 +36,7 @@ pub(super) fn meet(own: &mut [u64], other: &[u64]) -> bool {
     difference != 0
 }
 
-/// Writes the greater of each two entries, as far as all three reach.
+/// Writes the pointwise maximum, up to the shortest of the three lengths.
 #[inline(always)]
 pub(super) fn join_into(out: &mut [u64], left: &[u64], right: &[u64]) {
     for ((out, &left), &right) in out.iter_mut().zip(left).zip(right) {
@@ -43,8 +44,8 @@ pub(super) fn join_into(out: &mut [u64], left: &[u64], right: &[u64]) {
     }
 }
 
-/// Whether an entry of `left` is smaller, and whether one of `right` is, as far as both reach; once both
-/// are known it looks no further.
+/// Whether an entry of `left` is smaller, and whether one of `right` is, up to the shorter length;
+/// once both are known it looks no further.
 #[inline(always)]
 pub(super) fn less(left: &[u64], right: &[u64]) -> (bool, bool) {
     // The first entries take one branch together. One branch per entry would be unpredictable.
@@ -79,10 +80,11 @@ fn less_in_block(left: &[u64], right: &[u64]) -> (bool, bool) {
     (left_less != 0, right_less != 0)
 }
 
-/// Changes each entry of `own` by `step`, as far as both slices reach, and returns whether one changed.
+/// Changes each entry of `own` by `step`, as far as both slices reach, and returns whether one
+/// changed.
 ///
-/// For a few entries, which vectors would take longer to fill than to use: pieces of known lengths, that
-/// the compiler unrolls in plain registers.
+/// For a few entries, which vectors would take longer to fill than to use: pieces of known lengths,
+/// that the compiler unrolls in plain registers.
 #[inline(always)]
 pub(super) fn few(own: &mut [u64], other: &[u64], step: fn(&mut u64, u64) -> u64) -> bool {
     let (own, other) = shared(own, other);
@@ -117,8 +119,8 @@ pub(super) fn each<const N: usize>(
     changes
 }
 
-/// Raises an entry to `other`, and returns by how much. A maximum would become a vector operation on a
-/// target that has none for it, and take twice the time.
+/// Raises an entry to `other`, and returns by how much. A maximum would become a vector operation
+/// on a target that has none for it, and take twice the time.
 #[inline(always)]
 pub(super) fn raise(own: &mut u64, other: u64) -> u64 {
     let more = other.saturating_sub(*own);
@@ -145,7 +147,7 @@ pub(super) fn less_few(left: &[u64], right: &[u64]) -> (bool, bool) {
     (left_less, right_less)
 }
 
-/// Both slices, as far as both reach.
+/// Both slices, up to the shorter length.
 #[inline(always)]
 pub(super) fn shared<'a, 'b>(own: &'a mut [u64], other: &'b [u64]) -> (&'a mut [u64], &'b [u64]) {
     let shared = own.len().min(other.len());

@@ -1,10 +1,11 @@
-//! The operations on slices of any length: whole lines by the loops of a [`Target`], and the up to seven
-//! entries after them one by one.
+//! Kernels for slices of any length: a [`Target`] processes whole lines, and a scalar loop the
+//! remaining entries.
 
 use super::target::Target;
 use super::{beyond, has_event, loops};
 
-/// Raises each entry of `own` to that of `other`, as far as both reach. Returns whether one changed.
+/// Raises each entry of `own` to that of `other`, up to the shorter length. Returns whether one
+/// changed.
 #[inline]
 pub(super) fn join(target: Target, own: &mut [u64], other: &[u64]) -> bool {
     let (own, other) = loops::shared(own, other);
@@ -17,7 +18,8 @@ pub(super) fn join(target: Target, own: &mut [u64], other: &[u64]) -> bool {
     has_changed | loops::few(own_rest, other_rest, loops::raise)
 }
 
-/// Lowers each entry of `own` to that of `other`, or to zero beyond it. Returns whether one changed.
+/// Lowers each entry of `own` to that of `other`, or to zero beyond it. Returns whether one
+/// changed.
 pub(super) fn meet(target: Target, own: &mut [u64], other: &[u64]) -> bool {
     let (own, surplus) = own.split_at_mut(own.len().min(other.len()));
     let had_surplus = has_event(surplus);
@@ -29,7 +31,7 @@ pub(super) fn meet(target: Target, own: &mut [u64], other: &[u64]) -> bool {
     had_surplus | has_changed | loops::few(own_rest, other_rest, loops::lower)
 }
 
-/// Writes the greater of each two entries, as far as all three reach.
+/// Writes the pointwise maximum, up to the shortest of the three lengths.
 pub(super) fn join_into(target: Target, out: &mut [u64], left: &[u64], right: &[u64]) {
     let (out, left) = loops::shared(out, left);
     let (out, right) = loops::shared(out, right);

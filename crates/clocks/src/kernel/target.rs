@@ -1,4 +1,4 @@
-//! The choice of the loops, once a call: a cached answer about the processor, then a direct call.
+//! Kernel dispatch: cached CPU feature detection, followed by a direct call.
 
 #[cfg(all(feature = "std", target_arch = "x86_64"))]
 use std::sync::OnceLock;
@@ -119,7 +119,8 @@ impl Target {
         return false;
     }
 
-    /// Raises each entry of `own` to that of `other`, as far as both reach. Returns whether one changed.
+    /// Raises each entry of `own` to that of `other`, up to the shorter length. Returns whether one
+    /// changed.
     #[inline(always)]
     pub(super) fn join(self, own: &mut [Line], other: &[Line]) -> bool {
         call!(self, join(own, other))
@@ -141,7 +142,8 @@ impl Target {
         call!(self, join_line(own, other))
     }
 
-    /// Lowers each entry of `own` to that of `other`, or to zero beyond it. Returns whether one changed.
+    /// Lowers each entry of `own` to that of `other`, or to zero beyond it. Returns whether one
+    /// changed.
     #[inline]
     pub(super) fn meet(self, own: &mut [Line], other: &[Line]) -> bool {
         let (shared, beyond) = own.split_at_mut(own.len().min(other.len()));
@@ -150,14 +152,14 @@ impl Target {
         call!(self, meet(shared, other)) | has_changed
     }
 
-    /// Writes the greater of each two entries, as far as all three reach.
+    /// Writes the pointwise maximum, up to the shortest of the three lengths.
     #[inline]
     pub(super) fn join_into(self, out: &mut [Line], left: &[Line], right: &[Line]) {
         call!(self, join_into(out, left, right));
     }
 
-    /// Whether an entry of `left` is smaller, and whether one of `right` is. The shorter counts as zero
-    /// beyond its end.
+    /// Whether an entry of `left` is smaller, and whether one of `right` is. The shorter counts as
+    /// zero beyond its end.
     #[inline]
     pub(super) fn less(self, left: &[Line], right: &[Line]) -> (bool, bool) {
         if left.len() != right.len() {

@@ -1,4 +1,5 @@
-//! Every kernel against the definition: all lengths, all offsets, all shares of changing entries.
+//! Tests of every kernel against the definition, for all lengths, offsets and fractions of changing
+//! entries.
 
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -1,17 +1,19 @@
-//! The loops in vectors, for x86-64 processors that have more than the baseline.
+//! SIMD kernels for x86-64: SSE4.2, AVX2 and AVX-512.
 //!
-//! They name their instructions, because the compiler makes poor vectors of the portable loops:
-//! - for AVX2 alone, LLVM 22 turns the choice between an entry and the one in its place into a masked store
-//!   (llvm-project #213195), which on AMD's processors is hardly faster than SSE2. There is no masked store
-//!   of bytes, so the choice here is one of bytes;
-//! - for AVX-512 it takes vectors of 512 bits. A processor before Ice Lake stops for microseconds at the
-//!   first of them, and then runs at a lower clock rate.
+//! They use intrinsics, because the compiler vectorizes the portable loops poorly:
+//! - For AVX2, LLVM 22 turns the selection between the old and new entry into a masked store
+//!   (llvm-project #213195), which on AMD CPUs is barely faster than SSE2. AVX2 has no masked byte
+//!   store, so these kernels select bytewise.
+//! - For AVX-512 it uses 512-bit vectors. CPUs before Ice Lake stall for microseconds at the first
+//!   one, and then lower their frequency.
 //!
-//! Each loop needs a token of `archmage`, the proof that the processor has the instructions. The loops take
-//! whole lines of eight entries, so that no vector is loaded that was stored in two parts or through a mask:
-//! such a load is slow, and the next merge of a clock reads what the one before has stored.
+//! Each kernel takes an `archmage` token, which proves that the CPU supports the instructions.
+//! Kernels process whole lines of eight entries, so that they never load a vector that was stored
+//! in two parts or through a mask. Such loads defeat store forwarding, and each merge reads what
+//! the previous one stored.
 //!
-//! They count indices, because `zip` stays a call in a build with `lto = "off"`, and a merge then takes five times as long.
+//! They use index loops because `zip` is not inlined with `lto = "off"`, which makes a merge five
+//! times slower.
 
 use core::ops::Range;
 
@@ -154,7 +156,8 @@ pub(super) mod avx2 {
 
     loops_in_vectors!(X64V3Token, 4);
 
-    /// [`join`] of entries below 2^32. AVX2 has a maximum of 32-bit numbers, which replaces four instructions.
+    /// [`join`] of entries below 2^32. AVX2 has a maximum of 32-bit numbers, which replaces four
+    /// instructions.
     #[arcane]
     pub(in crate::kernel) fn join_small(_: X64V3Token, own: &mut [Line], other: &[Line]) -> bool {
         let mut changes = none();
@@ -194,8 +197,8 @@ pub(super) mod avx2 {
         _mm256_movemask_epi8(entries) != 0
     }
 
-    /// All bits of the entries in which `left` is smaller. There is a comparison of signed numbers only,
-    /// and it orders unsigned ones once the highest bit of both is inverted.
+    /// All bits of the entries in which `left` is smaller. There is a comparison of signed numbers
+    /// only, and it orders unsigned ones once the highest bit of both is inverted.
     #[target_feature(enable = "avx2")]
     #[inline]
     fn is_less(left: __m256i, right: __m256i) -> __m256i {
@@ -227,7 +230,8 @@ pub(super) mod avx2 {
     }
 }
 
-/// AVX-512 has a maximum of unsigned 64-bit numbers, and one instruction for `changes | (own ^ joined)`.
+/// AVX-512 has a maximum of unsigned 64-bit numbers, and one instruction for
+/// `changes | (own ^ joined)`.
 macro_rules! avx512 {
     (
         $lanes:literal, $vector:ident, $load:ident, $store:ident, $zero:ident, $max:ident, $min:ident,

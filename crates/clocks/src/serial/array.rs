@@ -1,4 +1,4 @@
-//! The serde form of a clock of fixed width: a sequence of exactly so many counters.
+//! Serde support for `ArrayClock`: a tuple of exactly `N` counters.
 
 use core::fmt;
 

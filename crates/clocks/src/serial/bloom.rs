@@ -1,4 +1,4 @@
-//! The serde form of a Bloom clock: how many hashes, and the sequence of its counters.
+//! Serde support for Bloom clocks: the number of hash functions, and the sequence of counters.
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};

@@ -1,4 +1,4 @@
-//! A sequence that is read up to a limit, and no further.
+//! Deserialization of sequences with a length limit.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -9,8 +9,8 @@ use serde::{Deserialize, Deserializer};
 
 /// At most `MAX` items.
 ///
-/// Decoding refuses a longer sequence as soon as its length is known, and grows only with the items
-/// that have really arrived, whatever length the input claims.
+/// Decoding rejects a longer sequence as soon as its length is known, and allocates only for the
+/// items actually received.
 pub(crate) struct Bounded<T, const MAX: usize>(pub(crate) Vec<T>);
 
 /// The bytes reserved for a claimed length alone.

@@ -1,11 +1,11 @@
-//! The serde forms of sets of dots.
+//! Serde support for sets of dots.
 //!
 //! - [`DotSet`]: the sequence of its actors, each with the sequence of its runs, each a pair of its
 //!   first and last event;
 //! - [`DotContext`]: `vector`, `beyond`.
 //!
-//! Decoding refuses actors and runs out of order, runs that touch each other or the vector, and more
-//! than [`DotSet::RUNS_MAX`] runs, and grows only with those that have really arrived.
+//! Decoding rejects actors and runs out of order, runs that touch each other or the vector, and
+//! more than [`DotSet::RUNS_MAX`] runs, and allocates only for the items actually received.
 
 use alloc::vec::Vec;
 

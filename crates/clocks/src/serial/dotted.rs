@@ -1,4 +1,4 @@
-//! The serde form of a dotted version vector: the `dot`, and the `past`.
+//! Serde support for dotted version vectors, with the fields `dot` and `past`.
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};

@@ -1,5 +1,5 @@
-//! The serde form of siblings: a sequence of `actor`, the `counter` of its last write, and the
-//! `values` of its last few, newest first.
+//! Serde support for `DvvSet`: a sequence of entries with `actor`, `counter` and `values` (newest
+//! first).
 
 use alloc::vec::Vec;
 

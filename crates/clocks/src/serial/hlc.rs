@@ -1,4 +1,4 @@
-//! The serde forms of a hybrid stamp: a number, or the text that it prints.
+//! Serde support for HLC timestamps, as a number or as text.
 
 use core::fmt;
 
@@ -14,8 +14,8 @@ impl Serialize for HlcStamp {
     }
 }
 
-/// From the number, and where the format is made for people also from text: `"1020+1"`, or the digits of
-/// the number.
+/// Accepts the number. Human-readable formats also accept text: `"1020+1"`, or the number in a
+/// string.
 impl<'de> Deserialize<'de> for HlcStamp {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         if deserializer.is_human_readable() {

@@ -1,5 +1,4 @@
-//! The serde forms of rosters and matrix clocks. Decoding applies the same rules as their
-//! constructors.
+//! Serde support for rosters and matrix clocks. Decoding validates them as their constructors do.
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};

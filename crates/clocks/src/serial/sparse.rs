@@ -1,13 +1,13 @@
-//! The serde forms of sparse vectors and deltas.
+//! Serde support for version vectors and deltas.
 //!
-//! - [`VersionVector`]: the sequence of its pairs of actor and counter. Formats made for people may also give
-//!   a map from actor to counter, `{"alice": 3}`, as other libraries write it: in any order, and a counter of
-//!   zero says that there is no event;
+//! - [`VersionVector`]: a sequence of (actor, counter) pairs. Human-readable formats also accept a
+//!   map such as `{"alice": 3}`, as other libraries write it, in any order and with zero counters;
 //! - [`Span`]: `actor`, `after`, `last`;
 //! - [`Delta`]: the sequence of its spans; [`VectorDelta`]: `epoch`, `spans`.
 //!
-//! Each value is written in one form. Decoding a sequence refuses pairs and spans out of order, an actor that comes twice
-//! and a counter of zero, and grows only with the entries that have really arrived.
+//! Each value is written in one form. Decoding a sequence rejects pairs and spans out of order, an
+//! actor that comes twice and a counter of zero, and allocates only for the items actually
+//! received.
 
 use alloc::vec::Vec;
 use core::fmt;

@@ -1,4 +1,4 @@
-//! The serde form of a cut vector: the entries `kept`, and how many were `dropped`.
+//! Serde support for truncated vectors: the `kept` entries and the number of `dropped` ones.
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};

@@ -1,4 +1,4 @@
-//! Spans, sets of dots, and the clocks that contain a dot.
+//! Parsers for spans, sets of dots and dotted version vectors.
 
 use alloc::vec::Vec;
 use core::str::FromStr;
@@ -6,7 +6,7 @@ use core::str::FromStr;
 use super::{Form, Part};
 use crate::{ClockError, Defect, DotContext, DotSet, DottedVersionVector, Span};
 
-/// As printed: `actor:first-last`.
+/// Parses the `Display` format: `actor:first-last`.
 ///
 /// ```
 /// use clocks::{ClockError, Defect, Span};
@@ -40,7 +40,7 @@ impl Part<'_> {
     }
 }
 
-/// As printed: `{a:1-3, a:5-5, b:1-1}`, in any order; spans may overlap.
+/// Parses the `Display` format: `{a:1-3, a:5-5, b:1-1}`, in any order; spans may overlap.
 ///
 /// # Errors
 ///
@@ -61,7 +61,7 @@ impl<A: FromStr + Ord + Clone> FromStr for DotSet<A> {
     }
 }
 
-/// As printed, like a [`DotSet`].
+/// Parses the `Display` format, like a [`DotSet`].
 ///
 /// # Errors
 ///
@@ -85,7 +85,7 @@ impl<A: FromStr + Ord + Clone> FromStr for DotContext<A> {
     }
 }
 
-/// As printed: `(a:4, {a:2, b:1})`, the dot and its past.
+/// Parses the `Display` format: `(a:4, {a:2, b:1})`, the dot and its past.
 ///
 /// # Errors
 ///

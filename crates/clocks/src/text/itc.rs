@@ -1,4 +1,4 @@
-//! Interval tree clocks: nested pairs.
+//! Parsers for interval tree clocks, which are written as nested pairs.
 
 use alloc::vec::Vec;
 use core::str::FromStr;
@@ -7,7 +7,7 @@ use super::Part;
 use crate::itc::{Builder, DEPTH_MAX, Events, Id, Stamp, Steps};
 use crate::{ClockError, Defect};
 
-/// As printed: `((2, 1), 2)`, the counts of the halves.
+/// Parses the `Display` format: `((2, 1), 2)`, the counts of the halves.
 ///
 /// ```
 /// use clocks::{ClockError, Defect, itc::Events};
@@ -26,9 +26,9 @@ impl FromStr for Events {
     }
 }
 
-/// As printed: `(1, 0): (2, 1)`, the identity and the events.
+/// Parses the `Display` format: `(1, 0): (2, 1)`, the identity and the events.
 ///
-/// The stamp is the same identity as the one that was printed. Only one of them may go on.
+/// The parsed stamp has the same identity as the printed one. Only one of them may record events.
 ///
 /// ```
 /// use clocks::itc::Stamp;

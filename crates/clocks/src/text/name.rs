@@ -1,12 +1,13 @@
 //! Actor names in text: where a name ends, and when it needs quotes.
 //!
-//! A name is printed bare wherever it can be read back bare, so `thread[x,5,main]:10` and `10.0.0.1:2379:3` have no
-//! quotes. The rules for reading:
+//! A name is printed bare wherever it can be read back bare, so `thread[x,5,main]:10` and
+//! `10.0.0.1:2379:3` have no quotes. The rules for reading:
 //!
 //! 1. A name in double or single quotes is a string with the escapes of JSON.
-//! 2. An item of a list ends at a comma that precedes a space, or follows a counter (`:3`) or a quoted name.
-//! 3. A bare name in which a counter precedes a comma, a semicolon or whitespace is rejected: it is two entries
-//!    without the comma between them.
+//! 2. An item of a list ends at a comma that precedes a space, or follows a counter (`:3`) or a
+//!    quoted name.
+//! 3. A bare name in which a counter precedes a comma, a semicolon or whitespace is rejected: it is
+//!    two entries without the comma between them.
 //!
 //! Invariant: [`Name`] quotes every name that these rules would change or reject.
 
@@ -33,7 +34,8 @@ pub(crate) enum Form {
 }
 
 impl Form {
-    /// Whether `text` ends with a counter, or in a list of spans with a range. Whitespace is ignored.
+    /// Whether `text` ends with a counter, or in a list of spans with a range. Whitespace is
+    /// ignored.
     pub(super) fn ends_with_counter(self, text: &str) -> bool {
         fn before_number(text: &str) -> Option<&str> {
             let rest = text.trim_end_matches(|it: char| it.is_ascii_digit());
@@ -150,8 +152,8 @@ fn commas(text: &str, start: usize) -> impl Iterator<Item = (&str, &str)> {
     commas.filter_map(move |(at, _)| Some((text.get(..start + at)?, text.get(start + at + 1..)?)))
 }
 
-/// The length of the quoted name with which an item begins, or 0. A quote that does not enclose the whole name is an
-/// ordinary character.
+/// The length of the quoted name with which an item begins, or 0. A quote that does not enclose the
+/// whole name is an ordinary character.
 fn quoted_prefix(item: &str, form: Form) -> usize {
     let mut characters = item.trim_start().chars();
     let Some(quote) = characters.next().filter(|first| QUOTES.contains(first)) else {
@@ -172,7 +174,8 @@ fn quoted_prefix(item: &str, form: Form) -> usize {
     0
 }
 
-/// Whether a name begins and ends with the same quote. This includes `\"name\"`, which a log that was escaped twice has.
+/// Whether a name begins and ends with the same quote. This includes `\"name\"`, which a log that
+/// was escaped twice has.
 fn is_in_quotes(name: &str) -> bool {
     let name = name.trim_start_matches('\\');
     QUOTES.iter().any(|&quote| name.strip_prefix(quote).is_some_and(|rest| rest.ends_with(quote)))

@@ -1,4 +1,4 @@
-//! The memory of a version vector: few entries in place, more on the heap.
+//! Storage of a version vector: a few entries inline, more on the heap.
 //!
 //! An entry is an `Option` only so that a slot can be empty while others move past it, without any
 //! unsafe code. It costs nothing: a counter is never zero, so `None` needs no byte of its own.
@@ -48,7 +48,7 @@ impl<A> Entries<A> {
         }
     }
 
-    /// Puts an entry in the place `index`, before the one that stands there. O(entries).
+    /// Puts an entry in the position `index`, before the one that stands there. O(entries).
     pub(super) fn insert(&mut self, index: usize, dot: Dot<A>) {
         self.grow(self.as_slice().len() + 1);
         if let Some(tail) = self.as_mut_slice().get_mut(index..) {

@@ -8,7 +8,8 @@ use core::slice;
 use super::entries::{Entries, Entry, INLINE};
 use crate::Dot;
 
-/// The iterator of [`VersionVector::iter`](crate::VersionVector::iter): the known actors with their counters.
+/// The iterator of [`VersionVector::iter`](crate::VersionVector::iter): the known actors with their
+/// counters.
 ///
 /// ```
 /// use clocks::{VersionVector, VersionVectorIter};
@@ -51,7 +52,7 @@ impl<A> ExactSizeIterator for VersionVectorIter<'_, A> {}
 
 impl<A> FusedIterator for VersionVectorIter<'_, A> {}
 
-/// The last known event of each actor, without a borrow of the vector.
+/// An owning iterator over the latest known dot of each actor.
 ///
 /// ```
 /// use clocks::{VersionVector, VersionVectorIntoIter};

@@ -1,9 +1,8 @@
-//! The join of two sorted lists of entries, in place and into a third.
+//! The join of two sorted entry lists, in place or into a third list.
 //!
-//! Two vectors that meet often have the same actors, so every walk begins in step, and leaves it
-//! only at the first actor that one of them lacks. From there on the side of the next actor is
-//! unpredictable. The steps are then chosen without a branch, because each misprediction would cost
-//! more than the step.
+//! The operands often have the same actors, so each merge starts in lockstep and leaves it at the
+//! first mismatch. After that, which side has the next actor is unpredictable, so the loop is
+//! branchless: a misprediction would cost more than the step.
 
 use core::cmp::Ordering;
 use core::hint::select_unpredictable;
@@ -55,8 +54,8 @@ fn raise_in_step<A: Ord>(own: &mut [Entry<A>], other: &[Entry<A>]) -> (usize, bo
     (same, difference != 0)
 }
 
-/// Raises entries up to the first actor of `other` that is missing in `own`. Returns its place in
-/// `own`, which one it is, and whether an entry changed.
+/// Raises entries up to the first actor of `other` that is missing in `own`. Returns its position
+/// in `own`, which one it is, and whether an entry changed.
 fn raise_until_missing<A: Ord>(own: &mut [Entry<A>], other: &[Entry<A>]) -> (usize, usize, bool) {
     let mut difference = 0;
     let (mut at, mut from) = (0, 0);
@@ -82,7 +81,8 @@ fn raise<A>(own: &mut Dot<A>, counter: NonZeroU64) -> u64 {
     difference
 }
 
-/// Joins `other`, of which at least one is missing from place `start` on, with the entries there.
+/// Joins `other`, of which at least one is missing from position `start` on, with the entries
+/// there.
 fn weave_in<A: Ord + Clone>(own: &mut Entries<A>, start: usize, other: &[Entry<A>]) {
     let length = own.as_slice().len();
     let tail = own.as_slice().get(start..).unwrap_or_default();
@@ -202,10 +202,10 @@ pub(super) fn join_into<A: Ord + Clone>(
     weave(out, same, left, right_rest);
 }
 
-/// Fills `out` from place `start` on with the join of both lists, for which `out` has the slots.
+/// Fills `out` from position `start` on with the join of both lists, for which `out` has the slots.
 ///
-/// Each step waits for the one before, so it consists of little else than the comparison: a list that
-/// was used is replaced by its rest, and nothing is computed from places.
+/// Each step waits for the one before, so it consists of little else than the comparison: a list
+/// that was used is replaced by its rest, and nothing is computed from positions.
 fn weave<A: Ord + Clone>(
     out: &mut Entries<A>,
     start: usize,

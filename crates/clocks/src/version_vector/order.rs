@@ -1,4 +1,4 @@
-//! The order of two sorted lists of entries, and their common part.
+//! Comparison and meet of two sorted entry lists.
 
 use core::cmp::Ordering;
 
@@ -98,8 +98,8 @@ pub(super) fn missing<A: Ord>(own: &[Entry<A>], other: &[Entry<A>]) -> usize {
     missing + other.len().saturating_sub(from)
 }
 
-/// The place, from `start` on, where the actor's entry is or would belong. O(log distance): the
-/// stride doubles until it is passed, and the last stride is halved.
+/// The position, from `start` on, where the actor's entry is or belongs. It uses exponential
+/// search, in O(log distance).
 pub(super) fn seek<A: Ord>(entries: &[Entry<A>], start: usize, actor: &A) -> usize {
     let is_before = |entry: &Entry<A>| entry.as_ref().is_some_and(|dot| dot.actor < *actor);
     let (mut low, mut stride) = (start, 1);

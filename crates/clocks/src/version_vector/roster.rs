@@ -1,4 +1,4 @@
-//! From slots to names and back.
+//! Conversion between dense clocks and clocks keyed by actor name.
 
 use alloc::vec;
 use core::fmt;
@@ -6,13 +6,13 @@ use core::fmt;
 use super::VersionVector;
 use crate::{ClockError, Dot, Roster, VectorClock};
 
-/// The counters of a dense clock, with names in place of slots, and their epoch.
+/// A dense clock converted to actor names, together with its epoch.
 ///
 /// The meaning of a missing entry depends on the epoch: after an actor was
-/// [retired](Roster::retire), every member has seen all its events; in the epochs before, not. So
-/// and **the plain [`vector`](Self::vector) must meet no vector of another one**: two that are
-/// concurrent would look ordered. To compare across epochs, make a clock of it with the roster of
-/// its own epoch, and [carry](Roster::carry_forward) that over.
+/// [retired](Roster::retire), it means that all its events were seen, and before that, none.
+/// **Never compare or merge the [`vector`](Self::vector) with one from another epoch**, because
+/// concurrent clocks could appear ordered. Instead, convert it with the roster of its own epoch,
+/// and [carry it forward](Roster::carry_forward).
 ///
 /// Space: 8 bytes and those of its [`VersionVector`].
 ///
@@ -40,7 +40,7 @@ pub struct NamedClock<A> {
 }
 
 impl<A> NamedClock<A> {
-    /// A vector that was counted under the roster of `epoch`, and no other.
+    /// Pairs a vector with the epoch of the roster under which it was recorded.
     ///
     /// ```
     /// use clocks::{NamedClock, VersionVector};
@@ -54,7 +54,7 @@ impl<A> NamedClock<A> {
         Self { epoch, vector }
     }
 
-    /// The epoch under which it was counted.
+    /// The epoch of the clock.
     #[must_use]
     pub const fn epoch(&self) -> u64 {
         self.epoch
@@ -81,15 +81,15 @@ impl<A: fmt::Display> fmt::Display for NamedClock<A> {
 }
 
 impl<A: Ord + Clone> Roster<A> {
-    /// A clock of this epoch with the actors' names in place of their slots, for storage and
-    /// messages where the roster is not known.
+    /// Converts a clock of this epoch from slots to actor names, for readers that do not have the
+    /// roster.
     ///
     /// O(slots).
     ///
     /// # Errors
     ///
-    /// [`ClockError::EpochMismatch`]; [`ClockError::UnknownSlot`] if the clock has an event in a slot
-    /// that the roster does not have.
+    /// [`ClockError::EpochMismatch`]; [`ClockError::UnknownSlot`] if the clock has an event in a
+    /// slot that the roster does not have.
     ///
     /// ```
     /// use clocks::Roster;
@@ -122,9 +122,9 @@ impl<A: Ord + Clone> Roster<A> {
     ///
     /// # Errors
     ///
-    /// [`ClockError::EpochMismatch`] for one of another epoch, whatever its names: it may know less
-    /// than its missing entries would mean here. [`ClockError::UnknownActor`] if it has an event of
-    /// an actor that is not in the roster: a clock without it would know less.
+    /// [`ClockError::EpochMismatch`] for a clock of another epoch, where missing entries mean
+    /// something else. [`ClockError::UnknownActor`] if it has an event of an actor outside the
+    /// roster.
     ///
     /// ```
     /// use clocks::{ClockError, NamedClock, Roster, VersionVector};

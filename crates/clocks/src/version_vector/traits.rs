@@ -1,4 +1,4 @@
-//! The traits of the standard library for version vectors: value, partial order, collection.
+//! Standard trait implementations for version vectors: equality, partial order and collection.
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;
@@ -24,7 +24,7 @@ impl<A: Ord + Clone> Extend<Dot<A>> for VersionVector<A> {
     }
 }
 
-/// The least vector that contains the dots: an actor may come several times.
+/// The smallest vector that contains the dots: an actor may come several times.
 ///
 /// ```
 /// use clocks::{Dot, VersionVector};
@@ -41,8 +41,9 @@ impl<A: Ord + Clone> FromIterator<Dot<A>> for VersionVector<A> {
     }
 }
 
-/// The least vector with at least these counters: the greatest counts if an actor comes several times, and 0
-/// means that there is no event. [`from_pairs`](VersionVector::from_pairs) refuses an actor that comes twice.
+/// The smallest vector with at least these counters: the greatest counts if an actor comes several
+/// times, and 0 means that there is no event. [`from_pairs`](VersionVector::from_pairs) rejects an
+/// actor that comes twice.
 ///
 /// ```
 /// use std::collections::BTreeMap;
@@ -60,7 +61,7 @@ impl<A: Ord + Clone> FromIterator<(A, u64)> for VersionVector<A> {
     }
 }
 
-/// The last known event of each actor, in the order of the actors.
+/// The last known event of each actor, in actor order.
 impl<A> IntoIterator for VersionVector<A> {
     type Item = Dot<A>;
     type IntoIter = VersionVectorIntoIter<A>;
@@ -90,7 +91,7 @@ impl<A: Clone> Clone for VersionVector<A> {
         Self { entries: self.entries.clone() }
     }
 
-    // A derive would allocate afresh.
+    // The derived implementation would allocate.
     fn clone_from(&mut self, source: &Self) {
         self.entries.clone_from(&source.entries);
     }
@@ -125,7 +126,8 @@ impl<A: fmt::Debug> fmt::Debug for VersionVector<A> {
     }
 }
 
-/// The actors with their counters, such as `{a:1, b:4}`. A name is quoted if `parse` could not read it otherwise.
+/// The actors with their counters, such as `{a:1, b:4}`. A name is quoted if `parse` could not read
+/// it otherwise.
 impl<A: fmt::Display> fmt::Display for VersionVector<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("{")?;

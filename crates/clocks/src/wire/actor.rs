@@ -1,4 +1,4 @@
-//! The encoding of a sorted list of actors: each as its distance from the one before.
+//! Delta encoding of sorted actor IDs.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -6,10 +6,10 @@ use alloc::vec::Vec;
 use super::{Reader, write_count, write_u64};
 use crate::{Actor, ClockError, Defect};
 
-/// An actor's name that the compact encoding can write, in a strictly sorted list.
+/// An actor ID that can be encoded as part of a strictly sorted list.
 ///
-/// Numbers are written as the gap to the number before, so a list out of order cannot even be
-/// written. Text is written as its length and its bytes.
+/// Integers are encoded as the gap to their predecessor, so an unsorted list cannot be represented.
+/// Strings are length-prefixed.
 ///
 /// ```
 /// use clocks::wire::{Reader, WireActor};
@@ -25,7 +25,7 @@ use crate::{Actor, ClockError, Defect};
 /// # Ok::<(), clocks::ClockError>(())
 /// ```
 pub trait WireActor: Ord + Clone {
-    /// The fewest bytes that a name takes, whatever stands before it.
+    /// The minimum encoded size of an ID.
     const BYTES_MIN: usize = 1;
 
     /// Appends this name, which comes after `previous` in a sorted list.
@@ -105,9 +105,9 @@ impl WireActor for String {
     }
 }
 
-/// The incarnation starts anew with each id, and is a gap within one.
+/// The incarnation is absolute for a new ID, and delta-encoded within one ID.
 impl<I: WireActor> WireActor for Actor<I> {
-    // A later life of the same id takes a byte that says so, and a gap.
+    // A later incarnation of the same ID takes a flag byte and a gap.
     const BYTES_MIN: usize = 2;
 
     fn encode_after(&self, previous: Option<&Self>, out: &mut Vec<u8>) {

@@ -1,4 +1,5 @@
-//! Bloom clocks: how many hashes, how many counters, and each counter.
+//! Encoding of Bloom clocks: the number of hash functions, the number of counters, and each
+//! counter.
 
 use alloc::vec::Vec;
 

@@ -1,27 +1,27 @@
-//! Stamps of one sender for one receiver, each written as its difference to one that arrived.
+//! Delta streams: encode each vector clock relative to one that the receiver has acknowledged.
 //!
-//! The delta of Singhal and Kshemkalyani, "An Efficient Implementation of Vector Clocks" (1992),
-//! holds the entries changed since the last message, and so needs links that lose nothing and keep
-//! the order. Here a frame names the frame that it builds on, and that is one which the receiver
-//! has acknowledged. Rules:
-//! - frames are numbered from 1; a delta builds on the newest acknowledged frame, never on one more
-//!   than a window back; without such a base, the frame is full;
-//! - the receiver keeps every stamp that is at most a window older than the newest, so a frame that
-//!   is newer than all others can be read as long as neither side loses its state;
-//! - a stamp that is not above the base (a new epoch, another width, a counter that fell) is full;
-//! - an acknowledgement names its stream, so one for a former life of the sender is refused;
-//! - an unreadable frame that is newer than all others shows that the receiver lost its state: it
-//!   acknowledges 0 until it has read a newer one;
-//! - after a 0, only frames sent since can be a base, so a frame held by a former receiver is not.
-//!   Hence a new receiver misses no frame sent after its 0 has arrived.
+//! Singhal and Kshemkalyani, "An Efficient Implementation of Vector Clocks" (1992), send the
+//! entries that changed since the previous message, which requires reliable FIFO links. Here each
+//! frame names its *base*, an acknowledged earlier frame:
+//! - Frames are numbered from 1. The base is the latest acknowledged frame, if it is within the
+//!   window. Otherwise the sender writes a full frame.
+//! - The receiver keeps all stamps within a window of the latest, so it can decode any newer frame
+//!   unless one side has lost its state.
+//! - A stamp that does not dominate the base (new epoch, different width, lower counter) is sent in
+//!   full.
+//! - An acknowledgement names its stream, so one for an earlier incarnation of the sender is
+//!   rejected.
+//! - If the receiver cannot decode the newest frame, it has lost its state. It acknowledges 0 until
+//!   it decodes a newer one.
+//! - After a 0, only frames sent since then can be a base. So a new receiver can decode every frame
+//!   sent after its 0 arrived.
 //!
-//! A frame: the stream, the number, then 0 and the clock; or how far back its base is, how many
-//! slots changed, and for each the gap to the slot before and its increment less one. An
-//! acknowledgement: the stream and the number. All LEB128.
+//! A frame consists of the stream and the frame number, followed by either 0 and the clock, or the
+//! distance to the base, the number of changed slots, and for each the gap to the previous slot and
+//! its increment minus one. An acknowledgement is the stream and the frame number. All are LEB128.
 //!
-//! Losing, repeating and reordering frames or acknowledgements costs bytes and nothing else: a
-//! frame that can be read gives exactly the stamp that was sent. Altered frames are not covered:
-//! see [`DeltaReceiver`].
+//! Loss, duplication and reordering cost only bandwidth: a frame that decodes yields exactly the
+//! stamp that was sent. For corrupted frames, see [`DeltaReceiver`].
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -29,9 +29,9 @@ use alloc::vec::Vec;
 use super::{Reader, Wire, write_count, write_u64};
 use crate::{ClockError, Defect, VectorClock};
 
-/// The newest frame that a [`DeltaReceiver`] holds, for the [`DeltaSender`] to build on.
+/// The latest frame that a [`DeltaReceiver`] holds, which the [`DeltaSender`] can use as a base.
 ///
-/// As [`Wire`] two numbers, 2 to 20 bytes.
+/// Its [`Wire`] encoding is two integers, 2 to 20 bytes.
 ///
 /// ```
 /// use clocks::wire::{Acknowledgement, DeltaReceiver, Wire};
@@ -47,10 +47,10 @@ use crate::{ClockError, Defect, VectorClock};
     serde(deny_unknown_fields)
 )]
 pub struct Acknowledgement {
-    /// The stream: that of the frames.
+    /// The stream ID.
     pub stream: u64,
-    /// The number of the newest frame that is held. 0 asks for a full one: no frame is held, or not
-    /// the one on which the sender builds.
+    /// The number of the latest held frame. 0 requests a full frame, because the receiver lacks the
+    /// sender's base.
     pub frame: u64,
 }
 
@@ -66,15 +66,16 @@ impl Wire for Acknowledgement {
     }
 }
 
-/// The sending side of a stream of stamps over links that lose, repeat and reorder.
+/// Delta-encodes a stream of vector clocks for a link that may lose, duplicate and reorder
+/// messages.
 ///
-/// [`encode`](Self::encode) each stamp as it is sent, and pass each
-/// [`DeltaReceiver::acknowledgement`] that comes back to [`acknowledge`](Self::acknowledge). With
-/// 64 slots of which 4 changed a frame has some 14 bytes, a full one some 200.
+/// Call [`encode`](Self::encode) for each outgoing stamp, and pass each
+/// [`DeltaReceiver::acknowledgement`] to [`acknowledge`](Self::acknowledge). With 64 slots, a frame
+/// with 4 changes takes about 14 bytes, and a full frame about 200.
 ///
-/// Stream and window must be those of the receiver. Give each life of a sender a stream number of
-/// its own, such as its [incarnation](crate::Actor): a sender that lost its state and kept the
-/// number would build on frames with another meaning.
+/// The stream ID and window must match those of the receiver. Use a new stream ID whenever the
+/// sender loses its state, such as its [incarnation](crate::Actor). Otherwise the two sides would
+/// disagree about the contents of a base frame.
 ///
 /// Space: at most `window_frames + 1` stamps, however many acknowledgements are lost.
 ///
@@ -109,10 +110,10 @@ pub struct DeltaSender {
 }
 
 impl DeltaSender {
-    /// A stream before its first frame.
+    /// Creates the sender of a stream.
     ///
-    /// A delta builds on a frame at most `window_frames` back, so as many may be under way, there and
-    /// back, before frames become full. With a window of 0 all are.
+    /// A base can be at most `window_frames` frames old. If more frames are sent within one round
+    /// trip, they are sent in full. A window of 0 disables deltas.
     ///
     /// ```
     /// assert_eq!(clocks::wire::DeltaSender::new(1, 32).last(), 0);
@@ -165,22 +166,22 @@ impl DeltaSender {
         Ok(number)
     }
 
-    /// Records the newest frame that the receiver holds, and returns whether that was new. Frames
-    /// build on it from now on.
+    /// Processes an acknowledgement, and returns whether it was new. Later frames use it as their
+    /// base.
     ///
-    /// Acknowledgements may be lost, come twice, or come late. An acknowledgement of 0 means that
-    /// the receiver lacks the base of the frames, as at first and after it has lost its state:
-    /// frames are full until one of those is acknowledged.
+    /// Acknowledgements may be lost, duplicated or delayed. An acknowledgement of 0 means that the
+    /// receiver has no base, initially or after losing its state. The sender then writes full
+    /// frames until one of them is acknowledged.
     ///
     /// # Errors
     ///
-    /// [`ClockError::StreamMismatch`] for another stream, such as that of a former life of this side:
-    /// nothing changes then.
+    /// [`ClockError::StreamMismatch`] for another stream, such as that of an earlier incarnation.
+    /// Nothing changes.
     ///
-    /// [`ClockError::UnknownFrame`] for a frame that was never sent: either the receiver read a
-    /// forged or corrupted frame, or this side lost its state and kept its stream number. The
-    /// frames that the receiver holds are then not known, so frames are full, as after a 0. To end
-    /// that, make the receiver anew, in the second case with a new stream.
+    /// [`ClockError::UnknownFrame`] for a frame that was never sent. Either the receiver read a
+    /// forged or corrupted frame, or the sender lost its state and kept its stream ID. The sender
+    /// then writes full frames. To recover, recreate the receiver, in the second case with a new
+    /// stream ID.
     ///
     /// ```
     /// use clocks::ClockError;
@@ -226,7 +227,7 @@ impl DeltaSender {
         self.last
     }
 
-    /// The number of the frame on which the next would build, if its stamp allows it.
+    /// The frame that the next delta would use as its base.
     ///
     /// ```
     /// assert_eq!(clocks::wire::DeltaSender::new(1, 32).base(), None);
@@ -246,20 +247,20 @@ impl DeltaSender {
     }
 }
 
-/// The receiving side of a stream of stamps over links that lose, repeat and reorder.
+/// Decodes the frames of a [`DeltaSender`].
 ///
-/// See [`DeltaSender`]. A receiver that lost its state may begin anew with the same stream number:
-/// it acknowledges 0, and frames are full again.
+/// A receiver that lost its state may restart with the same stream ID. It acknowledges 0, and the
+/// sender falls back to full frames.
 ///
-/// The frames must be those of the sender: over links that may corrupt bytes, or where others may
-/// forge them, they need a checksum or authentication. A forged stamp is a wrong stamp, and others may
-/// build on it; a forged number beyond the sender's is [`ClockError::UnknownFrame`] there, and all
-/// frames are full until this side is made anew.
+/// Frames are not authenticated, so protect them with a checksum or MAC if the link may corrupt or
+/// forge bytes. A forged stamp is accepted, and can corrupt later deltas. A forged frame number
+/// ahead of the sender causes [`ClockError::UnknownFrame`] there, and full frames until the
+/// receiver is recreated.
 ///
-/// Space: at most `window_frames + 1` stamps of at most `slots_max` slots of 8 bytes, whatever is
-/// received. Unlike all else in this module, that is not bounded by the bytes received: a delta of
-/// some 5 bytes is a whole stamp. With a window of 255 and 65,536 slots it is 134 MB, so choose
-/// both by the memory that one sender may use.
+/// Space: at most `window_frames + 1` stamps of up to `slots_max` slots, at 8 bytes per slot.
+/// Unlike other decoders, this is not proportional to the input, because a 5-byte delta expands to
+/// a whole stamp. A window of 255 with 65,536 slots allows 134 MB, so choose both to fit the memory
+/// budget per sender.
 #[derive(Clone, Debug)]
 pub struct DeltaReceiver {
     stream: u64,
@@ -272,7 +273,7 @@ pub struct DeltaReceiver {
 }
 
 impl DeltaReceiver {
-    /// A stream before its first frame. Clocks of more than `slots_max` slots will be refused.
+    /// Creates the receiver of a stream. It rejects clocks with more than `slots_max` slots.
     ///
     /// ```
     /// assert_eq!(clocks::wire::DeltaReceiver::new(1, 32, 64).acknowledgement().frame, 0);
@@ -284,7 +285,7 @@ impl DeltaReceiver {
 
     /// Reads a frame, and returns exactly the stamp that was sent in it. O(slots).
     ///
-    /// A frame may come twice, and late: it is read as long as its base is held.
+    /// A duplicate or late frame is decoded as long as its base is still held.
     ///
     /// # Errors
     ///
@@ -336,11 +337,10 @@ impl DeltaReceiver {
         Ok(stamp)
     }
 
-    /// The acknowledgement to send back, as often as is convenient: the number of the newest held
-    /// stamp.
+    /// The acknowledgement to send back, at any convenient interval.
     ///
-    /// It is 0, which asks for a full frame, if there is none. It is also 0 after a frame newer
-    /// than that could not be read because its base is missing, until a newer one can.
+    /// It names the latest held frame. It is 0, which requests a full frame, if no frame is held,
+    /// or if the newest frame received had a missing base.
     ///
     /// ```
     /// use clocks::wire::DeltaReceiver;
@@ -368,7 +368,7 @@ impl DeltaReceiver {
         self.held.get(place.ok()?).map(|(_, stamp)| stamp)
     }
 
-    /// Keeps a stamp, unless a frame that is newer than all will not ask for it.
+    /// Keeps a stamp, unless it is too old to be the base of a new frame.
     fn hold(&mut self, number: u64, stamp: &VectorClock) -> Result<(), ClockError> {
         match self.held.binary_search_by_key(&number, |(held, _)| *held) {
             Ok(_) if self.held(number).is_some_and(|held| !is_same(held, stamp)) => {
@@ -389,7 +389,8 @@ impl DeltaReceiver {
     }
 }
 
-/// Whether a delta over `base` can say `stamp`: no counter fell, and it is the same kind of clock.
+/// Whether `stamp` can be encoded as a delta from `base`: same epoch and width, and no lower
+/// counter.
 fn is_raised(base: &VectorClock, stamp: &VectorClock) -> bool {
     base.slots() == stamp.slots() && matches!(stamp.partial_cmp(base), Some(order) if order.is_ge())
 }

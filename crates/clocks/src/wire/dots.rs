@@ -1,8 +1,8 @@
-//! Sets of dots: how many actors, and behind each its runs.
+//! Encoding of sets of dots: the number of actors, and the runs of each.
 //!
-//! - `DotSet`: the count of actors; for each the actor (as [`WireActor`]), one less than the count of
-//!   its runs, and for each run how many events are missing before it, and how many follow its first.
-//!   Before every run but the first at least one event is missing, so one less is written.
+//! - `DotSet`: the count of actors; for each the actor (as [`WireActor`]), one less than the count
+//!   of its runs, and for each run how many events are missing before it, and how many follow its
+//!   first. Before every run but the first at least one event is missing, so one less is written.
 //! - `DotContext`: the vector, then the set beyond it.
 
 use alloc::vec::Vec;

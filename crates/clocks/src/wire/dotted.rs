@@ -1,5 +1,5 @@
-//! Dotted version vectors: the past, the actor of the dot, and how many events of that actor lie
-//! between the past and the dot. So a dot in its own past cannot be written.
+//! Encoding of dotted version vectors: the past, the dot's actor, and the gap between the past and
+//! the dot. A dot within its own past cannot be represented.
 
 use alloc::vec::Vec;
 

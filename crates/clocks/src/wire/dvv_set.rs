@@ -1,4 +1,4 @@
-//! Siblings: the number of actors, and for each its name, the number of its last write, the number
+//! Encoding of `DvvSet`: the number of actors, and for each its ID, its latest counter, the number
 //! of its values, and the values, newest first.
 
 use alloc::vec::Vec;

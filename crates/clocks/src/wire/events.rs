@@ -1,4 +1,4 @@
-//! Single events and Lamport's times: the actor as [`WireActor`], then the numbers.
+//! Encoding of dots, spans and Lamport times: the actor as [`WireActor`], then the integers.
 
 use alloc::vec::Vec;
 

@@ -1,4 +1,4 @@
-//! Hybrid stamps: eight bytes, the highest first. A time of today would take nine as LEB128.
+//! Encoding of HLC timestamps: eight bytes, big-endian. LEB128 would take nine for current times.
 
 use alloc::vec::Vec;
 

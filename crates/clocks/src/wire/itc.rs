@@ -1,9 +1,9 @@
-//! Interval tree clocks: the shape of a tree as bits, then the values of its leaves.
+//! Encoding of interval tree clocks: the tree shape as bits, then the leaf values.
 //!
-//! The shape is written from the root on, left before right: 1 for a branch, 0 for a leaf, eight a
-//! byte, the lowest bit first, and zeros to the end of the last byte. It ends by itself. For an
-//! identity a bit follows each 0: whether the leaf is owned. For events follow the smallest count,
-//! and the excess of each leaf over it, as LEB128.
+//! The shape is in pre-order, with 1 for a branch and 0 for a leaf. Bits are packed least
+//! significant first and zero-padded to a byte, and the shape is self-delimiting. In an identity
+//! tree, each leaf is followed by a bit that says whether it is owned. An event tree is followed by
+//! its minimum count and each leaf's excess over it, as LEB128.
 
 use alloc::vec::Vec;
 
@@ -87,7 +87,7 @@ fn finish<V: Copy + Eq>(builder: Builder<V>, input: &Reader<'_>) -> Result<Steps
     builder.finish().map_err(|defect| input.malformed_before(defect))
 }
 
-/// The place in a shape that is being read.
+/// The position in a shape that is being read.
 struct Shape {
     /// The depths of the nodes still to come, the next one last; at most one a depth.
     pending: Vec<u16>,
@@ -172,7 +172,7 @@ impl<'a, 'b> BitReader<'a, 'b> {
         Ok(bit)
     }
 
-    /// Refuses a last byte whose unused bits are not zeros.
+    /// Rejects a last byte whose unused bits are not zeros.
     fn finish(self) -> Result<(), ClockError> {
         if self.byte == 0 { Ok(()) } else { Err(self.malformed(Defect::NotCanonical)) }
     }

@@ -1,4 +1,4 @@
-//! Matrix clocks: the own slot, the own row, and the lag of each other row behind it.
+//! Encoding of matrix clocks: the local slot, the local row, and each other row's lag behind it.
 
 use alloc::vec::Vec;
 
@@ -24,7 +24,7 @@ impl Wire for MatrixClock {
         let own = VectorClock::decode(input)?;
         let width = own.slots();
         let others_count = width.saturating_sub(1);
-        // An entry takes at least one byte, so a count beyond the rest of the input is refused
+        // An entry takes at least one byte, so a count beyond the rest of the input is rejected
         // before reserving.
         if others_count.saturating_mul(width) > input.left() {
             return Err(input.malformed_before(Defect::TooMany));

@@ -1,14 +1,14 @@
-//! Reads numbers and counts from untrusted bytes.
+//! A bounds-checked reader for untrusted input.
 
 use crate::{ClockError, Defect};
 
-/// The most bytes that a number takes.
+/// The maximum number of bytes that a number takes.
 const BYTES_MAX: usize = 10;
 
 /// Where the bits of the last of them go: of a 64-bit number only one is left.
 const LAST_SHIFT: u32 = 63;
 
-/// The bytes still to be read, and their offset.
+/// A cursor over encoded bytes that tracks its offset for error messages.
 ///
 /// ```
 /// use clocks::wire::Reader;
@@ -97,10 +97,10 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads the number of the items that follow, of at least `bytes_min` bytes each and at most
-    /// `count_max`.
+    /// Reads an item count of at most `count_max`, for items of at least `bytes_min` bytes each.
     ///
-    /// The input is long enough for that many, so it is safe to reserve space for them.
+    /// It checks that the remaining input can hold that many items, so it is safe to reserve space
+    /// for them.
     ///
     /// # Errors
     ///
@@ -114,7 +114,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads so many bytes as they are.
+    /// Reads `length` raw bytes.
     ///
     /// # Errors
     ///
@@ -127,7 +127,7 @@ impl<'a> Reader<'a> {
         Ok(bytes)
     }
 
-    /// Ends the reading.
+    /// Checks that all input was consumed.
     ///
     /// # Errors
     ///
@@ -142,7 +142,7 @@ impl<'a> Reader<'a> {
         self.bytes.len().saturating_sub(self.offset)
     }
 
-    /// The place of the next byte, from 0.
+    /// The offset of the next byte.
     #[must_use]
     pub const fn offset(&self) -> usize {
         self.offset

@@ -1,5 +1,5 @@
-//! Rosters: the epoch, the change that made them, and the actors in order. Clocks with names: the
-//! epoch and the vector.
+//! Encoding of rosters (the epoch, the latest membership change, the sorted actors) and of
+//! `NamedClock` (the epoch, the vector).
 
 use alloc::vec::Vec;
 

@@ -1,4 +1,4 @@
-//! Sparse vectors and deltas: the number of entries, and each behind its sorted actor.
+//! Encoding of version vectors and deltas: the number of entries, then the entries in actor order.
 //!
 //! - `VersionVector`: the count; for each entry the actor (as [`WireActor`]) and its counter.
 //! - `Delta`: the count; for each span the actor, the number before its first event, and how many

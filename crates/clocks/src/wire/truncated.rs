@@ -1,4 +1,4 @@
-//! Cut vectors: the number of missing entries, and those that are left.
+//! Encoding of truncated vectors: the number of dropped entries, then the kept ones.
 
 use alloc::vec::Vec;
 

@@ -1,4 +1,4 @@
-//! Values that programs keep under a key: a number, text, or bytes.
+//! Encoding of stored values: integers, strings and bytes.
 
 use alloc::string::String;
 use alloc::vec::Vec;

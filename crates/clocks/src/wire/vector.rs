@@ -1,5 +1,5 @@
-//! Dense clocks: the epoch, how many slots, and the counter of each. A clock of fixed width is its
-//! counters alone.
+//! Encoding of dense clocks: the epoch, the width, and each counter. An `ArrayClock` has only its
+//! counters.
 
 use alloc::vec::Vec;
 

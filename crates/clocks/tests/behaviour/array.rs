@@ -1,4 +1,4 @@
-//! A clock of fixed width says what the dense clock of the same counters says, without allocating.
+//! `ArrayClock` agrees with `VectorClock`, and does not allocate.
 
 use clocks::wire::Wire;
 use clocks::{ArrayClock, Causality, ClockError, Defect, Dot, VectorClock};
@@ -171,7 +171,7 @@ fn the_serde_form_of_an_array_clock_is_a_sequence_of_exactly_so_many_counters() 
     for text in ["[1,0]", "[1,0,4,0]", "[1,0,-4]", "{}", "7", "[1,0,18446744073709551616]"] {
         assert!(serde_json::from_str::<ArrayClock<3>>(text).is_err(), "{text}");
     }
-    // Not every format refuses a longer sequence by itself.
+    // Not every format rejects a longer sequence by itself.
     use serde::Deserialize as _;
     use serde::de::value::{Error, SeqDeserializer};
     let decode = |counters: &[u64]| {

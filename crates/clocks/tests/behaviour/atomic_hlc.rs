@@ -1,4 +1,4 @@
-//! A hybrid clock that threads share.
+//! `AtomicHlc` under concurrent use.
 
 use std::sync::Barrier;
 use std::thread;

@@ -1,5 +1,4 @@
-//! Mistakes that other clocks have shipped, each with its source, beyond those that stand with the
-//! type they belong to. These clocks make none of them.
+//! Regression tests for published bugs of other clock libraries, each with its source.
 
 use clocks::{
     Actor, Causality, ClockError, Dot, DriftPolicy, Hlc, HlcStamp, Roster, Stability, VectorClock,
@@ -23,8 +22,8 @@ fn retired() -> (Roster<&'static str>, Roster<&'static str>, [VectorClock; 2]) {
     (roster, next, [a, b])
 }
 
-// akka #23324, the first repair of #23318: each node dropped the removed member's entry, and the merge
-// of two such clocks, or of one with an older one, had it again.
+// akka #23324, the first repair of #23318: each node dropped the removed member's entry, and the
+// merge of two such clocks, or of one with an older one, had it again.
 #[test]
 fn akka_23324_no_merge_brings_an_entry_back_that_was_dropped() {
     let (_, next, old) = retired();
@@ -42,8 +41,8 @@ fn akka_23324_no_merge_brings_an_entry_back_that_was_dropped() {
 }
 
 // akka.net #8484: a lagging peer brought a removed member back, as nobody could tell "was removed"
-// from "has not heard of it yet". The epoch tells: of two actors that a clock does not have, one has
-// a place in the next epoch, and one has not.
+// from "has not heard of it yet". The epoch tells: of two actors that a clock does not have, one
+// has a place in the next epoch, and one has not.
 #[test]
 fn akka_net_8484_a_removed_member_is_told_from_one_not_heard_of_yet() {
     let (roster, next, [a, b]) = retired();
@@ -51,7 +50,8 @@ fn akka_net_8484_a_removed_member_is_told_from_one_not_heard_of_yet() {
     assert_eq!((grown.slot(&"gone"), roster.slot(&"new")), (None, None));
     let mut leader = grown.carry_forward(&next.carry_forward(&a).unwrap()).unwrap();
     leader.tick(grown.slot(&"new").unwrap()).unwrap();
-    // The peer that lags two epochs behind catches up by what its roster says, not by what is missing.
+    // The peer that lags two epochs behind catches up by what its roster says, not by what is
+    // missing.
     assert!(leader.merge(&b).is_err());
     let lagging = grown.carry_forward(&next.carry_forward(&b).unwrap()).unwrap();
     leader.merge(&lagging).unwrap();
@@ -60,8 +60,8 @@ fn akka_net_8484_a_removed_member_is_told_from_one_not_heard_of_yet() {
     assert_eq!(leader.slots(), 3);
 }
 
-// riak_kv #1027: the second of the start was part of a server's name, so that two lives in one second
-// had one name. riak_kv #1643: a life that had lost its state went on under the name before.
+// riak_kv #1027: the second of the start was part of a server's name, so that two lives in one
+// second had one name. riak_kv #1643: a life that had lost its state went on under the name before.
 #[test]
 fn riak_kv_1027_two_lives_of_an_actor_never_name_an_event_alike() {
     let first = Actor::new("paris", 1_700_000_000);
@@ -116,7 +116,7 @@ fn cockroach_23214_no_jump_of_the_wall_clock_stops_the_clock() {
         let mut last = HlcStamp::MIN;
         for hours in [0, 5, 1, 24, 2, 0, 24 * 365, 3] {
             let now_ms = START_MS + hours * HOUR_MS;
-            // Its own stamps are never refused, nor is the echo of one that it has sent.
+            // Its own stamps are never rejected, nor is the echo of one that it has sent.
             let sent = clock.send(now_ms).unwrap();
             let received = clock.receive(now_ms, sent).unwrap();
             let ticked = clock.tick(now_ms).unwrap();

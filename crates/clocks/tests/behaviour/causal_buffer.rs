@@ -1,4 +1,4 @@
-//! Whatever order messages arrive in, they come out in causal order, each exactly once.
+//! Causal delivery: messages are delivered exactly once and in causal order, for any arrival order.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ fn a_full_buffer_never_gets_stuck() {
         let all = broadcast(&mut source, actors, 40);
         let mut buffer = listener(actors, messages_max);
         let mut delivered = BTreeSet::new();
-        // Everything is offered again and again, the last first: what is refused comes back.
+        // Everything is offered again and again, the last first: what is rejected comes back.
         let mut rounds = 0;
         while delivered.len() < all.len() {
             rounds += 1;

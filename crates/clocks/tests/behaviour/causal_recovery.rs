@@ -1,5 +1,5 @@
-//! What a causal buffer names is enough to get what is missing, however little it holds; whoever fills
-//! it can be thrown out; and a group changes without losing what was in flight.
+//! Recovery of a causal buffer: fetching missing messages, evicting undeliverable ones, and
+//! flushing before a membership change.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ fn dot(actor: usize, counter: u64) -> Dot<usize> {
     Dot::new(actor, counter).unwrap()
 }
 
-/// What the refusal of a full buffer tells to fetch.
+/// What the rejection of a full buffer tells to fetch.
 fn needs(error: &ClockError) -> Option<Dot<usize>> {
     match error {
         ClockError::BufferFull { needs, .. } => *needs,
@@ -30,7 +30,10 @@ fn a_full_buffer_says_what_the_message_that_it_waits_for_needs() {
     let b1 = buffer.receive(1, stamp(&[0, 1, 1]), "b1").unwrap_err();
     let error = ClockError::BufferFull { messages_max: 1, needs: Some(dot(2, 1)) };
     assert_eq!(b1.error, error);
-    assert_eq!(error.to_string(), "1 messages wait, and no more may; message 2:1 is needed first");
+    assert_eq!(
+        error.to_string(),
+        "the buffer is full with 1 held messages; message 2:1 is needed first"
+    );
     buffer.receive(2, stamp(&[0, 0, 1]), "c1").unwrap();
     assert_eq!(buffer.pop().unwrap().message, "c1");
     let b1 = b1.value;
@@ -39,7 +42,7 @@ fn a_full_buffer_says_what_the_message_that_it_waits_for_needs() {
     assert_eq!(buffer.pop().unwrap().message, "b2");
 }
 
-/// Messages that wait for each other cannot be: no refusal names what is here already.
+/// Messages that wait for each other cannot be: no rejection names what is here already.
 #[test]
 fn a_refusal_names_nothing_that_is_here() {
     let mut buffer = CausalBuffer::new(stamp(&[0, 0, 0, 0]), 0, 2).unwrap();
@@ -60,7 +63,7 @@ struct Asking<'a> {
 }
 
 impl Asking<'_> {
-    /// Offers a message, and tells what is needed first if it is refused.
+    /// Offers a message, and tells what is needed first if it is rejected.
     fn offer(&mut self, arrival: usize) -> Option<Dot<usize>> {
         let said = &self.all[arrival];
         let receipt = self.buffer.receive(said.dot.0, said.stamp.clone(), arrival);
@@ -77,7 +80,7 @@ impl Asking<'_> {
         Some(needs)
     }
 
-    /// Offers a message and, as long as refusals name one, that one.
+    /// Offers a message and, as long as rejections name one, that one.
     fn pursue(&mut self, arrival: usize) {
         let mut wanted = Some(arrival);
         let mut refusals = 0;
@@ -191,7 +194,7 @@ fn who_fills_the_buffer_with_junk_can_be_thrown_out() {
         let junk = stamp(&[0, 0, 1000 + 2 * lie]);
         assert_eq!(buffer.receive(2, junk, "junk"), Ok(Receipt::Held));
     }
-    // In order passes, and the refusal of what is early names what is missing of it.
+    // In order passes, and the rejection of what is early names what is missing of it.
     assert_eq!(buffer.receive(1, stamp(&[0, 1, 0]), "b1"), Ok(Receipt::Ready));
     assert_eq!(buffer.pop().unwrap().message, "b1");
     let early = buffer.receive(1, stamp(&[0, 3, 0]), "b3").unwrap_err();
@@ -264,7 +267,7 @@ fn a_group_that_flushes_before_it_changes_delivers_what_was_in_flight() {
     }
     let new = old.retire(&"b", &stability.cut()).unwrap();
 
-    // Without a flush the message in flight is lost, and what follows it waits for ever.
+    // Without a flush the message in flight is lost, and what follows it waits forever.
     let mut hasty = Member::new("a", &new, new.carry_forward(a.buffer.delivered()).unwrap());
     let error = ClockError::EpochMismatch { own: 2, other: 1 };
     assert_eq!(hasty.receive(&in_flight), Err(error));

@@ -1,5 +1,5 @@
-//! The clocks say what happened before what: against the definition on every small clock, and
-//! against the causal history of every event in random executions.
+//! Happened-before, checked against the definition on all small clocks, and against causal
+//! histories in random executions.
 
 use std::collections::BTreeSet;
 

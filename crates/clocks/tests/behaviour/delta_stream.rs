@@ -1,4 +1,4 @@
-//! Deltas over links that lose, repeat and reorder: what can be read is exactly what was sent.
+//! Delta streams under loss, duplication and reordering: every decoded stamp equals the one sent.
 
 use std::collections::BTreeMap;
 
@@ -53,7 +53,8 @@ fn grow(g: &mut Gen, clock: &mut VectorClock) {
     }
 }
 
-/// Takes some message out of the link: any of them, which stays there for a second time now and then.
+/// Takes some message out of the link: any of them, which stays there for a second time now and
+/// then.
 fn take<T: Clone>(g: &mut Gen, link: &mut Vec<T>) -> Option<T> {
     let place = below(g, link.len().max(1) as u64) as usize;
     let message = link.get(place)?.clone();
@@ -203,8 +204,8 @@ impl Pair {
     }
 }
 
-/// Frames and acknowledgements over two bad links, while either side loses its state in one round of
-/// 40, or never: the sender then takes a new stream number, the receiver keeps its own.
+/// Frames and acknowledgements over two bad links, while either side loses its state in one round
+/// of 40, or never: the sender then takes a new stream number, the receiver keeps its own.
 fn run(seed: u64, window_frames: u8, restarts: bool, seen: &mut Seen) {
     let mut g = Gen::from_size_and_seed(30, seed);
     let mut pair = Pair::new(window_frames);

@@ -1,5 +1,5 @@
-//! Siblings against a model that keeps whole causal histories, and bugs of other stores that this one
-//! does not have.
+//! `DvvSet` against a model with full causal histories, and regression tests for bugs of other
+//! stores.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -258,8 +258,8 @@ impl PlainVersionVector {
     }
 }
 
-/// riak_kv #746: two clients that read and write by turns made siblings without end, though never more
-/// than two writes are concurrent.
+/// riak_kv #746: two clients that read and write by turns made siblings without end, though never
+/// more than two writes are concurrent.
 #[test]
 fn interleaved_read_and_write_cycles_never_explode() {
     let (mut dotted, mut plain) = (Set::new(), PlainVersionVector::default());
@@ -297,8 +297,9 @@ fn siblings_never_outnumber_the_clients_of_a_server_that_read_before_they_write(
     }
 }
 
-/// riak_kv #679, #1094, #1643, and #1027 (lives told apart by the second only): a server lost its state and counted from 1 again, so that its new writes had
-/// the names of old ones, and vanished with the next merge.
+/// riak_kv #679, #1094, #1643, and #1027 (lives told apart by the second only): a server lost its
+/// state and counted from 1 again, so that its new writes had the names of old ones, and vanished
+/// with the next merge.
 #[test]
 fn a_write_after_a_loss_of_state_survives_under_the_next_incarnation() {
     let blind = ReadContext::new();
@@ -369,7 +370,7 @@ fn a_context_used_twice_makes_siblings_not_losses() {
 }
 
 /// The reference keeps the winner under the last dot of its actor, so that replicas that chose and
-/// replicas that did not could hold different values for one dot, for ever.
+/// replicas that did not could hold different values for one dot, forever.
 #[test]
 fn a_reconciled_value_reaches_every_replica() {
     let mut paris = Set::new();

@@ -1,4 +1,4 @@
-//! The compact form of events and of Lamport's times, and of actors of every kind in sorted lists.
+//! The wire encoding of dots, Lamport times and sorted actor IDs.
 
 use clocks::wire::{Wire, WireActor};
 use clocks::{

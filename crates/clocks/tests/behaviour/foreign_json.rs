@@ -26,7 +26,7 @@ fn a_map_from_actor_to_counter_is_read_in_any_order() {
 fn a_map_that_says_two_things_of_an_actor_is_refused() {
     let refused = serde_json::from_str::<Named>(r#"{"bob": 1, "alice": 3, "bob": 2}"#);
     let text = refused.unwrap_err().to_string();
-    assert!(text.starts_with("the actor at place 2 stands there twice"), "{text}");
+    assert!(text.starts_with("the actor at index 2 is a duplicate"), "{text}");
     assert!(serde_json::from_str::<Named>(r#"{"bob": -1}"#).is_err());
     assert!(serde_json::from_str::<Named>(r#""bob""#).is_err());
 }

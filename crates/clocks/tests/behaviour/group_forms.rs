@@ -1,4 +1,4 @@
-//! The encodings of rosters and matrix clocks: one for each value, and nothing else is decoded.
+//! The encodings of rosters and matrix clocks are canonical.
 
 use clocks::wire::{Wire, write_u64};
 use clocks::{Actor, ClockError, Defect, MatrixClock, Roster, Stability};

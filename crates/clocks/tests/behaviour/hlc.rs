@@ -1,5 +1,5 @@
-//! Hybrid logical time: stamps extend happened-before under any wall clocks, and no peer can drag
-//! a clock farther than the policy allows.
+//! Hybrid logical clocks: stamps respect happened-before under any wall clocks, and no peer can
+//! advance a clock beyond the drift policy.
 
 use clocks::{ClockError, DriftPolicy, Hlc, HlcStamp, wire::Wire};
 use quickcheck::{Arbitrary, Gen};
@@ -262,7 +262,8 @@ fn no_adversary_moves_a_clock_beyond_now_and_the_bound() {
     });
 }
 
-/// hlc-gen 2.0.0 gives no stamp after 4,194,304 events in one millisecond. Here the count carries over.
+/// hlc-gen 2.0.0 gives no stamp after 4,194,304 events in one millisecond. Here the count carries
+/// over.
 #[test]
 fn beyond_the_bound_a_peer_cannot_make_a_millisecond_of_less_than_32_768_events() {
     let ahead_max_ms = 500;

@@ -1,4 +1,4 @@
-//! Mistakes that other hybrid clocks have shipped, each with its source. This one makes none.
+//! Regression tests for published bugs of other hybrid logical clocks, each with its source.
 
 use clocks::{ClockError, DriftPolicy, Hlc, HlcStamp};
 
@@ -66,7 +66,7 @@ fn a_peer_whose_stamp_is_above_is_refused_until_now_catches_up_or_the_operator_d
     assert_eq!(a.ahead_ms(NOW_MS), FAST_MS);
     // What cannot move the receiver is understood, however far ahead of its wall clock.
     assert!(b.receive(NOW_MS, sent).unwrap() > sent);
-    // What would move it is refused, until `now` and the bound are as far.
+    // What would move it is rejected, until `now` and the bound are as far.
     let above = b.send(NOW_MS).unwrap();
     let refused = ClockError::TooFarAhead { ahead_ms: FAST_MS + 9, ahead_max_ms: 500 };
     assert_eq!(a.receive(NOW_MS, above), Err(refused.clone()));
@@ -101,7 +101,8 @@ fn a_persisted_time_from_too_far_ahead_is_refused_when_restored() {
     assert!(accepted.tick(NOW_MS).unwrap() > persisted);
 }
 
-// zenoh-plugin-ros2dds #40: a robot that had been offline, with its wall clock behind, was refused.
+// zenoh-plugin-ros2dds #40: a robot that had been offline, with its wall clock behind, was
+// rejected.
 #[test]
 fn stamps_from_long_ago_are_accepted() {
     let mut clock = clock_at(stamp(NOW_MS, 0));
@@ -112,7 +113,7 @@ fn stamps_from_long_ago_are_accepted() {
     }
 }
 
-// elixir hlclock #22, first part: abs() in the check refused old stamps as if they were ahead.
+// elixir hlclock #22, first part: abs() in the check rejected old stamps as if they were ahead.
 #[test]
 fn a_stamp_far_behind_is_not_taken_for_one_far_ahead() {
     let mut clock = Hlc::new(DriftPolicy::Reject { ahead_max_ms: 0 });
@@ -131,7 +132,7 @@ fn sending_is_never_refused_for_drift() {
     assert_eq!(clock.tick(0), Ok(stamp(NOW_MS + YEAR_MS, 2)));
 }
 
-// evolu #709: one bound served as tolerance for peers, for the own clock, and for stored stamps.
+// evolu #709: one bound served as tolerance for peers, for the local clock, and for stored stamps.
 #[test]
 fn the_bound_for_peers_does_not_bind_the_own_clock_nor_what_is_restored() {
     let persisted = stamp(NOW_MS + 10_000, 0);
@@ -208,8 +209,8 @@ fn the_count_after_the_last_millisecond_is_an_error() {
 }
 
 // nodedb #264: the rule for receipt existed, and nothing called it. Here the receipt's stamp is
-// `#[must_use]`; the doctest of `Hlc::receive` shows that dropping it does not compile. What is left
-// to show is that a receipt cannot be skipped without the order noticing.
+// `#[must_use]`; the doctest of `Hlc::receive` shows that dropping it does not compile. What is
+// left to show is that a receipt cannot be skipped without the order noticing.
 #[test]
 fn a_send_without_the_receipt_before_it_is_not_above_the_message() {
     let remote = stamp(NOW_MS + 100, 0);

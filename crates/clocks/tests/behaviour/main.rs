@@ -1,4 +1,4 @@
-//! What the crate promises, a subject a module, in one program so that it is built and linked once.
+//! The guarantees of the crate, one topic per module, in a single test binary.
 
 #[path = "../common/broadcast.rs"]
 mod broadcast;

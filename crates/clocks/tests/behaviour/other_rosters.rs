@@ -1,4 +1,4 @@
-//! What belongs to another roster, or to another epoch of the same one, is not taken for one's own.
+//! Clocks and cuts of another roster or epoch are rejected.
 
 use clocks::wire::Wire;
 use clocks::{

@@ -1,5 +1,4 @@
-//! What the clocks refuse, and mistakes of other clocks that these do not make. A refused
-//! operation changes nothing.
+//! Error cases: invalid operations fail, and leave the clock unchanged.
 
 use clocks::{Causality, ClockError, Defect, Dot, HlcStamp, Lamport, VectorClock};
 
@@ -135,7 +134,8 @@ fn an_event_that_cannot_be_counted_is_an_error() {
     assert_eq!(vector.compare(&before), Ok(Causality::Equal));
 }
 
-/// The variants of an enum of `src/error.rs`, in their order: an error without its text below fails.
+/// The variants of an enum of `src/error.rs`, in their order: an error without its text below
+/// fails.
 fn variants(name: &str) -> Vec<&'static str> {
     let source = include_str!("../../src/error.rs");
     let (_, after) = source.split_once(&format!("pub enum {name} {{")).unwrap();
@@ -189,11 +189,11 @@ fn every_error_says_what_was_refused() {
             E::EpochMismatch { own, other },
             "epoch 2 is not epoch 1: its slots may belong to other actors",
         ),
-        (E::RosterMismatch, "the roster of that epoch is another one"),
+        (E::RosterMismatch, "the epoch matches, but the roster is a different one"),
         (E::UnknownActor, "the roster has no such actor"),
-        (E::DuplicateActor { index: 3 }, "the actor at place 3 stands there twice"),
+        (E::DuplicateActor { index: 3 }, "the actor at index 3 is a duplicate"),
         (E::EpochExhausted, "the epoch would exceed 64 bits"),
-        (E::WidthMismatch { own: 1, other: 2 }, "a width of 2 slots is not the width of 1"),
+        (E::WidthMismatch { own: 1, other: 2 }, "expected a width of 1 slots, found 2"),
         (E::StillMember, "the actor has not left"),
         (E::LastMember, "the last member cannot leave"),
         (E::LeftAlready { last: 4 }, "the actor has left already, after event 4"),
@@ -203,16 +203,16 @@ fn every_error_says_what_was_refused() {
         ),
         (
             E::BeyondLast { counter: 5, last: 4 },
-            "event 5 is claimed of an actor that left after event 4",
+            "the clock contains event 5 of an actor that left after event 4",
         ),
         (E::NoEvent { slot: 3 }, "the stamp counts no message of its sender in slot 3"),
         (
             E::UnsentMessage { counter: 5, sent: 4 },
-            "the stamp knows our message 5, of which we have sent 4",
+            "the stamp counts 5 messages of this actor, which has sent 4",
         ),
         (
             E::BufferFull { messages_max: 8, needs: Dot::new(2, 7) },
-            "8 messages wait, and no more may; message 2:7 is needed first",
+            "the buffer is full with 8 held messages; message 2:7 is needed first",
         ),
         (
             E::DeltaGap { after: 5, known: 4 },
@@ -220,7 +220,7 @@ fn every_error_says_what_was_refused() {
         ),
         (
             E::DotInPast { counter: 3, known: 4 },
-            "event 3 is in the past, which has the actor's events up to 4",
+            "event 3 is in its own causal past, which has the actor's events up to 4",
         ),
         (
             E::ContextAhead { claimed: 5, known: 4 },
@@ -235,12 +235,15 @@ fn every_error_says_what_was_refused() {
             E::BloomMismatch { own: (8, 1), other: (9, 2) },
             "a Bloom clock of 9 counters and 2 hashes is not one of 8 and 1",
         ),
-        (E::OverlappingIds, "both stamps own the same part"),
+        (E::OverlappingIds, "the identities of the stamps overlap"),
         (E::TooDeep { depth_max: 8 }, "the tree would be deeper than 8"),
         (E::TooManyLeaves { leaves: 9, leaves_max: 8 }, "9 leaves exceed the limit of 8"),
         (E::StreamMismatch { own, other }, "a frame of stream 2 is not one of stream 1"),
-        (E::MissingBase { frame: 5, base: 3 }, "frame 5 builds on frame 3, which is not held"),
-        (E::FrameConflict { frame: 5 }, "frame 5 came before with another stamp"),
+        (
+            E::MissingBase { frame: 5, base: 3 },
+            "frame 5 is a delta from frame 3, which is not available",
+        ),
+        (E::FrameConflict { frame: 5 }, "frame 5 was already received with a different stamp"),
         (
             E::UnknownFrame { frame: 5, last: 4 },
             "frame 5 was acknowledged, but the last that was sent is 4",
@@ -260,17 +263,17 @@ fn every_defect_says_what_is_wrong() {
         "Defect",
         &[
             (D::Ended, "the encoding ends too early"),
-            (D::Surplus, "bytes follow after the end"),
+            (D::Surplus, "the encoding has trailing bytes"),
             (D::TooLarge, "the number is too large for its type"),
             (D::Overlong, "the number is written with more bytes than it needs"),
-            (D::TooMany, "more items are promised than can follow"),
+            (D::TooMany, "the item count exceeds the remaining input or the limit"),
             (D::ZeroCounter, "a counter is zero"),
             (D::NotSorted, "the items are not in strictly increasing order"),
             (D::NotText, "the name is not valid UTF-8"),
             (D::TooDeep, "the tree is too deep"),
             (D::NotCanonical, "the value is not in its canonical form"),
-            (D::UnknownTag, "nothing known begins like this"),
-            (D::NotAllowed, "no value has such a part"),
+            (D::UnknownTag, "the tag is unknown"),
+            (D::NotAllowed, "a component is invalid for this type"),
             (D::NotPrinted, "expected the form that `Display` prints for this type"),
             (D::MissingComma, "expected a comma after the counter, or quotes around the name"),
             (D::BadQuotes, "expected one quoted name, with the escapes of JSON"),

@@ -1,4 +1,4 @@
-//! An actor is dropped only when everybody has seen its last event, and dropping it changes no order.
+//! Actor retirement: it requires a stable cut, and preserves the order of clocks.
 
 use clocks::wire::Wire;
 use clocks::{Causality, ClockError, Dot, MatrixClock, Roster, Stability, VectorClock};
@@ -212,7 +212,7 @@ fn akka_23318_a_removed_member_does_not_come_back_with_a_lagging_peer_s_gossip()
 }
 
 // riak_core #613, riak_kv #37: clocks were pruned by size, and two nodes with other limits made
-// siblings of equal values for ever.
+// siblings of equal values forever.
 #[test]
 fn riak_core_613_two_nodes_that_retired_agree_on_every_order() {
     let roster = Roster::new(1, 0..9_u32).unwrap();
@@ -237,8 +237,8 @@ fn riak_core_613_two_nodes_that_retired_agree_on_every_order() {
     }
 }
 
-// super-productivity #9105, yjs #415: each installation took a new id, until clocks were full of ids
-// that nobody used.
+// super-productivity #9105, yjs #415: each installation took a new id, until clocks were full of
+// ids that nobody used.
 #[test]
 fn super_productivity_9105_a_churn_of_ids_keeps_clocks_narrow() {
     let mut roster = Roster::new(0, ["server".to_string()]).unwrap();
@@ -577,8 +577,8 @@ fn a_matrix_clock_that_cannot_count_a_receipt_learns_nothing_from_it() {
 
 #[test]
 fn a_matrix_clock_that_would_learn_its_own_last_number_learns_nothing() {
-    // Slot 1 of 2 in epoch 1, which claims the last event of slot 0 and none of its own; the other's
-    // row does not lag.
+    // Slot 1 of 2 in epoch 1, which claims the last event of slot 0 and none of its own; the
+    // other's row does not lag.
     let mut bytes = vec![1, 1, 2];
     clocks::wire::write_u64(u64::MAX, &mut bytes);
     bytes.extend([0, 0, 0]);

@@ -1,4 +1,4 @@
-//! The serde form: it survives a round trip, and hostile input is refused within bounds.
+//! The serde form: it survives a round trip, and hostile input is rejected within bounds.
 #![cfg(feature = "serde")]
 
 use clocks::{Causality, Lamport, LamportStamp, VectorClock};

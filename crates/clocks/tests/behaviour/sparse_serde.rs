@@ -102,7 +102,7 @@ fn more_runs_than_allowed_are_refused() {
     let full: DotSet<u8> = serde_json::from_str(&runs(runs_max)).unwrap();
     assert_eq!(full.runs(), runs_max);
     refused::<DotSet<u8>>(&runs(runs_max + 1), "at most 65536 entries");
-    // Over two actors together it is the set that refuses.
+    // Over two actors together it is the set that rejects.
     let text = serde_json::to_string(&full).unwrap();
     let text = text.replacen("[7,", "[6,[[1,1]]],[7,", 1);
     refused::<DotSet<u8>>(&text, "65536 runs");

@@ -1,4 +1,4 @@
-//! Text that clocks print is read back, and other text is refused at the byte that shows it.
+//! Text formats: printed clocks parse back, and parse errors report the byte offset.
 
 use std::fmt::{Debug, Display};
 use std::str::FromStr;

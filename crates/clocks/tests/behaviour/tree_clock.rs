@@ -1,4 +1,4 @@
-//! A tree clock says what a vector clock says.
+//! `TreeClock` agrees with `VectorClock`.
 #![cfg(feature = "tree-clock")]
 
 use clocks::{Causality, ClockError, TreeClock, VectorClock};

@@ -1,4 +1,4 @@
-//! Cut vectors say nothing that their originals could deny, and as much as can be said.
+//! Comparisons of truncated vectors are sound and as precise as possible.
 
 use clocks::wire::Wire;
 use clocks::{Causality, ClockError, Defect, Dot, Truncated, TruncatedOrder, VersionVector};
@@ -152,8 +152,8 @@ fn whether_an_event_is_known_is_answered_only_if_certain() {
     }
 }
 
-/// super-productivity #8755: a stored clock was cut by size, a concurrent write then compared as greater
-/// than it, and was accepted: the stored change was lost.
+/// super-productivity #8755: a stored clock was cut by size, a concurrent write then compared as
+/// greater than it, and was accepted: the stored change was lost.
 #[test]
 fn a_write_that_is_concurrent_to_a_cut_clock_is_never_called_its_successor() {
     let stored = VersionVector::from_pairs([("desk", 9), ("phone", 1), ("web", 4)]).unwrap();
@@ -168,8 +168,9 @@ fn a_write_that_is_concurrent_to_a_cut_clock_is_never_called_its_successor() {
     assert_eq!(cut.compare(&later), TruncatedOrder::NotAfter, "before or concurrent");
 }
 
-/// riak_core #613 and riak_kv #37: replicas that cut their clocks, or cut them to different sizes, never
-/// agreed, and made siblings with each exchange. Here a clock only grows, and is exchanged whole.
+/// riak_core #613 and riak_kv #37: replicas that cut their clocks, or cut them to different sizes,
+/// never agreed, and made siblings with each exchange. Here a clock only grows, and is exchanged
+/// whole.
 #[test]
 fn replicas_agree_after_one_exchange_because_nothing_is_cut_by_size() {
     let whole = Vector::from_pairs((0..50).map(|actor| (actor, 1))).unwrap();

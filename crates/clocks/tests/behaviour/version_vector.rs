@@ -1,5 +1,5 @@
-//! Sparse vectors: the laws of their lattice, what is refused, what is allocated, and the bugs of
-//! others that they must not have.
+//! Version vectors: lattice laws, errors, allocations, and regression tests for bugs of other
+//! libraries.
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
@@ -325,7 +325,7 @@ fn a_vector_is_shown_with_its_actors_and_counters() {
 }
 
 /// crdts 7.3.2: a deserialised `{7:0}` compares `Greater` with `{}`, and `{}` with it. Here a
-/// counter of zero is dropped, or refused where it was decoded.
+/// counter of zero is dropped, or rejected where it was decoded.
 #[test]
 fn crdts_a_zero_entry_is_not_greater_than_none() {
     let zero = Vector::from_pairs([(7, 0)]).unwrap();

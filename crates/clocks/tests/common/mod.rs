@@ -1,4 +1,4 @@
-//! Laws that quickcheck tries on the same cases in every run.
+//! A quickcheck runner with a fixed seed.
 
 /// Turns functions that return whether a law holds into tests.
 ///

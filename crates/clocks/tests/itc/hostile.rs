@@ -1,4 +1,5 @@
-//! The forms of an interval tree clock: one for each value, and hostile input is refused in bounds.
+//! The encodings of interval tree clocks are canonical, and malformed input is rejected in bounded
+//! memory.
 
 use crate::paper::{PaperEvents, events, events_bytes, ids, pack, stamp};
 use clocks::itc::{DEPTH_MAX, Events, LEAVES_MAX, Stamp};
@@ -279,7 +280,7 @@ mod serde_form {
 
     #[test]
     fn too_many_leaves_are_refused_at_the_first_too_many() {
-        // Every leaf is alike, so the tree is deep enough to go on for ever only by its leaves.
+        // Every leaf is alike, so the tree is deep enough to go on forever only by its leaves.
         let endless = (0..).map(|leaf: u64| (17_u16, leaf % 2));
         let input = serde::de::value::SeqDeserializer::<_, serde::de::value::Error>::new(
             endless.take(LEAVES_MAX * 2).map(|(depth, value)| Pair(depth, value)),

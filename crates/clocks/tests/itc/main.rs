@@ -1,5 +1,5 @@
-//! Interval tree clocks order events exactly as their causal histories do, whoever forks, joins and
-//! leaves; and every operation gives what the paper's definition gives.
+//! Interval tree clocks agree with causal histories and with the paper's definitions, under any
+//! sequence of forks and joins.
 
 mod hostile;
 mod paper;
@@ -136,7 +136,7 @@ fn every_stamp_stays_in_its_canonical_form_and_ids_stay_disjoint() {
         let mut system = System::new();
         for _ in 0..80 {
             system.step(g);
-            // Decoding refuses whatever is not canonical.
+            // Decoding rejects whatever is not canonical.
             for (stamp, _) in &system.actors {
                 assert_eq!(Stamp::from_bytes(&stamp.to_bytes()).as_ref(), Ok(stamp));
             }
@@ -406,8 +406,8 @@ fn overlapping_parts_of_different_size_are_refused_too() {
     assert_eq!(half.join(whole).unwrap_err().error, ClockError::OverlappingIds);
 }
 
-// treeclocks 0.5.1: who knows `2` and learns its own past `(0, 1, 0)` then knows `(2, 1, 0)`, an event
-// that never happened. No join with a leaf collapses a tree, so under churn trees only grow.
+// treeclocks 0.5.1: who knows `2` and learns its own past `(0, 1, 0)` then knows `(2, 1, 0)`, an
+// event that never happened. No join with a leaf collapses a tree, so under churn trees only grow.
 #[test]
 fn to_learn_the_own_past_changes_nothing() {
     let mut a = Stamp::seed();

@@ -1,5 +1,5 @@
-//! The paper's definitions as they stand there (sections 5.2 and 5.3): trees, relative counts,
-//! recursion. Slow and plain, to compare with.
+//! A reference implementation that follows sections 5.2 and 5.3 of the paper: recursive trees with
+//! relative counts.
 
 use std::fmt;
 

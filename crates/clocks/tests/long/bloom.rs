@@ -139,8 +139,8 @@ fn events_of_unrelated_groups_look_ordered_about_as_often_as_predicted() {
     }
 }
 
-/// A shared past makes concurrent clocks alike: there the formula promises too much, and more so the
-/// longer the past. More counters help all the same.
+/// A shared past makes concurrent clocks alike: there the formula promises too much, and more so
+/// the longer the past. More counters help all the same.
 #[test]
 fn related_events_look_ordered_more_often_than_predicted() {
     for events in [60, 240] {

@@ -1,4 +1,5 @@
-//! Whatever order messages arrive in, they come out in causal order: every order of small executions, and random ones.
+//! Causal delivery under every arrival order of small executions, and under random orders of larger
+//! ones.
 
 use std::collections::BTreeSet;
 

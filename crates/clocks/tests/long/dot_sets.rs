@@ -279,7 +279,8 @@ fn a_run_too_many_is_refused_and_changes_nothing() {
 }
 
 /// yrs #525 (2025): the state vector of an update names the last block of each client, also when it
-/// lies beyond a gap, so that a peer never sends what is missing. Ours names the last event before the first gap.
+/// lies beyond a gap, so that a peer never sends what is missing. Ours names the last event before
+/// the first gap.
 #[test]
 fn yrs_525_the_vector_stops_at_the_first_gap() {
     let mut context = DotContext::new();

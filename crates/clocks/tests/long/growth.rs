@@ -1,4 +1,4 @@
-//! How large stamps become when actors come and go: the curve that the crate's front page shows.
+//! The size of interval tree clocks under churn, as shown in `docs/membership.md`.
 
 use clocks::itc::Stamp;
 use clocks::wire::Wire;

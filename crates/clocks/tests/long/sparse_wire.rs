@@ -1,5 +1,4 @@
-//! Sparse vectors, deltas and sets of dots on the wire: what is written is read again, and nothing
-//! else is.
+//! The wire encoding of version vectors, deltas and dot sets round-trips and is canonical.
 
 use clocks::wire::{Reader, Wire, WireActor, write_count, write_u64};
 use clocks::{
@@ -231,8 +230,8 @@ fn a_foreign_actor_that_breaks_its_promise_is_refused() {
     }
 }
 
-/// collabs #70, peer-base #130, couchbase sync_gateway #867: whole clocks with every message were most
-/// of the traffic, and compressing them was not enough.
+/// collabs #70, peer-base #130, couchbase sync_gateway #867: whole clocks with every message were
+/// most of the traffic, and compressing them was not enough.
 #[test]
 fn a_delta_of_four_actors_of_sixty_four_is_a_tenth_of_the_vector() {
     // As far apart as random names would be.

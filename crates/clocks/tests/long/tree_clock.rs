@@ -1,4 +1,4 @@
-//! A tree clock says what a vector clock says.
+//! `TreeClock` agrees with `VectorClock` in random executions.
 
 #![cfg(feature = "tree-clock")]
 

@@ -1,0 +1,13 @@
+//! Guides, included from the crate's `docs` directory.
+
+#[doc = include_str!("../docs/guarantees.md")]
+pub mod guarantees {}
+
+#[doc = include_str!("../docs/guide.md")]
+pub mod guide {}
+
+#[doc = include_str!("../docs/membership.md")]
+pub mod membership {}
+
+#[doc = include_str!("../docs/serialization.md")]
+pub mod serialization {}
