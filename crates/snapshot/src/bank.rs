@@ -1,7 +1,7 @@
-//! A demonstration: accounts that send each other money.
+//! The bank example: accounts that transfer money to each other.
 //!
-//! The total is constant if money in transit is counted, so an inconsistent cut has a wrong total. Nothing is stored: a
-//! bank that restarts opens with its initial balance.
+//! The total, including money in transit, is constant, so an inconsistent cut shows up as a wrong
+//! total. Nothing is persisted: after a restart, an account has its initial balance.
 
 use alloc::vec::Vec;
 use core::convert::Infallible;
@@ -42,7 +42,7 @@ pub struct Bank {
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Transfer {
-    /// The client's name for the request.
+    /// The request ID.
     pub id: RequestId,
     /// The receiving account.
     pub to: NodeId,
@@ -84,7 +84,8 @@ impl Ends for BankEvent {
 }
 
 impl Bank {
-    /// Creates an account that holds `balance`. The balances of all accounts must add up to at most 2⁶⁴ - 1.
+    /// Creates an account that holds `balance`. The balances of all accounts must add up to at most
+    /// 2⁶⁴ - 1.
     #[must_use]
     pub const fn new(balance: u64) -> Self {
         Self { balance, refused: 0 }
@@ -96,7 +97,7 @@ impl Bank {
         self.balance
     }
 
-    /// The number of refused transfers.
+    /// The number of rejected transfers.
     #[must_use]
     pub const fn refused(&self) -> u64 {
         self.refused
@@ -144,7 +145,7 @@ impl Recover for Bank {
     }
 }
 
-/// A carrier of money: a recorded account, or a message.
+/// A value that holds money: a recorded account or a message.
 pub trait Money {
     /// The amount.
     fn money(&self) -> u64;

@@ -1,21 +1,21 @@
-//! The initiator's part of a snapshot: it combines the reports of all members into a global state.
+//! The initiator role: assembles the reports of all members into a global state.
 //!
 //! # Rules
 //!
 //! 1. A snapshot is complete when every member has reported.
-//! 2. *One incarnation each*: every marker of a node was sent by the incarnation that recorded its state. Otherwise the
-//!    node restarted in between, and the snapshot is aborted, never completed. Markers of a former incarnation do not
-//!    show which messages the present one had sent.
-//! 3. The first failure that a participant reports, or the timeout, ends the snapshot.
-//! 4. The result goes to every client that the snapshot serves, and to every node that has joined it. `waiting.rs` has the
-//!    rules of the clients.
+//! 2. *One incarnation per node*: all markers of a node must come from the incarnation that
+//!    recorded its state. Otherwise the node restarted in between, and the snapshot is aborted.
+//!    Markers of an earlier incarnation do not delimit the messages of the current one.
+//! 3. The first failure that a participant reports, or the timeout, aborts the snapshot.
+//! 4. The result goes to every client that the snapshot serves, and to every node that joined it:
+//!    see `waiting.rs`.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use transport::{NodeId, RequestId, Time};
 
-use crate::waiting::Ask;
+use crate::waiting::Pending;
 use crate::{AbortReason, GlobalSnapshot, LocalState, Report, SnapshotId};
 
 /// The snapshots that this node has started, in order.
@@ -27,7 +27,7 @@ pub(crate) struct Collections<S, M> {
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Collection<S, M> {
-    asks: Vec<Ask>,
+    asks: Vec<Pending>,
     /// The nodes whose clients it serves too.
     joined: Vec<NodeId>,
     id: SnapshotId,
@@ -37,7 +37,7 @@ struct Collection<S, M> {
 
 /// The result of a snapshot.
 pub(crate) struct Verdict<S, M> {
-    pub(crate) asks: Vec<Ask>,
+    pub(crate) asks: Vec<Pending>,
     pub(crate) joined: Vec<NodeId>,
     pub(crate) id: SnapshotId,
     pub(crate) outcome: Result<GlobalSnapshot<S, M>, AbortReason>,
@@ -57,7 +57,7 @@ impl<S, M> Collections<S, M> {
         asks.any(|ask| ask.request == request)
     }
 
-    pub(crate) fn begin(&mut self, asks: Vec<Ask>, id: SnapshotId, deadline: Time) {
+    pub(crate) fn begin(&mut self, asks: Vec<Pending>, id: SnapshotId, deadline: Time) {
         self.active.push(Collection {
             asks,
             joined: Vec::new(),
@@ -111,13 +111,13 @@ impl<S, M> Collections<S, M> {
         Ok(self.end(place, verdict))
     }
 
-    /// Gives up every snapshot. Returns the requests that they served.
-    pub(crate) fn give_up_all(&mut self) -> Vec<Ask> {
+    /// Aborts all snapshots, and returns the requests that they served.
+    pub(crate) fn give_up_all(&mut self) -> Vec<Pending> {
         let collections = self.active.drain(..);
         collections.flat_map(|collection| collection.asks).collect()
     }
 
-    /// Rule 3: ends the first snapshot whose time is over.
+    /// Rule 3: aborts the first snapshot that has timed out.
     pub(crate) fn expire(&mut self, now: Time) -> Option<Verdict<S, M>> {
         let place = self.active.iter().position(|it| it.deadline <= now)?;
         let reports = &self.active.get(place)?.reports;
@@ -150,7 +150,7 @@ impl<S, M> Collection<S, M> {
         for (_, local) in self.reports.values() {
             for channel in &local.channels {
                 let node = channel.from;
-                let recorded = self.reports.get(&node).map(|(life, _)| *life);
+                let recorded = self.reports.get(&node).map(|(incarnation, _)| *incarnation);
                 if recorded != Some(channel.incarnation) {
                     return Err(AbortReason::Restarted { node });
                 }

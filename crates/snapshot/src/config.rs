@@ -1,4 +1,4 @@
-//! The configuration of a snapshotting process.
+//! The configuration of the snapshot wrapper.
 
 use alloc::vec::Vec;
 
@@ -30,29 +30,34 @@ pub struct SnapshotConfig<C> {
     pub node: NodeId,
     /// All nodes whose state belongs to a snapshot. The same on all nodes.
     pub members: Vec<NodeId>,
-    /// The nodes with a channel to this node. Messages from other nodes reach the process inside and are in no
-    /// snapshot.
+    /// The nodes with a channel to this node. Messages from other nodes are delivered, but never
+    /// recorded.
     pub senders: Vec<NodeId>,
-    /// The nodes to which this node has a channel. Both ends must name the same channels. Every member must be
-    /// reachable from an initiator, else its snapshots end with a timeout. Reports go directly to the initiator, over a
-    /// link that need not be a channel.
+    /// The nodes to which this node has a channel. Both ends must list the same channels. Every
+    /// member must be reachable from an initiator, or its snapshots time out. Reports go directly
+    /// to the initiator, even without a channel to it.
     pub receivers: Vec<NodeId>,
-    /// The most concurrent snapshots at this node, including those of other initiators; above zero. A node begins at most
-    /// its share, this divided by the number of members, and at least one. Further requests share a later snapshot, or
-    /// that of another initiator. Default 16.
+    /// The maximum number of concurrent snapshots at this node, including those of other
+    /// initiators. Must be positive. Default: 16.
+    ///
+    /// A node initiates at most its share of this limit: the limit divided by the number of
+    /// members, and at least one. Further requests share a later snapshot of this node or of
+    /// another initiator.
     pub recordings_max: usize,
-    /// The most messages that a snapshot may record of one channel. Default 4,096.
+    /// The maximum number of messages that a snapshot records per channel. Default: 4,096.
     pub channel_messages_max: usize,
-    /// The most time for a snapshot in nanoseconds, at its initiator and at each participant, each by its own clock.
-    /// Default: 10 s. It must exceed the time that a marker and a report take on the slowest path, and the longest
+    /// The timeout of a snapshot in nanoseconds, measured locally by the initiator and by each
+    /// participant. Default: 10 s.
+    ///
+    /// It must exceed the latency of a marker plus a report on the slowest path, and the longest
     /// pause that should not abort a snapshot.
     pub timeout_ns: u64,
-    /// The configuration of the process inside.
+    /// The configuration of the inner process.
     pub process: C,
 }
 
 impl<C> SnapshotConfig<C> {
-    /// A full mesh of `members`, with the default limits.
+    /// Creates a configuration for a full mesh of `members`, with the default limits.
     pub fn new(node: NodeId, members: impl IntoIterator<Item = NodeId>, process: C) -> Self {
         let members: Vec<NodeId> = members.into_iter().collect();
         let others = members.iter().copied().filter(|&member| member != node);
@@ -71,7 +76,7 @@ impl<C> SnapshotConfig<C> {
         }
     }
 
-    /// Checks that a process can be wrapped with this configuration.
+    /// Validates the configuration.
     ///
     /// # Errors
     ///

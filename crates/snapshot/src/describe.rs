@@ -1,10 +1,10 @@
-//! Snapshots, FIFO links and banks in words. A wrapper adds its own to those of the process inside.
+//! `Describe` implementations for the wrappers and the bank example.
 
 use alloc::format;
 use alloc::string::String;
 use core::fmt::Debug;
 
-use transport::{Summary, Words};
+use transport::{Describe, Summary};
 
 use crate::bank::{Bank, BankEvent, Transfer};
 use crate::{
@@ -12,7 +12,7 @@ use crate::{
     SnapshotRequest, Snapshotting, Traced, Weigh,
 };
 
-impl Words for Bank {
+impl Describe for Bank {
     fn message(amount: &u64) -> String {
         format!("transfer  {amount}")
     }
@@ -34,9 +34,9 @@ impl Words for Bank {
     }
 }
 
-impl<P> Words for Traced<P>
+impl<P> Describe for Traced<P>
 where
-    P: Words<Message: Debug, Request: Debug, Event: Debug>,
+    P: Describe<Message: Debug, Request: Debug, Event: Debug>,
 {
     fn message(message: &Self::Message) -> String {
         P::message(&message.message)
@@ -55,9 +55,9 @@ where
     }
 }
 
-impl<P> Words for Journaled<P>
+impl<P> Describe for Journaled<P>
 where
-    P: Words<Message: Clone + Debug, Request: Debug, Event: Debug>,
+    P: Describe<Message: Clone + Debug, Request: Debug, Event: Debug>,
 {
     fn message(message: &P::Message) -> String {
         P::message(message)
@@ -76,9 +76,9 @@ where
     }
 }
 
-impl<P, R> Words for Snapshotting<P, R>
+impl<P, R> Describe for Snapshotting<P, R>
 where
-    P: Words<Message: Clone + Debug, Request: Debug, Event: Debug>,
+    P: Describe<Message: Clone + Debug, Request: Debug, Event: Debug>,
     R: Recorder<P, State: Clone>,
 {
     fn message(message: &Self::Message) -> String {
@@ -121,9 +121,9 @@ where
     }
 }
 
-impl<P, W> Words for Fifo<P, W>
+impl<P, W> Describe for Fifo<P, W>
 where
-    P: Words<Message: Clone + Debug, Request: Debug, Event: Debug>,
+    P: Describe<Message: Clone + Debug, Request: Debug, Event: Debug>,
     W: Weigh<P::Message>,
 {
     fn message(Frame { body, .. }: &Self::Message) -> String {

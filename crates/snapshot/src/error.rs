@@ -1,4 +1,4 @@
-//! The reasons why a process cannot be traced, snapshotted, restored or connected by FIFO links.
+//! Errors of configuration, recovery and restore.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -8,7 +8,8 @@ use clocks::ClockError;
 use thiserror::Error;
 use transport::{NodeId, Token};
 
-/// The reason why a process cannot be traced or recovered. `E` is the process's own error.
+/// An error in creating or recovering a [`Traced`](crate::Traced) process. `E` is the inner
+/// process's error.
 ///
 /// ```
 /// use snapshot::TraceError;
@@ -29,18 +30,19 @@ pub enum TraceError<E = Infallible> {
     #[error("no clock for these members: {0}")]
     Members(ClockError),
     /// A record that this node, with these members, cannot have written.
-    #[error("the record {token} is not one of this tracer")]
+    #[error("the record {token} was not written by this tracer")]
     ForeignRecord {
         /// The token of the record.
         token: Token,
     },
-    /// The process inside refused its configuration or its records.
+    /// The inner process rejected its configuration or its records.
     #[error("the traced process: {0}")]
     Process(E),
 }
 
-/// The reason why a process cannot be wrapped by [`Snapshotting`](crate::Snapshotting), [`Fifo`](crate::Fifo) or
-/// [`Journaled`](crate::Journaled), or cannot be recovered. `E` is the process's own error.
+/// An error in creating or recovering a [`Snapshotting`](crate::Snapshotting),
+/// [`Fifo`](crate::Fifo) or [`Journaled`](crate::Journaled) process. `E` is the inner process's
+/// error.
 ///
 /// ```
 /// use snapshot::SnapshotError;
@@ -64,18 +66,18 @@ pub enum SnapshotError<E = Infallible> {
         limit: &'static str,
     },
     /// A record that this wrapper cannot have written.
-    #[error("the record {token} is not one of this wrapper")]
+    #[error("the record {token} was not written by this wrapper")]
     ForeignRecord {
         /// The token of the record.
         token: Token,
     },
-    /// The process inside refused its configuration or its records.
-    #[error("the process inside: {0}")]
+    /// The inner process rejected its configuration or its records.
+    #[error("the inner process: {0}")]
     Process(E),
 }
 
-/// The reason why a snapshot cannot be [restored](crate::GlobalSnapshot::restore), or one of its nodes
-/// [renamed](crate::GlobalSnapshot::rename).
+/// An error in [restoring](crate::GlobalSnapshot::restore) a snapshot, or in
+/// [renaming](crate::GlobalSnapshot::rename) one of its nodes.
 #[derive(Clone, Debug, Eq, Error, PartialEq)]
 #[non_exhaustive]
 pub enum RestoreError {

@@ -1,15 +1,17 @@
-//! FIFO links over any links: a wrapper that numbers, acknowledges and repeats messages.
+//! Reliable FIFO channels over an unreliable network, using sequence numbers, acknowledgements and
+//! retransmission.
 //!
-//! `fifo/session.rs` has the rules of a session. This file connects them to the contract of a process:
+//! `fifo/session.rs` specifies a session. This module adapts it to the process contract:
 //!
-//! 1. *Messages keep the order in which they were sent*, for any durability gates. A message with a lower gate does not
-//!    overtake an earlier one, because the receiver waits for the numbers in between.
-//! 2. *Gates are kept*: a message leaves no earlier than its process allowed, and is not repeated before its records
-//!    are durable.
-//! 3. *An incarnation is durable before its first frame leaves*, and its number is partly drawn. So no two incarnations
-//!    share a number, even if the node lost its disk in between.
-//! 4. *A node that lost its disk is heard again.* Its new number may be below the one that a peer knows. The peer answers
-//!    that it is outdated, and names the later one. The node then begins an incarnation after that one.
+//! 1. *Messages keep their send order*, whichever records they wait for. The receiver restores the
+//!    order by sequence number.
+//! 2. *Durability dependencies are preserved*: a message is neither sent nor retransmitted before
+//!    the records that it depends on are durable.
+//! 3. *An incarnation number is durable before its first frame is sent*, and is partly random. So
+//!    incarnations do not share a number, even if the node lost its disk in between.
+//! 4. *A node that lost its disk can reconnect.* Its new incarnation number may be lower than the
+//!    one that a peer knows. The peer then replies `Outdated` with the higher number, and the node
+//!    starts an incarnation above it.
 
 mod config;
 pub use config::{FRAME_BYTES, FifoConfig};
@@ -17,7 +19,7 @@ pub use config::{FRAME_BYTES, FifoConfig};
 mod frame;
 pub use frame::{FifoCounts, FifoEvent, FifoRecord, Frame, FrameBody, SessionEnd};
 
-mod repeating;
+mod retransmit;
 
 mod session;
 
@@ -36,18 +38,25 @@ use transport::{
 use self::session::{Arrival, Outgoing, Session};
 use crate::SnapshotError;
 use crate::config::sorted;
-use crate::life::{DRAWN, Life, NUMBER_MAX, WRAP_BYTES_MAX, count_of, drawn_after, is_number};
+use crate::incarnation::{
+    DRAWN, Incarnation, NUMBER_MAX, WRAP_BYTES_MAX, count_of, drawn_after, is_number,
+};
 
-/// A process whose messages arrive once and in order, over links that lose, repeat, delay and reorder.
+/// A wrapper that provides reliable FIFO channels over a network that loses, duplicates, delays and
+/// reorders messages.
 ///
-/// Every message arrives while both ends stay up and the network delivers some messages. When an end restarts, or too
-/// many messages wait, a new session begins. It delivers nothing of the former one, and a client receives
-/// [`FifoEvent::SessionEnded`]. Messages that a process sends before the first answer of its peer wait for that answer.
+/// Messages are delivered once and in order within a *session*, which connects one incarnation
+/// (run) of a node with one incarnation of its peer. All messages arrive, provided that both ends
+/// stay up and the network delivers some frames. If an end restarts, or too many messages are
+/// unacknowledged, a new session starts. It delivers nothing from the old one, and the client
+/// receives [`FifoEvent::SessionEnded`]. Messages sent before the peer's first reply are queued
+/// until that reply.
 ///
-/// Each message costs a frame and an acknowledgement, and a copy of the message until it is acknowledged. An
-/// acknowledgement waits for the disk of the receiver, unless [`FifoConfig::acknowledges_durable`] is off.
+/// Each message costs a frame, an acknowledgement, and a copy that is kept until it is
+/// acknowledged. An acknowledgement waits for the receiver's disk, unless
+/// [`FifoConfig::acknowledges_durable`] is `false`.
 ///
-/// `W` counts the bytes of messages for the limits of [`FifoConfig`].
+/// `W` estimates message sizes for the byte limits of [`FifoConfig`].
 ///
 /// ```
 /// use core::time::Duration;
@@ -70,7 +79,7 @@ use crate::life::{DRAWN, Life, NUMBER_MAX, WRAP_BYTES_MAX, count_of, drawn_after
 pub struct Fifo<P: Process, W = Shallow> {
     process: P,
     effects: Effects<P>,
-    life: Life,
+    incarnation: Incarnation,
     /// Indexed by peer.
     sessions: Vec<Session<P::Message>>,
     window: usize,
@@ -88,9 +97,9 @@ impl<P: Process<Message: Clone>> Fifo<P> {
     ///
     /// # Errors
     ///
-    /// As [`FifoConfig::check`].
+    /// The same as for [`FifoConfig::check`].
     pub fn new<C>(process: P, config: &FifoConfig<C>) -> Result<Self, SnapshotError> {
-        Self::begin_life(process, config, Life::first())
+        Self::begin_incarnation(process, config, Incarnation::first())
     }
 }
 
@@ -99,17 +108,17 @@ where
     P: Process<Message: Clone>,
     W: Weigh<P::Message>,
 {
-    fn begin_life<C, E>(
+    fn begin_incarnation<C, E>(
         process: P,
         config: &FifoConfig<C>,
-        life: Life,
+        incarnation: Incarnation,
     ) -> Result<Self, SnapshotError<E>> {
         config.check()?;
         let peers = sorted(&config.peers);
         Ok(Self {
             process,
             effects: Effects::new(),
-            life,
+            incarnation,
             sessions: peers.into_iter().map(Session::new).collect(),
             window: config.window,
             unacknowledged_max: config.unacknowledged_max,
@@ -122,13 +131,13 @@ where
         })
     }
 
-    /// The process inside.
+    /// The inner process.
     #[must_use]
     pub const fn process(&self) -> &P {
         &self.process
     }
 
-    /// The process inside, without its links.
+    /// Unwraps the inner process.
     #[must_use]
     pub fn into_process(self) -> P {
         self.process
@@ -137,16 +146,17 @@ where
     /// The incarnation of the node, counted from 1.
     #[must_use]
     pub const fn incarnation(&self) -> u64 {
-        count_of(self.life.incarnation)
+        count_of(self.incarnation.number)
     }
 
-    /// The counts of dropped and repeated messages.
+    /// The counts of dropped and retransmitted messages.
     #[must_use]
     pub const fn counts(&self) -> FifoCounts {
         self.counts
     }
 
-    /// The number of messages that wait for `peer`'s acknowledgement. It never exceeds `unacknowledged_max`.
+    /// The number of messages that wait for `peer`'s acknowledgement. It never exceeds
+    /// `unacknowledged_max`.
     #[must_use]
     pub fn unacknowledged_len(&self, peer: NodeId) -> usize {
         let place = self.place(peer);
@@ -162,7 +172,7 @@ where
     fn step_process(&mut self, input: Input<P>, cx: &mut Context<'_, Self>) {
         let mut effects = mem::take(&mut self.effects);
         cx.nested(&mut effects, |cx| self.process.step(input, cx));
-        let incarnation = self.life.incarnation;
+        let incarnation = self.incarnation.number;
         let stored = |record| FifoRecord { incarnation, record: Some(record) };
         for effect in effects.drain() {
             match effect {
@@ -183,7 +193,7 @@ where
         self.effects = effects;
     }
 
-    /// Rules 2 and 3 of a session, for a message of the process inside.
+    /// Rules 2 and 3 of a session, for a message of the inner process.
     fn send(&mut self, to: NodeId, message: P::Message, after: Token, cx: &mut Context<'_, Self>) {
         let Some(place) = self.place(to) else {
             add(&mut self.counts.messages_unroutable);
@@ -224,11 +234,11 @@ where
                 sequence,
                 message: outgoing.message,
             };
-            let (peer, life) = (session.peer, session.peer_incarnation);
-            frame(&self.life, peer, life, body, outgoing.after, cx);
+            let (peer, peer_incarnation) = (session.peer, session.peer_incarnation);
+            frame(&self.incarnation, peer, peer_incarnation, body, outgoing.after, cx);
         }
         if session.is_waiting() && session.repeat_at.is_none() {
-            let wait_ns = session.patience.wait_ns(self.repeat_ns);
+            let wait_ns = session.backoff.wait_ns(self.repeat_ns);
             session.repeat_at = Some(cx.now().plus_nanos(wait_ns));
         }
     }
@@ -252,7 +262,7 @@ where
         if incarnation < session.peer_incarnation {
             add(&mut self.counts.frames_stale);
             let known = session.peer_incarnation;
-            return frame(&self.life, from, known, FrameBody::Outdated, gate, cx);
+            return frame(&self.incarnation, from, known, FrameBody::Outdated, gate, cx);
         }
         if incarnation > session.peer_incarnation {
             if let Some(messages_dropped) = session.meet(incarnation) {
@@ -264,10 +274,10 @@ where
             }
             self.progress(place, cx);
         }
-        if peer_incarnation != self.life.incarnation {
+        if peer_incarnation != self.incarnation.number {
             // The peer does not know this incarnation yet, or asks whether it is up.
             let body = FrameBody::Hello;
-            frame(&self.life, from, incarnation, body, gate, cx);
+            frame(&self.incarnation, from, incarnation, body, gate, cx);
             add(&mut self.counts.frames_stale);
             self.pump(place, cx);
             return;
@@ -276,7 +286,7 @@ where
         self.pump(place, cx);
     }
 
-    /// Processes a frame between the present incarnations.
+    /// Processes a frame between the current incarnations.
     fn hear_body(&mut self, place: usize, body: FrameBody<P::Message>, cx: &mut Context<'_, Self>) {
         let Some(session) = self.sessions.get_mut(place) else {
             return;
@@ -286,9 +296,9 @@ where
             session.repeat_at = None;
         }
         match body {
-            FrameBody::Hello | FrameBody::Outdated => session.patience.hear_answer(),
+            FrameBody::Hello | FrameBody::Outdated => session.backoff.hear_answer(),
             FrameBody::Acknowledge { session: number, sequence } => {
-                session.patience.hear_answer();
+                session.backoff.hear_answer();
                 match session.acknowledge(number, sequence) {
                     Some(0) => {}
                     Some(_) => self.progress(place, cx),
@@ -301,7 +311,8 @@ where
         }
     }
 
-    /// The token for which answers to a peer wait. A node whose disk hangs must not seem to refuse messages.
+    /// The token that replies to a peer wait for, so that a node with a hung disk does not appear
+    /// to reject messages.
     fn answer_gate(&self, cx: &Context<'_, Self>) -> Token {
         if self.acknowledges_durable { cx.last_token() } else { Token::NONE }
     }
@@ -311,24 +322,24 @@ where
         if !is_number(known) || known >= NUMBER_MAX {
             return add(&mut self.counts.frames_refused);
         }
-        if known <= self.life.incarnation {
+        if known <= self.incarnation.number {
             return add(&mut self.counts.frames_stale);
         }
         let incarnation = drawn_after(known, cx.choose(DRAWN));
-        self.life.incarnation = incarnation;
-        self.life.token = Some(cx.persist(FifoRecord { incarnation, record: None }));
+        self.incarnation.number = incarnation;
+        self.incarnation.token = Some(cx.persist(FifoRecord { incarnation, record: None }));
         for place in 0..self.sessions.len() {
             let Some(session) = self.sessions.get_mut(place) else {
                 continue;
             };
-            let (peer, life) = (session.peer, session.peer_incarnation);
-            let messages_dropped = session.begin_life();
+            let (peer, peer_incarnation) = (session.peer, session.peer_incarnation);
+            let messages_dropped = session.begin_incarnation();
             cx.emit_early(FifoEvent::SessionEnded {
                 peer,
                 end: SessionEnd::DiskLost,
                 messages_dropped,
             });
-            frame(&self.life, peer, life, FrameBody::Hello, Token::NONE, cx);
+            frame(&self.incarnation, peer, peer_incarnation, FrameBody::Hello, Token::NONE, cx);
             self.progress(place, cx);
             self.pump(place, cx);
         }
@@ -368,15 +379,15 @@ where
             return;
         };
         let (number, sequence) = session.heard();
-        let (peer, life) = (session.peer, session.peer_incarnation);
+        let (peer, peer_incarnation) = (session.peer, session.peer_incarnation);
         let body = FrameBody::Acknowledge { session: number, sequence };
-        frame(&self.life, peer, life, body, gate, cx);
+        frame(&self.incarnation, peer, peer_incarnation, body, gate, cx);
     }
 }
 
 /// Sends a frame, but not before this incarnation is durable.
 fn frame<P, W>(
-    life: &Life,
+    incarnation: &Incarnation,
     to: NodeId,
     peer_incarnation: u64,
     body: FrameBody<P::Message>,
@@ -386,8 +397,8 @@ fn frame<P, W>(
     P: Process<Message: Clone>,
     W: Weigh<P::Message>,
 {
-    let message = Frame { incarnation: life.incarnation, peer_incarnation, body };
-    let after = after.max(life.gate());
+    let message = Frame { incarnation: incarnation.number, peer_incarnation, body };
+    let after = after.max(incarnation.gate());
     cx.send_after(to, message, after);
 }
 
@@ -408,18 +419,25 @@ where
     const RULES: u32 = P::RULES;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        if self.life.token.is_none() {
-            self.life.draw(cx.choose(DRAWN));
-            // This record precedes those of the process inside, so that tokens stay in order.
-            self.life.token =
-                Some(cx.persist(FifoRecord { incarnation: self.life.incarnation, record: None }));
+        if self.incarnation.token.is_none() {
+            self.incarnation.draw(cx.choose(DRAWN));
+            // This record precedes those of the inner process, so that tokens stay in order.
+            self.incarnation.token =
+                Some(cx.persist(FifoRecord { incarnation: self.incarnation.number, record: None }));
         }
         match input {
             Input::Start => {
                 let repeat_at = cx.now().plus_nanos(self.repeat_ns);
                 for session in &mut self.sessions {
-                    let (peer, life) = (session.peer, session.peer_incarnation);
-                    frame(&self.life, peer, life, FrameBody::Hello, Token::NONE, cx);
+                    let (peer, peer_incarnation) = (session.peer, session.peer_incarnation);
+                    frame(
+                        &self.incarnation,
+                        peer,
+                        peer_incarnation,
+                        FrameBody::Hello,
+                        Token::NONE,
+                        cx,
+                    );
                     session.repeat_at = Some(repeat_at);
                 }
                 self.step_process(Input::Start, cx);
@@ -427,7 +445,7 @@ where
             Input::Message { from, message } => self.hear(from, message, cx),
             Input::Request(request) => self.step_process(Input::Request(request), cx),
             Input::Durable(token) => {
-                self.life.hear_durable(token);
+                self.incarnation.hear_durable(token);
                 self.step_process(Input::Durable(token), cx);
             }
             Input::Wake => {
@@ -465,21 +483,21 @@ where
         config: &Self::Config,
         records: Vec<Stored<Self::Record>>,
     ) -> Result<Self, Self::Error> {
-        let life = Life::after(&records, |record| record.incarnation)
+        let incarnation = Incarnation::after(&records, |record| record.incarnation)
             .map_err(|token| SnapshotError::ForeignRecord { token })?;
         let own = |Stored { token, record }: Stored<Self::Record>| {
             record.record.map(|record| Stored { token, record })
         };
         let records = records.into_iter().filter_map(own).collect();
         let process = P::recover(&config.process, records).map_err(SnapshotError::Process)?;
-        Self::begin_life(process, config, life)
+        Self::begin_incarnation(process, config, incarnation)
     }
 }
 
 impl<P: Process + fmt::Debug, W> fmt::Debug for Fifo<P, W> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Fifo")
-            .field("incarnation", &count_of(self.life.incarnation))
+            .field("incarnation", &count_of(self.incarnation.number))
             .field("counts", &self.counts)
             .field("process", &self.process)
             .finish_non_exhaustive()

@@ -1,4 +1,4 @@
-//! The name and the result of a snapshot.
+//! Snapshot IDs and global states.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -10,7 +10,7 @@ use transport::NodeId;
 mod channels;
 mod restore;
 
-/// The name of a snapshot. It is unique across all nodes and restarts.
+/// The ID of a snapshot, unique across nodes and restarts.
 ///
 /// ```
 /// use snapshot::SnapshotId;
@@ -21,9 +21,10 @@ mod restore;
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct SnapshotId {
-    /// The node that takes it.
+    /// The node that initiated the snapshot.
     pub initiator: NodeId,
-    /// The incarnation of the initiator, counted from 1. It is durable before another node receives it.
+    /// The incarnation of the initiator, counted from 1. It is durable before another node receives
+    /// it.
     pub incarnation: u64,
     /// The number of the snapshot within that incarnation, counted from 1.
     pub number: u64,
@@ -36,11 +37,11 @@ impl fmt::Display for SnapshotId {
     }
 }
 
-/// A consistent global state: of every process, and of every channel between them.
+/// A consistent global state: the state of every process and of every channel.
 ///
-/// The system need not have been in this state at any moment, but it could have been. The state can be reached from the
-/// one in which the snapshot began, and the one in which it ended can be reached from it (Chandy and Lamport 1985,
-/// section 4.1).
+/// The system may never have been in this state at any instant, but it could have been. The state
+/// is reachable from the one in which the snapshot started, and the one in which the snapshot ended
+/// is reachable from it (Chandy and Lamport 1985, section 4.1).
 ///
 /// ```
 /// use snapshot::{GlobalSnapshot, SnapshotId};
@@ -57,12 +58,13 @@ impl fmt::Display for SnapshotId {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct GlobalSnapshot<S, M> {
-    /// Its name.
+    /// The ID of the snapshot.
     pub id: SnapshotId,
     /// The recorded state of each member.
     pub states: BTreeMap<NodeId, S>,
-    /// The messages in transit from the first node to the second, in the order of arrival. Every channel is included,
-    /// even an empty one. Human-readable formats such as JSON write a sequence of `{from, to, messages}`.
+    /// The messages in transit from the first node to the second, in the order of arrival. Every
+    /// channel is included, even an empty one. Human-readable formats such as JSON write a sequence
+    /// of `{from, to, messages}`.
     #[cfg_attr(
         feature = "serde",
         serde(

@@ -1,4 +1,4 @@
-//! Ghost logs of the messages that each process sent and received, as evidence for the verifier.
+//! Message journals: log what each process sent and received, as input for the verifier.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -11,11 +11,12 @@ use transport::{
 
 use crate::Recorder;
 
-/// A process with a journal of the messages it sent and received. It is meant for tests and campaigns, because the
-/// journal only grows.
+/// A wrapper that logs all messages that a process sends and receives. The journal is unbounded, so
+/// use it only in tests and simulations.
 ///
-/// It changes no message, no record and no order. Put it directly inside [`Snapshotting`](crate::Snapshotting), so that
-/// it sees the messages that the snapshots contain, and record with [`Paged`].
+/// It changes no message, no record and no order. Put it directly inside
+/// [`Snapshotting`](crate::Snapshotting), so that it sees the messages that the snapshots contain,
+/// and record with [`Paged`].
 ///
 /// ```
 /// use snapshot::bank::{Bank, Transfer};
@@ -67,8 +68,8 @@ pub enum Direction {
     Received,
 }
 
-/// Records the length of the journal, which is the place of the cut in it, and the state that `R` records of the
-/// process.
+/// A recorder that adds the journal length, which is the position of the cut, to the state that `R`
+/// records.
 ///
 /// ```
 /// use snapshot::bank::Bank;
@@ -79,7 +80,7 @@ pub enum Direction {
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub struct Paged<R>(core::marker::PhantomData<R>);
 
-/// A recorded state with the length of the journal at which it was recorded.
+/// A recorded state with the journal length at the time of recording.
 ///
 /// ```
 /// use snapshot::Page;
@@ -115,7 +116,7 @@ impl<P: Process> Journaled<P> {
         &self.journal
     }
 
-    /// The process inside.
+    /// The inner process.
     #[must_use]
     pub const fn process(&self) -> &P {
         &self.process

@@ -1,3 +1,8 @@
+//! [fifo]: crate::docs::fifo
+//! [guarantees]: crate::docs::guarantees
+//! [snapshots]: crate::docs::snapshots
+//! [tracing]: crate::docs::tracing
+//!
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
@@ -14,6 +19,11 @@ mod collection;
 mod config;
 pub use config::SnapshotConfig;
 
+mod describe;
+
+#[cfg(any(doc, doctest))]
+pub mod docs;
+
 mod error;
 pub use error::{RestoreError, SnapshotError, TraceError};
 
@@ -26,11 +36,11 @@ pub use fifo::{
 mod global;
 pub use global::{GlobalSnapshot, SnapshotId};
 
+mod incarnation;
+pub use incarnation::NUMBER_MAX;
+
 mod journal;
 pub use journal::{Direction, JournalEntry, Journaled, Page, Paged};
-
-mod life;
-pub use life::NUMBER_MAX;
 
 mod message;
 pub use message::{
@@ -63,11 +73,11 @@ pub use traced::{Traced, TracedConfig};
 mod tracer;
 
 mod verify;
-pub use verify::{Broken, NodeCut, verify_channels, verify_cut};
+#[doc(hidden)]
+pub use verify::InvariantViolation as Broken;
+pub use verify::{InvariantViolation, NodeCut, verify_channels, verify_cut};
 
 mod waiting;
-
-mod words;
 
 #[doc(no_inline)]
 pub use {clocks, transport};

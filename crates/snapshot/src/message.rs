@@ -8,7 +8,7 @@ use transport::{Ends, NodeId, RequestId};
 
 use crate::{GlobalSnapshot, SnapshotId};
 
-/// A message of the process inside, or one of the snapshot algorithm. They share the link, in order.
+/// A message of the inner process or of the snapshot protocol. Both share one FIFO channel.
 ///
 /// ```
 /// use snapshot::SnapshotMessage;
@@ -18,18 +18,20 @@ use crate::{GlobalSnapshot, SnapshotId};
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum SnapshotMessage<M, S> {
-    /// A message of the process inside.
+    /// A message of the inner process.
     Process(M),
-    /// Separates the messages that its sender sent on this channel before recording its state from the later ones.
+    /// A marker: separates the messages sent before the sender recorded its state from those sent
+    /// after.
     Marker {
         /// The snapshot.
         id: SnapshotId,
         /// The incarnation of the sender.
         incarnation: u64,
     },
-    /// The recording of one participant, for the initiator.
+    /// A participant's local snapshot, sent to the initiator.
     Report(Box<Report<S, M>>),
-    /// Clients of the sender wait for a snapshot, and this one of the receiver serves them too.
+    /// Asks the initiator for the result of its snapshot, on behalf of the sender's waiting
+    /// clients.
     Join {
         /// The snapshot.
         id: SnapshotId,
@@ -41,14 +43,15 @@ pub enum SnapshotMessage<M, S> {
         /// The global state, or the reason why there is none.
         outcome: Box<Result<GlobalSnapshot<S, M>, AbortReason>>,
     },
-    /// The sender has taken part in a later snapshot of the receiver than the one of its marker.
+    /// A reply to a stale marker: the sender has already taken part in a later snapshot of that
+    /// initiator.
     Outdated {
         /// The newest one.
         newest: SnapshotId,
     },
 }
 
-/// The recording of one participant, or the reason why there is none.
+/// A participant's local snapshot, or the reason why it was aborted.
 ///
 /// ```
 /// use snapshot::{AbortReason, Report, SnapshotId};
@@ -69,7 +72,7 @@ pub struct Report<S, M> {
     pub outcome: Result<LocalState<S, M>, AbortReason>,
 }
 
-/// The state of one process and of the channels towards it.
+/// A local snapshot: the state of one process and of its incoming channels.
 ///
 /// ```
 /// use snapshot::LocalState;
@@ -81,7 +84,7 @@ pub struct Report<S, M> {
 pub struct LocalState<S, M> {
     /// The state of the process.
     pub state: S,
-    /// The state of each channel towards it.
+    /// The state of each incoming channel.
     pub channels: Vec<ChannelState<M>>,
 }
 
@@ -104,7 +107,7 @@ pub struct ChannelState<M> {
     pub messages: Vec<M>,
 }
 
-/// A request to the process inside, or for a snapshot.
+/// A request to the inner process, or for a snapshot.
 ///
 /// ```
 /// use snapshot::SnapshotRequest;
@@ -115,17 +118,17 @@ pub struct ChannelState<M> {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum SnapshotRequest<Q> {
-    /// A request to the process inside.
+    /// A request to the inner process.
     Process(Q),
-    /// A snapshot of the whole system. It ends with one [`SnapshotEvent::Taken`] or
-    /// [`SnapshotEvent::Aborted`] of the same `id`.
+    /// Takes a global snapshot. It completes with one [`SnapshotEvent::Taken`] or
+    /// [`SnapshotEvent::Aborted`] with the same `id`.
     Take {
-        /// The client's name for the request.
+        /// The request ID.
         id: RequestId,
     },
 }
 
-/// An event of the process inside, or the result of a snapshot.
+/// An event of the inner process, or the result of a snapshot.
 ///
 /// ```
 /// use snapshot::{AbortReason, SnapshotEvent};
@@ -138,7 +141,7 @@ pub enum SnapshotRequest<Q> {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum SnapshotEvent<E, S, M> {
-    /// An event of the process inside.
+    /// An event of the inner process.
     Process(E),
     /// The snapshot is complete.
     Taken {
@@ -147,11 +150,11 @@ pub enum SnapshotEvent<E, S, M> {
         /// The global state.
         snapshot: Box<GlobalSnapshot<S, M>>,
     },
-    /// The snapshot was refused or aborted.
+    /// The snapshot was rejected or aborted.
     Aborted {
         /// The request.
         id: RequestId,
-        /// The snapshot that was begun; `None` if it was refused and no marker was sent.
+        /// The snapshot that was begun; `None` if it was rejected and no marker was sent.
         snapshot: Option<SnapshotId>,
         /// The reason.
         reason: AbortReason,
@@ -167,7 +170,7 @@ impl<E: Ends, S, M> Ends for SnapshotEvent<E, S, M> {
     }
 }
 
-/// The reason why a snapshot was refused or aborted.
+/// The reason why a snapshot was rejected or aborted.
 ///
 /// ```
 /// use snapshot::AbortReason;
@@ -179,23 +182,23 @@ impl<E: Ends, S, M> Ends for SnapshotEvent<E, S, M> {
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[non_exhaustive]
 pub enum AbortReason {
-    /// Some reports did not arrive in time. A node or a link is down, or channels do not connect every node to the
-    /// initiator.
+    /// Some reports did not arrive in time. A node or a link is down, or channels do not connect
+    /// every node to the initiator.
     #[error("no report in time from {} node(s)", missing.len())]
     Timeout {
         /// The nodes whose reports are missing.
         missing: Vec<NodeId>,
     },
     /// A participant did not receive a marker in time.
-    #[error("{node} waited in vain for a marker from {from}")]
+    #[error("{node} timed out waiting for a marker from {from}")]
     MarkerMissing {
         /// The participant.
         node: NodeId,
         /// The sender of the missing marker.
         from: NodeId,
     },
-    /// A node takes part in the maximum number of snapshots.
-    #[error("{node} takes part in as many snapshots as it may")]
+    /// A node has reached its limit of concurrent snapshots.
+    #[error("{node} has reached its limit of concurrent snapshots")]
     RecordingsMax {
         /// The node.
         node: NodeId,
@@ -208,21 +211,21 @@ pub enum AbortReason {
         /// The node that recorded.
         to: NodeId,
     },
-    /// A node took part in two incarnations: one of them recorded, another one sent a marker.
+    /// A node restarted: one incarnation recorded the state, and another sent a marker.
     #[error("{node} restarted during the snapshot")]
     Restarted {
         /// The node.
         node: NodeId,
     },
-    /// The node still holds a request with the same name.
-    #[error("a request of this name is still held")]
+    /// A request with the same ID is still in progress.
+    #[error("a request with this ID is still in progress")]
     RepeatedId,
-    /// No number is left: this incarnation has taken 2⁴⁸ snapshots.
+    /// This incarnation has used all 2⁴⁸ snapshot numbers.
     #[error("no snapshot number is left")]
     NumbersExhausted,
 }
 
-/// A record of a snapshotting process: one of the process inside, with the incarnation.
+/// A log record of the snapshot wrapper: the incarnation and an optional inner record.
 ///
 /// ```
 /// use snapshot::SnapshotRecord;
@@ -234,6 +237,6 @@ pub enum AbortReason {
 pub struct SnapshotRecord<R> {
     /// The incarnation of the node, counted from 1.
     pub incarnation: u64,
-    /// The record of the process inside; `None` for one that only marks the begin of an incarnation.
+    /// The inner record, or `None` if this record only marks the start of an incarnation.
     pub record: Option<R>,
 }

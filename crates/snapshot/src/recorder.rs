@@ -1,5 +1,4 @@
-//! Recorders: they define which state of a process a snapshot contains. The client of the snapshots chooses one, not
-//! the process.
+//! Recorders: select the part of a process's state that a snapshot contains.
 
 use clocks::VectorClock;
 use transport::Process;
@@ -8,9 +7,9 @@ use crate::Traced;
 
 /// Selects and copies the state of a process for a snapshot.
 ///
-/// It is a type beside the process, not a trait of the process, for two reasons. First, a snapshot of a large process
-/// can record only the relevant part (a balance, a digest, a commit index, a tree that shares its pages) without
-/// cloning the rest. Second, the process may belong to a crate without support for snapshots.
+/// Implement it on a separate type, not on the process. This lets a snapshot record only part of a
+/// large process, such as a digest, a commit index or a copy-on-write tree. It also works for a
+/// process from a crate that knows nothing about snapshots.
 ///
 /// `record` runs once for each snapshot, in the step that sends the markers.
 ///
@@ -47,7 +46,7 @@ pub trait Recorder<P: Process> {
     fn record(process: &P) -> Self::State;
 }
 
-/// Records the whole process: a clone of it.
+/// A recorder that clones the whole process.
 ///
 /// ```
 /// use snapshot::{Cloned, Recorder, bank::Bank};
@@ -65,7 +64,7 @@ impl<P: Process + Clone> Recorder<P> for Cloned {
     }
 }
 
-/// Records the state that `R` records of a traced process, with the process's vector clock.
+/// A recorder that adds the vector clock of a traced process to the state that `R` records.
 /// [`verify_cut`](crate::verify_cut) needs that clock.
 ///
 /// ```

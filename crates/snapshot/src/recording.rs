@@ -1,22 +1,25 @@
-//! The participant's part of a snapshot: a process records its own state and that of its incoming channels.
+//! The participant role: records the local state and the state of the incoming channels.
 //!
 //! # Rules (Chandy and Lamport 1985, section 3.2)
 //!
 //! 1. *Marker-sending rule*: a process records its state and then sends one marker on each outgoing
 //!    channel, before any further message.
-//! 2. *Marker-receiving rule*: on the first marker of a snapshot a process records its state, and the state of that
-//!    marker's channel is empty. Each later marker closes its channel. The state of that channel is the sequence of
-//!    messages that arrived on it after the process recorded its own state.
+//! 2. *Marker-receiving rule*: on the first marker of a snapshot a process records its state, and
+//!    the state of that marker's channel is empty. Each later marker closes its channel. The state
+//!    of that channel is the sequence of messages that arrived on it after the process recorded its
+//!    own state.
 //! 3. Each snapshot has its own recording. A message can belong to the channels of several.
 //!
 //! # Additions to the paper
 //!
-//! 4. *Old markers are recognized*: on FIFO links every process begins the snapshots of one incarnation of an initiator
-//!    in the order of their numbers. So one number for each initiator distinguishes a new marker from one of a finished
-//!    snapshot.
-//! 5. *Bounds*: `recordings_max` and `channel_messages_max`. A recording that would exceed them is dropped, and the
-//!    initiator is informed. The markers are sent anyway, so that no other node waits for them.
-//! 6. A recording is dropped if it waits longer than `timeout_ns`, or if its initiator has begun a new incarnation.
+//! 4. *Stale markers are ignored*: on FIFO channels, every process sees the snapshots of one
+//!    incarnation of an initiator in numerical order. So one number per initiator suffices to
+//!    distinguish new markers from stale ones.
+//! 5. *Bounds*: `recordings_max` and `channel_messages_max`. A recording that would exceed them is
+//!    dropped, and the initiator is informed. The markers are sent anyway, so that no other node
+//!    waits for them.
+//! 6. A recording is dropped if it waits longer than `timeout_ns`, or if its initiator has begun a
+//!    new incarnation.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -50,7 +53,8 @@ struct Recording<S, M> {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Channel<M> {
     from: NodeId,
-    /// The incarnation of the sender whose marker has arrived; `None` while the channel is recorded.
+    /// The incarnation of the sender whose marker has arrived; `None` while the channel is
+    /// recorded.
     closed_by: Option<u64>,
     messages: Vec<M>,
 }
@@ -110,7 +114,7 @@ impl<S, M: Clone> Recordings<S, M> {
         record: impl FnOnce() -> S,
     ) -> Option<Ended<S, M>> {
         self.begun.insert(id.initiator, (id.incarnation, id.number));
-        // Rule 6: the snapshots of an initiator's former incarnation are over.
+        // Rule 6: the snapshots of an initiator's earlier incarnation are over.
         self.active.retain(|recording| {
             recording.id.initiator != id.initiator || recording.id.incarnation == id.incarnation
         });
@@ -128,7 +132,8 @@ impl<S, M: Clone> Recordings<S, M> {
         self.finished(self.active.len().saturating_sub(1))
     }
 
-    /// Rule 2: a marker closes its channel. `Err`: no recording waits for it. `true`: it is a duplicate.
+    /// Rule 2: a marker closes its channel. `Err`: no recording waits for it. `true`: it is a
+    /// duplicate.
     pub(crate) fn close(
         &mut self,
         id: SnapshotId,
@@ -152,7 +157,7 @@ impl<S, M: Clone> Recordings<S, M> {
         Ok(self.finished(place))
     }
 
-    /// Rules 2 and 3: records a message for the process inside.
+    /// Rules 2 and 3: records a message that is delivered to the inner process.
     pub(crate) fn hear(&mut self, from: NodeId, message: &M) -> Vec<Ended<S, M>> {
         let (limit, to) = (self.channel_messages_max, self.node);
         let mut ended = Vec::new();

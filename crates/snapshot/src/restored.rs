@@ -1,20 +1,21 @@
 //! Restoring a snapshot: fresh nodes start from the recorded states and channels.
 //!
-//! Every member of the snapshot starts as a [`Restored`] process on an empty disk. Chandy and Lamport show that the
-//! recorded state could have occurred, so the system continues as one that was interrupted there. A stable property of the
-//! snapshot holds in it too.
+//! Every member starts as a [`Restored`] process with an empty disk. Chandy and Lamport show that
+//! the recorded state is reachable, so the system continues as if it had been interrupted at the
+//! cut. Any stable property of the snapshot continues to hold.
 //!
-//! # Start
+//! # Startup
 //!
-//! | disk | the node |
+//! | log | action |
 //! |---|---|
-//! | no complete start | writes the records of the recorded state, starts the process inside, delivers the messages that were in transit to it, and writes that the start is complete |
-//! | a complete start | recovers the process inside from its own records, like any other node |
+//! | no completed restore | persist the recorded state, start the inner process, deliver the recorded messages, and persist a completion mark |
+//! | a completed restore | recover the inner process from its records, as usual |
 //!
-//! # Invariants
+//! # Invariant
 //!
-//! - *Each message in transit arrives once*, before any new one. Nothing leaves the node before its start is complete and
-//!   durable. So a crash during the start takes back everything, and the next start begins anew.
+//! Each recorded message is delivered exactly once, before any new message. The node sends nothing
+//! until the completion mark is durable. So a crash during a restore has no external effect, and
+//! the next start repeats the restore.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -24,9 +25,9 @@ use transport::{
     Time, Token,
 };
 
-use crate::life::WRAP_BYTES_MAX;
+use crate::incarnation::WRAP_BYTES_MAX;
 
-/// A process that continues from a snapshot.
+/// A wrapper that starts a process from its part of a snapshot.
 ///
 /// ```
 /// use snapshot::bank::{Bank, Transfer};
@@ -57,7 +58,7 @@ pub struct Restored<P: Process> {
     effects: Effects<P>,
     /// The recorded state and messages, until the node has started from them.
     start: Option<Start<P::Record, P::Message>>,
-    /// The record of the complete start.
+    /// The token of the completion mark.
     gate: Token,
 }
 
@@ -80,10 +81,10 @@ struct Start<R, M> {
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct RestoredConfig<C, R, M> {
-    /// The configuration of the process inside.
+    /// The configuration of the inner process.
     pub process: C,
-    /// The records that a node in the recorded state has on its disk. A process without records has its state in its
-    /// configuration.
+    /// The log records that represent the recorded state. A process without records takes its state
+    /// from its configuration.
     pub records: Vec<R>,
     /// The messages that were in transit to the node, with their senders, in the order of arrival.
     pub messages: Vec<(NodeId, M)>,
@@ -92,8 +93,9 @@ pub struct RestoredConfig<C, R, M> {
 impl<C, R, M: Clone> RestoredConfig<C, R, M> {
     /// The configuration of `node`, with the messages that were in transit to it.
     ///
-    /// It sees one node, so it cannot check the membership: the state of a node that is left out is lost, and an unknown node
-    /// gets no messages. Prefer [`GlobalSnapshot::restore`](crate::GlobalSnapshot::restore), which rejects both.
+    /// It sees one node, so it cannot check the membership: the state of a node that is left out is
+    /// lost, and an unknown node gets no messages. Prefer
+    /// [`GlobalSnapshot::restore`](crate::GlobalSnapshot::restore), which rejects both.
     pub fn new<S>(
         node: NodeId,
         snapshot: &crate::GlobalSnapshot<S, M>,
@@ -107,7 +109,8 @@ impl<C, R, M: Clone> RestoredConfig<C, R, M> {
     }
 }
 
-/// A record of a restored node: one of the process inside, or a mark of its start.
+/// A log record of a restored node: an inner record, or a mark that tracks the progress of the
+/// restore.
 ///
 /// ```
 /// use snapshot::RestoredRecord;
@@ -117,20 +120,20 @@ impl<C, R, M: Clone> RestoredConfig<C, R, M> {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct RestoredRecord<R> {
-    /// Whether the start was complete before this record.
+    /// Whether the restore was complete before this record.
     pub is_complete: bool,
-    /// The record of the process inside; `None` for a mark.
+    /// The record of the inner process; `None` for a mark.
     pub record: Option<R>,
 }
 
 impl<P: Process> Restored<P> {
-    /// The process inside.
+    /// The inner process.
     #[must_use]
     pub const fn process(&self) -> &P {
         &self.process
     }
 
-    /// The process inside, without its wrapper.
+    /// Unwraps the inner process.
     #[must_use]
     pub fn into_process(self) -> P {
         self.process
@@ -143,7 +146,8 @@ impl<P: Process> Restored<P> {
         }
     }
 
-    /// Starts from the recorded state. The records come first, so that everything else can wait for the last of them.
+    /// Starts from the recorded state. The records come first, so that everything else can wait for
+    /// the last of them.
     fn begin(&mut self, start: Start<P::Record, P::Message>, cx: &mut Context<'_, Self>) {
         let mark = |is_complete| RestoredRecord { is_complete, record: None };
         let itself = cx.last_token().next();
@@ -174,7 +178,7 @@ impl<P: Process> Restored<P> {
     }
 }
 
-/// An effect of the process inside, which waits for `gate` too.
+/// An effect of the inner process, which waits for `gate` too.
 fn lifted<M, E, R>(
     effect: Effect<M, E, R>,
     is_complete: bool,

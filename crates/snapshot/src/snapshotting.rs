@@ -1,27 +1,29 @@
-//! The snapshot of Chandy and Lamport as a wrapper around any process.
+//! The Chandy-Lamport snapshot algorithm as a wrapper around any process.
 //!
-//! `recording.rs` has the participant's rules, `collection.rs` the initiator's, and `waiting.rs` those of the clients. This
-//! file connects them to the contract of a process:
+//! `recording.rs` implements the participant, `collection.rs` the initiator, and `waiting.rs` the
+//! request queue. This module adapts them to the process contract:
 //!
-//! 1. *Order on a channel*: a marker waits for everything persisted so far, so no earlier message is released after it.
-//!    A later message waits at least as long as the marker, so an early one does not overtake it. The order among the
-//!    process's own messages stays the same.
-//! 2. *No message or event depends on state that a crash can erase*: markers, reports and events wait until all earlier
-//!    records are durable.
-//! 3. *The process inside runs as it would alone*: it receives its messages, requests and wakes, and no markers,
-//!    reports and timeouts.
+//! 1. *Channel order*: a marker waits for all records persisted so far, so no earlier message is
+//!    released after it. Later messages wait at least as long as the marker, so that even those
+//!    from `send_early` cannot overtake it. The order among the process's own messages is
+//!    unchanged.
+//! 2. *No output depends on state that a crash can lose*: markers, reports and events wait until
+//!    all earlier records are durable.
+//! 3. *Transparency*: the inner process receives only its own messages, requests and wake-ups.
 //!
 //! # Crashes
 //!
-//! Chandy and Lamport assume processes that do not fail. Here a crash erases the recording of its process. The markers
-//! for which others wait do not arrive, and the snapshot is aborted by timeout. The node restarts as another
-//! incarnation. If markers of one incarnation meet the recorded state of another, the snapshot is aborted. A node that
-//! restarts before it has recorded anything takes part in its new incarnation. A message lost in a crash is in no
-//! channel, because it will never arrive. Snapshots of a crashed initiator are never reported. Participants drop them
-//! by timeout, or when the first marker of the initiator's next incarnation arrives.
+//! Chandy and Lamport assume that processes do not fail. Here a crash loses the node's recordings.
+//! Its markers never arrive, so the snapshot times out. The node restarts as a new incarnation, and
+//! a snapshot that would combine markers of one incarnation with the state of another is aborted. A
+//! node that restarts before it has recorded its state participates as the new incarnation.
+//! Messages lost in a crash are in no channel state, because they will never arrive. Snapshots of a
+//! crashed initiator never complete. Participants drop them on timeout, or at the first marker of
+//! the initiator's next incarnation.
 //!
-//! A node that lost its disk counts its incarnations from 1 again. A participant that knows a later snapshot of it answers
-//! its marker with that one, and the node begins an incarnation after it.
+//! A node that lost its disk restarts at incarnation 1. A participant that knows a later snapshot
+//! of that node replies `Outdated` to its marker, and the node starts an incarnation above that
+//! snapshot's.
 
 use alloc::boxed::Box;
 use alloc::vec;
@@ -37,25 +39,27 @@ use transport::{
 
 use crate::collection::{Collections, Verdict};
 use crate::config::sorted;
-use crate::life::{Life, NUMBER_MAX, WRAP_BYTES_MAX, is_number};
+use crate::incarnation::{Incarnation, NUMBER_MAX, WRAP_BYTES_MAX, is_number};
 use crate::recording::{Ended, Recordings};
-use crate::waiting::{Ask, Waiting};
+use crate::waiting::{Pending, Waiting};
 use crate::{
     AbortReason, Cloned, GlobalSnapshot, Recorder, Report, SnapshotConfig, SnapshotError,
     SnapshotEvent, SnapshotId, SnapshotMessage, SnapshotRecord, SnapshotRequest,
 };
 
-/// A snapshot that found too many others begins again after a drawn part of `timeout_ns`, at most this one.
+/// A snapshot that hit a concurrency limit is retried after a random delay of at most `timeout_ns`
+/// divided by this.
 const RETRIES: u64 = 16;
 
-/// A process whose global state can be recorded while it runs.
+/// A wrapper that takes Chandy-Lamport snapshots of a running system.
 ///
-/// The links must deliver messages once and in order while both ends stay up. For other links, wrap this type in
-/// [`Fifo`](crate::Fifo). `R` selects the recorded state, by default the whole process.
+/// It requires FIFO channels without loss or duplication while both ends are up. On other networks,
+/// wrap it in [`Fifo`](crate::Fifo). `R` selects the state to record, by default a clone of the
+/// process.
 ///
-/// A snapshot costs one marker for each channel and one report for each member except the initiator. Between snapshots
-/// a step costs as much as one of the process inside. During snapshots, each message that arrives on an open channel is
-/// cloned once for each of them.
+/// A snapshot costs one marker per channel, and one report from each member other than the
+/// initiator. Between snapshots the wrapper adds no allocation. During them, each message on a
+/// channel that is being recorded is cloned once per snapshot.
 ///
 /// ```
 /// use snapshot::bank::Bank;
@@ -81,7 +85,7 @@ pub struct Snapshotting<P: Process, R: Recorder<P> = Cloned> {
     senders: Vec<NodeId>,
     receivers: Vec<NodeId>,
     timeout_ns: u64,
-    life: Life,
+    incarnation: Incarnation,
     /// The number of the newest snapshot of this incarnation.
     number: u64,
     /// The token for which the newest markers, and all later messages, wait.
@@ -89,13 +93,13 @@ pub struct Snapshotting<P: Process, R: Recorder<P> = Cloned> {
     recordings: Recordings<R::State, P::Message>,
     collections: Collections<R::State, P::Message>,
     waiting: Waiting,
-    /// The most snapshots of this node in progress: its share of `recordings_max`.
+    /// The maximum number of snapshots of this node in progress: its share of `recordings_max`.
     own_max: usize,
     counts: SnapshotCounts,
     recorder: PhantomData<fn() -> R>,
 }
 
-/// Counts of the markers and messages that a node has sent and dropped for snapshots, since its process was created.
+/// Counters of snapshots, markers and reports since the process was created.
 ///
 /// ```
 /// use snapshot::SnapshotCounts;
@@ -107,14 +111,14 @@ pub struct SnapshotCounts {
     pub snapshots_begun: u64,
     /// Markers sent: one for each snapshot and outgoing channel.
     pub markers_sent: u64,
-    /// Markers of finished snapshots, or of a former incarnation. They do no harm.
+    /// Stale markers, from finished snapshots or earlier incarnations. They are ignored.
     pub markers_late: u64,
-    /// Markers that no correct member sends over a FIFO link: from unknown nodes, repeated, or with numbers above
-    /// [`NUMBER_MAX`](crate::NUMBER_MAX).
+    /// Markers that no correct member sends over a FIFO link: from unknown nodes, repeated, or with
+    /// numbers above [`NUMBER_MAX`](crate::NUMBER_MAX).
     pub markers_refused: u64,
     /// Reports of finished snapshots.
     pub reports_late: u64,
-    /// Messages of the process from nodes without a channel to this one. They are in no snapshot.
+    /// Messages from nodes without a channel to this one. They are never recorded.
     pub messages_outside: u64,
 }
 
@@ -133,15 +137,15 @@ where
     ///
     /// # Errors
     ///
-    /// As [`SnapshotConfig::check`].
+    /// The same as for [`SnapshotConfig::check`].
     pub fn new<C>(process: P, config: &SnapshotConfig<C>) -> Result<Self, SnapshotError> {
-        Self::begin_life(process, config, Life::first())
+        Self::begin_incarnation(process, config, Incarnation::first())
     }
 
-    fn begin_life<C, E>(
+    fn begin_incarnation<C, E>(
         process: P,
         config: &SnapshotConfig<C>,
-        life: Life,
+        incarnation: Incarnation,
     ) -> Result<Self, SnapshotError<E>> {
         config.check_for()?;
         let senders = sorted(&config.senders);
@@ -152,7 +156,7 @@ where
             node: config.node,
             receivers: sorted(&config.receivers),
             timeout_ns: config.timeout_ns,
-            life,
+            incarnation,
             number: 0,
             marker_gate: Token::NONE,
             recordings: Recordings::new(
@@ -171,13 +175,13 @@ where
         })
     }
 
-    /// The process inside.
+    /// The inner process.
     #[must_use]
     pub const fn process(&self) -> &P {
         &self.process
     }
 
-    /// The process inside, without its wrapper.
+    /// Unwraps the inner process.
     #[must_use]
     pub fn into_process(self) -> P {
         self.process
@@ -186,7 +190,7 @@ where
     /// The incarnation of the node, counted from 1.
     #[must_use]
     pub const fn incarnation(&self) -> u64 {
-        self.life.incarnation
+        self.incarnation.number
     }
 
     /// The counts of sent and dropped markers and messages.
@@ -201,14 +205,15 @@ where
         self.recordings.len()
     }
 
-    /// The number of messages in its recordings. It never exceeds `channel_messages_max` for each recording and
-    /// channel. O(recordings × channels).
+    /// The number of messages in its recordings. It never exceeds `channel_messages_max` for each
+    /// recording and channel. O(recordings × channels).
     #[must_use]
     pub fn messages_recorded(&self) -> usize {
         self.recordings.messages_len()
     }
 
-    /// The number of snapshots begun here that have not ended, and of requests that wait for another one.
+    /// The number of unfinished snapshots initiated here, plus the requests that wait for another
+    /// snapshot.
     #[must_use]
     pub fn snapshots_pending(&self) -> usize {
         self.collections.len().saturating_add(self.waiting.len())
@@ -224,7 +229,7 @@ where
     }
 
     fn lifted(&self, effect: EffectOf<P>) -> EffectOf<Self> {
-        let incarnation = self.life.incarnation;
+        let incarnation = self.incarnation.number;
         let record = |record| SnapshotRecord { incarnation, record: Some(record) };
         let mut effect = effect.map(SnapshotMessage::Process, SnapshotEvent::Process, record);
         if let Effect::Send { after, .. } = &mut effect {
@@ -242,12 +247,12 @@ where
             AbortReason::NumbersExhausted
         } else {
             let deadline = cx.now().plus_nanos(self.timeout_ns);
-            return self.waiting.push(Ask { request, deadline });
+            return self.waiting.push(Pending { request, deadline });
         };
         cx.emit_early(SnapshotEvent::Aborted { id: request, snapshot: None, reason });
     }
 
-    /// Begins a snapshot for the requests that wait, if there is a place for it.
+    /// Starts a snapshot for the waiting requests, if the concurrency limit allows it.
     fn begin_own(&mut self, cx: &mut Context<'_, Self>) {
         let has_place = !self.recordings.is_full() && self.collections.len() < self.own_max;
         if !has_place || self.number >= NUMBER_MAX {
@@ -259,7 +264,7 @@ where
         self.number = self.number.saturating_add(1);
         let id = SnapshotId {
             initiator: self.node,
-            incarnation: self.life.incarnation,
+            incarnation: self.incarnation.number,
             number: self.number,
         };
         let deadline = cx.now().plus_nanos(self.timeout_ns);
@@ -274,7 +279,7 @@ where
         let process = &self.process;
         let ended = self.recordings.begin(id, deadline, || R::record(process));
         for &to in &self.receivers {
-            let incarnation = self.life.incarnation;
+            let incarnation = self.incarnation.number;
             cx.send(to, SnapshotMessage::Marker { id, incarnation });
             self.counts.markers_sent = self.counts.markers_sent.saturating_add(1);
         }
@@ -302,7 +307,7 @@ where
             self.counts.markers_refused = self.counts.markers_refused.saturating_add(1);
             return;
         }
-        if self.is_of_former_life(id) {
+        if self.is_of_earlier_incarnation(id) {
             self.counts.markers_late = self.counts.markers_late.saturating_add(1);
             return;
         }
@@ -330,23 +335,24 @@ where
         }
     }
 
-    /// A participant knows a later snapshot of this node, which has lost its disk and began to count anew. It continues
-    /// after that one.
+    /// A participant knows a later snapshot of this node, which has lost its disk and began to
+    /// count anew. It continues after that one.
     fn hear_outdated(&mut self, newest: SnapshotId, cx: &mut Context<'_, Self>) {
         let SnapshotId { initiator, incarnation, number } = newest;
-        let is_later = (incarnation, number) > (self.life.incarnation, self.number);
+        let is_later = (incarnation, number) > (self.incarnation.number, self.number);
         if initiator != self.node || !is_later || !is_number(incarnation.saturating_add(1)) {
             return;
         }
-        self.life.incarnation = incarnation.saturating_add(1);
+        self.incarnation.number = incarnation.saturating_add(1);
         self.number = 0;
-        self.life.token =
-            Some(cx.persist(SnapshotRecord { incarnation: self.life.incarnation, record: None }));
+        self.incarnation.token =
+            Some(cx.persist(SnapshotRecord { incarnation: self.incarnation.number, record: None }));
         self.waiting.retry(self.collections.give_up_all(), cx.now());
     }
 
-    /// The node knows every snapshot of its present incarnation, so an unknown one belongs to a former incarnation.
-    fn is_of_former_life(&self, id: SnapshotId) -> bool {
+    /// The node knows every snapshot of its current incarnation, so an unknown one belongs to an
+    /// earlier incarnation.
+    fn is_of_earlier_incarnation(&self, id: SnapshotId) -> bool {
         id.initiator == self.node && !self.recordings.has_begun(id)
     }
 
@@ -356,7 +362,7 @@ where
         cx: &mut Context<'_, Self>,
     ) {
         for (id, outcome) in ended {
-            let report = Report { id, incarnation: self.life.incarnation, outcome };
+            let report = Report { id, incarnation: self.incarnation.number, outcome };
             if id.initiator == self.node {
                 self.hear_report(self.node, report, cx);
             } else {
@@ -406,16 +412,16 @@ where
         self.answer(asks, id, outcome, cx);
     }
 
-    /// The requests wait for another snapshot, unless their time is over.
+    /// Requeues the requests, unless they have timed out.
     fn retry(
         &mut self,
-        asks: Vec<Ask>,
+        asks: Vec<Pending>,
         id: SnapshotId,
         outcome: Outcome<P, R>,
         cx: &mut Context<'_, Self>,
     ) {
         let now = cx.now();
-        let (late, asks): (Vec<Ask>, Vec<Ask>) =
+        let (late, asks): (Vec<Pending>, Vec<Pending>) =
             asks.into_iter().partition(|it| it.deadline <= now);
         if !asks.is_empty() {
             let wait_ns = cx.choose(self.timeout_ns / RETRIES + 1);
@@ -426,7 +432,7 @@ where
 
     fn answer(
         &self,
-        mut asks: Vec<Ask>,
+        mut asks: Vec<Pending>,
         begun: SnapshotId,
         outcome: Outcome<P, R>,
         cx: &mut Context<'_, Self>,
@@ -470,7 +476,7 @@ where
     }
 }
 
-fn event<P, R>(ask: Ask, begun: SnapshotId, outcome: Outcome<P, R>) -> Event<P, R>
+fn event<P, R>(ask: Pending, begun: SnapshotId, outcome: Outcome<P, R>) -> Event<P, R>
 where
     P: Process,
     R: Recorder<P>,
@@ -495,11 +501,13 @@ where
     const RULES: u32 = P::RULES;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        if self.life.token.is_none() {
-            // This record precedes those of the process inside, so that tokens stay in order.
-            self.life.token = Some(
-                cx.persist(SnapshotRecord { incarnation: self.life.incarnation, record: None }),
-            );
+        if self.incarnation.token.is_none() {
+            // This record precedes those of the inner process, so that tokens stay in order.
+            self.incarnation.token =
+                Some(cx.persist(SnapshotRecord {
+                    incarnation: self.incarnation.number,
+                    record: None,
+                }));
         }
         match input {
             Input::Start => self.step_process(Input::Start, cx),
@@ -566,14 +574,14 @@ where
         config: &Self::Config,
         records: Vec<Stored<Self::Record>>,
     ) -> Result<Self, Self::Error> {
-        let life = Life::after(&records, |record| record.incarnation)
+        let incarnation = Incarnation::after(&records, |record| record.incarnation)
             .map_err(|token| SnapshotError::ForeignRecord { token })?;
         let own = |Stored { token, record }: Stored<Self::Record>| {
             record.record.map(|record| Stored { token, record })
         };
         let records = records.into_iter().filter_map(own).collect();
         let process = P::recover(&config.process, records).map_err(SnapshotError::Process)?;
-        Self::begin_life(process, config, life)
+        Self::begin_incarnation(process, config, incarnation)
     }
 }
 
@@ -581,7 +589,7 @@ impl<P: Process + fmt::Debug, R: Recorder<P>> fmt::Debug for Snapshotting<P, R> 
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Snapshotting")
             .field("node", &self.node)
-            .field("incarnation", &self.life.incarnation)
+            .field("incarnation", &self.incarnation.number)
             .field("counts", &self.counts)
             .field("process", &self.process)
             .finish_non_exhaustive()

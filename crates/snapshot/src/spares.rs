@@ -1,4 +1,4 @@
-//! Received clocks that are no longer needed. Their memory is reused for new ones.
+//! A pool that reuses the allocations of received clocks.
 
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};

@@ -1,4 +1,4 @@
-//! Messages and records of a process with the clock of their step.
+//! Messages and records with vector timestamps.
 
 use clocks::VectorClock;
 
@@ -17,7 +17,7 @@ use clocks::VectorClock;
 pub struct Stamped<M> {
     /// The clock of the step that sent it.
     pub clock: VectorClock,
-    /// The message of the process inside.
+    /// The message of the inner process.
     pub message: M,
 }
 
@@ -38,6 +38,6 @@ pub struct StampedRecord<R> {
     pub clock: VectorClock,
     /// The greatest event number that the node may use before it persists a higher one.
     pub number_max: u64,
-    /// The record of the process inside; `None` for one that only reserves event numbers.
+    /// The record of the inner process; `None` for one that only reserves event numbers.
     pub record: Option<R>,
 }

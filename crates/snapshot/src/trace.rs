@@ -1,4 +1,4 @@
-//! The bounded list of one node's steps.
+//! Traces: a bounded log of one node's steps with their vector timestamps.
 
 use alloc::collections::VecDeque;
 use alloc::collections::vec_deque::Drain;
@@ -8,8 +8,8 @@ use transport::{NodeId, Token};
 
 /// One step of one node.
 ///
-/// The steps of all nodes together are the history of a run: `a.clock < b.clock` exactly if `a` can have influenced
-/// `b`.
+/// The steps of all nodes form the history of a run: `a.clock < b.clock` if and only if `a`
+/// happened before `b`.
 ///
 /// ```
 /// use clocks::VectorClock;
@@ -31,7 +31,7 @@ pub struct TraceEvent {
     pub kind: TraceKind,
 }
 
-/// The kind of a step: its input without the content.
+/// The kind of input that caused a step.
 ///
 /// ```
 /// use snapshot::TraceKind;
@@ -43,7 +43,7 @@ pub struct TraceEvent {
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[non_exhaustive]
 pub enum TraceKind {
-    /// The process began.
+    /// The process started.
     Start,
     /// A message arrived.
     Receive {

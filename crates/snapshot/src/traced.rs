@@ -1,4 +1,4 @@
-//! A wrapper that stamps the messages of any process. `tracer.rs` has the rules.
+//! The vector-clock wrapper. `tracer.rs` specifies its algorithm.
 
 use alloc::collections::vec_deque::Drain;
 use alloc::vec::Vec;
@@ -9,18 +9,20 @@ use transport::{
     Context, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Rules, Stored, Time,
 };
 
-use crate::life::WRAP_BYTES_MAX;
+use crate::incarnation::WRAP_BYTES_MAX;
 use crate::tracer::Tracer;
 use crate::{Stamped, StampedRecord, TraceError, TraceEvent, TraceKind};
 
-/// Any process, with its messages stamped by a vector clock.
+/// A wrapper that stamps every message and record of a process with a vector clock.
 ///
-/// The process inside runs as it would alone. The nodes exchange [`Stamped`] messages, and the log holds
-/// [`StampedRecord`]s, so either all nodes of a system are traced or none is. Requests and events stay the same.
+/// The inner process behaves as it would without the wrapper, and its requests and events are
+/// unchanged. Nodes exchange [`Stamped`] messages and persist [`StampedRecord`]s, so either all
+/// nodes of a system are traced or none is.
 ///
-/// Cost of a step: O(members) for a message, and a copy of the clock for each message sent and each record persisted. A
-/// copy reuses the memory of a received stamp if one is left, so a process that sends and persists no more than it
-/// receives allocates nothing. There is one additional record every half million steps.
+/// Cost of a step: O(members) for a message, and a copy of the clock for each message sent and each
+/// record persisted. A copy reuses the memory of a received stamp if one is left, so a process that
+/// sends and persists no more than it receives allocates nothing. There is one additional record
+/// every half million steps.
 ///
 /// ```
 /// use snapshot::bank::{Bank, Transfer};
@@ -43,7 +45,7 @@ pub struct Traced<P: Process> {
     tracer: Tracer,
 }
 
-/// The configuration of the tracer, and that of the process inside.
+/// The configuration of the tracer, and that of the inner process.
 ///
 /// ```
 /// use snapshot::TracedConfig;
@@ -55,17 +57,17 @@ pub struct Traced<P: Process> {
 pub struct TracedConfig<C> {
     /// The node to trace.
     pub node: NodeId,
-    /// Every node that has a slot, in any order. It must be the same on all nodes, and for the lifetime of the system,
-    /// because the index in the sorted list is the slot.
+    /// Every node that has a slot, in any order. It must be the same on all nodes, and for the
+    /// lifetime of the system, because the index in the sorted list is the slot.
     pub members: Vec<NodeId>,
-    /// The number of events, the newest ones, that [`Traced::drain_events`] may hold. Default 0: none are kept.
+    /// How many of the latest events to keep for [`Traced::drain_events`]. Default: 0.
     pub events_max: usize,
-    /// The configuration of the process inside.
+    /// The configuration of the inner process.
     pub process: C,
 }
 
 impl<C> TracedConfig<C> {
-    /// Traces `node` among `members` and keeps no events.
+    /// Creates a configuration that traces `node` among `members`, and keeps no events.
     pub fn new(node: NodeId, members: impl IntoIterator<Item = NodeId>, process: C) -> Self {
         Self { node, members: members.into_iter().collect(), events_max: 0, process }
     }
@@ -91,19 +93,19 @@ impl<P: Process> Traced<P> {
         self.tracer.trace.events()
     }
 
-    /// The number of events that were dropped for `events_max` newer ones.
+    /// The number of events that were evicted because of `events_max`.
     #[must_use]
     pub const fn events_forgotten(&self) -> u64 {
         self.tracer.trace.forgotten()
     }
 
-    /// The process inside.
+    /// The inner process.
     #[must_use]
     pub const fn process(&self) -> &P {
         &self.process
     }
 
-    /// The process inside, without its tracer.
+    /// Unwraps the inner process.
     #[must_use]
     pub fn into_process(self) -> P {
         self.process
@@ -127,8 +129,7 @@ impl<P: Process> Traced<P> {
         self.tracer.stamps_refused
     }
 
-    /// The number of steps without a number of their own, because all 2⁴⁸ are used. They have the number of the
-    /// previous step.
+    /// The number of steps taken after all 2⁴⁸ event numbers were used. They share the last number.
     #[must_use]
     pub const fn events_uncounted(&self) -> u64 {
         self.tracer.events_uncounted

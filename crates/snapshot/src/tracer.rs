@@ -1,42 +1,45 @@
-//! The vector time of one node: the rules by which a traced process counts steps and stamps messages.
+//! Crash-safe vector time for one node: counts steps and stamps messages.
 //!
 //! # Rules
 //!
 //! For the node in slot `i` (Mattern 1989, with one event a step):
 //!
-//! 1. *A step is one event.* For any input but a message, entry `i` grows by one. For a message, every entry becomes
-//!    the maximum of the node's and the stamp's, and then entry `i` grows by one.
+//! 1. *A step is one event.* For any input but a message, entry `i` grows by one. For a message,
+//!    every entry becomes the maximum of the node's and the stamp's, and then entry `i` grows by
+//!    one.
 //! 2. *Every message carries the clock of the step that sent it*, so a stamp identifies its step.
-//! 3. *An impossible stamp is refused.* It has events in a slot without a member, or more steps of this node than the
-//!    node has taken, or more than [`NUMBER_MAX`] steps of any node. The message is dropped, as a network may do, and
-//!    counted. The clock does not change.
+//! 3. *An impossible stamp is rejected*: one with events in an unassigned slot, with more steps of
+//!    this node than it has taken, or with an entry above [`NUMBER_MAX`]. The message is dropped
+//!    and counted, and the clock is unchanged.
 //!
 //! # Across a crash
 //!
-//! 4. *A number that another node has seen is never used again.* The wrapper persists `number_max` ahead of its use. A
-//!    message from a step with a number above the durable `number_max` waits for that record, even if the process sent
-//!    it early.
-//! 5. *Surviving records define the clock.* Every record contains the clock of its step. A recovered node starts with
-//!    the join of those clocks, and with its own entry at the greatest `number_max`.
+//! 4. *A number that another node has seen is never used again.* The wrapper persists `number_max`
+//!    ahead of its use. A message from a step with a number above the durable `number_max` waits
+//!    for that record, even if the process sent it early.
+//! 5. *Surviving records define the clock.* Every record contains the clock of its step. A
+//!    recovered node starts with the join of those clocks, and with its own entry at the greatest
+//!    `number_max`.
 //!
-//! So after a recovery the node's events follow each event on which a surviving record depends. An event without a
-//! record precedes them or is concurrent; it never follows them. If no other node has seen it, it may be forgotten
-//! together with its number.
+//! So events after a recovery follow every event on which a surviving record depends. An
+//! unpersisted event before the crash precedes them or is concurrent with them, but never follows
+//! them. If no peer has seen it, its number may be reused.
 //!
-//! Invariant: the entry of slot `i` is at least that of every stamp that this node accepted or sent.
+//! Invariant: the entry of slot `i` is at least that of every stamp that this node accepted or
+//! sent.
 
 use alloc::vec::Vec;
 
 use clocks::{ClockError, VectorClock};
 use transport::{Context, Effect, EffectOf, NodeId, Process, Stored, Token};
 
-use crate::life::NUMBER_MAX;
+use crate::incarnation::NUMBER_MAX;
 use crate::spares::Spares;
 use crate::trace::Trace;
 use crate::{Stamped, StampedRecord, TraceError, TraceKind, Traced, TracedConfig};
 
-/// The number of event numbers that one record reserves. The next reservation is made when half are left, so that early
-/// messages rarely wait for it.
+/// The number of event numbers that one record reserves. The next reservation is made when half are
+/// left, so that early messages rarely wait for it.
 const NUMBERS_RESERVED: u64 = 1 << 20;
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -108,7 +111,7 @@ impl Tracer {
         Ok(())
     }
 
-    /// Rules 1 and 3 for a message. `None`: its stamp is refused.
+    /// Rules 1 and 3 for a message. `None`: its stamp is rejected.
     pub(crate) fn receive(&mut self, from: NodeId, stamp: VectorClock) -> Option<TraceKind> {
         if self.accept(&stamp).is_err() {
             self.stamps_refused = self.stamps_refused.saturating_add(1);
@@ -149,7 +152,7 @@ impl Tracer {
         self.trace.record(self.node, &self.clock, kind);
     }
 
-    /// Rule 4: reserves numbers before the process inside can send, so that tokens stay in order.
+    /// Rule 4: reserves numbers before the inner process can send, so that tokens stay in order.
     pub(crate) fn reserve<P: Process>(&mut self, cx: &mut Context<'_, Traced<P>>) {
         let number = self.number();
         let enough = number.saturating_add(NUMBERS_RESERVED / 2) <= self.reserved.number_max;
@@ -165,7 +168,7 @@ impl Tracer {
         });
     }
 
-    /// Rules 2 and 4 for the effects of the process inside.
+    /// Rules 2 and 4 for the effects of the inner process.
     pub(crate) fn stamped<P: Process>(&mut self, effect: EffectOf<P>) -> EffectOf<Traced<P>> {
         match effect {
             Effect::Send { to, message, after } => Effect::Send {

@@ -1,19 +1,19 @@
-//! The verifier: it decides whether a cut is consistent, and whether its channels are complete.
+//! The snapshot verifier: checks that a cut is consistent and that its channel states are exact.
 //!
-//! Both functions are pure and independent of the snapshot algorithm. All their input is in their arguments, so they
-//! can check any algorithm.
+//! Both functions are pure and independent of the snapshot algorithm. All their input is in their
+//! arguments, so they can check any algorithm.
 //!
 //! # Rules
 //!
 //! 0. *every-member*: the cut has a state of each member, and of no other node.
-//! 1. *no-orphan* (Mattern 1989, section 6): for all nodes `i` and `j`, the cut's clock of `i` has no more steps of `j`
-//!    than the cut contains. Otherwise a message is received before the cut and sent after it.
-//! 2. *channel-exact* (Chandy and Lamport 1985, section 3.1): the recorded state of the channel from `i` to `j`
-//!    consists of the messages that `i` sent to `j` before its cut, without those that `j` received before its cut, in
-//!    the same order.
-//! 3. *distinct-messages*: received messages are matched with sent ones by their content. So no verdict depends on two
-//!    equal messages of which one was received and one was not.
-//!    rests on two equal messages of which one was received and one was not.
+//! 1. *no-orphan* (Mattern 1989, section 6): for all nodes `i` and `j`, the cut's clock of `i` has
+//!    no more steps of `j` than the cut contains. Otherwise a message is received before the cut
+//!    and sent after it.
+//! 2. *channel-exact* (Chandy and Lamport 1985, section 3.1): the recorded state of the channel
+//!    from `i` to `j` consists of the messages that `i` sent to `j` before its cut, without those
+//!    that `j` received before its cut, in the same order.
+//! 3. *distinct-messages*: received messages are matched with sent ones by content. So there is no
+//!    verdict if it would depend on which of two equal messages was received.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -24,18 +24,18 @@ use transport::NodeId;
 
 use crate::{Direction, JournalEntry};
 
-/// A rule that a snapshot breaks, with the two nodes and the message.
+/// A violation of snapshot consistency, or missing evidence for it.
 ///
 /// ```
-/// use snapshot::Broken;
+/// use snapshot::InvariantViolation;
 /// use transport::NodeId;
-/// let broken = Broken::Orphan { from: NodeId(0), to: NodeId(1), known: 5, recorded: 4 };
+/// let broken = InvariantViolation::Orphan { from: NodeId(0), to: NodeId(1), known: 5, recorded: 4 };
 /// assert_eq!(broken.rule(), "no-orphan");
 /// assert_eq!(broken.to_string(), "n1's state knows step 5 of n0, whose state was recorded at step 4");
 /// ```
 #[derive(Clone, Debug, Eq, Error, PartialEq)]
 #[non_exhaustive]
-pub enum Broken {
+pub enum InvariantViolation {
     /// A state depends on a step that is after the cut.
     #[error(
         "{to}'s state knows step {known} of {from}, whose state was recorded at step {recorded}"
@@ -61,7 +61,7 @@ pub enum Broken {
         place: usize,
     },
     /// A message was in transit and is not recorded.
-    #[error("message {place} from {from} to {to} was on its way and is not recorded")]
+    #[error("message {place} from {from} to {to} was in transit but is not recorded")]
     Missing {
         /// The sender.
         from: NodeId,
@@ -70,8 +70,8 @@ pub enum Broken {
         /// The index of the message in the channel, from 0.
         place: usize,
     },
-    /// A recorded message was not in transit, or not at this place.
-    #[error("entry {place} recorded from {from} to {to} was not on its way there")]
+    /// A recorded message was not in transit, or not at this position.
+    #[error("entry {place} recorded from {from} to {to} was not in transit")]
     Extra {
         /// The sender.
         from: NodeId,
@@ -102,8 +102,9 @@ pub enum Broken {
         /// The node.
         node: NodeId,
     },
-    /// Equal messages were sent on a channel, and some of them were received before the cut. The verdict may depend on
-    /// which ones, and that is unknown. Number the messages, or stamp them with [`Traced`](crate::Traced).
+    /// Equal messages were sent on a channel, and some of them were received before the cut. The
+    /// verdict may depend on which ones, and that is unknown. Number the messages, or stamp them
+    /// with [`Traced`](crate::Traced).
     #[error("message {place} from {from} to {to} is equal to another one that was received")]
     Ambiguous {
         /// The sender.
@@ -121,8 +122,8 @@ pub enum Broken {
     },
 }
 
-impl Broken {
-    /// The violated rule.
+impl InvariantViolation {
+    /// The name of the violated rule.
     #[must_use]
     pub const fn rule(&self) -> &'static str {
         match self {
@@ -136,14 +137,16 @@ impl Broken {
     }
 }
 
-/// Proves that a cut is consistent, from the vector clocks at which its states were recorded. O(n²).
+/// Checks that a cut is consistent, given the vector clocks at which its states were recorded.
+/// O(n²).
 ///
-/// `cut` holds the clock of each of the `members`. Their order defines the slots of the clocks, as in
-/// [`Traced`](crate::Traced). The members are an argument because a cut without one of them may look consistent.
+/// `cut` holds the clock of each of the `members`. Their order defines the slots of the clocks, as
+/// in [`Traced`](crate::Traced). The members are an argument because a cut without one of them may
+/// look consistent.
 ///
 /// ```
 /// use clocks::VectorClock;
-/// use snapshot::{Broken, verify_cut};
+/// use snapshot::{InvariantViolation, verify_cut};
 /// use transport::NodeId;
 ///
 /// let members = [NodeId(0), NodeId(1)];
@@ -153,41 +156,45 @@ impl Broken {
 ///
 /// // n1 knows step 5 of n0, which n0 had not yet taken.
 /// let orphan = [(NodeId(0), clock(&[4, 1])?), (NodeId(1), clock(&[5, 2])?)];
-/// let broken = Broken::Orphan { from: NodeId(0), to: NodeId(1), known: 5, recorded: 4 };
+/// let broken = InvariantViolation::Orphan { from: NodeId(0), to: NodeId(1), known: 5, recorded: 4 };
 /// assert_eq!(verify_cut(&members, &orphan.into()), Err(broken));
 ///
-/// let broken = Broken::MemberMissing { node: NodeId(0) };
+/// let broken = InvariantViolation::MemberMissing { node: NodeId(0) };
 /// assert_eq!(verify_cut(&members, &[].into()), Err(broken));
 /// # Ok::<(), clocks::ClockError>(())
 /// ```
 ///
 /// # Errors
 ///
-/// [`Broken::MemberMissing`], [`Broken::Stranger`], [`Broken::Orphan`]; [`Broken::NoEvidence`] when
-/// a clock has events in more slots than there are members.
-pub fn verify_cut(members: &[NodeId], cut: &BTreeMap<NodeId, VectorClock>) -> Result<(), Broken> {
+/// [`InvariantViolation::MemberMissing`], [`InvariantViolation::Stranger`],
+/// [`InvariantViolation::Orphan`]; [`InvariantViolation::NoEvidence`] when a clock has events in
+/// more slots than there are members.
+pub fn verify_cut(
+    members: &[NodeId],
+    cut: &BTreeMap<NodeId, VectorClock>,
+) -> Result<(), InvariantViolation> {
     if let Some(&node) = members.iter().find(|member| !cut.contains_key(member)) {
-        return Err(Broken::MemberMissing { node });
+        return Err(InvariantViolation::MemberMissing { node });
     }
     if let Some(&node) = cut.keys().find(|node| !members.contains(node)) {
-        return Err(Broken::Stranger { node });
+        return Err(InvariantViolation::Stranger { node });
     }
     for (&to, clock) in cut {
         let beyond = clock.as_slice().get(cut.len()..).unwrap_or(&[]);
         if beyond.iter().any(|&count| count > 0) {
-            return Err(Broken::NoEvidence { node: to });
+            return Err(InvariantViolation::NoEvidence { node: to });
         }
         for (slot, (&from, own)) in cut.iter().enumerate() {
             let (known, recorded) = (clock.get(slot), own.get(slot));
             if known > recorded {
-                return Err(Broken::Orphan { from, to, known, recorded });
+                return Err(InvariantViolation::Orphan { from, to, known, recorded });
             }
         }
     }
     Ok(())
 }
 
-/// The messages of one node, and the place of the cut.
+/// The message journal of one node, and the position of the cut in it.
 ///
 /// ```
 /// use snapshot::{Direction, JournalEntry, NodeCut};
@@ -218,14 +225,15 @@ impl<M> NodeCut<'_, M> {
     }
 }
 
-/// Proves that the recorded channels are complete and exact, from the journals of both ends.
+/// Checks the recorded channel states against the journals of both ends.
 ///
-/// It checks every recorded channel. Every pair of nodes that exchanged messages before the cut counts as a channel
-/// too, recorded or not. The messages of a channel should be distinct: if only some of several equal ones were received
-/// before the cut, nothing is proved. O(nodes² × entries + the square of the messages of a channel).
+/// It checks every recorded channel, and every pair of nodes that exchanged messages before the
+/// cut. The messages of a channel should be distinct: if only some of several equal messages were
+/// received before the cut, the result is inconclusive. O(nodes² × entries + m²) for `m` messages
+/// on a channel.
 ///
 /// ```
-/// use snapshot::{Broken, Direction, JournalEntry, NodeCut, verify_channels};
+/// use snapshot::{InvariantViolation, Direction, JournalEntry, NodeCut, verify_channels};
 /// use transport::NodeId;
 ///
 /// let (n0, n1) = (NodeId(0), NodeId(1));
@@ -240,21 +248,22 @@ impl<M> NodeCut<'_, M> {
 /// .into();
 ///
 /// assert_eq!(verify_channels(&[((n0, n1), vec!['b'])].into(), &cuts), Ok(()));
-/// let broken = Broken::Missing { from: n0, to: n1, place: 1 };
+/// let broken = InvariantViolation::Missing { from: n0, to: n1, place: 1 };
 /// assert_eq!(verify_channels(&[((n0, n1), vec![])].into(), &cuts), Err(broken));
 /// ```
 ///
 /// # Errors
 ///
-/// [`Broken::ReceivedBeforeSent`], [`Broken::NeverSent`], [`Broken::Missing`], [`Broken::Extra`],
-/// [`Broken::Ambiguous`], [`Broken::NoEvidence`].
+/// [`InvariantViolation::ReceivedBeforeSent`], [`InvariantViolation::NeverSent`],
+/// [`InvariantViolation::Missing`], [`InvariantViolation::Extra`],
+/// [`InvariantViolation::Ambiguous`], [`InvariantViolation::NoEvidence`].
 pub fn verify_channels<M: PartialEq>(
     channels: &BTreeMap<(NodeId, NodeId), Vec<M>>,
     cuts: &BTreeMap<NodeId, NodeCut<'_, M>>,
-) -> Result<(), Broken> {
+) -> Result<(), InvariantViolation> {
     let ends = channels.keys().flat_map(|&(from, to)| [from, to]);
     if let Some(node) = ends.into_iter().find(|node| !cuts.contains_key(node)) {
-        return Err(Broken::NoEvidence { node });
+        return Err(InvariantViolation::NoEvidence { node });
     }
     for (&from, sender) in cuts {
         for (&to, receiver) in cuts {
@@ -270,24 +279,25 @@ fn verify_channel<M: PartialEq>(
     sender: &NodeCut<'_, M>,
     receiver: &NodeCut<'_, M>,
     recorded: &[M],
-) -> Result<(), Broken> {
-    let sent_before = sender.before().ok_or(Broken::NoEvidence { node: from })?;
-    let received_before = receiver.before().ok_or(Broken::NoEvidence { node: to })?;
+) -> Result<(), InvariantViolation> {
+    let sent_before = sender.before().ok_or(InvariantViolation::NoEvidence { node: from })?;
+    let received_before = receiver.before().ok_or(InvariantViolation::NoEvidence { node: to })?;
     let all_sent: Vec<&M> = of(sender.journal, Direction::Sent, to).collect();
     let sent_len = of(sent_before, Direction::Sent, to).count();
-    // Finds the sent messages that were received before the cut. Each received one is matched with the first equal one
-    // that is free. Any other match could only find more violations, so a violation found here is real.
+    // Finds the sent messages that were received before the cut. Each received one is matched with
+    // the first equal one that is free. Any other match could only find more violations, so a
+    // violation found here is real.
     let mut is_taken: Vec<bool> = all_sent.iter().map(|_| false).collect();
     let mut first_open = 0;
     for (place, message) in of(received_before, Direction::Received, from).enumerate() {
         let open = all_sent.iter().zip(&is_taken).enumerate().skip(first_open);
         let mut fitting = open.filter(|(_, (sent, taken))| !**taken && **sent == message);
         let Some((index, _)) = fitting.next() else {
-            return Err(Broken::NeverSent { from, to, place });
+            return Err(InvariantViolation::NeverSent { from, to, place });
         };
         if index >= sent_len {
             let place = index;
-            return Err(Broken::ReceivedBeforeSent { from, to, place });
+            return Err(InvariantViolation::ReceivedBeforeSent { from, to, place });
         }
         if let Some(taken) = is_taken.get_mut(index) {
             *taken = true;
@@ -301,7 +311,7 @@ fn verify_channel<M: PartialEq>(
     for (place, (message, _)) in open.filter(|(_, (_, taken))| !**taken) {
         let mut received = all_sent.iter().zip(&is_taken).filter(|(_, taken)| **taken);
         if received.any(|(other, _)| other == message) {
-            return Err(Broken::Ambiguous { from, to, place });
+            return Err(InvariantViolation::Ambiguous { from, to, place });
         }
     }
     let sent = all_sent.iter().zip(&is_taken).take(sent_len).enumerate();
@@ -314,15 +324,17 @@ fn verify_channel<M: PartialEq>(
                 // Either the sent message was skipped, or the recorded one was added.
                 let is_skipped = recorded.iter().skip(entry).all(|later| later != *sent);
                 return Err(if is_skipped {
-                    Broken::Missing { from, to, place }
+                    InvariantViolation::Missing { from, to, place }
                 } else {
                     let place = entry;
-                    Broken::Extra { from, to, place }
+                    InvariantViolation::Extra { from, to, place }
                 });
             }
             (Some(_), Some(_)) => {}
-            (Some((place, _)), None) => return Err(Broken::Missing { from, to, place }),
-            (None, Some((place, _))) => return Err(Broken::Extra { from, to, place }),
+            (Some((place, _)), None) => {
+                return Err(InvariantViolation::Missing { from, to, place });
+            }
+            (None, Some((place, _))) => return Err(InvariantViolation::Extra { from, to, place }),
         }
     }
 }

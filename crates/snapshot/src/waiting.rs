@@ -1,23 +1,24 @@
-//! The clients of a node that wait for a snapshot.
+//! The queue of snapshot requests, which lets concurrent requests share one snapshot.
 //!
-//! Concurrent snapshots of several initiators are merged, as Spezialetti and Kearns propose (1986): they share one cut, and
-//! each initiator receives it. Here a client waits only if its node has as many snapshots in progress as its share of
-//! `recordings_max`.
+//! Concurrent snapshots of several initiators are merged, as Spezialetti and Kearns propose (1986):
+//! they share one cut, and each initiator receives it. Here a client waits only if its node has as
+//! many snapshots in progress as its share of `recordings_max`.
 //!
 //! | state of a request | event | next |
 //! |---|---|---|
 //! | waiting | this node may begin a snapshot | served by it, with all others that wait |
 //! | waiting | a snapshot of another initiator begins here | joined to it |
 //! | served, joined | the snapshot is complete | `Taken` |
-//! | served, joined | a node took part in too many snapshots, or the joined one failed | waiting, if its time is not over |
-//! | served | it failed for another reason | `Aborted` |
-//! | joined | the initiator does not answer in time | `Aborted` |
+//! | served, joined | a node hit its concurrency limit, or the joined snapshot failed | waiting, unless timed out |
+//! | served | the snapshot failed for another reason | `Aborted` |
+//! | joined | the initiator does not respond in time | `Aborted` |
 //!
 //! # Invariants
 //!
 //! - *No stale cut*: the state of this node is recorded after the request arrived.
-//! - *No overload*: if all members begin their share at once, no participant exceeds `recordings_max`, as long as there are
-//!   no more members than that. If there are, those that fail try again after a drawn time.
+//! - *No overload*: if all members begin their share at once, no participant exceeds
+//!   `recordings_max`, as long as there are no more members than that. If there are, those that
+//!   fail try again after a random delay.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -26,12 +27,12 @@ use transport::{RequestId, Time};
 
 use crate::SnapshotId;
 
-/// The most requests that wait at a node, for each place of `recordings_max`.
+/// The maximum number of waiting requests per unit of `recordings_max`.
 const WAITING_MAX: usize = 64;
 
-/// A request for a snapshot, and the end of its time.
+/// A snapshot request with its deadline.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-pub(crate) struct Ask {
+pub(crate) struct Pending {
     pub(crate) request: RequestId,
     pub(crate) deadline: Time,
 }
@@ -40,15 +41,15 @@ pub(crate) struct Ask {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Joined {
     id: SnapshotId,
-    asks: Vec<Ask>,
+    asks: Vec<Pending>,
     deadline: Time,
 }
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Waiting {
-    asks: VecDeque<Ask>,
+    asks: VecDeque<Pending>,
     joined: Vec<Joined>,
-    /// Before this time the node begins no snapshot, because its last one found too many.
+    /// The end of the backoff after a snapshot hit a concurrency limit.
     begin_at: Option<Time>,
     asks_max: usize,
 }
@@ -79,12 +80,12 @@ impl Waiting {
         self.len() >= self.asks_max
     }
 
-    pub(crate) fn push(&mut self, ask: Ask) {
+    pub(crate) fn push(&mut self, ask: Pending) {
         self.asks.push_back(ask);
     }
 
     /// Takes the requests that a snapshot begun now serves.
-    pub(crate) fn take(&mut self, now: Time) -> Option<Vec<Ask>> {
+    pub(crate) fn take(&mut self, now: Time) -> Option<Vec<Pending>> {
         if self.asks.is_empty() || self.begin_at.is_some_and(|at| now < at) {
             return None;
         }
@@ -92,7 +93,8 @@ impl Waiting {
         Some(self.asks.drain(..).collect())
     }
 
-    /// A snapshot of another initiator has recorded this node. Returns whether requests have joined it.
+    /// A snapshot of another initiator has recorded this node. Returns whether requests have joined
+    /// it.
     pub(crate) fn join(&mut self, id: SnapshotId, deadline: Time) -> bool {
         if self.asks.is_empty() {
             return false;
@@ -103,21 +105,21 @@ impl Waiting {
     }
 
     /// The requests that have joined a snapshot, which is over.
-    pub(crate) fn end(&mut self, id: SnapshotId) -> Vec<Ask> {
+    pub(crate) fn end(&mut self, id: SnapshotId) -> Vec<Pending> {
         let place = self.joined.iter().position(|joined| joined.id == id);
         place.map_or(Vec::new(), |place| self.joined.remove(place).asks)
     }
 
     /// A joined snapshot whose initiator did not answer in time.
-    pub(crate) fn expire(&mut self, now: Time) -> Option<(SnapshotId, Vec<Ask>)> {
+    pub(crate) fn expire(&mut self, now: Time) -> Option<(SnapshotId, Vec<Pending>)> {
         self.begin_at = self.begin_at.filter(|&at| now < at);
         let late = self.joined.iter().find(|joined| joined.deadline <= now)?;
         let id = late.id;
         Some((id, self.end(id)))
     }
 
-    /// Requests whose snapshot found too many others wait again, until `begin_at`.
-    pub(crate) fn retry(&mut self, asks: impl IntoIterator<Item = Ask>, begin_at: Time) {
+    /// Requeues requests whose snapshot hit a concurrency limit, until `begin_at`.
+    pub(crate) fn retry(&mut self, asks: impl IntoIterator<Item = Pending>, begin_at: Time) {
         self.asks.extend(asks);
         self.begin_at = self.begin_at.max(Some(begin_at));
     }

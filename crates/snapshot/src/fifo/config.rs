@@ -1,4 +1,4 @@
-//! The configuration of a FIFO end.
+//! The configuration of the FIFO wrapper.
 
 use alloc::vec::Vec;
 
@@ -6,7 +6,7 @@ use transport::NodeId;
 
 use crate::SnapshotError;
 
-/// The most bytes that a frame adds to its message, in the encoding of `transport::Bincode`.
+/// The maximum overhead of a frame in bytes, when encoded with `transport::Bincode`.
 ///
 /// ```
 /// use snapshot::{FRAME_BYTES, FifoConfig};
@@ -16,7 +16,7 @@ use crate::SnapshotError;
 /// ```
 pub const FRAME_BYTES: usize = 64;
 
-/// The peers, and the limits on waiting messages.
+/// The peers, window, queue limits and retransmission timeout of a [`Fifo`](crate::Fifo).
 ///
 /// ```
 /// use snapshot::FifoConfig;
@@ -26,34 +26,39 @@ pub const FRAME_BYTES: usize = 64;
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct FifoConfig<C> {
-    /// The nodes with which this node has sessions. Messages to other nodes are dropped and counted.
+    /// The nodes with which this node has sessions. Messages to other nodes are dropped and
+    /// counted.
     pub peers: Vec<NodeId>,
-    /// The most messages in transit to a peer, and the most that wait at the receiver for a missing earlier one; above
-    /// zero, the same on all nodes. Default 64.
+    /// The size of the send window and of the receiver's reorder buffer, in messages. Must be
+    /// positive, and equal on all nodes. Default: 64.
     pub window: usize,
-    /// The most messages without a peer's acknowledgement, in transit or not; above zero. One more ends the session,
-    /// and is the first of the next. Default 65,536.
+    /// The maximum number of unacknowledged messages per peer, whether sent or queued. One more
+    /// ends the session, and becomes the first message of the next. Must be positive. Default:
+    /// 65,536.
     pub unacknowledged_max: usize,
-    /// The most bytes of these messages, as [`Weigh`](crate::Weigh) counts them; above zero. A message that exceeds them
-    /// ends the session, as above. Default: 64 MiB.
+    /// The same limit in bytes, as estimated by [`Weigh`](crate::Weigh). Must be positive. Default:
+    /// 64 MiB.
     pub unacknowledged_bytes_max: usize,
-    /// The most bytes of one message, as [`Weigh`](crate::Weigh) counts them; above zero. A larger one is dropped, and
-    /// the client is informed. The frame of the network must take [`FRAME_BYTES`](crate::FRAME_BYTES) more. Default:
-    /// 1 MiB with its frame.
+    /// The maximum size of one message, as estimated by [`Weigh`](crate::Weigh). A larger message
+    /// is dropped, and the client is notified. The network must accept
+    /// [`FRAME_BYTES`](crate::FRAME_BYTES) more than this. Must be positive. Default: 1 MiB
+    /// including that overhead.
     pub message_bytes_max: usize,
-    /// The time without an acknowledgement after which a message is repeated, in nanoseconds of the local clock; above
-    /// zero. It must exceed a round trip, and a sync of the peer's disk. It doubles up to 16 times this. Default: 50 ms.
+    /// The initial retransmission timeout in nanoseconds, which backs off exponentially to 16 times
+    /// this value. It must exceed a round trip plus an fsync at the peer. Default: 50 ms.
     pub repeat_ns: u64,
-    /// Whether an acknowledgement waits for the disk of the receiver. Then an acknowledged message outlives a crash of
-    /// the receiver, as far as the process inside stored it. Without this a sender hears one sync sooner, and a crash
-    /// of its peer can erase messages that it does not count as dropped. Default: yes.
+    /// Whether an acknowledgement waits for the receiver's disk. Default: `true`.
+    ///
+    /// If so, whatever the inner process persisted for an acknowledged message survives a crash. If
+    /// not, acknowledgements arrive one fsync sooner, but a crash of the receiver can lose messages
+    /// that the sender does not count as dropped.
     pub acknowledges_durable: bool,
-    /// The configuration of the process inside.
+    /// The configuration of the inner process.
     pub process: C,
 }
 
 impl<C> FifoConfig<C> {
-    /// Sessions of `node` with all other members, with the default limits.
+    /// Creates a configuration that connects `node` to all other members, with the default limits.
     pub fn new(node: NodeId, members: impl IntoIterator<Item = NodeId>, process: C) -> Self {
         let others = members.into_iter().filter(|&member| member != node);
         Self {
@@ -68,7 +73,7 @@ impl<C> FifoConfig<C> {
         }
     }
 
-    /// Checks that a process can be connected with this configuration.
+    /// Validates the configuration.
     ///
     /// # Errors
     ///

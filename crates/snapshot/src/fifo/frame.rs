@@ -1,8 +1,8 @@
-//! The frames, records and events of a FIFO end.
+//! The frames, records and events of the FIFO wrapper.
 
 use transport::{Ends, NodeId, RequestId};
 
-/// A frame from one end to the other.
+/// A message of the FIFO protocol.
 ///
 /// ```
 /// use snapshot::{Frame, FrameBody};
@@ -12,10 +12,10 @@ use transport::{Ends, NodeId, RequestId};
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Frame<M> {
-    /// The incarnation of the sender. It grows with each start; its lowest 24 bits are drawn.
+    /// The sender's incarnation. It increases with each start, and its lowest 24 bits are random.
     pub incarnation: u64,
-    /// The incarnation of the receiver for which it is meant; 0 if the sender knows none. A receiver of another
-    /// incarnation answers with a hello.
+    /// The intended incarnation of the receiver, or 0 if the sender knows none. Any other
+    /// incarnation replies with `Hello`.
     pub peer_incarnation: u64,
     /// The content.
     pub body: FrameBody<M>,
@@ -31,30 +31,30 @@ pub struct Frame<M> {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum FrameBody<M> {
-    /// Only the two incarnations.
+    /// A handshake, which carries only the two incarnations.
     Hello,
-    /// A message of the process inside.
+    /// A message of the inner process.
     Message {
         /// The session between these two incarnations, counted from 1.
         session: u64,
-        /// The position in the session, counted from 1.
+        /// The sequence number within the session, starting at 1.
         sequence: u64,
         /// The message.
         message: M,
     },
-    /// The receiver has delivered every message up to this position.
+    /// A cumulative acknowledgement of all messages up to `sequence`.
     Acknowledge {
         /// The session.
         session: u64,
-        /// The position.
+        /// The highest sequence number delivered.
         sequence: u64,
     },
-    /// The receiver knows a later incarnation of the sender of the frame that this one answers. `peer_incarnation` names
-    /// it.
+    /// A reply to an outdated incarnation. `peer_incarnation` is the later one that the sender of
+    /// this reply knows.
     Outdated,
 }
 
-/// A record of a FIFO end: one of the process inside, with the incarnation.
+/// A log record of the FIFO wrapper: the incarnation and an optional inner record.
 ///
 /// ```
 /// use snapshot::FifoRecord;
@@ -66,11 +66,11 @@ pub enum FrameBody<M> {
 pub struct FifoRecord<R> {
     /// The incarnation of the node, as in its frames.
     pub incarnation: u64,
-    /// The record of the process inside; `None` for one that only marks the begin of an incarnation.
+    /// The inner record, or `None` if this record only marks the start of an incarnation.
     pub record: Option<R>,
 }
 
-/// An event of the process inside, or the end of a session.
+/// An event of the inner process, or a change in the state of a link.
 ///
 /// ```
 /// use snapshot::{FifoEvent, SessionEnd};
@@ -85,7 +85,7 @@ pub struct FifoRecord<R> {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum FifoEvent<E> {
-    /// An event of the process inside.
+    /// An event of the inner process.
     Process(E),
     /// The unacknowledged messages to `peer` may be lost.
     SessionEnded {
@@ -93,18 +93,20 @@ pub enum FifoEvent<E> {
         peer: NodeId,
         /// The reason.
         end: SessionEnd,
-        /// The number of unacknowledged messages. Some of them may have arrived. Acknowledged ones have arrived, and
-        /// are stored if [`FifoConfig::acknowledges_durable`](crate::FifoConfig::acknowledges_durable) is set there.
+        /// The number of unacknowledged messages, some of which may have arrived. Acknowledged
+        /// messages have arrived, and are durable if the peer has
+        /// [`FifoConfig::acknowledges_durable`](crate::FifoConfig::acknowledges_durable) set.
         messages_dropped: usize,
     },
-    /// No message was acknowledged for a while, although some wait. They are still sent, and more and more seldom.
+    /// The peer has acknowledged nothing for a while. Retransmission continues with backoff.
     LinkStalled {
         /// The other end.
         peer: NodeId,
-        /// The number of messages that wait.
+        /// The number of unacknowledged messages.
         messages_waiting: usize,
     },
-    /// The peer has acknowledged a message after [`LinkStalled`](Self::LinkStalled), or a new session has begun.
+    /// The peer has acknowledged a message after [`LinkStalled`](Self::LinkStalled), or a new
+    /// session has begun.
     LinkResumed {
         /// The other end.
         peer: NodeId,
@@ -130,21 +132,23 @@ impl<E: Ends> Ends for FifoEvent<E> {
 pub enum SessionEnd {
     /// The peer restarted, and a new session has begun.
     PeerRestarted,
-    /// Too many messages waited, or too many bytes, and they are dropped. The message that exceeded the limit is the
-    /// first of a new session.
+    /// The unacknowledged messages exceeded their count or byte limit, and were dropped. The
+    /// message that exceeded the limit is the first of a new session.
     Full,
-    /// The process sent a message above [`FifoConfig::message_bytes_max`](crate::FifoConfig::message_bytes_max). It alone
-    /// is dropped.
+    /// The process sent a message above
+    /// [`FifoConfig::message_bytes_max`](crate::FifoConfig::message_bytes_max). It alone is
+    /// dropped.
     TooLarge,
-    /// The peer answered, and never acknowledged the first message that waited, as if no frame could take it. It alone
-    /// is dropped, and those after it are sent in a new session.
+    /// The peer is responsive but never acknowledged the oldest message, probably because it is too
+    /// large for the network. Only that message is dropped, and later ones are sent in a new
+    /// session.
     Refused,
-    /// The peer knows a later incarnation of this node, so this node has lost its disk. It has begun another incarnation
-    /// after that one.
+    /// The peer knows a later incarnation of this node, so this node has lost its disk. It has
+    /// started a new incarnation above that one.
     DiskLost,
 }
 
-/// Counts of the messages that a FIFO end has dropped and repeated, since its process was created.
+/// Counters of dropped and retransmitted messages since the process was created.
 ///
 /// ```
 /// use snapshot::FifoCounts;
@@ -152,19 +156,19 @@ pub enum SessionEnd {
 /// ```
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub struct FifoCounts {
-    /// Messages repeated because no acknowledgement arrived in time.
+    /// Retransmitted messages.
     pub frames_repeated: u64,
-    /// Messages received again. They are dropped.
+    /// Duplicate messages that were received and dropped.
     pub duplicates: u64,
-    /// Messages that arrived early and waited for earlier ones.
+    /// Messages that arrived out of order and were buffered.
     pub early: u64,
-    /// Frames of a former incarnation of either end, or of a former session. They are dropped.
+    /// Frames of an earlier incarnation of either end, or of a former session. They are dropped.
     pub frames_stale: u64,
-    /// Frames that no correct peer sends, such as those with numbers above [`NUMBER_MAX`](crate::NUMBER_MAX). They are
-    /// dropped.
+    /// Frames that no correct peer sends, such as those with numbers above
+    /// [`NUMBER_MAX`](crate::NUMBER_MAX). They are dropped.
     pub frames_refused: u64,
-    /// Messages of the process inside to nodes that are not peers. They are dropped.
+    /// Messages of the inner process to nodes that are not peers. They are dropped.
     pub messages_unroutable: u64,
-    /// Messages of the process inside after the last session of two incarnations, the 2⁴⁸th. They are dropped.
+    /// Messages dropped because all 2⁴⁸ session numbers of two incarnations were used.
     pub messages_after_end: u64,
 }

@@ -1,28 +1,29 @@
-//! The timer of a session: it repeats messages, reports a link without progress, and ends a session that cannot go on.
+//! The retransmission timer: retransmits messages, reports stalled links, and skips undeliverable
+//! messages.
 //!
-//! A *round* ends when the timer expires. Each of the first three takes `repeat_ns`, each further one twice as long as
-//! the one before, up to 16 times that. An acknowledged message begins with the first round again.
+//! A *round* ends when the timer expires. The first three rounds last `repeat_ns`. Each later one
+//! doubles, up to 16 times that. An acknowledgement resets the backoff.
 //!
-//! | round | the peer | reaction |
+//! | round | condition | action |
 //! |---|---|---|
-//! | any | does not know this incarnation | a hello |
-//! | 1 | | every message in transit |
-//! | from 2 | | the first message in transit: the peer needs it before it can deliver any other |
-//! | from [`ASKED_FROM`] | | and a hello that names no incarnation, which a live peer answers |
-//! | from [`STALLED_AFTER`] | | the client is informed once, if a message waits |
-//! | any | has answered, and not acknowledged, in [`REFUSALS_MAX`] rounds | the first message is dropped, and the next session begins |
+//! | any | the peer does not know this incarnation | send `Hello` |
+//! | 1 | | retransmit every message in flight |
+//! | from 2 | | retransmit only the oldest, which blocks all others |
+//! | from [`ASKED_FROM`] | | also probe with a `Hello` for incarnation 0, to which a live peer replies |
+//! | from [`STALLED_AFTER`] | a message is waiting | notify the client once |
+//! | any | the peer replied without acknowledging in [`REFUSALS_MAX`] rounds | drop the oldest message, and start a new session |
 //!
-//! A peer that is down costs two frames in 16 × `repeat_ns`, for any number of waiting messages.
+//! A peer that is down costs two frames per 16 × `repeat_ns`, regardless of the queue length.
 //!
-//! *Why a message that can arrive is not dropped*: it must be lost in each of these rounds while a hello and its answer
-//! arrive. If a network loses every second frame, that happens to one message in millions. A peer whose disk hangs holds
-//! back its acknowledgements and its answers alike.
+//! A deliverable message is dropped only if it is lost in every one of those rounds while the probe
+//! and its reply arrive. With 50% frame loss, that affects one message in millions. A peer with a
+//! hung disk delays its replies along with its acknowledgements.
 
 use transport::{Context, Process, Time, Token};
 
 use super::{Fifo, FifoEvent, FrameBody, SessionEnd, Weigh, add, frame};
 
-/// The rounds before the first one that takes longer.
+/// The number of rounds before the backoff starts.
 const EQUAL: u32 = 2;
 const DOUBLED_MAX: u32 = 4;
 const ASKED_FROM: u32 = 3;
@@ -31,9 +32,9 @@ const STALLED_AFTER: u32 = 8;
 /// 15 s with the default `repeat_ns`.
 const REFUSALS_MAX: u32 = 24;
 
-/// The rounds of a session since its last progress.
+/// The backoff state of a session since its last progress.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-pub(super) struct Patience {
+pub(super) struct Backoff {
     /// Rounds that have ended.
     rounds: u32,
     /// The peer has answered in this round.
@@ -44,7 +45,7 @@ pub(super) struct Patience {
     is_reported: bool,
 }
 
-impl Patience {
+impl Backoff {
     pub(super) const NEW: Self =
         Self { rounds: 0, has_answered: false, refusals: 0, is_reported: false };
 
@@ -87,22 +88,22 @@ where
         let Some(session) = self.sessions.get_mut(place) else {
             return;
         };
-        let (peer, life) = (session.peer, session.peer_incarnation);
-        let is_repeatable = session.is_repeatable(self.life.durable);
-        session.patience.end_round();
+        let (peer, peer_incarnation) = (session.peer, session.peer_incarnation);
+        let is_repeatable = session.is_repeatable(self.incarnation.durable);
+        session.backoff.end_round();
         if !is_repeatable {
             // The message waits for the disk of this node, and not for the peer.
-            session.patience.refusals = 0;
+            session.backoff.refusals = 0;
         }
-        if session.patience.refusals >= REFUSALS_MAX {
+        if session.backoff.refusals >= REFUSALS_MAX {
             return self.skip_refused(place, cx);
         }
-        let rounds = session.patience.rounds;
-        session.repeat_at = Some(now.plus_nanos(session.patience.wait_ns(self.repeat_ns)));
+        let rounds = session.backoff.rounds;
+        session.repeat_at = Some(now.plus_nanos(session.backoff.wait_ns(self.repeat_ns)));
         if !session.is_known {
-            frame(&self.life, peer, life, FrameBody::Hello, Token::NONE, cx);
+            frame(&self.incarnation, peer, peer_incarnation, FrameBody::Hello, Token::NONE, cx);
         } else if is_repeatable && rounds >= ASKED_FROM {
-            frame(&self.life, peer, 0, FrameBody::Hello, Token::NONE, cx);
+            frame(&self.incarnation, peer, 0, FrameBody::Hello, Token::NONE, cx);
         }
         let count = if rounds > 1 { 1 } else { usize::MAX };
         let mut next = 0;
@@ -110,7 +111,7 @@ where
             && let Some((sequence, outgoing)) = session.on_its_way(next)
         {
             next = next.saturating_add(1);
-            if outgoing.after > self.life.durable {
+            if outgoing.after > self.incarnation.durable {
                 continue;
             }
             add(&mut self.counts.frames_repeated);
@@ -119,11 +120,11 @@ where
                 sequence,
                 message: outgoing.message,
             };
-            frame(&self.life, peer, life, body, outgoing.after, cx);
+            frame(&self.incarnation, peer, peer_incarnation, body, outgoing.after, cx);
         }
         let messages_waiting = session.unacknowledged_len();
-        if rounds >= STALLED_AFTER && messages_waiting > 0 && !session.patience.is_reported {
-            session.patience.is_reported = true;
+        if rounds >= STALLED_AFTER && messages_waiting > 0 && !session.backoff.is_reported {
+            session.backoff.is_reported = true;
             cx.emit_early(FifoEvent::LinkStalled { peer, messages_waiting });
         }
     }
@@ -148,11 +149,11 @@ where
         let Some(session) = self.sessions.get_mut(place) else {
             return;
         };
-        if session.patience.is_reported {
+        if session.backoff.is_reported {
             let peer = session.peer;
             cx.emit_early(FifoEvent::LinkResumed { peer });
         }
-        session.patience = Patience::NEW;
+        session.backoff = Backoff::NEW;
         session.repeat_at = None;
     }
 }

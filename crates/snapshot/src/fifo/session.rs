@@ -1,35 +1,35 @@
-//! One end of the sessions with one peer.
+//! The sliding-window state of the sessions with one peer.
 //!
 //! # Rules
 //!
-//! A session has one direction, from one incarnation of its sender to one incarnation of its receiver. The sessions of
-//! two incarnations are numbered from 1.
+//! A session has one direction, from one incarnation of its sender to one incarnation of its
+//! receiver. The sessions of two incarnations are numbered from 1.
 //!
-//! 1. *In order, once*: messages are numbered from 1. The receiver delivers number `k` only after `k - 1`, and each
-//!    number once. An early one waits, if it is within the window.
-//! 2. *Reliable*: a message is repeated until it is acknowledged. At most `window` messages are in transit. The others
-//!    wait, with at most `unacknowledged_max` and `unacknowledged_bytes_max` in all. `repeating.rs` has the timer.
-//! 3. *Always a prefix*: the delivered messages are a prefix of those sent in the session, under every fault. When too
-//!    many messages wait, the session ends instead of leaving a gap: the waiting messages are dropped, and the next
-//!    message is number 1 of the next session.
-//! 4. *Incarnations do not mix*: a frame counts only if it names the present incarnations of both ends. A newer
-//!    incarnation of the peer ends the session and begins the next one, with number 1 again. Messages that the former
-//!    incarnation did not acknowledge are dropped. Sessions of the same incarnations do not mix either. The first frame
-//!    of a newer one ends the older one at the receiver, together with its early messages, and a late frame of an older
-//!    one is dropped.
-//! 5. *An incarnation introduces itself*: it sends a hello to each incarnation of a peer until that incarnation names
-//!    it. So the peers soon stop sending to a former one. A frame that names another incarnation is no answer, because
-//!    it was sent before the peer received the hello.
+//! 1. *In order, without duplicates*: messages are numbered from 1. The receiver delivers each
+//!    number once, and `k` only after `k - 1`. It buffers out-of-order messages within the window.
+//! 2. *Reliable*: a message is retransmitted until it is acknowledged (see `retransmit.rs`). At
+//!    most `window` messages are in flight. The others are queued, up to `unacknowledged_max` and
+//!    `unacknowledged_bytes_max` in total.
+//! 3. *Prefix delivery*: under any fault, the delivered messages are a prefix of those sent in the
+//!    session. When the queue overflows, the session ends instead of leaving a gap: the queue is
+//!    dropped, and the next message is number 1 of the next session.
+//! 4. *Isolation*: a frame is accepted only if it names the current incarnations of both ends. A
+//!    newer incarnation of the peer starts a new session, and unacknowledged messages are dropped.
+//!    Likewise, the first frame of a newer session makes the receiver discard the older session
+//!    with its buffered messages, and ignore its late frames.
+//! 5. *Handshake*: an incarnation sends `Hello` to each incarnation of a peer until that peer
+//!    addresses it, so that peers soon stop sending to its predecessor. A frame for another
+//!    incarnation is no confirmation, because it was sent before the `Hello` arrived.
 //!
-//! An acknowledged message was delivered to the process in that incarnation. With `acknowledges_durable` the records that
-//! the process wrote for it are durable too.
+//! An acknowledged message was delivered to the process in that incarnation. With
+//! `acknowledges_durable` the records that the process wrote for it are durable too.
 
 use alloc::collections::{BTreeMap, VecDeque};
 
 use transport::{NodeId, Time, Token};
 
-use super::repeating::Patience;
-use crate::life::{NUMBER_MAX, is_number};
+use super::retransmit::Backoff;
+use crate::incarnation::{NUMBER_MAX, is_number};
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Session<M> {
@@ -40,7 +40,7 @@ pub(crate) struct Session<M> {
     pub(crate) is_known: bool,
     /// The time to repeat the messages in transit, or the hello.
     pub(crate) repeat_at: Option<Time>,
-    pub(super) patience: Patience,
+    pub(super) backoff: Backoff,
     unacknowledged: VecDeque<Outgoing<M>>,
     unacknowledged_bytes: usize,
     /// Rule 3: the number of the session in which these are sent.
@@ -83,7 +83,7 @@ impl<M: Clone> Session<M> {
             peer_incarnation: 0,
             is_known: false,
             repeat_at: None,
-            patience: Patience::NEW,
+            backoff: Backoff::NEW,
             unacknowledged: VecDeque::new(),
             unacknowledged_bytes: 0,
             outgoing: 1,
@@ -123,7 +123,8 @@ impl<M: Clone> Session<M> {
         self.unacknowledged.push_back(outgoing);
     }
 
-    /// Rule 3: drops everything and begins the next session. Returns the number of dropped messages.
+    /// Rule 3: drops everything and begins the next session. Returns the number of dropped
+    /// messages.
     pub(crate) fn end(&mut self) -> usize {
         let dropped = self.unacknowledged.len();
         self.unacknowledged.clear();
@@ -132,8 +133,8 @@ impl<M: Clone> Session<M> {
         dropped
     }
 
-    /// Rule 3: drops the first message, which the peer does not take. The others are those of the next session. The peer
-    /// has delivered none of them, because it waits for the first.
+    /// Rule 3: drops the first message, which the peer does not take. The others are those of the
+    /// next session. The peer has delivered none of them, because it waits for the first.
     pub(super) fn skip_first(&mut self) {
         if let Some(first) = self.unacknowledged.pop_front() {
             self.unacknowledged_bytes = self.unacknowledged_bytes.saturating_sub(first.bytes);
@@ -147,9 +148,10 @@ impl<M: Clone> Session<M> {
         self.outgoing = self.outgoing.saturating_add(1);
     }
 
-    /// This node has a new incarnation, which the peer does not know yet. Returns the number of dropped messages. Those
-    /// for a peer that did not know the former incarnation either are kept, because it has delivered none.
-    pub(crate) fn begin_life(&mut self) -> usize {
+    /// This node has a new incarnation, which the peer does not know yet. Returns the number of
+    /// dropped messages. Those for a peer that did not know the earlier incarnation either are
+    /// kept, because it has delivered none.
+    pub(crate) fn begin_incarnation(&mut self) -> usize {
         let dropped = if self.is_known { self.end() } else { 0 };
         (self.sent, self.acknowledged, self.outgoing) = (0, 0, 1);
         self.forget_incoming();
@@ -162,7 +164,8 @@ impl<M: Clone> Session<M> {
         self.early.clear();
     }
 
-    /// Rule 4: the peer has a new incarnation. Returns the number of dropped messages; `None` for the first session.
+    /// Rule 4: the peer has a new incarnation. Returns the number of dropped messages; `None` for
+    /// the first session.
     pub(crate) fn meet(&mut self, peer_incarnation: u64) -> Option<usize> {
         let is_first = self.peer_incarnation == 0;
         self.peer_incarnation = peer_incarnation;
@@ -206,8 +209,8 @@ impl<M: Clone> Session<M> {
         Some((self.acknowledged.checked_add(number)?, outgoing))
     }
 
-    /// Rule 2: everything up to `sequence` is acknowledged. Returns the number of newly acknowledged messages; `None` if
-    /// one was never sent.
+    /// Rule 2: everything up to `sequence` is acknowledged. Returns the number of newly
+    /// acknowledged messages; `None` if one was never sent.
     pub(crate) fn acknowledge(&mut self, session: u64, sequence: u64) -> Option<usize> {
         if session != self.outgoing {
             // It belongs to a session that is over, or to none.
@@ -284,7 +287,7 @@ impl<M: Clone> Session<M> {
 mod tests {
     use super::*;
 
-    /// The receiver refuses greater numbers, so no message could follow in order.
+    /// The receiver rejects greater numbers, so no message could follow in order.
     #[test]
     fn after_the_last_session_nothing_more_is_sent() {
         let mut session = Session::new(NodeId(1));

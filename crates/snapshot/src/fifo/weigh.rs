@@ -1,7 +1,7 @@
-//! The size of messages, for the limits in bytes.
+//! Message size estimates for the byte limits of FIFO channels.
 
-/// Counts the bytes of a process's messages, for the limits of [`FifoConfig`](crate::FifoConfig). A type beside the
-/// process, like [`Recorder`](crate::Recorder).
+/// Estimates the size of a message for the byte limits of [`FifoConfig`](crate::FifoConfig). Like
+/// [`Recorder`](crate::Recorder), it is implemented on a separate type.
 ///
 /// ```
 /// use snapshot::Weigh;
@@ -22,8 +22,8 @@ pub trait Weigh<M> {
     fn weight_bytes(message: &M) -> usize;
 }
 
-/// Counts the memory of the message itself, without that of its lists and texts. So limits in bytes hold for messages of
-/// a fixed size only.
+/// Estimates a message by its inline size, ignoring heap data. The byte limits are then accurate
+/// only for fixed-size messages.
 ///
 /// ```
 /// use snapshot::{Shallow, Weigh};

@@ -1,7 +1,7 @@
 //! Restore planning: from a snapshot to the configuration of every node.
 //!
-//! Invariant: a successful [`GlobalSnapshot::restore`] assigns every recorded state and every message in transit to exactly
-//! one node, and every node has a recorded state.
+//! Invariant: a successful [`GlobalSnapshot::restore`] assigns every recorded state and every
+//! message in transit to exactly one node, and every node has a recorded state.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -14,12 +14,14 @@ use crate::{GlobalSnapshot, RestoreError, RestoredConfig};
 impl<S, M> GlobalSnapshot<S, M> {
     /// Returns the configuration of a [`Restored`](crate::Restored) process for each of `members`.
     ///
-    /// `convert` turns the recorded state of a node into what its process recovers from: a configuration and records.
+    /// `convert` turns the recorded state of a node into what its process recovers from: a
+    /// configuration and records.
     ///
     /// # Errors
     ///
-    /// The restore would lose state: [`RestoreError::Members`] if `members` are not exactly the nodes of the snapshot, and
-    /// [`RestoreError::Channel`] if a message is in transit from or to a node without a state.
+    /// The restore would lose state: [`RestoreError::Members`] if `members` are not exactly the
+    /// nodes of the snapshot, and [`RestoreError::Channel`] if a message is in transit from or to a
+    /// node without a state.
     ///
     /// ```
     /// use snapshot::{GlobalSnapshot, SnapshotId};
@@ -69,15 +71,16 @@ impl<S, M> GlobalSnapshot<S, M> {
         Ok(configs.collect())
     }
 
-    /// Gives the state and the channels of `old` to `new`, for a [`restore`](Self::restore) under other node IDs.
+    /// Reassigns the state and channels of `old` to `new`, for a [`restore`](Self::restore) with
+    /// different node IDs.
     ///
-    /// The snapshot keeps its [`id`](Self::id). Node IDs *inside* states and messages do not change: the caller translates
-    /// them. To swap two IDs, go through an unused one.
+    /// The snapshot keeps its [`id`](Self::id). Node IDs *inside* states and messages do not
+    /// change: the caller translates them. To swap two IDs, go through an unused one.
     ///
     /// # Errors
     ///
-    /// [`RestoreError::UnknownNode`] if `old` has no state, and [`RestoreError::NodeExists`] if `new` is another node of the
-    /// snapshot. The snapshot is then unchanged.
+    /// [`RestoreError::UnknownNode`] if `old` has no state, and [`RestoreError::NodeExists`] if
+    /// `new` is another node of the snapshot. The snapshot is then unchanged.
     pub fn rename(&mut self, old: NodeId, new: NodeId) -> Result<(), RestoreError> {
         let has_channel = self.channels.keys().any(|&(from, to)| from == new || to == new);
         if old != new && (has_channel || self.states.contains_key(&new)) {

@@ -1,5 +1,5 @@
-//! What tracing, snapshotting and FIFO links allocate, counted. The loops are made by hand, because the
-//! disks, events and wire of a `Cluster` allocate too.
+//! Allocation counts of the wrappers. The tests step processes directly, because `Cluster`
+//! allocates too.
 
 use allocation_counter::measure;
 use snapshot::{
@@ -38,7 +38,8 @@ impl Process for Pinger {
     }
 }
 
-/// Two traced nodes of `members` that send `number` back and forth 1,000 times; allocations per step.
+/// Two traced nodes of `members` that send `number` back and forth 1,000 times; allocations per
+/// step.
 fn ping_pong(members: u32, number: u64, events_max: usize) -> f64 {
     let all = (1..=members).map(NodeId);
     let members = [NodeId(1), NodeId(2)];
@@ -86,7 +87,7 @@ fn a_full_trace_allocates_nothing() {
     assert_eq!(ping_pong(9, 2, 16), 0.0);
 }
 
-/// Two nodes that talk until they fall silent, or for ever; allocations in 1,000 steps.
+/// Two nodes that talk until they fall silent, or forever; allocations in 1,000 steps.
 fn conversation<P: Process>(mut nodes: [P; 2], request: P::Request) -> u64 {
     let mut outboxes = [Effects::new(), Effects::new()];
     let mut choices = Scripted::default();

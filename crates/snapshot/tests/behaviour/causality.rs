@@ -1,4 +1,4 @@
-//! The stamps against causality worked out from who sent what to whom, with and without crashes.
+//! Vector timestamps agree with the causality derived from the messages, with and without crashes.
 
 use std::collections::BTreeMap;
 

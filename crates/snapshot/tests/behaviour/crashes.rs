@@ -1,4 +1,4 @@
-//! Chandy and Lamport assume processes that do not fail. What holds here when they do.
+//! Snapshots under crashes, which Chandy and Lamport do not consider.
 
 use snapshot::{AbortReason, NUMBER_MAX, SnapshotEvent, SnapshotId, SnapshotMessage};
 use transport::{Input, NodeId, Process};
@@ -138,7 +138,8 @@ fn a_marker_with_a_number_beyond_all_counting_makes_no_later_one_stale() {
 #[test]
 fn a_life_is_durable_before_anyone_hears_of_it() {
     let mut world = World::<Node>::new(&mesh(2), in_order(1, 10));
-    // Crash before the first record is durable: the marker was never sent, so life 1 may come again.
+    // Crash before the first record is durable: the marker was never sent, so life 1 may come
+    // again.
     let mut slow = World::<Node>::new(&mesh(2), in_order(1, 10));
     slow.sync = 100;
     slow.crash_at(0, 0, 1);
@@ -193,7 +194,8 @@ fn a_marker_of_a_life_that_did_not_record_aborts() {
     assert_eq!(ends(&world), [(1, Err(&AbortReason::Restarted { node }))]);
 }
 
-/// A participant remembers three snapshots of the node's former life. Markers with those names were taken for old ones.
+/// A participant remembers three snapshots of the node's former life. Markers with those names were
+/// taken for old ones.
 #[test]
 fn a_node_that_lost_its_disk_takes_snapshots_again() {
     let mut world = World::<Node>::new(&patient(), in_order(1, 10));

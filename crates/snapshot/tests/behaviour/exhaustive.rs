@@ -1,4 +1,4 @@
-//! Every interleaving of small systems: every snapshot completes, and every one is right.
+//! Model checking of small systems: every snapshot completes and is consistent.
 
 use explorer::{Clients, Explorer, Network};
 use snapshot::{SnapshotEvent, Snapshotting};

@@ -1,4 +1,4 @@
-//! FIFO links over links that lose, repeat, delay and reorder.
+//! FIFO links over links that lose, duplicate, delay and reorder messages.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

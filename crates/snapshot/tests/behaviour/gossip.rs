@@ -1,4 +1,4 @@
-//! A process that talks a lot, for the tests of this crate.
+//! A test process that sends many messages.
 
 use std::convert::Infallible;
 

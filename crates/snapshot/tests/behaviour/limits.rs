@@ -77,7 +77,8 @@ fn a_snapshot_that_a_participant_cannot_record_begins_again() {
     assert!(world.nodes().all(|node| node.snapshots_pending() == 0));
 }
 
-/// Spezialetti and Kearns 1986: concurrent initiators share a cut. With a recording for each, a node would need 27 places.
+/// Spezialetti and Kearns 1986: concurrent initiators share a cut. With a recording for each, a
+/// node would need 27 places.
 #[test]
 fn nine_nodes_that_take_three_snapshots_each_at_once_share_them() {
     for seed in 0..50 {

@@ -1,4 +1,4 @@
-//! FIFO links when something is lost for good: a peer, a disk, or a message that no frame takes. They go on, and say so.
+//! FIFO links report and recover from permanent losses: of a peer, a disk or an oversized message.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -87,7 +87,7 @@ fn a_peer_that_is_down_is_tried_more_and_more_seldom_and_the_client_hears_of_it(
     assert_eq!(world.events, [(NodeId(0), stalled)]);
     world.events.clear();
     world.run(62_000 * MS);
-    // They were meant for the former incarnation.
+    // They were meant for the earlier incarnation.
     let resumed = FifoEvent::LinkResumed { peer };
     let dropped = ended(SessionEnd::PeerRestarted, 64);
     assert_eq!(world.events, [dropped, resumed].map(|event| (NodeId(0), event)));

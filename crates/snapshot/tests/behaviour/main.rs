@@ -1,6 +1,6 @@
-//! One test program for the whole crate: the generic code is compiled once.
+//! The crate's tests, in a single binary so that the generic code is compiled once.
 //!
-//! Each module holds one subject. `world` has the cluster of the snapshots and of the FIFO links.
+//! Each module covers one topic. `world` has the shared test cluster.
 
 mod algorithm;
 mod allocation;

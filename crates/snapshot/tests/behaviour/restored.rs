@@ -1,4 +1,4 @@
-//! Fresh nodes continue from a snapshot: nothing is lost, nothing comes twice, and what was stable stays so.
+//! Restoring a snapshot: no message is lost or duplicated, and stable properties keep holding.
 
 use std::convert::Infallible;
 

@@ -1,4 +1,4 @@
-//! What the tracer does to one process, and what it leaves alone.
+//! The effect of `Traced` on a single process.
 
 use clocks::{ClockError, VectorClock};
 use quickcheck::quickcheck;

@@ -1,10 +1,10 @@
-//! The verifier must be able to say no: right snapshots, each changed in one place.
+//! The verifier rejects consistent snapshots after a single mutation.
 
 use std::collections::BTreeMap;
 
 use clocks::VectorClock;
 use snapshot::{
-    Broken, Direction, JournalEntry, NodeCut, Snapshotting, verify_channels, verify_cut,
+    Direction, InvariantViolation, JournalEntry, NodeCut, Snapshotting, verify_channels, verify_cut,
 };
 use transport::{Choose, NodeId, Seeded};
 
@@ -25,7 +25,7 @@ fn run(seed: u64) -> World<Node> {
     world
 }
 
-fn judge(world: &World<Node>, snapshot: &Snapshot) -> Result<(), Broken> {
+fn judge(world: &World<Node>, snapshot: &Snapshot) -> Result<(), InvariantViolation> {
     verify(world.nodes().map(Snapshotting::process), snapshot)
 }
 
@@ -55,16 +55,16 @@ fn each_small_lie_about_a_channel_is_found() {
         };
         let broken = lie(&|wrong| drop(wrong.channels.get_mut(&(from, to)).map(|it| it.remove(0))));
         assert!(
-            matches!(broken, Err(Broken::Missing { from: a, to: b, .. }) if (a, b) == (from, to)),
+            matches!(broken, Err(InvariantViolation::Missing { from: a, to: b, .. }) if (a, b) == (from, to)),
             "{broken:?}"
         );
         let broken = lie(&|wrong| drop(wrong.channels.get_mut(&(from, to)).map(Vec::pop)));
-        assert!(matches!(broken, Err(Broken::Missing { .. })), "{broken:?}");
+        assert!(matches!(broken, Err(InvariantViolation::Missing { .. })), "{broken:?}");
         let broken = lie(&|wrong| {
             let channel = wrong.channels.get_mut(&(from, to)).expect("full");
             channel.push(channel[0].clone());
         });
-        assert!(matches!(broken, Err(Broken::Extra { .. })), "{broken:?}");
+        assert!(matches!(broken, Err(InvariantViolation::Extra { .. })), "{broken:?}");
         let broken = lie(&|wrong| {
             wrong.channels.get_mut(&(from, to)).expect("full").swap(0, 1);
         });
@@ -113,11 +113,11 @@ fn a_journal_shorter_than_its_cut_proves_nothing() {
     let mut wrong = right.clone();
     wrong.states.get_mut(&NodeId(1)).expect("a member").entries = 10_000;
     let node = NodeId(1);
-    assert_eq!(judge(&world, &wrong), Err(Broken::NoEvidence { node }));
+    assert_eq!(judge(&world, &wrong), Err(InvariantViolation::NoEvidence { node }));
     let mut wrong = right.clone();
     wrong.channels.insert((NodeId(0), NodeId(9)), vec![]);
     let node = NodeId(9);
-    assert_eq!(judge(&world, &wrong), Err(Broken::NoEvidence { node }));
+    assert_eq!(judge(&world, &wrong), Err(InvariantViolation::NoEvidence { node }));
 }
 
 #[test]
@@ -126,18 +126,18 @@ fn a_cut_with_a_state_too_few_or_too_many_proves_nothing() {
     let members = [NodeId(0), NodeId(1), NodeId(2)];
     let empty = BTreeMap::new();
     let node = NodeId(0);
-    assert_eq!(verify_cut(&members, &empty), Err(Broken::MemberMissing { node }));
+    assert_eq!(verify_cut(&members, &empty), Err(InvariantViolation::MemberMissing { node }));
     // n1, who is missing, would be the orphan's sender.
     let mut cut = BTreeMap::from([(NodeId(0), clock(&[2, 0, 0])), (NodeId(2), clock(&[0, 0, 1]))]);
     let node = NodeId(1);
     let broken = verify_cut(&members, &cut);
-    assert_eq!(broken, Err(Broken::MemberMissing { node }));
+    assert_eq!(broken, Err(InvariantViolation::MemberMissing { node }));
     assert_eq!(broken.map_err(|it| it.rule()), Err("every-member"));
     cut.insert(node, clock(&[0, 3, 0]));
     assert_eq!(verify_cut(&members, &cut), Ok(()));
     cut.insert(NodeId(3), clock(&[0, 0, 0, 1]));
     let node = NodeId(3);
-    assert_eq!(verify_cut(&members, &cut), Err(Broken::Stranger { node }));
+    assert_eq!(verify_cut(&members, &cut), Err(InvariantViolation::Stranger { node }));
 }
 
 /// The later of two equal messages overtakes the other and the cut: paired in the order of sending,
@@ -158,7 +158,7 @@ fn a_receipt_that_may_be_of_either_of_two_equal_messages_proves_nothing() {
         ]);
         verify_channels(&[((n0, n1), recorded.chars().collect())].into(), &cuts)
     };
-    let ambiguous = |place| Err(Broken::Ambiguous { from: n0, to: n1, place });
+    let ambiguous = |place| Err(InvariantViolation::Ambiguous { from: n0, to: n1, place });
     assert_eq!(judge("aa", 1, "a", ""), ambiguous(1));
     // Which of them is on its way decides the order of the channel.
     assert_eq!(judge("aba", 3, "a", "ba"), ambiguous(2));

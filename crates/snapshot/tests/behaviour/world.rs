@@ -1,6 +1,4 @@
-//! A cluster with a schedule: messages take the time that a test gives them, and so do disks.
-//!
-//! [`Cluster`] has no delays, so they stand here. Everything else is its work.
+//! A [`Cluster`] with configurable message and disk delays.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -8,9 +6,9 @@ use std::time::Duration;
 
 use snapshot::bank::{Bank, Transfer, total};
 use snapshot::{
-    Broken, Clocked, Cloned, GlobalSnapshot, Journaled, NodeCut, Page, Paged, SnapshotConfig,
-    SnapshotEvent, SnapshotRequest, Snapshotting, Stamped, Timed, Traced, TracedConfig,
-    verify_channels, verify_cut,
+    Clocked, Cloned, GlobalSnapshot, InvariantViolation, Journaled, NodeCut, Page, Paged,
+    SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting, Stamped, Timed, Traced,
+    TracedConfig, verify_channels, verify_cut,
 };
 use transport::cluster::{self, Cluster, ClusterError};
 use transport::{Choose, Envelope, Input, NodeId, Process, Recover, RequestId, Seeded};
@@ -245,7 +243,7 @@ where
 pub(crate) fn verify<'a, P>(
     nodes: impl Iterator<Item = &'a Journaled<Traced<P>>>,
     snapshot: &SnapshotOf<P>,
-) -> Result<(), Broken>
+) -> Result<(), InvariantViolation>
 where
     P: Process<Message: Clone + PartialEq> + 'a,
 {

@@ -1,4 +1,4 @@
-//! What an environment asks of a process reaches the one inside, and its answers come back.
+//! The wrappers forward the environment's calls to the inner process, and return its results.
 
 use snapshot::{
     Fifo, FifoConfig, Journaled, Restored, RestoredConfig, SnapshotConfig, Snapshotting, Traced,
