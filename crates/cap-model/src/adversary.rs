@@ -1,26 +1,25 @@
-//! The adversary of Gilbert and Lynch (2002, theorem 1), as a program.
+//! The adversary: an executable form of Gilbert and Lynch's proof (2002, theorem 1).
 //!
-//! # Rules
+//! # Construction
 //!
-//! For two sides G1 and G2, a client `a` in G1 and a client `b` in G2, from one clone of a steady,
-//! connected cluster:
+//! Take two sides G1 and G2, a client `a` in G1 and a client `b` in G2. Each run starts from a
+//! clone of the same connected cluster in its steady state.
 //!
-//! 1. *Cut.* All messages between the sides are lost.
-//! 2. *G1 alone*, G2 frozen: the update at `a`. No answer: **unavailable**.
-//! 3. *G2 alone*, G1 frozen: the observation at `b`, later than the update's return and the settling
-//!    time. No answer: **unavailable**.
-//! 4. *Splice*: both sides in one cluster, the update and then the observation at the same times.
-//!    Every step of every node must be the same as when its side ran alone: no side can detect
-//!    whether the other did anything. If a step differs, the process is not deterministic and there
-//!    is no verdict.
-//! 5. The checker judges the two operations. Not linearizable: that is the **witness**.
+//! 1. *Partition.* All messages between the sides are lost.
+//! 2. *Run G1 alone*, with G2 frozen: `a` issues the update. No response means **unavailable**.
+//! 3. *Run G2 alone*, with G1 frozen: `b` issues the observation, after the update's return time
+//!    plus the settling time. No response means **unavailable**.
+//! 4. *Splice*: run both sides together, with both operations at the same times as before. Neither
+//!    side can detect the other, so every node must take the same steps as before. If not, the
+//!    process is nondeterministic and there is no verdict.
+//! 5. Check the history of the two operations. If it is not linearizable, it is the **witness**.
 //!
-//! Both sides take both roles, and every placement of the two clients is a case. An error is no
-//! answer, but the witness distinguishes it from silence. The cost is linear, because there is no
-//! search.
+//! Each side takes both roles, and each placement of the two clients is a separate case. An error
+//! counts as unavailable, but the witness distinguishes it from a timeout. There is no search, so
+//! the cost is linear in the number of cases.
 //!
-//! A control is the same procedure in a cluster to which the theorem does not apply. It must give
-//! no witness; otherwise the adversary proves too much.
+//! A *control* is the same procedure in a setting where the theorem does not apply. A witness there
+//! indicates a bug in the subject or in the adversary.
 
 use alloc::boxed::Box;
 use alloc::vec;
@@ -38,14 +37,15 @@ use crate::{
     Subject, Witness, splits,
 };
 
-/// Refutes the claim that the subject is both linearizable and available, on one split.
+/// Shows that the subject is not both linearizable and available when `side` is partitioned from
+/// the other nodes.
 ///
 /// Cost: four runs of the cluster for each placement of two clients, 2 × |G1| × |G2| of them.
 ///
 /// # Errors
 ///
-/// `side` is not one of two sides; the cluster does not become steady, or breaks a limit before the
-/// cut. An error in one case is the finding of that case.
+/// `side` is not a proper subset of the nodes, or the cluster fails to reach a steady state within
+/// its limits. An error within one case is reported as that case's finding.
 ///
 /// ```
 /// use cap_model::{Settings, Side, refute, sample::SampleStore};
@@ -64,7 +64,8 @@ pub fn refute<S: Subject>(
     Adversary::new(subject, settings)?.refute(side)
 }
 
-/// The adversary for one subject, with the steady cluster from which all its runs start.
+/// Runs the CAP construction against a [`Subject`]. It holds the steady cluster from which all runs
+/// start.
 ///
 /// ```
 /// use cap_model::{Adversary, Settings, sample::SampleStore, splits};
@@ -80,7 +81,7 @@ pub struct Adversary<'s, S: Subject> {
     base: Laboratory<'s, S>,
 }
 
-/// The findings of the adversary on one split.
+/// The adversary's findings for one split of the nodes into two sides.
 ///
 /// ```
 /// # use cap_model::{Settings, Side, refute, sample::SampleStore};
@@ -92,13 +93,13 @@ pub struct Adversary<'s, S: Subject> {
 /// ```
 #[derive(Clone, Debug)]
 pub struct Refutation<M: Model> {
-    /// One side; the other nodes are the other.
+    /// One side of the split. The remaining nodes form the other.
     pub side: Side,
     /// Every placement of the two clients, with the update on either side.
     pub cases: Vec<Case<M>>,
 }
 
-/// One placement of two clients.
+/// The result for one placement of the two clients.
 ///
 /// ```
 /// # use cap_model::{Settings, Side, refute, sample::SampleStore};
@@ -119,7 +120,7 @@ pub struct Case<M: Model> {
     pub finding: Finding<M>,
 }
 
-/// The result of two operations.
+/// The verdict on an update and a subsequent observation.
 ///
 /// ```
 /// use cap_model::{CapError, Finding};
@@ -129,10 +130,10 @@ pub struct Case<M: Model> {
 /// ```
 #[derive(Clone, Debug)]
 pub enum Finding<M: Model> {
-    /// One was not answered, or the two are not linearizable.
+    /// One operation got no response, or the history is not linearizable.
     Witness(Witness<M>),
-    /// Both were answered, and the two are linearizable. On a split this means that they do not
-    /// conflict: the observation may miss the update.
+    /// Both operations completed, and the history is linearizable. Across a split, this means that
+    /// they do not conflict.
     Clear {
         /// The update.
         update: Answered<M::Output>,
@@ -143,7 +144,7 @@ pub enum Finding<M: Model> {
     Inconclusive(CapError),
 }
 
-/// A case in which no witness may be found.
+/// A control experiment: a case to which the theorem does not apply, so it must yield no witness.
 ///
 /// ```
 /// # use cap_model::{Adversary, ControlKind, Settings, sample::SampleStore};
@@ -155,7 +156,7 @@ pub enum Finding<M: Model> {
 /// ```
 #[derive(Clone, Debug)]
 pub struct Control<M: Model> {
-    /// The reason why no witness may be found.
+    /// The reason why the theorem does not apply.
     pub kind: ControlKind,
     /// The node of the update's client.
     pub update_at: NodeId,
@@ -176,19 +177,19 @@ pub enum ControlKind {
     OneNode,
     /// No link is cut.
     NoPartition,
-    /// Both clients are on this side of a split, which the subject promises to serve.
+    /// Both clients are on this side of a split, where the subject guarantees availability.
     ServedSide(Side),
-    /// Messages across the split take longer, but by no more than the bound that the subject knows,
-    /// and none is lost: the possible half of theorem 2.
+    /// Messages across the split are delayed within a known bound, and none is lost. This is the
+    /// positive result for partially synchronous networks.
     BoundedDelay(Side),
 }
 
 impl<'s, S: Subject> Adversary<'s, S> {
-    /// Warms up a connected cluster.
+    /// Starts a connected cluster, and runs it until it is steady.
     ///
     /// # Errors
     ///
-    /// It does not become steady, or breaks a limit.
+    /// The cluster does not become steady, or exceeds a limit.
     pub fn new(subject: &'s S, settings: &Settings) -> Result<Self, CapError> {
         let base = Laboratory::steady(subject, settings)?;
         Ok(Self { base })
@@ -204,7 +205,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
     ///
     /// # Errors
     ///
-    /// `side` is not one of two sides.
+    /// `side` is empty, or is not a proper subset of the nodes.
     pub fn refute(&self, side: Side) -> Result<Refutation<S::Model>, CapError> {
         let nodes = self.base.shape().nodes();
         let mut cut = self.base.clone();
@@ -253,7 +254,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
         observer: Client,
     ) -> Result<Finding<S::Model>, CapError> {
         let observe_from = self.settled(update.at);
-        // First without a trace: if there is no answer, no comparison is needed.
+        // First without a trace: if there is no response, no comparison is needed.
         let mut alone = cut.clone();
         alone.keep_only(observer.reach);
         alone.run_until(observe_from)?;
@@ -285,12 +286,12 @@ impl<'s, S: Subject> Adversary<'s, S> {
         self.judge(update, observe, steps_repeated)
     }
 
-    /// Every control of the subject: one node; no partition, with the clients at all nodes; and each
-    /// side of each split that the subject promises to serve, with both clients on it.
+    /// Runs all controls that apply: a single node; no partition, with clients at all nodes; and
+    /// both clients on one side, for each side that the subject [serves](Subject::serves).
     ///
     /// # Errors
     ///
-    /// Only those of shapes, which cannot occur for the size of this subject.
+    /// Only errors in constructing a shape, which cannot occur for a valid subject.
     pub fn controls(&self) -> Result<Vec<Control<S::Model>>, CapError> {
         let nodes = self.base.shape().nodes();
         let all = Side::all(nodes)?;
@@ -310,14 +311,15 @@ impl<'s, S: Subject> Adversary<'s, S> {
         Ok(controls)
     }
 
-    /// The possible half of theorem 2 (Gilbert and Lynch 2002, section 4.2): messages across the
-    /// split take `extra_ns` longer and none is lost. A subject that knows such a bound and waits
-    /// for it gives no witness, although the observation follows the update directly. A subject
-    /// with a lower bound gives one: corollary 1.1.
+    /// Runs the partially synchronous case (Gilbert and Lynch 2002, section 4.2): messages across
+    /// the split take `extra_ns` longer, and none is lost.
+    ///
+    /// The observation immediately follows the update. A subject that waits long enough for such
+    /// messages yields no witness. One that assumes a lower bound yields a witness (corollary 1.1).
     ///
     /// # Errors
     ///
-    /// `side` is not one of two sides.
+    /// `side` is empty, or is not a proper subset of the nodes.
     pub fn bounded_delay(
         &self,
         side: Side,
@@ -476,7 +478,7 @@ impl<M: Model> Finding<M> {
         }
     }
 
-    /// Whether both operations were answered and linearizable.
+    /// Whether both operations completed with a linearizable history.
     #[must_use]
     pub const fn is_clear(&self) -> bool {
         matches!(self, Self::Clear { .. })

@@ -1,7 +1,7 @@
-//! The words for measurements: availability, latency, consistency.
+//! Classifications of availability, latency and consistency.
 //!
-//! Each applies to one operation, in one shape, for clients on one side. There is no word for a
-//! whole system, and "CA" is not a choice.
+//! Each applies to one operation, in one shape, for the clients on one side. None applies to a
+//! whole system, and "CA" is not an option.
 
 use core::fmt;
 
@@ -9,11 +9,10 @@ use transport::NodeId;
 
 use crate::{Settings, Shape, Side};
 
-/// The clients of one side that get answers to an operation, in a shape.
+/// Which clients on one side of a partition get responses to an operation.
 ///
-/// This is the availability of the theorem: it has no deadline except the horizon, and it counts
-/// nodes that have not failed. The share of requests that a service answers within an agreed time
-/// is another quantity.
+/// This is availability in the theorem's sense: non-failed nodes respond eventually, which here
+/// means within the horizon. It is not the fraction of requests served within a deadline.
 ///
 /// ```
 /// use cap_model::{Availability, Side};
@@ -24,28 +23,25 @@ use crate::{Settings, Shape, Side};
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum Availability {
-    /// No client on this side gets an answer.
+    /// No client on this side gets a response.
     None,
-    /// Clients get answers only via this one node of the side, although another one there has all
-    /// its links. It differs by a role that it keeps until it is replaced.
+    /// Only this node responds, because of its role. Another node on the side has the same links.
     LeaderBound(NodeId),
-    /// Clients get answers only via these nodes of the side, not via all. A single node is reported
-    /// this way if no other has its links, like the centre of a star.
+    /// Only these nodes of the side respond. A single node is reported this way if no other has its
+    /// links, like the centre of a star.
     Partly(Side),
-    /// Every client on this side gets answers, via any of its nodes; but some node of another side
-    /// gives none.
+    /// Every node on this side responds, but some node on another side does not.
     Side(Side),
-    /// Every client gets answers via any node, but one that moves to another node may miss its own
-    /// updates: the guarantee of sessions holds only for clients that keep to their node.
+    /// Sticky availability: every node responds, but a client that switches nodes may miss its own
+    /// updates.
     Sticky,
-    /// Every client gets answers via any node, and still sees its own updates after moving to
-    /// another.
+    /// Total availability: every node responds, and a client sees its own updates on any node.
     Total,
 }
 
 impl Availability {
-    /// Folds the answering nodes into a word for one side. Pairs of clients decide between sticky
-    /// and total: see [`Measurement`](crate::Measurement).
+    /// Classifies one side from its responding nodes. Pairs of clients decide between sticky and
+    /// total: see [`Measurement`](crate::Measurement).
     pub(crate) fn of_side(side: Side, answering: Side, shape: &Shape, is_sticky: bool) -> Self {
         Self::of_answering(side, answering, shape.nodes(), is_sticky, |node| {
             has_equal(node, side, shape)
@@ -105,7 +101,7 @@ impl fmt::Display for Availability {
     }
 }
 
-/// The latency of an answer, and the number of link delays in it.
+/// The latency of a response, and the number of link delays in it.
 ///
 /// ```
 /// use cap_model::{Latency, Settings};
@@ -116,10 +112,10 @@ impl fmt::Display for Availability {
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct Latency {
-    /// The time from the first request to the answer, in nanoseconds.
+    /// The time from the first request to the response, in nanoseconds.
     pub ns: u64,
-    /// The number of link delays, if the latency is a whole number of them: 0 is O(0), more is
-    /// O(d). `None`: a timer, a pause or a disk took part.
+    /// The latency in link delays, if it is an exact multiple. `None` means that a timer, a retry
+    /// pause or a disk contributed.
     pub link_delays: Option<u64>,
 }
 

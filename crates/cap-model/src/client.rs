@@ -1,17 +1,17 @@
-//! A client confined to some nodes: it asks a node, waits, and goes on to the next.
+//! The simulated client: sends a request, and retries among the nodes that it can reach.
 //!
-//! | state | event | reaction |
-//! |---|---|---|
-//! | waits for the newest request | refused | pauses, then asks the next node of its reach that holds no request of its own |
-//! | waits | fate unknown | the same, if the operation is repeatable |
-//! | waits | no answer within its patience | the same at once, if the operation is repeatable |
-//! | waits | answered by any node it asked | done |
-//! | waits | everything is quiescent, and every node that it can still ask holds its request | gives up: a proof that waiting longer is useless |
-//! | waits | the horizon has passed | gives up |
+//! | event while waiting | reaction |
+//! |---|---|
+//! | the request is rejected | pause, then try the next reachable node that has no outstanding request |
+//! | the outcome is unknown | the same, if the operation is repeatable |
+//! | `patience_ns` passes | try the next node immediately, if the operation is repeatable |
+//! | any contacted node responds | done |
+//! | the cluster is quiescent, and every available node holds the request | give up: no response can ever arrive |
+//! | `horizon_ns` passes | give up |
 //!
-//! A client that stays has a reach of one node, and asks it again after each refusal. A refusal is
-//! never part of a proof: a process that reads the clock only when it is asked may answer the next
-//! request.
+//! A sticky client reaches only one node, and retries it after each rejection. A rejection never
+//! proves unavailability, because a process that reads the clock only on requests may accept the
+//! next one.
 
 use alloc::string::ToString;
 use alloc::vec::Vec;
@@ -37,7 +37,7 @@ pub(crate) type Reply<S> = Result<Answered<OutputOf<S>>, Unanswered>;
 /// A node on the client's list.
 struct Place {
     asked: Asked,
-    /// Its request that has no final answer yet.
+    /// Its request that has no final response yet.
     open: Option<RequestId>,
 }
 
@@ -47,7 +47,7 @@ enum End<O> {
     Unanswered(Unanswered),
 }
 
-/// The meaning of an answer for a client.
+/// The meaning of a response for a client.
 enum Heeded<O> {
     NotMine,
     Answered(O),
@@ -85,7 +85,7 @@ fn not_prepared(detail: alloc::string::String) -> CapError {
 }
 
 impl Client {
-    /// A client that keeps to its node.
+    /// A sticky client, which uses only its own node.
     pub(crate) fn staying(home: NodeId) -> Self {
         let mut reach = Side::EMPTY;
         reach.insert(home);
@@ -95,12 +95,14 @@ impl Client {
     fn prepare<S: Subject>(self, laboratory: &mut Laboratory<'_, S>) -> Result<(), CapError> {
         match self.pursue(laboratory, Operation::Prepare)? {
             End::Prepared => Ok(()),
-            End::Answered(_) => Err(not_prepared("an answer that prepares nothing".to_string())),
+            End::Answered(_) => {
+                Err(not_prepared("a response that does not complete the preparation".to_string()))
+            }
             End::Unanswered(silence) => Err(not_prepared(silence.to_string())),
         }
     }
 
-    /// Asks until there is an answer, or further requests are useless.
+    /// Asks until there is a response, or further requests are useless.
     pub(crate) fn ask<S: Subject>(
         self,
         laboratory: &mut Laboratory<'_, S>,
@@ -109,7 +111,9 @@ impl Client {
         match self.pursue(laboratory, operation)? {
             End::Answered(answered) => Ok(Ok(answered)),
             End::Unanswered(silence) => Ok(Err(silence)),
-            End::Prepared => Err(not_prepared("a preparation out of season".to_string())),
+            End::Prepared => {
+                Err(not_prepared("a preparation result for an ordinary operation".to_string()))
+            }
         }
     }
 
@@ -176,7 +180,7 @@ impl Client {
         }
     }
 
-    /// Records an answer, if it belongs to one of this client's requests.
+    /// Records a response, if it belongs to one of this client's requests.
     fn hear<O: Clone>(places: &mut [Place], answer: &Answer<O>) -> Heeded<O> {
         let mut places = places.iter_mut();
         let Some(place) = places.find(|place| place.open == Some(answer.id)) else {
@@ -230,15 +234,15 @@ fn ask_next<S: Subject>(
     Ok(false)
 }
 
-/// Whether each node that was asked holds a request without an answer; and, if the operation may be
-/// repeated, no other node is left to ask.
+/// Whether each node that was asked holds a request without a response; and, if the operation may
+/// be repeated, no other node is left to ask.
 fn is_left_open(places: &[Place], is_repeatable: bool) -> bool {
     let is_open = |place: &Place| place.open.is_some();
     places.iter().any(is_open)
         && places.iter().all(|place| is_open(place) || (!is_repeatable && place.asked.times == 0))
 }
 
-/// Sets the outcome of silent nodes, whatever they refused before.
+/// Sets the outcome of silent nodes, whatever they rejected before.
 fn tell_silent(places: &mut [Place]) {
     for place in places.iter_mut().filter(|place| place.open.is_some()) {
         place.asked.outcome = Outcome::Silent;

@@ -1,4 +1,4 @@
-//! The reasons why there is no verdict: an impossible shape, or a run that ended without one.
+//! Errors: invalid inputs, and runs that ended without a verdict.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -8,7 +8,7 @@ use transport::{NodeId, RequestId};
 
 use crate::Side;
 
-/// The reason why a shape cannot be built, or a run has no verdict. It never means success.
+/// An invalid input, or a run that ended without a verdict. It never indicates success.
 ///
 /// ```
 /// use cap_model::{CapError, Side};
@@ -44,7 +44,7 @@ pub enum CapError {
         /// The number of nodes in the cluster.
         nodes: u32,
     },
-    /// An invalid side: it is empty, or has all nodes.
+    /// The side is empty or contains all nodes.
     #[error("{side} is not one of two sides of {nodes} nodes")]
     NotASide {
         /// The given side.
@@ -52,20 +52,21 @@ pub enum CapError {
         /// The number of nodes.
         nodes: u32,
     },
-    /// This number of nodes has too many link states to visit.
+    /// There are too many link states to enumerate for this number of nodes.
     #[error("the link states of {nodes} nodes cannot be enumerated; at most 5 can")]
     TooManyLinks {
         /// The requested number.
         nodes: u32,
     },
-    /// This number of nodes has too many splits to try.
+    /// There are too many splits to enumerate for this number of nodes.
     #[error("the splits of {nodes} nodes cannot be enumerated; at most 16 can")]
     TooManySplits {
         /// The requested number.
         nodes: u32,
     },
-    /// The run took more steps than allowed: a flood, or a timer that prevents time from passing.
-    #[error("no end after {events_max} events")]
+    /// The run exceeded its step limit, because of a message storm or a timer that keeps time from
+    /// advancing.
+    #[error("the run exceeded {events_max} events")]
     EventsExhausted {
         /// The limit.
         events_max: u64,
@@ -84,7 +85,7 @@ pub enum CapError {
         /// The missing condition.
         detail: String,
     },
-    /// A request got a second final answer, which the contract forbids.
+    /// A request got a second final event, which the contract forbids.
     #[error("{node} answered {request} twice")]
     AnsweredTwice {
         /// The node that answered.
@@ -92,7 +93,7 @@ pub enum CapError {
         /// The request.
         request: RequestId,
     },
-    /// A node answered a request that it was not asked.
+    /// A node responded to a request that it never received.
     #[error("{node} answered {request}, which it was not asked")]
     AnsweredUnasked {
         /// The node that answered.
@@ -109,17 +110,17 @@ pub enum CapError {
         /// The first step that differs, counted from the cut.
         step: usize,
     },
-    /// The zones of an injection are not those of the cluster.
-    #[error("{zones} zones are told of {nodes} nodes: one is needed for each")]
+    /// The number of zones in a delay injection differs from the number of nodes.
+    #[error("{zones} zones are given for {nodes} nodes: one is needed for each")]
     ZonesMismatch {
         /// The number of given zones.
         zones: usize,
         /// The number of nodes.
         nodes: u32,
     },
-    /// A slope needs two delays at least, each greater than the one before.
+    /// The injected delays are invalid. A slope needs at least two, in ascending order.
     #[error(
-        "{steps:?} ns are no delays to inject: 2 to 16, ascending, each at most a minute, and the greatest \
+        "{steps:?} ns are invalid delays to inject; expected 2 to 16, ascending, each at most a minute, and the greatest \
          at most a quarter of the horizon"
     )]
     NoSlope {
@@ -127,7 +128,7 @@ pub enum CapError {
         steps: Vec<u64>,
     },
     /// The checker gave no verdict on the history.
-    #[error("the history was not judged: {reason}")]
+    #[error("the history could not be checked: {reason}")]
     Unjudged {
         /// The reason.
         reason: UnknownReason,

@@ -1,16 +1,16 @@
-//! The forecast: the effect of a shape on the quorums of a system, without running it.
+//! Quorum reachability: which quorums a node can contact under a partition, computed without
+//! simulation.
 //!
-//! A node can finish a round trip with a member exactly when the links between them work both ways.
-//! So it can gather a read quorum if those members are one, and likewise a write quorum. That is
-//! exact for protocols without a leader in which members answer every request, and an upper bound
-//! for all others.
+//! A node can complete a round trip with a member if and only if both directions of their link
+//! work. It can reach a read or write quorum if those members contain one. This is exact for
+//! leaderless protocols whose members respond to every request, and an upper bound for all others.
 
 use quorum::QuorumSystem;
 use transport::NodeId;
 
 use crate::Shape;
 
-/// The quorums that a node can gather.
+/// The quorums that a node can reach.
 ///
 /// ```
 /// use cap_model::{Forecast, Shape, Side, forecast};
@@ -26,13 +26,13 @@ use crate::Shape;
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub struct Forecast {
-    /// Whether the members with which it has round trips are a read quorum.
+    /// Whether the members with which it has two-way links contain a read quorum.
     pub can_read: bool,
-    /// Whether they are a write quorum.
+    /// Whether they contain a write quorum.
     pub can_write: bool,
 }
 
-/// The quorums that `node` can gather in this shape. O(members).
+/// Computes which quorums `node` can reach in this shape. O(members).
 #[must_use]
 pub fn forecast(system: &QuorumSystem<NodeId>, shape: &Shape, node: NodeId) -> Forecast {
     Forecast {

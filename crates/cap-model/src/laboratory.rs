@@ -1,21 +1,20 @@
-//! The laboratory: one cluster in virtual time, deterministic, and a value that can be cloned.
+//! The test harness: a deterministic, cloneable cluster in virtual time.
 //!
-//! # Rules
+//! # Model
 //!
-//! 1. *Time.* Every message takes one fixed delay, plus the extra delay of its link; every record
-//!    takes another fixed delay; a step takes none. All clocks run at the same rate. A message of a
-//!    node to itself takes no time.
-//! 2. *Order.* Events of one moment come in the order in which they were scheduled, then the timers
-//!    that are due, by node. The behaviour of one side does not depend on the other.
-//! 3. *Links.* A message on a link that does not work is lost when it is sent; a cut loses the
-//!    messages on their way across. Links keep the order of messages.
-//! 4. *Durability.* A gated effect waits for its records; no node crashes.
-//! 5. *Choices* come from one tape per node, a function of the seed, the node and the number of
-//!    draws so far: a node draws the same, whatever the others do.
-//! 6. *Bounded.* A run ends after `events_max` inputs or `in_flight_max` messages, with an error.
+//! 1. *Time.* A message takes a fixed delay plus any extra delay of its link, and a disk write
+//!    takes another fixed delay. Steps and messages to self take no time. All clocks run at the
+//!    same rate.
+//! 2. *Order.* Simultaneous events occur in the order in which they were scheduled, followed by due
+//!    timers in node order. So the behaviour of one side is independent of the other.
+//! 3. *Links* are FIFO. A cut link drops both new messages and those in flight.
+//! 4. *Durability.* Effects wait for their records, and no node crashes.
+//! 5. *Randomness.* Each node has its own random stream, derived from the seed and its ID.
+//! 6. *Bounds.* A run fails after `events_max` inputs, or above `in_flight_max` messages.
 //!
-//! The laboratory is *quiescent* when no message is in flight, no timer is armed and no record is
-//! on its way to disk. Then nothing can happen until a client asks, so silence is a proof.
+//! The cluster is *quiescent* when no message is in flight, no timer is armed and no disk write is
+//! pending. Nothing can then happen until the next request, so an outstanding request will never
+//! complete.
 
 mod node;
 mod tape;
@@ -33,8 +32,8 @@ use crate::{CapError, EventOf, OutputOf, RequestOf, Settings, Shape, Side, Subje
 use node::{Node, Release};
 pub(crate) use trace::Step;
 
-/// A cluster of the subject `S` in virtual time. Cloning it copies everything: two clones that get
-/// the same requests do the same.
+/// The test harness: a deterministic cluster of the subject `S` in virtual time. A clone is an
+/// independent copy that behaves identically.
 ///
 /// ```
 /// use cap_model::{Laboratory, Operation, Settings, Shape, Side, sample::SampleStore};
@@ -53,7 +52,7 @@ pub struct Laboratory<'s, S: Subject> {
     subject: &'s S,
     settings: Settings,
     nodes: Vec<Node<S::Process>>,
-    agenda: BTreeMap<(Time, u64), Happening<S::Process>>,
+    agenda: BTreeMap<(Time, u64), Scheduled<S::Process>>,
     /// The number of events scheduled so far: the order within one moment.
     scheduled: u64,
     now: Time,
@@ -68,7 +67,7 @@ pub struct Laboratory<'s, S: Subject> {
     prepared: Option<EventOf<S>>,
 }
 
-/// A final answer to a client.
+/// A final response to a client.
 ///
 /// ```
 /// use cap_model::{Answer, Heard};
@@ -82,14 +81,14 @@ pub struct Answer<O> {
     pub id: RequestId,
     /// The node that answered.
     pub node: NodeId,
-    /// The time of the answer.
+    /// The time of the response.
     pub at: Time,
-    /// The answer.
+    /// The response.
     pub heard: Heard<O>,
 }
 
 /// A scheduled event.
-enum Happening<P: Process> {
+enum Scheduled<P: Process> {
     Arrival { from: NodeId, to: NodeId, message: P::Message },
     Durable { node: NodeId, token: Token },
 }
@@ -108,11 +107,11 @@ const fn first_id(operation: Operation) -> u64 {
 }
 
 impl<'s, S: Subject> Laboratory<'s, S> {
-    /// New nodes, all connected, started at time zero.
+    /// Starts a fully connected cluster at time zero.
     ///
     /// # Errors
     ///
-    /// The subject has no node or too many; starting them already breaks a limit.
+    /// The subject has no nodes or too many, or exceeds a limit during startup.
     pub fn new(subject: &'s S, settings: &Settings) -> Result<Self, CapError> {
         let shape = Shape::whole(subject.nodes())?;
         let nodes = (0..subject.nodes())
@@ -139,12 +138,12 @@ impl<'s, S: Subject> Laboratory<'s, S> {
         Ok(laboratory)
     }
 
-    /// A connected cluster that the subject reports as steady, with prepared clients, after
-    /// `settle_ns` without requests.
+    /// Starts a connected cluster, waits until the subject reports it as steady, prepares the
+    /// clients, and lets it idle for `settle_ns`.
     ///
     /// # Errors
     ///
-    /// Not steady, or not prepared, within `warm_up_max_ns`; a limit.
+    /// The cluster is not steady and prepared within `warm_up_max_ns`, or exceeds a limit.
     pub fn steady(subject: &'s S, settings: &Settings) -> Result<Self, CapError> {
         let mut laboratory = Self::new(subject, settings)?;
         laboratory.wait_until_steady()?;
@@ -169,14 +168,14 @@ impl<'s, S: Subject> Laboratory<'s, S> {
             if self.now >= end {
                 return Err(CapError::NotSteady {
                     waited_ns: self.settings.warm_up_max_ns,
-                    detail: "the nodes say so".to_string(),
+                    detail: "the subject does not report a steady state".to_string(),
                 });
             }
             self.run_until(self.now.plus_nanos(pause_ns))?;
         }
     }
 
-    /// From now on only the links of `shape` work. Messages on their way along others are lost.
+    /// Cuts all links that are not in `shape`, and drops the messages in flight on them.
     ///
     /// # Errors
     ///
@@ -188,8 +187,8 @@ impl<'s, S: Subject> Laboratory<'s, S> {
         }
         self.shape = shape.clone();
         self.agenda.retain(|_, happening| match happening {
-            Happening::Arrival { from, to, .. } => shape.works(*from, *to),
-            Happening::Durable { .. } => true,
+            Scheduled::Arrival { from, to, .. } => shape.works(*from, *to),
+            Scheduled::Durable { .. } => true,
         });
         self.events = 0;
         Ok(())
@@ -208,20 +207,21 @@ impl<'s, S: Subject> Laboratory<'s, S> {
             node.is_frozen |= !side.contains(id);
         }
         self.agenda.retain(|_, happening| match happening {
-            Happening::Arrival { to: node, .. } | Happening::Durable { node, .. } => {
+            Scheduled::Arrival { to: node, .. } | Scheduled::Durable { node, .. } => {
                 side.contains(*node)
             }
         });
     }
 
-    /// From now on messages that leave or enter `side` take `extra_ns` longer. None is lost.
+    /// Adds `extra_ns` to the delay of messages that leave or enter `side`.
     pub const fn delay_across(&mut self, side: Side, extra_ns: u64) {
         self.slow = Some((side, extra_ns));
     }
 
-    /// From now on messages take `extra_ns` longer, link by link. None is lost, and messages on
-    /// their way arrive as before, so wait for them before you measure. A link that becomes faster
-    /// again may reorder messages.
+    /// Sets an extra delay for each link.
+    ///
+    /// Messages already in flight keep their arrival time, so wait for them before measuring.
+    /// Reducing a delay may reorder messages.
     ///
     /// ```
     /// use cap_model::{Laboratory, Settings, sample::SampleStore};
@@ -258,11 +258,11 @@ impl<'s, S: Subject> Laboratory<'s, S> {
         delay_ns
     }
 
-    /// Sends a client's request to `node`. Returns the id of the request, which its answer has too.
+    /// Submits a client request to `node`, and returns its ID.
     ///
     /// # Errors
     ///
-    /// No such node; a limit; a breach of the contract.
+    /// The node is unknown, a limit is exceeded, or the process violates the contract.
     pub fn ask(&mut self, operation: Operation, node: NodeId) -> Result<RequestId, CapError> {
         if node.0 >= self.shape.nodes() {
             let nodes = self.shape.nodes();
@@ -285,7 +285,7 @@ impl<'s, S: Subject> Laboratory<'s, S> {
     ///
     /// # Errors
     ///
-    /// A limit; a breach of the contract.
+    /// A limit is exceeded, or the process violates the contract.
     pub fn step(&mut self, until: Time) -> Result<bool, CapError> {
         let happening = self.agenda.first_key_value().map(|((at, _), _)| *at);
         let timer = self.next_timer();
@@ -306,10 +306,10 @@ impl<'s, S: Subject> Laboratory<'s, S> {
         {
             self.now = self.now.max(at);
             match happening {
-                Happening::Arrival { from, to, message } => {
+                Scheduled::Arrival { from, to, message } => {
                     self.input(to, Input::Message { from, message })?;
                 }
-                Happening::Durable { node, token } => {
+                Scheduled::Durable { node, token } => {
                     self.input(node, Input::Durable(token))?;
                 }
             }
@@ -323,13 +323,13 @@ impl<'s, S: Subject> Laboratory<'s, S> {
     ///
     /// # Errors
     ///
-    /// A limit; a breach of the contract.
+    /// A limit is exceeded, or the process violates the contract.
     pub fn run_until(&mut self, until: Time) -> Result<(), CapError> {
         while self.step(until)? {}
         Ok(())
     }
 
-    /// Whether nothing can happen any more until a client asks.
+    /// Whether nothing can happen until the next client request.
     #[must_use]
     pub fn is_quiescent(&self) -> bool {
         self.agenda.is_empty() && self.next_timer().is_none()
@@ -353,7 +353,7 @@ impl<'s, S: Subject> Laboratory<'s, S> {
         self.nodes.get(index(node)).map(|node| &node.process)
     }
 
-    /// Every final answer so far, in the order of arrival.
+    /// Every final response so far, in the order of arrival.
     #[must_use]
     pub fn answers(&self) -> &[Answer<OutputOf<S>>] {
         &self.answers
@@ -396,7 +396,7 @@ impl<'s, S: Subject> Laboratory<'s, S> {
         let released = node.step(input, self.now);
         if let Some(token) = node.new_records() {
             let at = self.now.plus_nanos(self.settings.durable_delay_ns);
-            self.schedule(at, Happening::Durable { node: id, token })?;
+            self.schedule(at, Scheduled::Durable { node: id, token })?;
         }
         for release in released {
             match release {
@@ -419,10 +419,10 @@ impl<'s, S: Subject> Laboratory<'s, S> {
         }
         let delay_ns = self.delay_ns(from, to);
         let at = self.now.plus_nanos(delay_ns);
-        self.schedule(at, Happening::Arrival { from, to, message })
+        self.schedule(at, Scheduled::Arrival { from, to, message })
     }
 
-    fn schedule(&mut self, at: Time, happening: Happening<S::Process>) -> Result<(), CapError> {
+    fn schedule(&mut self, at: Time, happening: Scheduled<S::Process>) -> Result<(), CapError> {
         if self.agenda.len() >= self.settings.in_flight_max {
             let in_flight_max = self.settings.in_flight_max;
             return Err(CapError::Flooded { in_flight_max });
@@ -458,7 +458,7 @@ impl<'s, S: Subject> Laboratory<'s, S> {
     }
 }
 
-impl<P: Process> Clone for Happening<P>
+impl<P: Process> Clone for Scheduled<P>
 where
     P::Message: Clone,
 {

@@ -1,3 +1,7 @@
+//! [guarantees]: crate::docs::guarantees
+//! [partitions]: crate::docs::partitions
+//! [testing]: crate::docs::testing
+//!
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
@@ -10,7 +14,13 @@ extern crate std;
 mod adversary;
 pub use adversary::{Adversary, Case, Control, ControlKind, Finding, Refutation, refute};
 
+mod classification;
+pub use classification::{Availability, Consistency, Latency};
+
 mod client;
+
+#[cfg(any(doc, doctest))]
+pub mod docs;
 
 mod error;
 pub use error::CapError;
@@ -60,6 +70,3 @@ pub use transport;
 
 mod witness;
 pub use witness::{Answered, Asked, Outcome, Splice, Unanswered, Witness};
-
-mod words;
-pub use words::{Availability, Consistency, Latency};

@@ -1,16 +1,19 @@
-//! Measures a shape: the nodes that answer, the latency, and whether observers see updates.
+//! Measurement of availability, latency and consistency under one partition shape.
 //!
-//! # Rules
+//! # Method
 //!
-//! 1. Clients *stay*: one at each node, which asks only that node. So a side on which only the
-//!    leader answers is reported as leader-bound, although a client that tries all nodes of the
-//!    side would find the leader.
-//! 2. Each trial starts from the same clone of the steady cluster, cut to the shape.
-//! 3. For every two nodes that answered, the update at one and then the observation at the other:
-//!    at once and, if that is not linearizable, after the settling time too.
-//! 4. If it is linearizable, the same while messages to the observer are late. Where all messages take
-//!    the same time, a node that no update waits for has it nevertheless when the update returns.
-//! 5. A node that [lags](Shape::lagging) is cut off first, and misses what another client prepares meanwhile.
+//! 1. Each node has a sticky client, which uses only that node. So a side on which only the leader
+//!    responds is reported as leader-bound, although a client that tries all nodes would find the
+//!    leader.
+//! 2. Each trial starts from a clone of the steady cluster, partitioned into the shape.
+//! 3. For each pair of nodes that responded, an update at one is followed immediately by an
+//!    observation at the other. If that is not linearizable, the observation is repeated after the
+//!    settling time.
+//! 4. If it is linearizable, the pair is repeated with messages to the observer delayed. With
+//!    uniform delays, even a node outside the write quorum would have the update by the time it
+//!    returns.
+//! 5. A [lagging](Shape::lagging) node is isolated beforehand, so that it misses another client's
+//!    preparation.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -24,10 +27,10 @@ use crate::{
     Operation, OutputOf, Settings, Shape, Side, Splice, Subject, Unanswered, Witness,
 };
 
-/// A late message takes so many link delays more. No protocol takes that for a failure.
+/// The extra delay of a late message, in link delays. It is too short to trigger failure detection.
 const LATE_DELAYS: u64 = 10;
 
-/// The effect of one shape on one subject.
+/// The measured behaviour of a subject under one partition shape.
 ///
 /// ```
 /// use cap_model::{Adversary, Availability, Operation, Settings, Shape, Side, sample::SampleStore};
@@ -53,7 +56,7 @@ pub struct Measurement<M: Model> {
     pub cells: Vec<Cell>,
 }
 
-/// One operation, asked of one node.
+/// The result of one operation at one node.
 ///
 /// ```
 /// # use cap_model::{Adversary, Settings, Shape, sample::SampleStore};
@@ -70,11 +73,11 @@ pub struct Trial<O> {
     pub operation: Operation,
     /// The node. The client asks only this one.
     pub node: NodeId,
-    /// The answer, or the reason why there is none.
+    /// The response, or the reason why there is none.
     pub result: Result<Answered<O>, Unanswered>,
 }
 
-/// The view that an observer had of an update that had returned.
+/// Whether an observation at one node saw a completed update at another.
 ///
 /// ```
 /// # use cap_model::{Adversary, Consistency, Settings, Shape, sample::SampleStore};
@@ -98,7 +101,7 @@ pub struct Pair<M: Model> {
     pub evidence: Option<Box<Splice<M>>>,
 }
 
-/// One operation on one side, in one shape.
+/// The availability, latency and consistency of one operation on one side of a shape.
 ///
 /// ```
 /// # use cap_model::{Adversary, Latency, Operation, Settings, Shape, Side, sample::SampleStore};
@@ -118,7 +121,7 @@ pub struct Cell {
     pub side: Side,
     /// The availability for these clients.
     pub availability: Availability,
-    /// The fastest and the slowest answer.
+    /// The fastest and the slowest response.
     pub latency: Option<(Latency, Latency)>,
     /// The worst result of a pair with this operation on this side; `None` without answers.
     pub consistency: Option<Consistency>,
@@ -129,7 +132,8 @@ impl<S: Subject> Adversary<'_, S> {
     ///
     /// # Errors
     ///
-    /// The shape has another number of nodes; a limit, or a breach of the contract.
+    /// The shape has another number of nodes; a limit is exceeded; or the process violates the
+    /// contract.
     pub fn measure(&self, shape: &Shape) -> Result<Measurement<S::Model>, CapError> {
         self.measure_with(shape, LATE_DELAYS)
     }
@@ -210,8 +214,8 @@ impl<S: Subject> Adversary<'_, S> {
             after.run_until(update.at.plus_nanos(delay_ns))?;
             let observe = Client::staying(observer).ask(&mut after, Operation::Observe)?;
             let Ok(observe) = observe else {
-                // If the observation at once had no answer, there is no evidence. If only the later
-                // one had none, the first counts.
+                // If the observation at once had no response, there is no evidence. If only the
+                // later one had none, the first counts.
                 if evidence.is_none() {
                     return Ok(None);
                 }

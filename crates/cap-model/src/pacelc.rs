@@ -1,61 +1,58 @@
-//! CAP and PACELC, derived for one operation from two measurements: the answers to its clients on
-//! every split, and the increase of its latency when links become slower. Nothing is declared, and
-//! no system has a label.
+//! CAP and PACELC classification of each operation, derived from measurements.
 //!
-//! # Definitions
+//! Abadi (2012) asks: under a **P**artition, does a system keep **A**vailability or
+//! **C**onsistency; **E**lse, does it keep low **L**atency or **C**onsistency? This module answers
+//! per operation (Kleppmann 2015), in the model of Gilbert and Lynch (2002), following the proofs
+//! of Golab (2018).
 //!
-//! Abadi (2012) asks two questions: if there is a partition, availability or consistency; else,
-//! latency or consistency? This module answers them for one operation at a time (Kleppmann 2015),
-//! on the model of Gilbert and Lynch (2002), as Golab proves them (2018).
+//! # Under a partition
 //!
-//! *In a partition.* On every split into two sides, a client at every node asks the nodes that it
-//! can reach on its side. For each update and each observation that were answered on different
-//! sides, the adversary splices the two runs and the checker judges the pair.
+//! For every split into two sides, a client at each node issues both operations to the nodes on its
+//! side. Each update and observation that completed on opposite sides are spliced into one history,
+//! which is checked for linearizability.
 //!
-//! | observation | word |
+//! | result | class |
 //! |---|---|
-//! | the operation *pays* for a pair that is not linearizable | `PA`, with the history |
-//! | else, some client got no answer | `PC`, with the silence: a proof or a bound |
-//! | else (the other operation pays for both) | `PA`, and nothing given up |
+//! | the operation is *blamed* for a non-linearizable history | `PA`, with that history |
+//! | otherwise, some client got no response | `PC`, with that request |
+//! | otherwise (the other operation bears the whole cost) | `PA`, with nothing given up |
 //!
-//! *Payment* for a broken pair, of an update at `a` and an observation at `b`: each operation pays
-//! that was answered at `a` **and** at `b`, on both sides of the same split. It cannot have known
-//! the other side's operations. Refusing it on one of the two sides would have avoided the broken
-//! pair, and left it available on the other. If neither was answered on both sides, the observation
-//! pays, because its answer is the wrong one. So with writes to two of three nodes and reads from
-//! one, reads are `PA` and writes, which no minority can make, are `PC`; with writes to one and
-//! reads from two it is the other way round.
+//! For an update at `a` and an observation at `b`, an operation is blamed if it is available at
+//! both `a` **and** `b`. Rejecting it on one side would have avoided the violation. If neither is
+//! available on both sides, the observation is blamed, because its result is wrong. For example,
+//! with three replicas, W = 2 and R = 1 make reads `PA` and writes `PC`, while W = 1 and R = 2 give
+//! the reverse.
 //!
-//! An operation may pay and be unanswered elsewhere: it then *gives up both*, and the claim reports
-//! that.
+//! An operation that is blamed and also unavailable somewhere *gives up both*, and its claim says
+//! so.
 //!
-//! *Else.* In the whole cluster, delays are injected between zones. The *delay sensitivity* of a
-//! client is the increase of its latency for each unit of delay. The word is that of the median
-//! client. A client at another node may be affected more, so the greatest sensitivity is reported
-//! too.
+//! # Without a partition
 //!
-//! | slope | word | Kleppmann's |
+//! Delays are injected between zones. A client's *delay sensitivity* is the slope of its latency
+//! over the injected delay. The median client determines the class, and the maximum slope is
+//! reported too.
+//!
+//! | slope | class | in Kleppmann's notation |
 //! |---|---|---|
-//! | 0 | `EL` | O(0), or O(d_zone) if it grows with the delays inside a zone |
-//! | at least 1: one way across | `EC` | O(d_wan), or O(d) without zones |
-//! | between | the number | |
+//! | 0 | `EL` | O(0), or O(d_zone) if it grows with delays within a zone |
+//! | at least 1 | `EC` | O(d_wan), or O(d) without zones |
+//! | in between | the slope itself | |
 //!
-//! # Rules
+//! # Validation
 //!
-//! 1. *Every claim is confirmed or doubted.* The checker judges a history again, and its run is
-//!    repeated on a cluster of its own; a silence is repeated with twice the horizon. The controls
-//!    must be clear, else nothing is confirmed: an adversary that finds witnesses everywhere proves
-//!    nothing.
-//! 2. *A slope needs two delays*: the latency at a single delay cannot distinguish a timer from a
-//!    link.
-//! 3. *The lower bound is a check.* Lipton and Sandberg (1988) and Attiya and Welch (1994): where
-//!    reads see all completed writes, the sum of the slopes of the two operations is at least 1. A
-//!    measurement below that, in a cluster without a broken history, is doubted.
-//! 4. *The client's path counts.* An answer from another node than the client's own takes one delay
-//!    there and one back in addition.
+//! 1. *Every claim is confirmed, or lists its [`Doubt`]s.* A violating history is rechecked and
+//!    reproduced on a fresh cluster. An unanswered request is repeated with twice the timeout. No
+//!    claim is confirmed if a control yields a witness.
+//! 2. *A slope needs at least two delays*, because one measurement cannot distinguish a timer from
+//!    network latency.
+//! 3. *Results are checked against the lower bound* of Lipton and Sandberg (1988) and Attiya and
+//!    Welch (1994): if reads see all completed writes, the two slopes add up to at least 1. A lower
+//!    sum without a violation is a doubt.
+//! 4. *The client's round trip counts.* A response from a node other than the client's own adds one
+//!    delay in each direction.
 //!
-//! Availability here is the theorem's: an answer within the horizon, at every node that has not failed.
-//! The share of clients answered within an agreed time is another quantity:
+//! Availability is meant in the theorem's sense: every non-failed node responds within
+//! [`Settings::horizon_ns`]. For the fraction of clients served within a deadline, see
 //! [`PartitionHalf::answered_within`].
 
 mod claim;
@@ -73,7 +70,9 @@ mod early;
 pub use early::{Early, Inversion};
 
 mod partition;
-pub use partition::{Asking, Broken, PartitionChoice, PartitionHalf};
+#[doc(hidden)]
+pub use partition::InvariantViolation as Broken;
+pub use partition::{Asking, InvariantViolation, PartitionChoice, PartitionHalf};
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -82,7 +81,7 @@ use objects::Model;
 
 use crate::{Adversary, CapError, Operation, Settings, Subject};
 
-/// The derived claims: the properties that each of the two operations gives up.
+/// The PACELC classification of both operations of a subject.
 ///
 /// ```
 /// use cap_model::pacelc::{Injection, derive};
@@ -104,7 +103,7 @@ use crate::{Adversary, CapError, Operation, Settings, Subject};
 pub struct Derivation<M: Model> {
     /// The update, then the observation.
     pub claims: [Claim<M>; 2],
-    /// The number of controls, in which no witness may be found.
+    /// The number of control experiments.
     pub controls: usize,
     /// The number of controls with a witness. If there is one, no claim is confirmed.
     pub controls_refuted: usize,
@@ -127,16 +126,16 @@ pub fn classify<S: Subject>(subject: &S) -> Result<Derivation<S::Model>, CapErro
     derive(&adversary, &Injection::uniform(subject.nodes())?)
 }
 
-/// Derives the properties that each operation of the adversary's subject gives up.
+/// Classifies each operation of the adversary's subject.
 ///
-/// Cost: the controls; for each split two runs for each node, and four more for each pair of clients that
-/// were both answered, until there is a witness; in the whole cluster two runs for each node and injected
-/// delay, and two for each pair of nodes.
+/// Cost: the controls; for each split two runs for each node, and four more for each pair of
+/// clients that were both answered, until there is a witness; in the whole cluster two runs for
+/// each node and injected delay, and two for each pair of nodes.
 ///
 /// # Errors
 ///
-/// The injection is of another number of nodes, or its delays are too long for the horizon; the
-/// cluster broke a limit. An error in one case of a split becomes a doubt of the claims.
+/// The injection does not match the number of nodes, its delays are too long for the horizon, or
+/// the cluster exceeded a limit. An error within one case becomes a [`Doubt`] instead.
 pub fn derive<S: Subject>(
     adversary: &Adversary<'_, S>,
     injection: &Injection,

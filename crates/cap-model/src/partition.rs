@@ -1,53 +1,53 @@
-//! The partition matrix: the clients that each kind of candidate still answers, in each state of
-//! the links.
+//! The partition matrix: an analytic model of availability and consistency, by protocol and link
+//! state.
 //!
 //! # Definitions
 //!
-//! - A *state of the links* defines for every directed link whether it works
-//!   ([`Shape`](crate::Shape)). A working link delivers every message after some time; a broken one
-//!   loses every message, for ever.
-//! - *Answered* means permanently: after the candidate has adapted to this state as far as it can.
-//!   A leader that has lost its quorum has been replaced, if that is possible; a lease has run out.
-//! - *Clients* are at a node and ask only that node, as those of
-//!   [`Adversary::measure`](crate::Adversary::measure). So a side on which only the leader answers
-//!   is leader-bound; a client that may ask every node of its side is answered wherever the word is
-//!   not [`None`](crate::Availability::None).
+//! - A *link state* ([`Shape`](crate::Shape)) says which directed links work. A working link
+//!   eventually delivers every message, and a failed link delivers none.
+//! - Availability refers to the *steady state*, after the protocol has adapted: a leader without a
+//!   quorum has been replaced if possible, and leases have expired.
+//! - *Clients* are sticky, and use only their own node, as in
+//!   [`Adversary::measure`](crate::Adversary::measure). So a side on which only the leader responds
+//!   is leader-bound. A client that may try every node of its side is served unless the
+//!   availability is [`None`](crate::Availability::None).
 //!
-//! # Rules
+//! # Requirements of each protocol
 //!
-//! The answers are derived from the messages that an operation needs, never looked up. *Both ways*
-//! means that two nodes receive each other's messages directly; a node always reaches itself.
+//! The results are derived from the messages that each operation needs. Below, a node *reaches* the
+//! nodes with which it has direct links in both directions, and itself.
 //!
-//! | candidate | write asked at `v` | read asked at `v` |
+//! | protocol | a write at `v` needs | a read at `v` needs |
 //! |---|---|---|
-//! | [`Quorum`](Protocol::Quorum) | a write quorum both ways | a read quorum both ways |
-//! | [`Register`](Protocol::Register) | `v` queries a read quorum, then updates a write quorum: it has both, both ways | the same: it stores the returned value at a write quorum |
-//! | [`Partial`](Protocol::Partial) | W replicas both ways | R replicas both ways |
-//! | [`Leader`](Protocol::Leader) | `v` leads, and has a write quorum both ways | the same: a quorum confirms that it still leads |
-//! | [`Lease`](Protocol::Lease) | as above | as above; a leader that was cut off answers until its lease ends |
-//! | [`WriteAll`](Protocol::WriteAll) | all replicas both ways | `v` is a replica, or has one both ways |
-//! | [`Chain`](Protocol::Chain) | `v` reaches the head, each replica the next, the tail reaches `v` | `v` and the tail, both ways |
+//! | [`Quorum`](Protocol::Quorum) | `v` reaches a write quorum | `v` reaches a read quorum |
+//! | [`Register`](Protocol::Register) | `v` reaches a read quorum and a write quorum | the same, because it writes the value back |
+//! | [`Partial`](Protocol::Partial) | `v` reaches W replicas | `v` reaches R replicas |
+//! | [`Leader`](Protocol::Leader) | `v` is the leader, and reaches a write quorum | the same, to confirm its leadership |
+//! | [`Lease`](Protocol::Lease) | as for `Leader` | as for `Leader`; an isolated leader serves reads until its lease expires |
+//! | [`WriteAll`](Protocol::WriteAll) | `v` reaches all replicas | `v` reaches one replica |
+//! | [`Chain`](Protocol::Chain) | working links from `v` to the head, along the chain, and from the tail to `v` | `v` reaches the tail |
 //! | [`Local`](Protocol::Local) | `v` is a replica | `v` is a replica |
 //!
-//! # Leaders
+//! # Leader election
 //!
-//! Raft with pre-vote and check-quorum (dissertation §9.6 and §6.2), from a steady leader `L` and equal logs:
+//! The model is Raft with pre-vote and check-quorum (Ongaro's dissertation, §9.6 and §6.2). It
+//! starts from a stable leader `L` and equal logs.
 //!
-//! 1. *While `L` has a write quorum both ways it leads for ever.* A candidate for pre-votes needs a
-//!    read quorum both ways. That quorum meets the write quorum that hears `L`, whose members deny
-//!    the pre-vote.
-//! 2. *Otherwise `L` steps down*, at the latest at its second check. Then `v` can be elected if it has a
-//!    read quorum both ways (a vote needs a request and an answer), and can go on leading if it has a write
-//!    quorum both ways. Any such `v` may win; once it has, rule 1 keeps it.
-//! 3. *Without check-quorum* ([`Election::PreVote`]) `L` goes on sending heartbeats to every node
-//!    that hears it. Those nodes neither vote nor stand, so `v` is elected only without them
-//!    (Howard and Abraham 2020).
+//! 1. *`L` stays leader while it reaches a write quorum.* A candidate needs pre-votes from a read
+//!    quorum. That intersects the write quorum that hears `L`, whose members deny the pre-vote.
+//! 2. *Otherwise `L` steps down*, at the latest at its second quorum check. A node can then be
+//!    elected if it reaches a read quorum, and can stay leader if it reaches a write quorum. Any
+//!    such node may win, after which rule 1 applies to it.
+//! 3. *Without check-quorum* ([`Election::PreVote`]), `L` keeps sending heartbeats. The nodes that
+//!    receive them neither vote nor campaign, so a new leader must be elected without them (Howard
+//!    and Abraham 2020).
 //!
-//! With a majority for both, every node that can be elected can go on leading. If write quorums are
-//! larger, a node that can only be elected may win first, and its appended entries can keep the
-//! nodes of rule 2 from winning: then the matrix claims more than is certain. A deposed leader can
-//! learn from its successor that its last proposal was committed after all. That one answer is not
-//! counted, and is reported in [`Row::last_answer`].
+//! With majority quorums, every electable node can stay leader. With larger write quorums, a node
+//! that is electable but cannot commit may win first, and its appended entries can block the nodes
+//! of rule 2. The matrix is then optimistic.
+//!
+//! A deposed leader may learn from its successor that its last proposal was committed. That single
+//! response does not count as availability, and is reported in [`Row::last_answer`].
 
 mod alike;
 pub use alike::alike;

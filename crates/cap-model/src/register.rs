@@ -11,7 +11,8 @@ use crate::{Ask, Heard, Operation, Side, Subject};
 /// The value of the update. The register starts at 0.
 const WRITTEN: i64 = 1;
 
-/// A [`Subject`] from four functions, for a store that is judged as one register with the initial value 0.
+/// A [`Subject`] from four functions, for a store that is checked as one register with the initial
+/// value 0.
 ///
 /// Implement `Subject` itself for another model, or if clients must open a session first.
 ///
@@ -62,8 +63,8 @@ pub enum RegisterReply {
 impl<P: Process> RegisterSubject<P> {
     /// Describes a cluster of `nodes` nodes, numbered from zero.
     ///
-    /// `node` creates a node, `write` and `read` create requests, and `reply` translates the event that completes a request. It
-    /// returns `None` for any other event.
+    /// `node` creates a node, `write` and `read` create requests, and `reply` translates the event
+    /// that completes a request. It returns `None` for any other event.
     pub fn new(
         nodes: u32,
         node: impl Fn(NodeId) -> P + Send + Sync + 'static,
@@ -74,13 +75,15 @@ impl<P: Process> RegisterSubject<P> {
         Self { nodes, node: Box::new(node), write, read, reply, serves: None, is_steady: |_| true }
     }
 
-    /// Sets the sides on which the store guarantees responses: see [`Subject::serves`]. Default: majorities.
+    /// Sets the sides on which the store guarantees responses: see [`Subject::serves`]. Default:
+    /// majorities.
     #[must_use]
     pub fn serving(self, serves: fn(Side) -> bool) -> Self {
         Self { serves: Some(serves), ..self }
     }
 
-    /// Sets when the cluster is ready, for example once it has a leader: see [`Subject::is_steady`]. Default: at once.
+    /// Sets when the cluster is ready, for example once it has a leader: see
+    /// [`Subject::is_steady`]. Default: at once.
     #[must_use]
     pub fn steady_when(self, is_steady: fn(&[&P]) -> bool) -> Self {
         Self { is_steady, ..self }

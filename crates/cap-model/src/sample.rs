@@ -1,18 +1,13 @@
-//! A family of small stores to try the adversary on: one register on every node.
+//! Sample stores for experiments: a replicated register with configurable quorum sizes.
 //!
-//! # Rules
+//! 1. A write takes the next version above the local one, stores it, and sends it to all peers. It
+//!    completes once `write_peers` of them have stored it.
+//! 2. A read queries all peers, and returns the newest of the local value and `read_peers` replies.
+//! 3. After `patience_ns`, a request falls back to the local value or keeps waiting, as configured.
+//!    Without that timeout it waits forever.
+//! 4. There is no retransmission and no persistence.
 //!
-//! 1. A write takes the next version above its node's, keeps it, sends it to all peers, and answers
-//!    once `write_peers` of them have kept it too.
-//! 2. A read asks all peers, and answers with the newest among its own value and `read_peers` of
-//!    theirs.
-//! 3. After its patience a node answers a request from its own value, or continues to wait,
-//!    depending on its rules. Without patience it waits for ever.
-//! 4. Nothing is sent twice and nothing is stored on disk.
-//!
-//! These stores are test subjects for the adversary, not for production: reads do not write back
-//! the value that they saw, so concurrent ones may disagree, and messages lost by a fault are not
-//! sent again.
+//! These stores are not for production. Reads do not write back, so concurrent reads may disagree.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -22,10 +17,10 @@ use transport::{Context, Input, NodeId, Process, RequestId, Time};
 
 use crate::{Ask, CapError, Heard, Operation, Side, Subject};
 
-/// The most requests that a node holds.
+/// The maximum number of requests that a node holds.
 const REQUESTS_MAX: usize = 1_024;
 
-/// The rules of a member of the family.
+/// The quorum sizes and timeouts of a [`SampleStore`].
 ///
 /// ```
 /// use cap_model::sample::SampleRules;
@@ -38,15 +33,15 @@ pub struct SampleRules {
     pub write_peers: u32,
     /// The number of peers that a read waits for.
     pub read_peers: u32,
-    /// The time for which a node waits for them, in nanoseconds.
+    /// The timeout for peer replies in nanoseconds, or `None` to wait forever.
     pub patience_ns: Option<u64>,
-    /// Whether a write is answered when patience ends.
+    /// Whether a write completes locally after the timeout.
     pub write_falls_back: bool,
-    /// Whether a read is answered when patience ends.
+    /// Whether a read returns the local value after the timeout.
     pub read_falls_back: bool,
 }
 
-/// A store of the family, as a subject.
+/// A sample register store, which implements [`Subject`].
 ///
 /// ```
 /// use cap_model::{Subject, sample::SampleStore};
@@ -162,7 +157,7 @@ impl Subject for SampleStore {
     }
 }
 
-/// One node of the family. See the rules at the top of the module.
+/// One node of a [`SampleStore`]. See the [module documentation](self).
 ///
 /// ```
 /// use cap_model::{Subject, sample::SampleStore};
@@ -206,19 +201,19 @@ struct Open {
 pub enum SampleRequest {
     /// Write a value.
     Write {
-        /// The request's name.
+        /// The request ID.
         id: RequestId,
         /// The value.
         value: i64,
     },
     /// Read it.
     Read {
-        /// The request's name.
+        /// The request ID.
         id: RequestId,
     },
 }
 
-/// An answer to a client. Each is final.
+/// A response to a client. Each is final.
 ///
 /// ```
 /// use cap_model::sample::SampleEvent;
@@ -239,7 +234,7 @@ pub enum SampleEvent {
         /// The value.
         value: i64,
     },
-    /// Refused: the node holds too many requests.
+    /// Rejected: the node holds too many requests.
     Overloaded {
         /// The request.
         id: RequestId,
@@ -258,7 +253,7 @@ enum Say {
 }
 
 impl SampleRequest {
-    /// The request's name.
+    /// The request ID.
     #[must_use]
     pub const fn id(&self) -> RequestId {
         match self {

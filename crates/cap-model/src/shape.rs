@@ -1,16 +1,16 @@
-//! The shape of a partition: the set of working directed links.
+//! Partition shapes: sets of working directed links.
 //!
 //! # Invariants
 //!
 //! - A shape has 1 to 64 nodes, numbered from zero; a node always reaches itself.
-//! - A *side* is a maximal set of nodes that reach each other, both ways, along working links. The
-//!   sides of a shape are disjoint and together they are all nodes.
+//! - A *side* is a strongly connected component of the working links. The sides partition the
+//!   nodes.
 //!
 //! | name | links that work | source |
 //! |---|---|---|
 //! | whole | all | |
 //! | split | those within one of two halves | Gilbert and Lynch 2002 |
-//! | one-way | all but those into one half: it is heard and hears nobody | |
+//! | one-way | all except those into one side, which can send but not receive | |
 //! | bridge | those within two halves, and all of one node in the middle | Jepsen |
 //! | star | those of one node: *quorum loss* | Omni-Paxos 2023 |
 //! | constrained election | those of one node, but one other node has none | Omni-Paxos 2023 |
@@ -27,7 +27,8 @@ use transport::NodeId;
 
 use crate::{CapError, Side};
 
-/// A set of working directed links. The source file has a table of the named shapes.
+/// A network partition, given as the set of working directed links. [`ShapeKind`] lists the named
+/// ones.
 ///
 /// ```
 /// use cap_model::{Shape, Side};
@@ -63,7 +64,7 @@ pub enum ShapeKind {
     Whole,
     /// Two sides, and nothing between them.
     Split,
-    /// One side is heard by the others, and hears none of them.
+    /// One side can send to the others, but receives nothing from them.
     OneWay,
     /// Two halves with one node in common.
     Bridge,
@@ -71,7 +72,7 @@ pub enum ShapeKind {
     Ring,
     /// Only the links of one node work: quorum loss.
     Star,
-    /// The same, but one other node has no link.
+    /// A star in which one node is also isolated from the centre.
     ConstrainedElection,
     /// Only the links between neighbours work.
     Chain,
@@ -80,7 +81,7 @@ pub enum ShapeKind {
 }
 
 impl ShapeKind {
-    /// The name, as in files.
+    /// The name used in files and reports.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -118,7 +119,7 @@ impl Shape {
     ///
     /// # Errors
     ///
-    /// No node or too many; a side that is empty, everything, or has a foreign node.
+    /// No node or too many; a side that is empty, everything, or has an unknown node.
     pub fn split(nodes: u32, side: Side) -> Result<Self, CapError> {
         let other = other_side(nodes, side)?;
         let (first, second) = if side.contains(NodeId(0)) { (side, other) } else { (other, side) };
@@ -128,7 +129,8 @@ impl Shape {
         })
     }
 
-    /// The shape in which the side `deaf` is heard by the others and hears none of them.
+    /// The shape in which the side `deaf` can send to the other nodes, but receives nothing from
+    /// them.
     ///
     /// # Errors
     ///
@@ -160,8 +162,8 @@ impl Shape {
     ///
     /// # Errors
     ///
-    /// No node or too many; `middle` is not one of them; a side that contains it or a foreign node,
-    /// is empty, or leaves no node for the other.
+    /// No node or too many; `middle` is not one of them; a side that contains it or an unknown
+    /// node, is empty, or leaves no node for the other.
     ///
     /// ```
     /// use cap_model::{Shape, Side};
@@ -223,7 +225,8 @@ impl Shape {
         })
     }
 
-    /// The same, and the centre was cut off before, while clients went on. So its log is certainly behind.
+    /// A constrained election whose centre was isolated earlier, while clients kept writing, so
+    /// that its log is behind.
     ///
     /// # Errors
     ///
@@ -243,7 +246,7 @@ impl Shape {
         Ok(Self { name, lagging: Some(centre), ..shape })
     }
 
-    /// Each node reaches its two neighbours in number, and no other: *chained*.
+    /// A chain: each node is linked only to the nodes with adjacent IDs.
     ///
     /// # Errors
     ///
@@ -283,7 +286,7 @@ impl Shape {
     ///
     /// # Errors
     ///
-    /// No node or too many; a link of a foreign node.
+    /// No node or too many; a link of an unknown node.
     pub fn from_links(
         nodes: u32,
         links: impl IntoIterator<Item = (NodeId, NodeId)>,
@@ -316,7 +319,7 @@ impl Shape {
         Ok(Self { name, kind, reach, lagging: None })
     }
 
-    /// The same links with the nodes in this order, which has every place once.
+    /// The same links with the nodes in this order, which has every position once.
     pub(crate) fn reordered(&self, order: &[usize]) -> Self {
         let node = |place: usize| order.get(place).and_then(|&node| u32::try_from(node).ok());
         let mut name = alloc::format!("{}:", self.name);
@@ -354,14 +357,14 @@ impl Shape {
         u32::try_from(self.reach.len()).unwrap_or(u32::MAX)
     }
 
-    /// Whether messages of `from` reach `to`. A foreign node reaches no node.
+    /// Whether messages of `from` reach `to`. An unknown node reaches no node.
     #[must_use]
     pub fn works(&self, from: NodeId, to: NodeId) -> bool {
         let reach = self.reach.get(index(from));
         reach.is_some_and(|reach| reach.contains(to))
     }
 
-    /// Whether the two hear each other directly.
+    /// Whether the direct link between the two works in both directions.
     #[must_use]
     pub fn works_both_ways(&self, one: NodeId, other: NodeId) -> bool {
         self.works(one, other) && self.works(other, one)
@@ -379,7 +382,8 @@ impl Shape {
         self.reach.iter().all(|reach| reach.len() == self.nodes())
     }
 
-    /// The sides, by their least node. O(nodes²).
+    /// The sides, which are the strongly connected components, ordered by their lowest node.
+    /// O(nodes²).
     ///
     /// ```
     /// use cap_model::Shape;
@@ -411,7 +415,7 @@ impl Shape {
         sides
     }
 
-    /// The side of a node; empty for a foreign one.
+    /// The side of a node; empty for an unknown one.
     #[must_use]
     pub fn side_of(&self, node: NodeId) -> Side {
         let sides = self.sides();

@@ -1,4 +1,4 @@
-//! A side: the nodes that a client can reach.
+//! Sides: the sets of nodes on one side of a partition.
 //!
 //! Invariant: a side is a set of at most [`NODES_MAX`] nodes, kept as one word.
 
@@ -8,7 +8,7 @@ use transport::NodeId;
 
 use crate::CapError;
 
-/// The most nodes of a cluster.
+/// The maximum number of nodes in a cluster.
 pub const NODES_MAX: u32 = 64;
 
 /// A set of nodes: those that a client is confined to, or one half of a split.

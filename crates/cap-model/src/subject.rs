@@ -1,5 +1,4 @@
-//! The subject: the description of a system that the adversary needs to query it and to judge its
-//! answers.
+//! The system under test: how the adversary creates nodes, issues operations and checks responses.
 
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -21,16 +20,16 @@ pub type OutputOf<S> = <<S as Subject>::Model as Model>::Output;
 /// The keys of the object of the subject `S`.
 pub type KeyOf<S> = <<S as Subject>::Model as Model>::Key;
 
-/// A system to test: its nodes, two operations that conflict, and the object by which their history
-/// is judged.
+/// A system under test: its nodes, two conflicting operations, and their sequential specification.
 ///
-/// The two operations are an *update* and an *observation* that must show the update once it has
-/// returned: write and read of a register, two different proposals to a consensus object, a
-/// transfer and a snapshot. If the observation may correctly miss the update, there is nothing to
-/// refute, and the adversary reports that.
+/// The operations are an *update*, and an *observation* that must see the update once it has
+/// returned. Examples are a write and a read, two different proposals to a consensus object, or a
+/// transfer and a snapshot. If the observation may legally miss the update, the adversary reports
+/// that they do not conflict.
 ///
-/// For a store with reads and writes, [`RegisterSubject`](crate::RegisterSubject) implements it from four functions.
-/// [`sample::SampleStore`](crate::sample::SampleStore) is a whole implementation to start from.
+/// For a store with reads and writes, [`RegisterSubject`](crate::RegisterSubject) implements it
+/// from four functions. [`sample::SampleStore`](crate::sample::SampleStore) is a whole
+/// implementation to start from.
 ///
 /// ```
 /// use cap_model::{Operation, Subject, sample::SampleStore};
@@ -42,7 +41,7 @@ pub trait Subject {
     /// One node. `Clone` must copy its whole state, and nothing may be shared between nodes.
     type Process: Process<Message: Clone + Debug, Request: Clone + Debug, Event: Clone + Debug>
         + Clone;
-    /// The object that clients believe they use.
+    /// The sequential specification against which histories are checked.
     type Model: Model + Clone + Debug;
 
     /// The number of nodes; they are numbered from zero.
@@ -51,17 +50,16 @@ pub trait Subject {
     /// A new node, before [`Input::Start`](transport::Input::Start).
     fn node(&self, id: NodeId) -> Self::Process;
 
-    /// The object, in the initial state of the nodes.
+    /// The specification, in the same initial state as the nodes.
     fn model(&self) -> Self::Model;
 
-    /// The input of an operation to the object.
+    /// An operation as an input to the specification.
     fn input(&self, operation: Operation) -> InputOf<Self>;
 
-    /// The request of the same operation to a node.
+    /// The same operation as a request to a node.
     fn request(&self, ask: &Ask<'_, EventOf<Self>>) -> RequestOf<Self>;
 
-    /// Translates an event into the request that it finally answers, and the answer. `None` if it
-    /// answers none.
+    /// Translates a final event into its request ID and result. Returns `None` for any other event.
     fn hear(&self, event: &EventOf<Self>) -> Option<(RequestId, Heard<OutputOf<Self>>)>;
 
     /// The readable name of an operation.
@@ -73,9 +71,8 @@ pub trait Subject {
         }
     }
 
-    /// Whether the system promises answers to clients while they and the system are confined to
-    /// this side. The controls check that promise. It is a majority for quorum systems, and all
-    /// nodes for those that need every node.
+    /// Whether the system guarantees availability to clients on this side of a partition. The
+    /// controls check this. For example, a quorum system serves any majority.
     fn serves(&self, side: Side) -> bool {
         side.is_majority_of(self.nodes())
     }
@@ -94,8 +91,8 @@ pub trait Subject {
         true
     }
 
-    /// Whether it is safe to ask a second node while a first may still act. Otherwise a client asks
-    /// again only after a refusal.
+    /// Whether it is safe to retry at a second node while the first may still execute the request.
+    /// Otherwise a client retries only after a rejection.
     fn is_repeatable(&self, operation: Operation) -> bool {
         let _ = operation;
         true
@@ -175,9 +172,9 @@ impl<S: Subject + ?Sized> Subject for Box<S> {
 pub enum Operation {
     /// Prepares the client once, while all nodes are connected. It is not part of the history.
     Prepare,
-    /// Changes the object.
+    /// An operation that changes the state, such as a write.
     Update,
-    /// Sees the change.
+    /// An operation that must see a completed update, such as a read.
     Observe,
 }
 
@@ -196,7 +193,7 @@ impl fmt::Display for Operation {
     }
 }
 
-/// One request to be made.
+/// The parameters from which a [`Subject`] builds a request.
 ///
 /// ```
 /// use cap_model::{Ask, Operation, Subject, sample::{SampleRequest, SampleStore}};
@@ -210,7 +207,7 @@ impl fmt::Display for Operation {
 pub struct Ask<'a, E> {
     /// The operation.
     pub operation: Operation,
-    /// The id of the request, which its answer must carry.
+    /// The id of the request, which its response must carry.
     pub id: RequestId,
     /// The node that is asked.
     pub node: NodeId,
@@ -231,7 +228,8 @@ pub enum Heard<O> {
     Answered(O),
     /// The preparation succeeded. [`Answered`](Self::Answered) means the same for a preparation.
     Prepared,
-    /// It did not take effect, for this reason. An error is no answer in the theorem's sense.
+    /// The operation was rejected for this reason, and did not take effect. This counts as
+    /// unavailable.
     Refused(String),
     /// It will stay unknown whether it took effect, for this reason.
     Unknown(String),

@@ -1,4 +1,4 @@
-//! Witnesses: the evidence for a verdict, complete enough to be judged again.
+//! Witnesses: self-contained evidence of unavailability or of a linearizability violation.
 
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -10,8 +10,7 @@ use transport::{NodeId, Time};
 
 use crate::{Operation, Side};
 
-/// The evidence that a system was not both linearizable and available: a violation of one of the
-/// two.
+/// Evidence that a system was either unavailable or not linearizable.
 ///
 /// ```
 /// use cap_model::{Settings, Side, Witness, refute, sample::SampleStore};
@@ -24,9 +23,9 @@ use crate::{Operation, Side};
 /// ```
 #[derive(Clone, Debug)]
 pub enum Witness<M: Model> {
-    /// An operation got no answer.
+    /// An operation got no response.
     Unavailable(Unanswered),
-    /// Both were answered, and no order explains their answers.
+    /// Both operations completed, but their history is not linearizable.
     NotLinearizable(Box<Splice<M>>),
 }
 
@@ -40,7 +39,7 @@ pub enum Witness<M: Model> {
 /// # let Some(Witness::Unavailable(silence)) = refutation.cases[0].finding.witness() else { panic!() };
 /// assert_eq!(
 ///     silence.to_string(),
-///     "update by the client of n0 within {n0}: n0 was silent; nothing can happen any more: a proof",
+///     "update by the client of n0 within {n0}: n0 was silent; the cluster is quiescent, so no answer can arrive",
 /// );
 /// # Ok::<(), cap_model::CapError>(())
 /// ```
@@ -48,7 +47,7 @@ pub enum Witness<M: Model> {
 pub struct Unanswered {
     /// The operation.
     pub operation: Operation,
-    /// The node next to the client: the first it asked.
+    /// The client's own node, which it tried first.
     pub client: NodeId,
     /// The nodes it could ask.
     pub reach: Side,
@@ -58,20 +57,22 @@ pub struct Unanswered {
     pub from: Time,
     /// The time that it waited: the horizon, or less if waiting longer was useless.
     pub waited_ns: u64,
-    /// Whether nothing could happen any more: no message in flight, no timer armed, no record on
-    /// its way to disk, and every node that was asked still holds the request; every node of the
-    /// reach, if the operation may be repeated. Then the silence is a proof; else it is "no answer
-    /// within the horizon". A refusal is never a proof: the next request may be answered.
+    /// Whether it is proven that no response can ever arrive. Otherwise the request merely timed
+    /// out.
+    ///
+    /// A proof requires that no message, timer or disk write is pending, and that every contacted
+    /// node still holds the request. For a repeatable operation, every reachable node must have
+    /// been contacted. A rejection is never a proof, because the next request may succeed.
     pub is_quiescent: bool,
 }
 
-/// A node that a client asked in vain.
+/// The requests that a client sent to one node without success.
 ///
 /// ```
 /// use cap_model::{Asked, Outcome};
 /// use transport::NodeId;
 /// let asked = Asked { node: NodeId(1), times: 3, outcome: Outcome::Refused("not the leader".into()) };
-/// assert_eq!(asked.to_string(), "n1 (asked 3 times) refused: not the leader");
+/// assert_eq!(asked.to_string(), "n1 (asked 3 times) rejected it: not the leader");
 /// ```
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Asked {
@@ -79,7 +80,7 @@ pub struct Asked {
     pub node: NodeId,
     /// The number of requests that it got; zero if its turn never came.
     pub times: u32,
-    /// The last outcome of these requests. In a proof it is silence.
+    /// The last outcome of these requests. It is [`Outcome::Silent`] if unavailability is proven.
     pub outcome: Outcome,
 }
 
@@ -92,9 +93,9 @@ pub struct Asked {
 pub enum Outcome {
     /// There was no reply.
     Silent,
-    /// It was refused: a definite answer, but not one in the theorem's sense.
+    /// The request was rejected, which counts as unavailable.
     Refused(String),
-    /// The node said that its fate is unknown.
+    /// The node reported that the outcome is unknown.
     Unknown(String),
 }
 
@@ -114,31 +115,31 @@ pub enum Outcome {
 pub struct Answered<O> {
     /// The operation.
     pub operation: Operation,
-    /// The node next to the client: the first it asked.
+    /// The client's own node, which it tried first.
     pub client: NodeId,
     /// The node that answered.
     pub node: NodeId,
     /// The time of the client's first request.
     pub from: Time,
-    /// The time at which it got the answer.
+    /// The time at which it got the response.
     pub at: Time,
-    /// The answer.
+    /// The response.
     pub output: O,
     /// The number of requests.
     pub requests: u32,
 }
 
 impl<O> Answered<O> {
-    /// The time from the first request to the answer, in nanoseconds.
+    /// The time from the first request to the response, in nanoseconds.
     #[must_use]
     pub const fn latency_ns(&self) -> u64 {
         self.at.as_nanos().saturating_sub(self.from.as_nanos())
     }
 }
 
-/// An update and a later observation that no order explains.
+/// A non-linearizable history of an update and a later observation.
 ///
-/// It can be judged again, here or by the crate `checker`:
+/// It can be rechecked, here or with the `consistency` crate:
 ///
 /// ```
 /// use cap_model::{Settings, Side, Subject, Witness, refute, sample::SampleStore};
@@ -192,7 +193,7 @@ impl fmt::Display for Asked {
         match (times, outcome) {
             (0, _) => write!(f, "{node} was not asked"),
             (2.., Outcome::Refused(reason)) => {
-                write!(f, "{node} (asked {times} times) refused: {reason}")
+                write!(f, "{node} (asked {times} times) rejected it: {reason}")
             }
             _ => write!(f, "{node} {outcome}"),
         }
@@ -207,7 +208,7 @@ impl fmt::Display for Unanswered {
             write!(f, "{comma}{asked}")?;
         }
         if self.is_quiescent {
-            f.write_str("; nothing can happen any more: a proof")
+            f.write_str("; the cluster is quiescent, so no answer can arrive")
         } else {
             write!(f, "; no answer within {} ms", self.waited_ns / 1_000_000)
         }

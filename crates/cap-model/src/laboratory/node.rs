@@ -1,4 +1,4 @@
-//! One node: its process, its durable point and the effects that wait for it.
+//! One node of the test harness: its process, its durable token and its held effects.
 
 use alloc::vec::Vec;
 use core::fmt::Debug;

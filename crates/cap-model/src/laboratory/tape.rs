@@ -1,7 +1,7 @@
-//! A node's choices: a function of the seed, the node and the number of its draws.
+//! Per-node random streams, derived from the seed and the node ID.
 //!
-//! The words are those of SplitMix64 (Steele, Lea and Flood 2014), pinned by its published stream.
-//! A draw in `0..n` is the high word of a product; its bias is below n / 2^64.
+//! The generator is SplitMix64 (Steele, Lea and Flood 2014), tested against its published output. A
+//! draw in `0..n` is the high word of a product, with a bias below n / 2^64.
 
 use transport::{Choose, NodeId};
 

@@ -1,5 +1,5 @@
-//! The steps of a node in a form that two runs can compare: the time, the kind of input, and a
-//! digest of the input and its effects.
+//! Step traces for comparing two runs: the time, the kind of input, and a digest of the input and
+//! its effects.
 
 use core::fmt::{self, Debug, Write};
 

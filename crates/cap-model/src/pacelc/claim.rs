@@ -1,4 +1,4 @@
-//! The claim about one operation.
+//! The PACELC class of one operation.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -8,7 +8,7 @@ use objects::Model;
 use super::{Doubt, ElseHalf, PartitionHalf};
 use crate::Operation;
 
-/// The properties that one operation gives up.
+/// The PACELC class of one operation, with its evidence.
 ///
 /// ```
 /// # use cap_model::pacelc::{Injection, PartitionChoice, derive};
@@ -27,22 +27,23 @@ use crate::Operation;
 pub struct Claim<M: Model> {
     /// The operation.
     pub operation: Operation,
-    /// The half for a partition.
+    /// The behaviour under a partition: `PA` or `PC`.
     pub partition: PartitionHalf<M>,
-    /// The half without a partition.
+    /// The behaviour without a partition: `EL` or `EC`.
     pub otherwise: ElseHalf<M>,
     /// The reasons why the claim is not confirmed; empty if it is.
     pub doubts: Vec<Doubt>,
 }
 
 impl<M: Model> Claim<M> {
-    /// Whether there is no doubt.
+    /// Whether the claim passed all validation checks.
     #[must_use]
     pub const fn is_confirmed(&self) -> bool {
         self.doubts.is_empty()
     }
 
-    /// Both halves, as in `PC/EC`; a slope between 0 and 1 stands for itself.
+    /// The class in PACELC notation, such as `PC/EC`. A slope between 0 and 1 is printed as a
+    /// number.
     #[must_use]
     pub fn words(&self) -> alloc::string::String {
         alloc::format!("{}/{}", self.partition.choice(), self.otherwise.choice())

@@ -1,17 +1,17 @@
-//! Confirms every witness by judging it, or waiting for an answer, once more.
+//! Validation of witnesses by rechecking and reproducing them.
 //!
 //! | witness | confirmed if |
 //! |---|---|
-//! | a broken pair | the checker finds it broken again; the observation was asked after the update had returned; and a second cluster, built anew, gives the same two answers |
-//! | a silence | a second cluster gives none within twice the horizon |
-//! | an answer too early | the checker finds the history broken again |
+//! | a non-linearizable pair | the checker rejects it again, the observation started after the update returned, and a fresh cluster gives the same two responses |
+//! | an unanswered request | a fresh cluster gives no response within twice the horizon |
+//! | a violation without a partition | the checker rejects the history again |
 
 use alloc::vec::Vec;
 
 use objects::{Model, Operation as Recorded, Verdict, check_every_order};
 
 use crate::client::Client;
-use crate::pacelc::{Broken, Claim, Doubt, ElseChoice};
+use crate::pacelc::{Claim, Doubt, ElseChoice, InvariantViolation};
 use crate::{
     Adversary, CapError, Finding, InputOf, Laboratory, Operation, OutputOf, Settings, Shape,
     Splice, Subject, Unanswered, Witness,
@@ -40,12 +40,12 @@ pub(super) fn doubts<S: Subject>(
     Ok(doubts)
 }
 
-/// Judges a broken pair again, and repeats its run.
+/// Checks a non-linearizable pair again, and repeats its run.
 fn doubt_of_pair<S: Subject>(
     adversary: &Adversary<'_, S>,
-    broken: &Broken<S::Model>,
+    broken: &InvariantViolation<S::Model>,
 ) -> Result<Option<Doubt>, CapError> {
-    let Broken { update_side, splice } = broken;
+    let InvariantViolation { update_side, splice } = broken;
     let subject = adversary.base().subject();
     if splice.update.at >= splice.observe.from || !is_broken(subject, &splice.history) {
         return Ok(Some(Doubt::NotBroken));

@@ -1,20 +1,19 @@
-//! The half without a partition: the increase of an operation's latency when links become slower.
+//! Delay sensitivity: how an operation's latency grows with network delay (the "else" half of
+//! PACELC).
 //!
-//! # Rules
+//! # Method
 //!
-//! 1. Delays are injected into one steady cluster, which then gets no requests for the settling
-//!    time, so that all earlier messages arrive. While links inside zones are slowed down, those
-//!    between zones have the greatest delay. Otherwise a quorum could come from another zone, which
-//!    is never nearer in reality.
-//! 2. A client at every node may ask any node, with no link cut. Its latency is the time to the
-//!    answer, plus the delay to the answering node and back if that is not its own.
-//! 3. A slope belongs to one client: the rise of its latency between the least and the greatest
-//!    injected delay, divided by the run. Clients are compared by their slopes, never by their
-//!    latencies: those include the search for the node that answers, which depends on the client's
-//!    first node, and on no link.
-//! 4. The median client is by nearest rank: of `n` slopes the one in place (n + 1) / 2, rounded
-//!    down. Its slope is *straight* if every step in between has the same slope: then only messages
-//!    caused it, and no timer.
+//! 1. Delays are injected into a steady cluster, which then idles for the settling time so that
+//!    earlier messages arrive. While links within zones are slowed, links between zones have the
+//!    maximum delay. Otherwise a remote zone could unrealistically provide the nearest quorum.
+//! 2. The client at each node may use any node. Its latency is the response time, plus a round trip
+//!    if a node other than its own responds.
+//! 3. Each client's slope is taken between the smallest and the largest injected delay. Clients are
+//!    compared by slope, not by latency, because latency includes the search for a node that
+//!    responds.
+//! 4. The median is by nearest rank: position (n + 1) / 2 of `n`, rounded down. A slope is
+//!    *straight* if it is the same between all successive delays, which shows that only messages
+//!    contribute, and no timer.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -27,10 +26,10 @@ use crate::pacelc::early::{self, Early};
 use crate::shape::index;
 use crate::{Adversary, CapError, Laboratory, Operation, Side, Subject};
 
-/// Delays to inject that are no multiples of a common timer: 0, 2.000003, 5.000011 and 11.000027
-/// ms.
+/// The default injected delays: 0, 2.000003, 5.000011 and 11.000027 ms. They avoid multiples of
+/// common timers.
 pub const STEPS_NS: [u64; 4] = [0, 2_000_003, 5_000_011, 11_000_027];
-/// The most delays that are injected one after the other.
+/// The maximum number of delays that are injected one after the other.
 const STEPS_MAX: usize = 16;
 /// The longest injected delay: a minute.
 const STEP_NS_MAX: u64 = 60_000_000_000;
@@ -53,7 +52,7 @@ pub struct Injection {
     steps_ns: Vec<u64>,
 }
 
-/// The cost of one operation without a partition.
+/// The "else" half of PACELC: the cost of one operation without a partition.
 ///
 /// ```
 /// # use cap_model::pacelc::{ElseChoice, Injection, Order, derive};
@@ -79,7 +78,7 @@ pub struct ElseHalf<M: Model> {
     pub inside: Option<Sensitivity>,
     /// Whether every node is a zone of its own.
     is_flat: bool,
-    /// An answer that was too early: it is not linearizable though no link is cut.
+    /// A linearizability violation that occurred without a partition.
     pub early: Option<Early<M>>,
 }
 
@@ -146,7 +145,7 @@ pub struct Slope {
     pub run_ns: u64,
 }
 
-/// The property that an operation keeps for one client when no link is cut.
+/// The choice between latency and consistency that an operation makes without a partition.
 ///
 /// ```
 /// use cap_model::pacelc::{ElseChoice, Slope};
@@ -159,13 +158,13 @@ pub enum ElseChoice {
     Latency,
     /// `EC`: it waits for at least one delay.
     Consistency,
-    /// Neither: the slope.
+    /// The slope is between 0 and 1.
     Between(Slope),
     /// `-`: some client is not answered, or there is one node.
     Unknown,
 }
 
-/// The growth of latency, in Kleppmann's terms.
+/// The asymptotic latency of an operation in terms of network delay (Kleppmann 2015).
 ///
 /// ```
 /// assert_eq!(cap_model::pacelc::Order::Wide.to_string(), "O(d_wan)");
@@ -403,7 +402,7 @@ impl Slope {
         one == i128::from(other.rise_ns) * i128::from(self.run_ns)
     }
 
-    /// The rise for each unit of delay.
+    /// The slope as a number.
     #[must_use]
     pub fn value(self) -> f64 {
         self.rise_ns as f64 / self.run_ns.max(1) as f64

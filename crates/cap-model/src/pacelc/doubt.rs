@@ -1,4 +1,4 @@
-//! The reasons why a claim is not confirmed.
+//! Validation failures of a PACELC claim.
 
 use core::fmt;
 
@@ -16,7 +16,7 @@ use crate::CapError;
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum Doubt {
-    /// Some controls were not clear.
+    /// Some control experiments did not pass.
     ControlsRefuted {
         /// Their number.
         count: usize,
@@ -29,17 +29,17 @@ pub enum Doubt {
         /// The node that got the observation.
         observe_at: NodeId,
     },
-    /// The second judgement finds the history not broken.
+    /// The history was linearizable when it was rechecked.
     NotBroken,
-    /// The run did not repeat itself on a second cluster.
+    /// A fresh cluster did not reproduce the run.
     NotRepeated,
-    /// With twice the horizon there was an answer.
+    /// A response arrived when the horizon was doubled.
     AnsweredLater {
         /// The time after the call, in nanoseconds.
         after_ns: u64,
     },
-    /// The slopes of the two operations add up to less than one delay, although no history was
-    /// broken.
+    /// The slopes of the two operations add up to less than 1, although no history violated
+    /// linearizability.
     BelowBound,
     /// Some client was not answered although no link was cut, so the effect of delays is unknown.
     NotMeasured,
@@ -51,19 +51,19 @@ impl fmt::Display for Doubt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::ControlsRefuted { count } => {
-                write!(f, "{count} controls are not clear, so a witness shows nothing")
+                write!(f, "{count} control experiments failed, so no witness is conclusive")
             }
             Self::NoConflict { update_at, observe_at } => write!(
                 f,
                 "the update at {update_at} and the observation at {observe_at}, on two sides, are linearizable"
             ),
-            Self::NotBroken => f.write_str("judged again, the history is linearizable"),
-            Self::NotRepeated => f.write_str("on a second cluster the run was another"),
+            Self::NotBroken => f.write_str("the history is linearizable when rechecked"),
+            Self::NotRepeated => f.write_str("a second cluster did not reproduce the run"),
             Self::AnsweredLater { after_ns } => {
                 write!(f, "answered after all, after {} ms", after_ns / 1_000_000)
             }
             Self::BelowBound => f.write_str(
-                "below the lower bound of one delay for both operations, and nothing was broken",
+                "below the lower bound of one delay for both operations, but no violation was found",
             ),
             Self::NotMeasured => f.write_str("not every client was answered with no link cut"),
             Self::Unfinished(error) => write!(f, "no verdict: {error}"),

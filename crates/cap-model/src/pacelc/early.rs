@@ -1,14 +1,9 @@
-//! Answers that are too early: histories of the whole cluster, without a cut, that are not
-//! linearizable.
+//! Linearizability violations without a partition, caused by responding too early.
 //!
-//! # Rules
-//!
-//! 1. *Lagging*: an update has returned, and an observation made at once, at another node, misses it.
-//! 2. *Inversion*: while an update is under way, one observation sees it and a later one,
-//!    elsewhere, does not. The search covers the moments at which messages arrive: after 0, ½, 1,
-//!    1½ … 4 delays.
-//! 3. Operations that wait for the network are exempt. Only an operation that some node answered
-//!    without a delay can have been too early, and it is charged. If both were, both are charged.
+//! 1. *Stale read*: an update has returned, and an immediate observation at another node misses it.
+//! 2. *New-old inversion*: during an update, one observation sees it and a later one at another
+//!    node does not. The search covers the message arrival times: 0, ½, 1, … 4 delays.
+//! 3. Blame falls on each operation that some node completed without waiting for the network.
 
 use alloc::boxed::Box;
 use alloc::vec;
@@ -49,7 +44,7 @@ pub enum Early<M: Model> {
     Inversion(Box<Inversion<M>>),
 }
 
-/// An update under way, seen by one observer and not by a later one.
+/// A new-old inversion: during an update, one observation sees it and a later one does not.
 ///
 /// ```
 /// # use cap_model::pacelc::{Early, Injection, derive};
@@ -100,12 +95,12 @@ pub(super) fn measure<S: Subject>(
     if early.is_none() && quick[1] {
         early = inversion(adversary.base())?.map(|found| Early::Inversion(Box::new(found)));
     }
-    // If both waited and a history is broken all the same, the observation gave the wrong answer.
+    // If both waited and the history is still not linearizable, blame the observation.
     let charged = if quick == [false, false] { [false, true] } else { quick };
     Ok(charged.map(|is_charged| early.clone().filter(|_| is_charged)))
 }
 
-/// Searches for an observer that sees an update under way, and a later one that does not.
+/// Searches for an observer that sees an update in progress, and a later one that does not.
 fn inversion<S: Subject>(
     base: &Laboratory<'_, S>,
 ) -> Result<Option<Inversion<S::Model>>, CapError> {
@@ -143,7 +138,7 @@ fn inversion<S: Subject>(
     Ok(None)
 }
 
-/// Judges an update under way and two observations, the second after the first.
+/// Checks an update in progress and two observations, the second after the first.
 fn judge<S: Subject>(
     mut laboratory: Laboratory<'_, S>,
     (id, update_at, update_from): (RequestId, NodeId, Time),
@@ -215,7 +210,7 @@ fn history<I, O>(inputs: [I; 3], times: [(Time, Time, O); 3]) -> Vec<Recorded<I,
 }
 
 impl<M: Model> Early<M> {
-    /// The history that the checker judged.
+    /// The history that the checker checked.
     #[must_use]
     pub fn history(&self) -> &[Recorded<M::Input, M::Output>] {
         match self {

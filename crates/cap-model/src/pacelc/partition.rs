@@ -1,7 +1,6 @@
-//! The half for a partition: the clients that are answered on every split, and the operation that
-//! pays for a broken pair.
+//! The partition half of PACELC: availability on every split, and blame for violations.
 //!
-//! The rules stand at the top of [`pacelc`](crate::pacelc).
+//! [`pacelc`](crate::pacelc) defines the method.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -19,7 +18,7 @@ use crate::{
     Subject, Unanswered, Witness, splits,
 };
 
-/// The results of one operation on all splits.
+/// The partition half of PACELC: the results of one operation on all splits.
 ///
 /// ```
 /// # use cap_model::pacelc::{Injection, derive};
@@ -39,13 +38,13 @@ use crate::{
 pub struct PartitionHalf<M: Model> {
     /// Every client on every split.
     pub asked: Vec<Asking>,
-    /// A pair that is not linearizable and for which this operation pays.
-    pub broken: Option<Broken<M>>,
-    /// A client that got no answer; one with a proof, if there is any.
+    /// A linearizability violation for which this operation is blamed.
+    pub broken: Option<InvariantViolation<M>>,
+    /// A request that got no response, preferably one that provably never would.
     pub unanswered: Option<Unanswered>,
 }
 
-/// One client on one split.
+/// The result for one client on one split.
 ///
 /// ```
 /// use cap_model::{Side, pacelc::Asking};
@@ -60,11 +59,11 @@ pub struct Asking {
     pub reach: Side,
     /// Its node.
     pub client: NodeId,
-    /// The time to the answer, in nanoseconds; `None` if there was none.
+    /// The time to the response, in nanoseconds; `None` if there was none.
     pub latency_ns: Option<u64>,
 }
 
-/// A broken pair.
+/// A non-linearizable pair of an update and an observation on opposite sides of a split.
 ///
 /// ```
 /// # use cap_model::pacelc::{Injection, derive};
@@ -78,14 +77,14 @@ pub struct Asking {
 /// # Ok::<(), cap_model::CapError>(())
 /// ```
 #[derive(Clone, Debug)]
-pub struct Broken<M: Model> {
+pub struct InvariantViolation<M: Model> {
     /// The side of the split on which the update was made.
     pub update_side: Side,
     /// The two runs, spliced, with the checker's evidence.
     pub splice: Box<Splice<M>>,
 }
 
-/// The property that an operation keeps in a partition.
+/// The choice between availability and consistency that an operation makes under a partition.
 ///
 /// ```
 /// use cap_model::pacelc::PartitionChoice;
@@ -93,12 +92,12 @@ pub struct Broken<M: Model> {
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum PartitionChoice {
-    /// `PA`: its answers are not always linearizable.
+    /// `PA`: its responses are not always linearizable.
     Availability,
-    /// `PC`: some client is not answered, and no answer was wrong.
+    /// `PC`: some client is not answered, and no response was wrong.
     Consistency,
-    /// `PA` too: every client is answered, and every answer is linearizable. The other operation
-    /// pays.
+    /// Also `PA`: the operation is always available, and is blamed for no violation. The other
+    /// operation bears the cost.
     Both,
     /// `-`: a single node has no split.
     NoSplit,
@@ -110,7 +109,7 @@ pub(super) struct Splits<M: Model> {
     pub(super) doubts: Vec<Doubt>,
 }
 
-/// The answers to the clients of one split.
+/// The responses to the clients of one split.
 struct Answers<O> {
     updates: BTreeMap<NodeId, Answered<O>>,
     observers: Side,
@@ -166,8 +165,8 @@ impl<M: Model + Clone> Splits<M> {
         Ok(answers)
     }
 
-    /// The update at one client and then the observation at the other, if both are answered and an
-    /// operation can still pay.
+    /// Splices the update at one client with the observation at the other, if both complete and an
+    /// operation is still unblamed.
     fn judge_pair<S: Subject<Model = M>>(
         &mut self,
         adversary: &Adversary<'_, S>,
@@ -192,7 +191,7 @@ impl<M: Model + Clone> Splits<M> {
         let (updater, observer) = (client(update_at, here), client(observe_at, there));
         match adversary.splice(cut, updater, update, observer) {
             Ok(Finding::Witness(Witness::NotLinearizable(splice))) => {
-                let broken = Broken { update_side: here, splice };
+                let broken = InvariantViolation { update_side: here, splice };
                 if update_pays && updates.broken.is_none() {
                     updates.broken = Some(broken.clone());
                 }
@@ -219,7 +218,7 @@ impl<M: Model + Clone> Splits<M> {
 }
 
 impl<M: Model> PartitionHalf<M> {
-    /// Records the result of a client, and returns the answer, if any.
+    /// Records the result of a client, and returns the response, if any.
     fn note(
         &mut self,
         client: Client,
@@ -239,7 +238,7 @@ impl<M: Model> PartitionHalf<M> {
         }
     }
 
-    /// Keeps the first silence, or the first that is a proof.
+    /// Keeps the first unanswered request, preferring one in a quiescent cluster.
     fn keep(&mut self, silence: Unanswered) {
         let kept = self.unanswered.as_ref();
         if kept.is_none_or(|kept| silence.is_quiescent && !kept.is_quiescent) {
@@ -291,17 +290,17 @@ impl<M: Model> fmt::Display for PartitionHalf<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (answered, asked) = self.answered_within(u64::MAX);
         match self.choice() {
-            PartitionChoice::NoSplit => return f.write_str("no split to suffer from"),
+            PartitionChoice::NoSplit => return f.write_str("a single node cannot be partitioned"),
             PartitionChoice::Both => f.write_str(
-                "answered by every node on every split, and never wrongly: the other operation pays",
+                "answered by every node on every split, and always correctly: the other operation bears the cost",
             )?,
             PartitionChoice::Consistency => write!(f, "{answered} of {asked} clients answered")?,
             PartitionChoice::Availability => write!(
                 f,
-                "{answered} of {asked} clients answered, and not all of them rightly"
+                "{answered} of {asked} clients answered, and not all of them correctly"
             )?,
         }
-        if let Some(Broken { splice, .. }) = &self.broken {
+        if let Some(InvariantViolation { splice, .. }) = &self.broken {
             write!(f, "; not linearizable: {}; then {}", splice.update, splice.observe)?;
         }
         if let Some(silence) = &self.unanswered {

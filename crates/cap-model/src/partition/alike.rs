@@ -1,7 +1,7 @@
-//! Renamings of the nodes that keep a candidate, and the shapes that are equal under them.
+//! Symmetry reduction: finds shapes that are equivalent under a permutation of the nodes.
 //!
-//! A renaming *keeps* a candidate if it maps quorums to quorums and the leader to itself. The
-//! candidate then behaves in the renamed shape as in the original, under other names.
+//! A permutation *preserves* a protocol if it maps quorums to quorums and fixes the leader. The
+//! protocol then behaves identically in the permuted shape.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
@@ -14,18 +14,18 @@ use super::rules::Rules;
 use super::{PartitionError, Protocol};
 use crate::Shape;
 
-/// The most nodes that are renamed: 5,040 orders, and the links fit into a word.
+/// The maximum number of nodes that are renamed: 5,040 orders, and the links fit into a word.
 const NODES_MAX: u32 = 7;
 
-/// For each shape, the place of the first shape that a renaming turns into it, which may be its
-/// own.
+/// For each shape, the index of the first shape that is equivalent to it under a symmetry of the
+/// protocol. This may be its own index.
 ///
 /// With more than seven nodes, or with another number of nodes than the first shape, a shape is
 /// equal only to itself. O(nodes! · (2^nodes + nodes² · classes)).
 ///
 /// # Errors
 ///
-/// An invalid candidate, or one with a replica that the shapes do not have.
+/// An invalid protocol, or one with a replica that the shapes do not have.
 ///
 /// ```
 /// use cap_model::partition::{Leadership, Protocol, alike};
@@ -89,14 +89,14 @@ fn links(shape: &Shape, renaming: Option<&Vec<usize>>) -> u64 {
     links
 }
 
-/// The renamings that keep the rules, each as the new place of every node.
+/// The renamings that keep the rules, each as the new position of every node.
 pub(super) fn renamings(rules: &Rules<'_>, nodes: usize) -> Vec<Vec<usize>> {
     let mut kept = orders(nodes);
     kept.retain(|order| rules.are_kept_by(order, nodes));
     kept
 }
 
-/// Every order of this number of places, which must be small: there are nodes! of them.
+/// Every order of this number of positions, which must be small: there are nodes! of them.
 pub(super) fn orders(nodes: usize) -> Vec<Vec<usize>> {
     let mut orders: Vec<Vec<usize>> = Vec::from([Vec::new()]);
     for _ in 0..nodes {

@@ -1,25 +1,20 @@
-//! The strongest models that any protocol could keep while answering the same clients.
+//! The strongest consistency models that any protocol could provide with a given availability.
 //!
-//! # Reasons
-//!
-//! - *Linearizable*, if no other side takes part: the nodes of a side have paths to each other and
-//!   back, so a node can wait with its answer until all of the side know. If a write is answered on
-//!   one side and a read on another, one of the two cannot hear from the other, so waiting does not
-//!   help: the read may miss the write (Gilbert and Lynch 2002, theorem 1, and with links of one
-//!   way its corollary 1.1).
-//! - *Sequential*, else, if no two sides have both operations and clients keep to their side. The
-//!   side with both keeps a log. A side that only reads answers from a prefix of it, however old.
-//!   The updates of a side that only writes are seen by no read there, so they take the place at
-//!   which the log learns of them, or the end. (The same holds for reads from any replica beside
-//!   writes to a majority: stale, but in one order.)
-//! - *Causal*, if two sides have both and clients keep to their side: nothing stronger than
-//!   real-time causal can be always available and convergent (Mahajan, Alvisi and Dahlin 2011), and
-//!   of the models here those below it are the causal ones. Sequential consistency is not
-//!   attainable: each of two sides sees its own update, and then not yet the other's (Lipton and
-//!   Sandberg 1988). Read-your-writes requires clients that keep to a node (Bailis and others
-//!   2014). Causal memory and causal convergence are each attainable, and neither implies the
-//!   other.
-//! - *Monotonic reads, monotonic writes, writes follow reads*, if clients move between the sides
+//! - *Linearizable*, if only one side is served. Its nodes are strongly connected, so a node can
+//!   wait until all of them know an update. If a write and a read are served on different sides,
+//!   waiting does not help, and the read may miss the write (Gilbert and Lynch 2002, theorem 1;
+//!   corollary 1.1 for one-way links).
+//! - Otherwise *sequential*, if at most one side serves both operations and clients stay on their
+//!   side. That side keeps a log. A read-only side serves an arbitrarily old prefix of it. The
+//!   updates of a write-only side are seen by no local read, so they can be ordered where the log
+//!   learns of them, or last. The same argument covers local reads with majority writes.
+//! - *Causal*, if two sides serve both operations and clients stay on their side. Nothing stronger
+//!   than real-time causal consistency is always available and convergent (Mahajan, Alvisi and
+//!   Dahlin 2011). Sequential consistency is unattainable, because each side sees its own update
+//!   before the other's (Lipton and Sandberg 1988). Read-your-writes requires sticky clients
+//!   (Bailis and others 2014). Causal memory and causal convergence are each attainable, and
+//!   neither implies the other.
+//! - *Monotonic reads, monotonic writes and writes-follow-reads*, if clients move between sides
 //!   (Bailis and others 2014).
 
 use objects::Consistency;

@@ -1,9 +1,8 @@
-//! Every directed state of the links of up to five nodes, counted by the remaining availability.
+//! Exhaustive enumeration of the link states of up to five nodes, tallied by availability.
 //!
-//! Two states are in one class if a renaming of the nodes that keeps the candidate turns one into
-//! the other. All states of a class have the same words, so only one of them is evaluated. The
-//! classes are found as orbits: states in order, each unseen one with all its images, through
-//! tables of ten links each.
+//! Two states are in the same class if a symmetry of the protocol maps one to the other. They then
+//! have the same availability, so only one is evaluated. Classes are computed as orbits, using
+//! lookup tables of ten links each.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -16,13 +15,13 @@ use super::rules::{Answers, Rules};
 use super::{PartitionError, Protocol};
 use crate::{Availability, CapError, Operation};
 
-/// The most nodes whose states are visited: 1,048,576 states.
+/// The maximum number of nodes whose states are visited: 1,048,576 states.
 const NODES_MAX: u32 = 5;
 
 /// The number of links for which one table holds the images.
 const TABLE_LINKS: usize = 10;
 
-/// The kind of an [`Availability`]. The greater, the more clients are answered.
+/// An availability level: an [`Availability`] without its nodes. Greater levels serve more clients.
 ///
 /// ```
 /// use cap_model::partition::Word;
@@ -46,11 +45,11 @@ pub enum Word {
 }
 
 impl Word {
-    /// All words, the least available first.
+    /// All levels, from least to most available.
     pub const ALL: [Self; 6] =
         [Self::None, Self::LeaderBound, Self::Partly, Self::Side, Self::Sticky, Self::Total];
 
-    /// The name, as in files.
+    /// The name used in files and reports.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -83,7 +82,7 @@ impl fmt::Display for Word {
     }
 }
 
-/// Every state of the links, counted.
+/// The number of link states at each availability level.
 ///
 /// ```
 /// use cap_model::Operation;
@@ -101,20 +100,21 @@ pub struct LinkStateCounts {
     pub nodes: u32,
     /// The number of states: 2^(nodes × (nodes - 1)).
     pub states: u64,
-    /// The number of classes under the renamings.
+    /// The number of equivalence classes under the symmetries.
     pub classes: u64,
-    /// The number of renamings of the nodes that keep the candidate; all n! if all nodes are equal.
+    /// The number of node permutations that preserve the protocol: n! if all nodes are
+    /// interchangeable.
     pub renamings: u64,
-    /// For each operation and word; a word that no state has is absent.
+    /// One tally for each operation and level that occurs.
     pub tallies: Vec<Tally>,
 }
 
-/// The number of states that leave an operation with a word.
+/// The number of link states in which an operation has a given availability level.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Tally {
     /// The operation.
     pub operation: Operation,
-    /// The greatest word of any side: that of the best placed clients.
+    /// The highest level on any side.
     pub word: Word,
     /// The number of states.
     pub states: u64,
@@ -125,7 +125,7 @@ pub struct Tally {
 }
 
 impl LinkStateCounts {
-    /// The count of a word; `None` if no state has it.
+    /// The tally of a level, or `None` if no state has it.
     #[must_use]
     pub fn tally(&self, operation: Operation, word: Word) -> Option<&Tally> {
         let mut tallies = self.tallies.iter();
@@ -133,13 +133,14 @@ impl LinkStateCounts {
     }
 }
 
-/// Counts every directed state of the links among the candidate's nodes: those up to its greatest replica.
+/// Tallies all link states among the protocol's nodes, from node 0 to its highest replica.
 ///
-/// Cost: O(2^(n(n-1)) · renamings) look-ups and an evaluation for each class; 128 KiB for five nodes.
+/// Cost: O(2^(n(n-1)) · renamings) look-ups and an evaluation for each class; 128 KiB for five
+/// nodes.
 ///
 /// # Errors
 ///
-/// An invalid candidate, or one of more than five nodes.
+/// An invalid protocol, or one of more than five nodes.
 pub fn link_state_counts(protocol: &Protocol) -> Result<LinkStateCounts, PartitionError> {
     let nodes = protocol.nodes();
     if nodes > NODES_MAX {

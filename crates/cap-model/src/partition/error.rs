@@ -1,4 +1,4 @@
-//! The reasons why there is no matrix.
+//! Errors of the partition matrix.
 
 use alloc::vec::Vec;
 
@@ -6,7 +6,7 @@ use transport::NodeId;
 
 use crate::CapError;
 
-/// The reason why a candidate or a shape is refused.
+/// An invalid protocol, shape or timing parameter.
 ///
 /// ```
 /// use cap_model::partition::{PartitionError, Protocol};
@@ -20,7 +20,7 @@ pub enum PartitionError {
     /// The shape is invalid.
     #[error(transparent)]
     Shape(#[from] CapError),
-    /// The candidate has no replica.
+    /// The protocol has no replica.
     #[error("a candidate has at least one replica")]
     NoReplicas,
     /// A replica is not a node of the shape.
@@ -32,7 +32,7 @@ pub enum PartitionError {
         nodes: u32,
     },
     /// A replica occurs twice in the chain.
-    #[error("replica {node} stands twice in the chain")]
+    #[error("replica {node} occurs twice in the chain")]
     Repeated {
         /// The replica.
         node: NodeId,
@@ -51,8 +51,10 @@ pub enum PartitionError {
         /// The leader.
         node: NodeId,
     },
-    /// Two read quorums do not meet: each could elect a leader in the same term.
-    #[error("the read quorums {first:?} and {second:?} do not meet: both could elect in one term")]
+    /// Two read quorums are disjoint, so each could elect a leader in the same term.
+    #[error(
+        "the read quorums {first:?} and {second:?} are disjoint: both could elect a leader in one term"
+    )]
     TwoLeaders {
         /// One of them.
         first: Vec<NodeId>,
@@ -61,8 +63,8 @@ pub enum PartitionError {
     },
     /// Votes are split so often that a percentile lies beyond the computed rounds.
     #[error(
-        "an election elects nobody with probability {split}: by when {probability} of the leader changes are over \
-         is not known; draw the election timeout from a wider range"
+        "an election has no winner with probability {split}: the {probability} quantile of the \
+         failover time is unknown; draw the election timeout from a wider range"
     )]
     SplitVotes {
         /// The probability of a split vote.

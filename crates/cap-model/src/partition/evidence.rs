@@ -1,5 +1,4 @@
-//! The reasons why an operation is answered on a side, or is not: the sufficient nodes, or the
-//! missing ones.
+//! Explanations of availability: the quorum that an operation reaches, or the nodes that it lacks.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -13,7 +12,7 @@ use super::links::{Links, bit, places};
 use super::rules::{Answers, Enough, Rules};
 use crate::{Operation, Side};
 
-/// The reasons for a row: one for the nodes that answer, one for those that do not.
+/// The explanation of a row: why some nodes respond, and why others do not.
 ///
 /// ```
 /// use cap_model::partition::{Protocol, Reason, rows};
@@ -36,7 +35,7 @@ pub struct Because {
     pub reasons: Vec<Reason>,
 }
 
-/// A reason that can be checked.
+/// A verifiable reason why a node does or does not respond.
 ///
 /// ```
 /// use cap_model::partition::{Protocol, Reason, rows};
@@ -50,21 +49,21 @@ pub struct Because {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum Reason {
-    /// The node has these both ways, and they are enough; without any one of them the rest is not.
+    /// The node has two-way links to a quorum.
     Gathers {
         /// The node that answers.
         node: NodeId,
         /// A minimal sufficient set: no smaller set inside it is enough.
         quorum: Side,
     },
-    /// The node has none of these both ways, and no set without all of them is enough.
+    /// The node has no two-way link to any member of a blocking set.
     Misses {
         /// The node that does not answer.
         node: NodeId,
         /// A minimal blocking set: with any one of them the rest would be enough.
         missing: Side,
     },
-    /// The leader has these both ways, and they are enough to commit.
+    /// The leader has two-way links to a quorum that can commit.
     Leads {
         /// The leader, or one of those that can be elected.
         leader: NodeId,
@@ -73,7 +72,7 @@ pub enum Reason {
         /// Whether it was elected after the links had changed.
         is_elected: bool,
     },
-    /// Only the leader answers, and it is not one of these.
+    /// These nodes are followers, and only the leader responds.
     Follows {
         /// The nodes that do not answer.
         nodes: Side,
@@ -112,7 +111,7 @@ pub enum Reason {
 }
 
 impl Because {
-    /// The reason in words, with these names for the nodes.
+    /// Formats the reason, using `name_of` for the nodes.
     #[must_use]
     pub fn named(&self, name_of: impl Fn(NodeId) -> String) -> String {
         let reasons = self.reasons.iter().map(|reason| reason.named(&name_of));
@@ -161,7 +160,7 @@ impl Reason {
             }
             Self::Linked { node } => format!("{} has every link it needs", name_of(node)),
             Self::Alone { node } => format!("{} answers alone", name_of(node)),
-            Self::NoReplica { node } => format!("{} is no replica", name_of(node)),
+            Self::NoReplica { node } => format!("{} is not a replica", name_of(node)),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The time without answers to writes while another leader is elected.
+//! Failover time: the distribution of write unavailability during a leader change.
 //!
 //! # The model
 //!
@@ -8,15 +8,15 @@
 //! | part | duration |
 //! |---|---|
 //! | *detection* | each of the `k` nodes that can be elected waits, from the last heartbeat that it received, for a time drawn uniformly from the range `[a, b)` of the election timeout. The age of the last heartbeat is uniform over the interval `h` |
-//! | *stepping down* | if the nodes that can be elected hear the old leader, it must first detect that it has no quorum: every `a` it checks the answers of the last `a`. The ages of its last answer and of its last heartbeat are each uniform over `h` |
-//! | *election* | the first node with an expired timeout asks for pre-votes, votes, and copies of its first entry: three round trips |
-//! | *split votes* | a node with a timeout within `d` of the first stands in the same term, because it has not yet heard of it. The others vote for the first, whose request arrives first. If more nodes stand than it has votes to spare, no node wins, and three delays after the first timeout all draw again |
+//! | *stepping down* | if the nodes that can be elected hear the old leader, it must first detect that it has no quorum: every `a` it checks the responses of the last `a`. The ages of its last answer and of its last heartbeat are each uniform over `h` |
+//! | *election* | the first node whose timeout expires runs pre-vote, vote and the replication of its first entry: three round trips |
+//! | *split votes* | a node whose timeout expires within `d` of the first campaigns in the same term. The others vote for the first. If that loses more votes than it can spare, no node wins, and all draw new timeouts three delays after the first timeout |
 //! | *lease* | the new leader waits for the end of the lease that the old one may have from its last received heartbeat |
 //!
-//! So the time is `-A + max(6 d + Σ (wait + 3 d), lease + 2 d)`, and with stepping down `a (1 + U) - A' + d`
-//! more, where `A`, `A'` are uniform over `h` and `U` over 0 to 1.
+//! So the time is `-A + max(6 d + Σ (wait + 3 d), lease + 2 d)`, and with stepping down
+//! `a (1 + U) - A' + d` more, where `A`, `A'` are uniform over `h` and `U` over 0 to 1.
 //!
-//! # Numbers
+//! # Numerical method
 //!
 //! The joint density of the first of `k` waits and its victory has an integral in closed form: with
 //! `x` the share of the range, `k Σ C(k-1, j) δ^j (1-x-δ)^(k-1-j)` over `j` up to the votes to
@@ -37,7 +37,7 @@ const CELLS: usize = 2_048;
 /// Cells of each later round: these have little weight, and are convolved.
 const CELLS_LATER: usize = 256;
 
-/// The most rounds that are computed.
+/// The maximum number of rounds that are computed.
 const ROUNDS_MAX: usize = 24;
 
 /// The remaining probability at which the computation stops.
@@ -46,7 +46,7 @@ const LEFT_MIN: f64 = 1e-7;
 /// The longest duration that is taken, in milliseconds: a year.
 const DURATION_MS_MAX: f64 = 3.2e10;
 
-/// The timers of a cluster with a leader, and the delay of its links. Milliseconds.
+/// The election timeout, heartbeat interval and link delay of a cluster, in milliseconds.
 ///
 /// ```
 /// use cap_model::partition::LeaderTiming;
@@ -63,7 +63,7 @@ pub struct LeaderTiming {
     one_way_delay_ms: f64,
 }
 
-/// The candidates for the lead, and the conditions that delay them.
+/// The conditions of an election: the candidates, and what delays them.
 ///
 /// ```
 /// use cap_model::partition::Succession;
@@ -75,15 +75,15 @@ pub struct LeaderTiming {
 pub struct Succession {
     /// The number of nodes that can be elected; at least one.
     pub candidates: u32,
-    /// The number of them whose votes a candidate does not need.
+    /// The number of rival candidates whose votes the winner can do without.
     pub spare_votes: u32,
-    /// Whether the old leader must step down before any of them stands.
+    /// Whether the old leader must step down before any of them campaigns.
     pub waits_for_step_down: bool,
     /// The duration of a lease, in milliseconds; 0 without leases.
     pub lease_ms: f64,
 }
 
-/// The distribution of the time without a leader that commits.
+/// The probability distribution of the failover time, until a new leader commits.
 ///
 /// ```
 /// use cap_model::partition::{LeaderChange, LeaderTiming, Succession};
@@ -112,7 +112,7 @@ pub struct LeaderChange {
     spread_ms: f64,
 }
 
-/// The duration of a leader change, in milliseconds.
+/// Percentiles of the failover time, in milliseconds.
 ///
 /// ```
 /// # use cap_model::partition::{LeaderChange, LeaderTiming, Succession};
@@ -123,13 +123,13 @@ pub struct LeaderChange {
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Outage {
-    /// Half of the changes are over.
+    /// The median.
     pub p50_ms: f64,
-    /// 99 of 100 changes are over.
+    /// The 99th percentile.
     pub p99_ms: f64,
-    /// 999 of 1,000 changes are over.
+    /// The 99.9th percentile.
     pub p999_ms: f64,
-    /// The greatest error of each of the three, against the model.
+    /// The maximum numerical error of each percentile, relative to the model.
     pub error_ms: f64,
 }
 
@@ -153,14 +153,14 @@ impl Default for Succession {
 }
 
 impl LeaderTiming {
-    /// The timers: the range from which the election timeout is drawn uniformly, the heartbeat
-    /// interval, and the delay of every message.
+    /// Creates a timing from the range of the uniformly random election timeout, the heartbeat
+    /// interval and the one-way delay.
     ///
     /// # Errors
     ///
-    /// Not a number, or above a year; an empty range; a heartbeat interval of 0 or not below the
-    /// range; a delay below 0, or of a third of the shortest timeout or more, with which no
-    /// election would end.
+    /// A value is NaN or exceeds a year; the range is empty; the heartbeat interval is 0 or not
+    /// below the range; or the delay is negative or at least a third of the shortest timeout, in
+    /// which case no election would finish.
     pub fn new(
         election_timeout_ms: [f64; 2],
         heartbeat_interval_ms: f64,
@@ -204,7 +204,8 @@ impl LeaderTiming {
 }
 
 impl LeaderChange {
-    /// Solves the model. O(cells · candidates + rounds² · cells²), with at most 2,048 cells and 24 rounds.
+    /// Solves the model. O(cells · candidates + rounds² · cells²), with at most 2,048 cells and 24
+    /// rounds.
     ///
     /// # Errors
     ///
@@ -223,7 +224,7 @@ impl LeaderChange {
         }
         let [from, to] = timing.election_timeout_ms;
         let (delay_ms, range_ms) = (timing.one_way_delay_ms, to - from);
-        let standing = Standing {
+        let standing = Candidates {
             candidates: succession.candidates.min(crate::NODES_MAX),
             spare: succession.spare_votes,
             overlap: (delay_ms / range_ms).min(1.0),
@@ -270,7 +271,7 @@ impl LeaderChange {
         self.split_probability
     }
 
-    /// The probability that the change is over after this time: a lower and an upper bound. 0 if
+    /// Lower and upper bounds on the probability that the failover completes within `ms`, or 0 if
     /// `ms` is NaN. O(cells).
     ///
     /// ```
@@ -298,8 +299,7 @@ impl LeaderChange {
         (self.sum(ms, |_| 0.0) + left).clamp(0.0, 1.0)
     }
 
-    /// The time by which this share of the changes is over, in milliseconds: a lower and an upper
-    /// bound.
+    /// Lower and upper bounds on a quantile of the failover time, in milliseconds.
     ///
     /// # Errors
     ///
@@ -413,20 +413,20 @@ impl LeaderChange {
     }
 }
 
-/// The nodes that stand in one round.
-struct Standing {
+/// The nodes that campaign in one round.
+struct Candidates {
     candidates: u32,
     spare: u32,
     /// The share of the range within which a node does not hear of another in time: δ.
     overlap: f64,
 }
 
-impl Standing {
+impl Candidates {
     /// The probability that the first timeout falls into this part of the range and its candidate
     /// wins.
     fn won(&self, from: f64, to: f64) -> f64 {
         let others = self.candidates.saturating_sub(1);
-        // Beyond this point all others stand too.
+        // Beyond this point all others campaign too.
         let border = 1.0 - self.overlap;
         let within = |x: f64| whole_power(1.0 - x, self.candidates);
         let mut won = 0.0;

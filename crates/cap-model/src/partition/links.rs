@@ -1,5 +1,4 @@
-//! The links as bit sets: the nodes that each node reaches and hears. This form is fast enough for
-//! a million states.
+//! Link states as bit sets, which are fast enough to enumerate a million states.
 //!
 //! Invariant: at most 64 nodes, and each reaches itself.
 
@@ -25,7 +24,7 @@ pub(super) const fn bit(place: usize) -> u64 {
     1 << (place & 63)
 }
 
-/// The places of the bits that are set, ascending.
+/// The positions of the bits that are set, ascending.
 pub(super) fn places(mut bits: u64) -> impl Iterator<Item = usize> {
     core::iter::from_fn(move || {
         let place = (bits != 0).then(|| bits.trailing_zeros() as usize);

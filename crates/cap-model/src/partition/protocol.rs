@@ -1,4 +1,4 @@
-//! A candidate as data: its kind, its replicas, and those that an operation needs.
+//! Replication protocols as data: their kind, replicas and quorums.
 
 use alloc::vec::Vec;
 
@@ -8,9 +8,9 @@ use transport::NodeId;
 use super::{LeaderTiming, PartitionError};
 use crate::Side;
 
-/// A kind of candidate, with the roles of its nodes.
+/// A replication protocol to analyse, with the roles of its nodes.
 ///
-/// The rules at the top of [`partition`](super) define the messages that each needs for an answer.
+/// The [module documentation](super) lists the messages that each one needs.
 ///
 /// ```
 /// use cap_model::partition::{Leadership, Protocol};
@@ -25,18 +25,17 @@ use crate::Side;
 /// ```
 #[derive(Clone, Debug, PartialEq)]
 pub enum Protocol {
-    /// Quorums that meet, with one round trip from any node: a write waits until a write quorum has
-    /// stored it, a read until a read quorum has answered. The greatest version wins and is not
-    /// written back. So a read sees every write that returned, but is not linearizable (Lamport
-    /// 1986: *regular*).
+    /// Intersecting quorums, with one round trip from any node. A write waits for a write quorum,
+    /// and a read for a read quorum. The highest version wins, without write-back. So the register
+    /// is *regular* (Lamport 1986), but not linearizable.
     Quorum(QuorumSystem<NodeId>),
-    /// Registers on quorums that meet, at any node (Attiya, Bar-Noy and Dolev 1995; Lynch and
-    /// Shvartsman 1997). Each operation makes two round trips: to a read quorum, then to a write
-    /// quorum. A read that finds its value at a write quorum has no second one, and needs the
-    /// quorum all the same.
+    /// An ABD register on intersecting quorums (Attiya, Bar-Noy and Dolev 1995; Lynch and
+    /// Shvartsman 1997). Each operation makes a round trip to a read quorum, then one to a write
+    /// quorum. A read skips the second if a write quorum already has its value, but must still
+    /// reach that quorum.
     Register(QuorumSystem<NodeId>),
-    /// The same as [`Quorum`](Self::Quorum) with counts instead of quorums, which may miss each other (Dynamo,
-    /// DeCandia and others 2007). A node that is a replica counts itself.
+    /// Dynamo-style partial quorums (DeCandia and others 2007): like [`Quorum`](Self::Quorum), with
+    /// counts R and W that need not intersect. A node that is a replica counts itself.
     Partial {
         /// The replicas.
         replicas: Side,
@@ -45,30 +44,32 @@ pub enum Protocol {
         /// The number of acknowledgements that a write waits for: W.
         write: u32,
     },
-    /// A log with an elected leader (Raft, Ongaro and Ousterhout 2014). Only the leader answers:
-    /// writes after a round trip to a write quorum, reads after one that confirms that it still
-    /// leads. No node forwards requests.
+    /// A replicated log with an elected leader (Raft; Ongaro and Ousterhout 2014). Only the leader
+    /// responds, and followers do not forward requests. A write needs a round trip to a write
+    /// quorum, and a read needs one to confirm the leadership.
     Leader(Leadership),
-    /// The same, but the leader reads without a round trip while its lease lasts (dissertation
-    /// §6.4.1). Writes and the lease's renewal need a write quorum. Reads are linearizable only if
-    /// no clock runs faster than another by more than the lease allows for.
+    /// Like [`Leader`](Self::Leader), but the leader serves reads locally while it holds a lease
+    /// (dissertation §6.4.1). Writes and lease renewals need a write quorum. Reads are linearizable
+    /// only if clock drift stays within the lease's margin.
     Lease {
         /// The log and its leader.
         leadership: Leadership,
         /// The duration of a lease from its last renewal, in milliseconds.
         lease_ms: f64,
-        /// Whether the rates of all clocks are known to be within the bound that the lease allows for.
+        /// Whether the rates of all clocks are known to be within the bound that the lease allows
+        /// for.
         are_clock_rates_bounded: bool,
     },
-    /// Read one, write all: a write makes one round trip to every replica; a read asks the nearest,
-    /// which is its own node if that is a replica. There is no atomic commitment: a write under
-    /// way, which can be for ever in a partition, can be visible at one replica and not at another.
+    /// Read-one, write-all. A write makes a round trip to every replica, and a read uses the
+    /// nearest. There is no atomic commit, so an incomplete write can be visible at only some
+    /// replicas, indefinitely during a partition.
     WriteAll(Side),
     /// Chain replication (van Renesse and Schneider 2004), from head to tail: a write enters at the
     /// head, is handed from each replica to the next, and is answered by the tail; a read is
     /// answered by the tail. The chain is fixed here: an unreachable replica is not replaced.
     Chain(Vec<NodeId>),
-    /// Each replica answers alone at once, and spreads its updates later; the greatest version wins.
+    /// Asynchronous replication: each replica responds immediately and propagates updates later.
+    /// The highest version wins.
     Local {
         /// The replicas.
         replicas: Side,
@@ -78,8 +79,7 @@ pub enum Protocol {
     },
 }
 
-/// A log with an elected leader: the quorums that elect and commit, and the leader at the time when
-/// the links change.
+/// The election and commit quorums of a leader-based protocol, and its leader before the partition.
 ///
 /// ```
 /// use cap_model::partition::{Election, Leadership, PartitionError};
@@ -101,13 +101,13 @@ pub struct Leadership {
     timing: Option<LeaderTiming>,
 }
 
-/// The behaviour of a cluster if a leader has lost its quorum, or nodes do not hear theirs.
+/// The Raft election extensions in use.
 ///
-/// There is no variant without pre-vote: a node that does not hear the leader would depose it again
-/// and again, and answers would depend on chance.
+/// Elections without pre-vote are not modelled. A node that cannot hear the leader would repeatedly
+/// depose it, so availability would depend on chance.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub enum Election {
-    /// Pre-vote (dissertation §9.6) alone: a leader without a quorum goes on sending heartbeats.
+    /// Pre-vote (dissertation §9.6) alone: a leader without a quorum keeps sending heartbeats.
     PreVote,
     /// Pre-vote, and a leader steps down if it hears no quorum for an election timeout (§6.2).
     #[default]
@@ -115,12 +115,12 @@ pub enum Election {
 }
 
 impl Leadership {
-    /// Read quorums elect, write quorums commit, and `leader` leads at first. The election has
-    /// pre-vote and check-quorum.
+    /// Creates a leadership with pre-vote and check-quorum. Read quorums elect, write quorums
+    /// commit, and `leader` is the initial leader.
     ///
     /// # Errors
     ///
-    /// The leader is not a member; two read quorums do not meet.
+    /// The leader is not a member; two read quorums do not intersect.
     pub fn new(quorums: QuorumSystem<NodeId>, leader: NodeId) -> Result<Self, PartitionError> {
         if !quorums.contains(&leader) {
             return Err(PartitionError::LeaderWithoutVote { node: leader });
@@ -131,14 +131,14 @@ impl Leadership {
         Ok(Self { quorums, leader, election: Election::default(), timing: None })
     }
 
-    /// The same with another kind of election.
+    /// Sets the election extensions.
     #[must_use]
     pub const fn with_election(mut self, election: Election) -> Self {
         self.election = election;
         self
     }
 
-    /// The same with timers, so that rows include the duration of a leader change.
+    /// Sets the timing, so that rows include the failover time.
     #[must_use]
     pub const fn with_timing(mut self, timing: LeaderTiming) -> Self {
         self.timing = Some(timing);
@@ -171,8 +171,8 @@ impl Leadership {
 }
 
 impl Protocol {
-    /// The candidate with nodes 0 to `replicas` - 1, of which a read waits for `read` and a write
-    /// for `write`.
+    /// Creates a partial quorum protocol on the nodes `0..replicas`, with R = `read` and W =
+    /// `write`.
     ///
     /// # Errors
     ///
@@ -183,8 +183,8 @@ impl Protocol {
         Ok(protocol)
     }
 
-    /// The kind, as in files: `quorum`, `register`, `partial`, `leader`, `lease`, `write-all`,
-    /// `chain`, `local`.
+    /// The name used in files and reports: `quorum`, `register`, `partial`, `leader`, `lease`,
+    /// `write-all`, `chain`, `local`.
     #[must_use]
     pub const fn name(&self) -> &'static str {
         match self {
@@ -199,7 +199,7 @@ impl Protocol {
         }
     }
 
-    /// The replicas. A member numbered 64 or above is left out here; [`rows`](super::rows) refuses
+    /// The replicas. A member numbered 64 or above is left out here; [`rows`](super::rows) rejects
     /// it.
     #[must_use]
     pub fn replicas(&self) -> Side {
@@ -221,7 +221,7 @@ impl Protocol {
         replicas
     }
 
-    /// One more than the greatest number of a replica.
+    /// The highest replica ID plus one.
     #[must_use]
     pub fn nodes(&self) -> u32 {
         let members = match self {
@@ -245,7 +245,8 @@ impl Protocol {
         }
     }
 
-    /// Whether every read sees every write that returned before it began, because the quorums meet.
+    /// Whether every read sees every write that returned before it began, because the quorums
+    /// intersect.
     #[must_use]
     pub fn is_meeting(&self) -> bool {
         match self {
@@ -257,7 +258,7 @@ impl Protocol {
         }
     }
 
-    /// Checks that the candidate is valid in a cluster of this size.
+    /// Checks that the protocol is valid in a cluster of this size.
     pub(super) fn check(&self, nodes: u32) -> Result<(), PartitionError> {
         let unknown = |node: NodeId| PartitionError::UnknownReplica { node, nodes };
         let members = match self {

@@ -1,5 +1,4 @@
-//! The rows of the matrix: a shape, an operation, a side, and the availability and consistency for
-//! its clients.
+//! Rows of the partition matrix: availability and consistency by shape, operation and side.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -15,7 +14,7 @@ use super::succession::outage;
 use super::{Because, Outage, PartitionError, Protocol};
 use crate::{Availability, Operation, Shape, ShapeKind, Side};
 
-/// One operation, in one shape, for the clients of one side.
+/// The availability and consistency of one operation, for the clients on one side of a shape.
 ///
 /// ```
 /// use cap_model::partition::{Leadership, Protocol, rows};
@@ -44,29 +43,28 @@ pub struct Row {
     pub operation: Operation,
     /// The side of the clients.
     pub side: Side,
-    /// The permanent availability. If several nodes may lead, the word names one of them: the first
-    /// that differs from the others only by its role, or else the first.
+    /// The steady-state availability. If several nodes may become leader, it names the first that
+    /// differs from the others only by its role, or else the first.
     pub availability: Availability,
-    /// The strongest model of single operations that the candidate keeps for the clients of this
-    /// side, over many keys, while each keeps to its node and the nodes do not fail. `None` if no
-    /// client is answered, or no model of the lattice is kept.
+    /// The strongest non-transactional model that the protocol provides on this side, across keys,
+    /// for sticky clients and without node failures. `None` if no client is served, or no model
+    /// applies.
     pub model: Option<Consistency>,
-    /// The strongest models that a protocol could keep if it answers the same clients: one, or
-    /// several that do not imply each other. Empty if no client is answered.
+    /// The strongest models that any protocol could provide with the same availability. None of
+    /// them implies another. Empty if no client is served.
     pub attainable: &'static [Consistency],
     /// The possible leaders: the old leader, or all nodes of which one will be elected. Empty if
     /// there is no leader.
     pub leaders: Side,
     /// Whether another node than the old leader answers, after an election.
     pub is_leader_changed: bool,
-    /// The old leader, if it is on this side, cannot stay leader, and has a possible successor both
-    /// ways. Its successor can then commit an update that it proposed before it stepped down, and
-    /// that update is answered once, although [`availability`](Self::availability) does not count
-    /// it.
+    /// The deposed leader, if it is on this side and has a two-way link to a possible successor.
+    /// The successor may commit its last proposal, so it may respond once more.
+    /// [`availability`](Self::availability) does not count that response.
     pub last_answer: Option<NodeId>,
-    /// The greatest time for which an old leader goes on answering here: until its lease ends.
+    /// The maximum time for which a deposed leader keeps serving reads under its lease.
     pub lease_ms: Option<f64>,
-    /// The time without answers here, if the leader must change and its timers are known. See
+    /// The failover time, if the leader must change and the timing is known. See
     /// [`LeaderChange`](super::LeaderChange).
     pub outage: Option<Outage>,
     /// The probability that an election has no winner, if it is so high that the outage has no
@@ -76,12 +74,12 @@ pub struct Row {
     pub because: Because,
 }
 
-/// The rows of each operation for the clients of each side: the updates, then the observations, by
-/// the sides of the shape. O(nodes³ + nodes · (nodes + members)).
+/// Computes the rows of a protocol in a shape: the update on each side, then the observation on
+/// each side. O(nodes³ + nodes · (nodes + members)).
 ///
 /// # Errors
 ///
-/// An invalid candidate, or one with a replica that the shape does not have.
+/// An invalid protocol, or one with a replica that the shape does not have.
 pub fn rows(protocol: &Protocol, shape: &Shape) -> Result<Vec<Row>, PartitionError> {
     let rules = Rules::new(protocol, shape.nodes())?;
     let links = Links::of(shape);
@@ -136,7 +134,7 @@ fn row(
     }
 }
 
-/// The word for a side.
+/// The availability on a side.
 pub(super) fn availability(
     protocol: &Protocol,
     links: &Links,
@@ -151,7 +149,7 @@ pub(super) fn availability(
     })
 }
 
-/// The model that the candidate keeps; see the variants of [`Protocol`] for its operation.
+/// The model that the protocol keeps; see the variants of [`Protocol`] for its operation.
 fn model(asked: &Asked<'_>) -> Option<Consistency> {
     let protocol = asked.protocol;
     if asked.links.nodes() == 1 {
@@ -169,10 +167,10 @@ fn model(asked: &Asked<'_>) -> Option<Consistency> {
             Consistency::Sequential
         }),
         // A node's own copy only rises, so clients see their own writes and never go back. Two
-        // writes under way can be seen in either order.
+        // writes in progress can be seen in either order.
         Protocol::WriteAll(_) => Some(Consistency::ReadYourWrites),
-        // Nothing is written back: a client can go back from a write that is under way. It meets its
-        // own completed ones if quorums meet …
+        // Nothing is written back: a client can go back from a write that is in progress. It meets
+        // its own completed ones if quorums intersect …
         Protocol::Quorum(_) => Some(Consistency::ReadYourWrites),
         // … or if its node counts itself.
         Protocol::Partial { replicas, .. } => {

@@ -1,4 +1,4 @@
-//! The rules at the top of [`partition`](super), on bit sets.
+//! Evaluation of the protocol requirements in [`partition`](super), using bit sets.
 
 use alloc::vec::Vec;
 
@@ -9,7 +9,7 @@ use super::links::{Links, bit, places};
 use super::{Election, Leadership, PartitionError, Protocol};
 use crate::Operation;
 
-/// The most nodes for which one word has a bit for each set of nodes.
+/// The maximum number of nodes for which one word has a bit for each set of nodes.
 const TABLE_NODES_MAX: u32 = 7;
 
 /// A monotone test whether a set is enough.
@@ -207,7 +207,7 @@ fn led_answers(
             ..Answers::default()
         };
     }
-    // Those that hear the old leader neither stand nor vote while it sends heartbeats.
+    // Those that hear the old leader neither campaign nor vote while it sends heartbeats.
     let bound = links.out(leader);
     let able = |without: u64| {
         let stands = |&node: &usize| {

@@ -1,17 +1,14 @@
-//! The shapes with a name: all of a kind, or a selection if there are too many.
+//! Enumeration of the named partition shapes, with a sample where there are too many.
 //!
-//! # Rules
-//!
-//! 1. *Names do not matter.* For a kind that is listed completely, a renaming of the nodes changes
-//!    only the order. So two candidates that differ only in names have the same results.
-//! 2. A kind is listed completely if it has at most [`EACH_MAX`] shapes; a chain and a ring, which
-//!    are orders of the nodes, up to [`ORDERED_NODES_MAX`] nodes. That is every split and every
-//!    bridge of up to nine nodes.
-//! 3. Otherwise there is one for each node and each zone, and one in the order of the nodes.
-//!    [`shape_count`] returns the total number.
-//! 4. *Zones* are likely to be cut off, so the splits along them come first: of shapes that differ
-//!    only in names, only the first is run. Beyond nine nodes, the list has each zone alone and,
-//!    for few zones, every way to divide them in two.
+//! 1. *Symmetry.* If a kind is listed completely, permuting the nodes only changes the order. So
+//!    protocols that differ only in node IDs get the same results.
+//! 2. A kind is listed completely if it has at most [`EACH_MAX`] shapes. That covers all splits and
+//!    bridges of up to nine nodes. Chains and rings are complete up to [`ORDERED_NODES_MAX`] nodes.
+//! 3. Otherwise there is one shape per node, one per zone, and one in node order. [`shape_count`]
+//!    returns the total number.
+//! 4. Splits along *zones* are the most likely, and come first, because only the first of several
+//!    equivalent shapes is run. Beyond nine nodes, the list isolates each zone and, if there are
+//!    few zones, includes every bipartition of them.
 
 use alloc::vec::Vec;
 
@@ -20,14 +17,14 @@ use transport::NodeId;
 use super::alike::orders;
 use crate::{CapError, NODES_MAX, Shape, ShapeKind, Side, splits};
 
-/// The most shapes of a kind that is listed completely.
+/// The maximum number of shapes of a kind that is listed completely.
 const EACH_MAX: f64 = 320.0;
 
-/// The most nodes whose orders are all tried: 60 chains.
+/// The maximum number of nodes whose orders are all tried: 60 chains.
 const ORDERED_NODES_MAX: u32 = 5;
 
-/// The most zones for which every way to divide them in two is a shape; beyond that, only each zone
-/// alone is.
+/// The maximum number of zones for which every way to divide them in two is a shape; beyond that,
+/// only each zone alone is.
 const ZONES_PARTED_MAX: usize = 5;
 
 /// The number of shapes of a kind for this number of nodes. [`named_shapes`] has all of them, or a
@@ -69,14 +66,13 @@ pub fn shape_count(kind: ShapeKind, nodes: u32) -> f64 {
     }
 }
 
-/// The named shapes of a cluster, each once: whole; splits; one side that is heard and hears no
-/// other; bridges over every node; rings of majorities; stars (quorum loss), constrained elections
-/// and chains.
+/// Lists the distinct named shapes of a cluster: fully connected, splits, one-way partitions,
+/// bridges, rings of majorities, stars, constrained elections and chains.
 ///
-/// All shapes of a kind for up to nine nodes (one-way: eight; chains and rings: five); beyond that
-/// a selection, by the rules at the top of the source file: compare with [`shape_count`]. Zones
-/// that are empty, or have all nodes, give no shape. O(zones + nodes) shapes, or some hundreds of
-/// each kind. O(shapes² · nodes).
+/// A kind is listed completely for up to nine nodes (one-way: eight; chains and rings: five).
+/// Beyond that the list has a sample with about one shape per node and per zone: compare with
+/// [`shape_count`]. Zones that are empty or contain all nodes are ignored. O(shapes² · nodes), for
+/// at most a few hundred shapes per kind.
 ///
 /// # Errors
 ///
@@ -134,7 +130,8 @@ pub fn named_shapes(nodes: u32, zones: &[Side]) -> Result<Vec<Shape>, CapError> 
     Ok(shapes.0)
 }
 
-/// One side of each split: zones, halves and minorities first, then each node, and all others if they are few.
+/// One side of each split: zones, halves and minorities first, then each node, and all others if
+/// they are few.
 fn split_sides(all: Side, zones: &[Side]) -> Result<Vec<Side>, CapError> {
     let nodes = all.len();
     let first = |count: u32| first_of(all, count);

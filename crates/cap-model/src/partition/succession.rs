@@ -1,5 +1,4 @@
-//! The candidates for the lead in a state of the links, and the number of votes that they do not
-//! need.
+//! Election conditions in a link state: the electable nodes, and the votes that they can spare.
 
 use quorum::{Expression, Side as Kind};
 use transport::NodeId;

@@ -1,4 +1,4 @@
-//! The verdicts on short histories, beside those of the crate `checker`.
+//! Verdicts on short histories agree with those of the full linearizability checker.
 
 use cap_model::objects::{Verdict, check_every_order};
 use consistency_linearizable::{
@@ -8,8 +8,9 @@ use consistency_linearizable::{
 
 type Recorded = Operation<RegisterInput, RegisterOutput>;
 
-/// An update and two observations, as the adversary makes them: all 90 ways to overlap, with and without an answer to the
-/// update, and three answers to each observation, one of which no operation wrote.
+/// An update and two observations, as the adversary makes them: all 90 ways to overlap, with and
+/// without a response to the update, and three answers to each observation, one of which no
+/// operation wrote.
 #[test]
 fn every_update_with_two_observations_gets_the_verdict_of_checker() {
     let mut orders = Vec::new();
@@ -65,7 +66,7 @@ fn holds(history: &[Recorded], known: &[OperationId]) -> bool {
     let mut history = history.to_vec();
     for (place, operation) in history.iter_mut().enumerate() {
         if !known.contains(&OperationId(place)) {
-            // A read without an answer says nothing.
+            // A read without a response says nothing.
             operation.completion = Completion::Info { at: None };
         }
     }

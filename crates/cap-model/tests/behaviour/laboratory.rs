@@ -1,4 +1,4 @@
-//! The laboratory holds processes to the contract, and ends whatever they do.
+//! The test harness enforces the process contract, and always terminates.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -21,13 +21,13 @@ enum Manner {
     AnswersUnasked,
     /// Answers every message with two.
     Floods,
-    /// Wants to be woken at once, for ever.
+    /// Wants to be woken at once, forever.
     NeverRests,
-    /// Refuses, every time.
+    /// Rejects, every time.
     Refuses,
     /// Does not know what became of it.
     Forgets,
-    /// Only node 0 answers; the others refuse.
+    /// Only node 0 answers; the others reject.
     Primary,
     /// Node 0 answers from the second request on.
     Slow(u32),
@@ -289,9 +289,9 @@ fn a_refusal_is_no_answer_and_the_witness_tells_it_from_silence() {
         assert!(!silence.is_quiescent, "the next request may be answered");
         assert_eq!(silence.waited_ns, quick().horizon_ns);
     }
-    // Two of them take turns for the whole horizon of a second, with a pause after each refusal.
+    // Two of them take turns for the whole horizon of a second, with a pause after each rejection.
     let text = silences[2].to_string();
-    let expected = "n1 (asked 26 times) refused: no, n2 (asked 25 times) refused: no";
+    let expected = "n1 (asked 26 times) rejected it: no, n2 (asked 25 times) rejected it: no";
     assert!(text.contains(expected), "{text}");
 }
 

@@ -1,4 +1,4 @@
-//! The adversary, the words and the partition matrix, in one test program.
+//! Tests of the adversary, the measurements and the partition matrix, in a single binary.
 
 #[path = "../common/protocols.rs"]
 mod protocols;

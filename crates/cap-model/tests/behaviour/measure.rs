@@ -1,4 +1,4 @@
-//! The words for what is measured, against what quorum systems promise.
+//! Measured availability and consistency agree with quorum arithmetic.
 
 use cap_model::sample::{SampleRules, SampleStore};
 use cap_model::{

@@ -1,4 +1,4 @@
-//! What each operation gives up, derived: Gilbert and Lynch 2002, Abadi 2012, Kleppmann 2015.
+//! PACELC classification (Gilbert and Lynch 2002, Abadi 2012, Kleppmann 2015).
 
 use std::cell::Cell;
 

@@ -1,4 +1,4 @@
-//! The partition matrix, against definitions spelt out, forecasts, and stores that run.
+//! The partition matrix, checked against naive definitions, forecasts and running stores.
 
 mod counts;
 mod leaders;

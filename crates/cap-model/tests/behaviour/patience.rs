@@ -1,4 +1,4 @@
-//! A client's patience: how long it asks, and when it may say that asking is of no use.
+//! Client retries, and the distinction between a timeout and proven unavailability.
 
 use cap_model::{
     Ask, Availability, Heard, Laboratory, Operation, Outcome, Settings, Shape, Side, Subject,
@@ -7,12 +7,12 @@ use cap_model::{
 use consistency_linearizable::{Register, RegisterInput, RegisterOutput, Value};
 use transport::{Context, Input, NodeId, Process, RequestId, Time};
 
-/// Refuses everything until its clock says so, and arms no timer for that: as a lease that is
+/// Rejects everything until its clock says so, and arms no timer for that: as a lease that is
 /// looked at when somebody asks.
 #[derive(Clone, Debug)]
 struct Lazy {
     opens_at: Time,
-    /// It says nothing at all, instead of refusing.
+    /// It says nothing at all, instead of rejecting.
     is_silent: bool,
     value: i64,
 }
@@ -142,7 +142,7 @@ fn a_refusal_that_time_alone_would_end_is_not_a_proof() {
     assert!(!silence.is_quiescent, "{silence}");
     assert_eq!(silence.waited_ns, Settings::default().horizon_ns);
     assert_eq!(silence.asked[0].outcome, Outcome::Refused("not yet".to_owned()));
-    // Nothing is under way, and yet who asks again later is answered.
+    // Nothing is in progress, and yet who asks again later is answered.
     let mut laboratory = Laboratory::steady(&subject, &Settings::default()).unwrap();
     assert!(laboratory.is_quiescent());
     laboratory.run_until(subject.opens_at).unwrap();

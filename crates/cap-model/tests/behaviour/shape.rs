@@ -1,4 +1,4 @@
-//! Shapes and sides: what they are, how many there are, and what is refused.
+//! Shapes and sides: construction, counts and invalid inputs.
 
 use std::collections::BTreeSet;
 

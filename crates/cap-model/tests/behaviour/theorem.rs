@@ -76,8 +76,8 @@ fn a_majority_register_is_unavailable_to_the_minority_on_every_split() {
 
 #[test]
 fn even_halves_are_both_without_a_majority() {
-    // 4 splits of one and three (6 cases each, half of them with the update at the lonely node), and
-    // 3 of two and two (8 each), in which no side can write.
+    // 4 splits of one and three (6 cases each, half of them with the update at the lonely node),
+    // and 3 of two and two (8 each), in which no side can write.
     let expected =
         Count { unavailable_update: 4 * 3 + 3 * 8, unavailable_observe: 4 * 3, ..Count::default() };
     assert_eq!(count(&SampleStore::majority(4).unwrap()), expected);
@@ -149,14 +149,14 @@ fn one_node_has_no_split_and_no_witness() {
     assert!(adversary.refute(alone).is_err(), "not one of two sides");
 }
 
-/// Theorem 2 and corollary 1.1: a write that waits for as long as a message may take, and reads that
-/// are local.
+/// Theorem 2 and corollary 1.1: a write that waits for as long as a message may take, and reads
+/// that are local.
 mod bounded_delay {
     use super::*;
 
     const BOUND_NS: u64 = 100_000_000;
 
-    /// Nobody acknowledges in time: the answer comes when the bound has passed.
+    /// Nobody acknowledges in time: the response comes when the bound has passed.
     fn subject() -> SampleStore {
         let rules = SampleRules {
             write_peers: 3,

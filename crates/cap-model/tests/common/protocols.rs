@@ -1,4 +1,4 @@
-//! Protocols and shapes, in short words.
+//! Shorthand constructors for protocols and shapes.
 
 use cap_model::Side;
 use cap_model::partition::{Election, Leadership, Protocol};

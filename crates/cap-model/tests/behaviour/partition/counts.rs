@@ -1,4 +1,4 @@
-//! Classes of link states: the known numbers, and a definition that looks at every state.
+//! Equivalence classes of link states, checked against known counts and brute force.
 
 use std::collections::BTreeMap;
 
@@ -63,15 +63,15 @@ fn classes_and_states_add_up_for_every_candidate_of_four() {
 fn five_nodes_on_quorums_and_with_a_leader() {
     let quorums = link_state_counts(&Protocol::Register(majority(5))).unwrap();
     let led = link_state_counts(&raft(5, 0, Election::CheckQuorum)).unwrap();
-    // Somebody is answered by the one exactly when somebody is by the other: who has a quorum both ways
-    // can be elected. What differs is how many.
+    // Somebody is answered by the one exactly when somebody is by the other: who has a quorum both
+    // ways can be elected. What differs is how many.
     let unanswered = |counts: &cap_model::partition::LinkStateCounts| {
         counts.tally(Operation::Update, Word::None).map(|tally| tally.states)
     };
     assert_eq!(unanswered(&quorums), unanswered(&led));
-    // By hand: five nodes without a pair that makes two both ways at one node. Each of the ten pairs is
-    // both ways in one of four states; graphs of five nodes in which nobody has two neighbours are the
-    // matchings: 1 of no edge, 10 of one, 15 of two.
+    // By hand: five nodes without a pair that makes two both ways at one node. Each of the ten
+    // pairs is both ways in one of four states; graphs of five nodes in which nobody has two
+    // neighbours are the matchings: 1 of no edge, 10 of one, 15 of two.
     let pairs = |edges: u32| 3_u64.pow(10 - edges);
     assert_eq!(unanswered(&quorums), Some(pairs(0) + 10 * pairs(1) + 15 * pairs(2)));
     // Without check-quorum fewer states have a leader.

@@ -1,4 +1,4 @@
-//! Who leads, by hand: the shapes of Omni-Paxos 2023 and of Howard and Abraham 2020, on five nodes.
+//! Leader election on five nodes, in the shapes of Omni-Paxos 2023 and of Howard and Abraham 2020.
 
 use cap_model::partition::{Election, Protocol, Reason, Row, rows};
 use cap_model::{Availability, Operation, Shape, Side};
@@ -29,7 +29,7 @@ fn quorum_loss_a_star_around_a_follower() {
     assert_eq!(words(&rows), [Availability::Partly(centre)]);
     assert!(rows[0].is_leader_changed);
     assert_eq!(rows[0].leaders, centre);
-    // Without check-quorum the centre hears the old leader for ever (Howard and Abraham 2020).
+    // Without check-quorum the centre hears the old leader forever (Howard and Abraham 2020).
     let rows = led(Election::PreVote, 0, &star);
     assert_eq!(words(&rows), [Availability::None]);
     let bound = Reason::Bound { leader: NodeId(0), hearing: centre };

@@ -1,4 +1,4 @@
-//! The rows: definitions spelt out, laws, and what is refused.
+//! Rows of the matrix: definitions, laws and invalid inputs.
 
 use cap_model::partition::{
     Election, PartitionError, Protocol, Reason, Row, Word, named_shapes, rows,
@@ -121,7 +121,8 @@ fn what_is_kept_is_attainable() {
         for shape in link_states(3).unwrap() {
             for row in rows(&protocol, &shape).unwrap() {
                 let Some(model) = row.model else { continue };
-                // A model that is kept is implied by one that could be, or is one of several beside each other.
+                // A model that is kept is implied by one that could be, or is one of several beside
+                // each other.
                 let is_attainable = row.attainable.iter().any(|best| best.implies(model));
                 assert!(is_attainable, "{shape}: {model} of {:?} by {protocol:?}", row.attainable);
             }
@@ -172,7 +173,8 @@ fn attainable_follows_the_availability() {
 
 #[test]
 fn one_side_that_does_both_can_keep_one_order() {
-    // Reads at any replica and writes at a majority: what the minority reads is a prefix of one log.
+    // Reads at any replica and writes at a majority: what the minority reads is a prefix of one
+    // log.
     let split = Shape::split(3, side(&[0])).unwrap();
     let attained = |read, write| {
         let rows = rows(&Protocol::partial(3, read, write).unwrap(), &split).unwrap();

@@ -1,4 +1,4 @@
-//! How long a leader change takes, against the model played through event by event.
+//! The failover time distribution, checked against a discrete-event simulation of the model.
 
 use cap_model::partition::{
     Election, LeaderChange, LeaderTiming, PartitionError, Protocol, Row, Succession, rows,
@@ -26,7 +26,7 @@ fn played(timing: &LeaderTiming, succession: &Succession, dice: &mut Dice) -> f6
     let (interval, delay) = (timing.heartbeat_interval_ms(), timing.one_way_delay_ms());
     let mut heard = -interval * dice.share();
     if succession.waits_for_step_down {
-        // The old leader's checks: the first one that finds no answer of the last timeout.
+        // The old leader's checks: the first one that finds no response of the last timeout.
         let last_answer = -interval * dice.share();
         let mut check = from * dice.share();
         while check - last_answer <= from {
@@ -182,7 +182,7 @@ fn rows_say_how_long_a_change_takes() {
     // Deaf and still heard: first it must notice.
     let deaf = median(&Shape::one_way(5, side(&[0])).unwrap());
     assert!(deaf[0] > alone[0] + 150.0);
-    // Rows without an answer have no outage.
+    // Rows without a response have no outage.
     let rows = changed(&Shape::split(5, side(&[0])).unwrap(), Election::CheckQuorum);
     assert!(rows[0].outage.is_none() && rows[1].outage.is_some());
 }

@@ -1,4 +1,4 @@
-//! The named shapes: no name decides which are told, nor what is left in them.
+//! The named shapes are invariant under permutations of the nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
