@@ -66,7 +66,7 @@ pub use node::{Node, Nodes};
 /// use transport::NodeId;
 /// use transport::cluster::Cluster;
 ///
-/// // `Greatest`, of the crate page, tells its peers the greatest number it has heard of.
+/// // `Greatest` sends its peers the largest number that it has received.
 /// let [one, two, three] = [1, 2, 3].map(NodeId);
 /// let mut cluster = Cluster::<Greatest>::new([one, two, three], |_| vec![one, two, three]).start()?;
 ///

@@ -46,7 +46,7 @@
 //! use transport::cluster::Cluster;
 //! use transport::groups::{Config, GroupId, Groups, Request};
 //!
-//! // `Greatest`, of the crate page, twice on each of three nodes.
+//! // Two groups of `Greatest`, a maximum register, on each of three nodes.
 //! let nodes = [1, 2, 3].map(NodeId);
 //! let (old, new) = (GroupId(1), GroupId(2));
 //! let config = |_| Config::new([old, new].map(|group| (group, nodes.to_vec())));
