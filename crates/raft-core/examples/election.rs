@@ -37,7 +37,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     cluster.run(Duration::from_secs(1))?;
     for node in NODES {
         for event in cluster.events(node) {
-            // A leader begins its term with an entry that has no command.
+            // A leader begins its term with a no-op entry, which has no command.
             if let Event::Committed(batch) = event
                 && !batch.entries().is_empty()
             {

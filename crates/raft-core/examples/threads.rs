@@ -1,4 +1,4 @@
-//! Raft on three threads, connected by channels. A thread sleeps until a message, a request or a timer.
+//! Three Raft nodes on threads, connected by channels and driven by `transport::Driver`.
 //!
 //! Run it with `cargo run -p raft-core --example threads`.
 
@@ -15,7 +15,7 @@ type Failure = Box<dyn Error + Send + Sync>;
 
 const NODES: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 
-/// Runs one node until its client hangs up.
+/// Runs one node until its client disconnects.
 fn run(
     mut endpoint: ChannelEndpoint<Message<String>>,
     requests: Receiver<Request<String>>,
@@ -36,7 +36,8 @@ fn run(
         }
         while let Some(output) = driver.next_output(&mut endpoint)? {
             match output {
-                // These nodes never restart. A server appends to a file here, and calls fsync below.
+                // These nodes never restart. A server appends to a file here, and calls fsync
+                // below.
                 Output::Write { .. } => {}
                 Output::Sync(token) => driver.durable(token, clock())?,
                 Output::Event(event) => events.send((node, event))?,

@@ -1,7 +1,7 @@
-//! Batches: runs of entries of one term that share one allocation, and chains of them.
+//! Log entries: batches of one term that share an allocation, and contiguous sequences of batches.
 //!
-//! A batch is what a leader appends at once. The log, every message and every record hold the same
-//! memory; a part of a batch is a narrower view of it.
+//! The leader appends one batch at a time. The log, messages and records all reference the same
+//! commands, so replication copies none; slicing a batch narrows the view.
 
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -13,14 +13,14 @@ use core::mem::size_of_val;
 
 use crate::{Index, Position, Term};
 
-/// The most bytes of a message besides its entries: numbers of variable length and the tag.
+/// Upper bound on a message's overhead: its tag and variable-length integers.
 pub(crate) const MESSAGE_BYTES: usize = 64;
-/// The most bytes of a batch besides its commands.
+/// Upper bound on a batch's overhead.
 const BATCH_BYTES: usize = 28;
-/// The bytes that a command may need besides its weight, for a length or the width of a number.
+/// Upper bound on a command's overhead: a length prefix or a wider integer.
 const COMMAND_BYTES: usize = 5;
 
-/// How many of the commands fit into one append or record of this size; at least one.
+/// The number of commands that fit into one append or record; at least 1.
 pub(crate) fn count_within<T: Command>(
     commands: &[T],
     entries_max: usize,
@@ -30,8 +30,8 @@ pub(crate) fn count_within<T: Command>(
     prefix(commands, entries_max, bytes_max, COMMAND_BYTES)
 }
 
-/// The length of the longest beginning within both limits, where each command costs `each` bytes
-/// besides its weight; at least 1.
+/// The length of the longest prefix within both limits; at least 1. Each command costs its weight
+/// plus `each` bytes.
 fn prefix<T: Command>(commands: &[T], entries_max: usize, bytes_max: usize, each: usize) -> usize {
     let mut bytes = 0_usize;
     let fits = |command: &&T| {
@@ -42,11 +42,12 @@ fn prefix<T: Command>(commands: &[T], entries_max: usize, bytes_max: usize, each
     commands.take_while(fits).count().max(1)
 }
 
-/// The payload of a log entry.
+/// A state machine command: the payload of a log entry.
 ///
-/// Raft only asks for its weight, to bound the size of messages and records. A type with text, bytes or
-/// lists should say how long they are: the default is the size of the value itself. An environment that can
-/// measure records, such as the crate `runtime`, corrects a weight that is too low, at the price of smaller batches.
+/// Raft needs only a command's *weight*, an estimate of its encoded size, to bound messages and
+/// records. The default is `size_of_val`, so override it for a type that contains strings, bytes or
+/// lists. An environment that can measure records, such as the `runtime` crate, corrects an
+/// underestimate at the cost of smaller batches.
 ///
 /// ```
 /// use raft_core::Command;
@@ -56,20 +57,23 @@ fn prefix<T: Command>(commands: &[T], entries_max: usize, bytes_max: usize, each
 /// assert_eq!((String::from("x = 1").weight_bytes(), 7_i64.weight_bytes()), (5, 8));
 /// ```
 pub trait Command: Sized {
-    /// Whether each command is encoded and decoded once before it enters the log or a snapshot. A command that fails is
-    /// rejected with [`Refusal::Undecodable`](crate::Refusal::Undecodable); in the log it would prevent every restart.
+    /// Whether to check that each command survives encoding and decoding before it enters the log
+    /// or a snapshot. A command that fails is rejected with
+    /// [`Refusal::Undecodable`](crate::Refusal::Undecodable), because in the log it would make
+    /// every restart fail.
     ///
-    /// Set it to `false` only for a type of which every value is known to decode. The check needs an environment that encodes,
-    /// such as the crate `runtime`.
+    /// Set it to `false` only if every value of the type is known to decode. The check runs only in
+    /// an environment that encodes records, such as the `runtime` crate.
     const VERIFY_ENCODING: bool = true;
 
-    /// At least how many bytes its fields take on a wire. Raft adds some for the length of one text.
+    /// The encoded size of the command's fields in bytes, or more. Raft adds room for one length
+    /// prefix.
     fn weight_bytes(&self) -> usize {
         size_of_val(self)
     }
 
-    /// Whether applying it can take long. A page of committed entries then ends with it, so that the node hears its peers before it
-    /// applies the next one.
+    /// Whether applying the command can take long. A slow command ends a page of committed entries,
+    /// so that the node processes messages before it applies the next command.
     fn is_slow(&self) -> bool {
         false
     }
@@ -123,9 +127,9 @@ impl Command for Vec<u8> {
     }
 }
 
-/// Consecutive entries of one term: commands, or the one blank entry with which a leader begins.
+/// Consecutive log entries of one term: commands, or a single no-op entry (§8).
 ///
-/// Never empty. Cloning and slicing share the commands.
+/// A batch is never empty. Clones and slices share the commands.
 ///
 /// ```
 /// use raft_core::{Batch, Index, Term};
@@ -137,24 +141,26 @@ impl Command for Vec<u8> {
 pub struct Batch<T> {
     term: Term,
     first: Index,
-    /// None: the blank entry, which counts as one.
+    /// `None` for a no-op entry, which occupies one index.
     shared: Option<Arc<[T]>>,
-    /// The part of the commands that the batch shows. Narrow numbers keep a message within 128 bytes,
-    /// which compilers copy without a call.
+    /// The visible range of `shared`. With `u32` a message stays within 128 bytes, which the
+    /// compiler copies inline.
     start: u32,
     end: u32,
     weight_bytes: usize,
 }
 
 impl<T: Command> Batch<T> {
-    /// The blank entry of a new leader.
+    /// Creates the no-op entry that a leader appends at the start of its term (§8).
     #[must_use]
     pub const fn blank(term: Term, index: Index) -> Self {
         Self { term, first: index, shared: None, start: 0, end: 1, weight_bytes: 0 }
     }
 
-    /// A batch of `commands` from index `first` on; `None` when there are none or more than `u32::MAX`,
-    /// when `first` is 0, or when the indexes would overflow.
+    /// Creates a batch of `commands` that starts at index `first`.
+    ///
+    /// Returns `None` if there are no commands or more than `u32::MAX`, if `first` is 0, or if the
+    /// indexes would overflow.
     pub fn commands(
         term: Term,
         first: Index,
@@ -169,8 +175,9 @@ impl<T: Command> Batch<T> {
         Some(Self { term, first, shared: Some(shared), start: 0, end, weight_bytes })
     }
 
-    /// Shows a command as a batch, and gives it back with the answer; `None` if a copy of the batch is left.
-    pub(crate) fn lend<A>(command: T, look: impl FnOnce(Self) -> A) -> Option<(T, A)> {
+    /// Passes the command to `look` as a batch, then returns it with the result. `None` if `look`
+    /// kept a clone of the batch.
+    pub(crate) fn inspect<A>(command: T, look: impl FnOnce(Self) -> A) -> Option<(T, A)> {
         let weight_bytes = command.weight_bytes();
         let one = Arc::new([command]);
         let shared: Arc<[T]> = one.clone();
@@ -181,15 +188,15 @@ impl<T: Command> Batch<T> {
         Some((command, answer))
     }
 
-    /// The same batch, which is heavier than its commands say if it takes more bytes in a message.
+    /// Raises the weight to match the measured size, if the commands underestimate it.
     pub(crate) fn with_message_bytes(mut self, bytes: usize) -> Self {
-        // A record has a tag besides.
+        // A record has one more byte, for its tag.
         let lacking = bytes.saturating_sub(self.message_bytes().saturating_add(1));
         self.weight_bytes = self.weight_bytes.saturating_add(lacking);
         self
     }
 
-    /// The part between `from` and `to`, both included; `None` when nothing lies there.
+    /// Returns the entries in `from..=to`, or `None` if the batch has none of them.
     #[must_use]
     #[inline]
     pub fn slice(&self, from: Index, to: Index) -> Option<Self> {
@@ -199,7 +206,7 @@ impl<T: Command> Batch<T> {
         self.part(from, to)
     }
 
-    /// The part from `from` on.
+    /// The suffix that starts at `from`.
     #[inline]
     pub(crate) fn into_end(self, from: Index) -> Option<Self> {
         if from <= self.first {
@@ -228,20 +235,20 @@ impl<T: Command> Batch<T> {
         })
     }
 
-    /// The longest beginning of the batch within both limits, but at least its first entry: an
-    /// entry heavier than the limit still has to travel.
+    /// Returns the longest prefix within both limits. It always includes the first entry, because
+    /// an oversized entry must still be replicated.
     #[must_use]
     pub fn beginning(&self, entries_max: usize, bytes_max: usize) -> Self {
         self.clone().cut(entries_max, bytes_max, 0)
     }
 
-    /// As [`beginning`](Self::beginning), without another view of the same memory.
+    /// Like [`beginning`](Self::beginning), without a clone.
     #[inline]
     pub(crate) fn into_beginning(self, entries_max: usize, bytes_max: usize) -> Self {
         self.cut(entries_max, bytes_max, 0)
     }
 
-    /// The beginning up to the first slow command.
+    /// The prefix up to and including the first slow command.
     #[inline]
     pub(crate) fn into_quick(self) -> Self {
         let slow = self.entries().iter().position(Command::is_slow);
@@ -249,14 +256,14 @@ impl<T: Command> Batch<T> {
         beginning.unwrap_or(self)
     }
 
-    /// The longest beginning that fits into a message with `bytes_max` bytes left, at least one entry.
+    /// The longest prefix that fits into `bytes_max` bytes of a message; at least one entry.
     #[inline]
     pub(crate) fn into_fitting(self, entries_max: usize, bytes_max: usize) -> Self {
         let bytes_max = bytes_max.saturating_sub(self.head_bytes());
         self.cut(entries_max, bytes_max, COMMAND_BYTES)
     }
 
-    /// At most how many bytes the batch takes in a message.
+    /// Upper bound on the encoded size of the batch.
     pub(crate) fn message_bytes(&self) -> usize {
         self.weight_with(COMMAND_BYTES).saturating_add(self.head_bytes())
     }
@@ -281,7 +288,7 @@ impl<T: Command> Batch<T> {
         self.weight_bytes.saturating_add(commands.saturating_mul(each))
     }
 
-    /// The size of term, first index, count and tag: integers of variable length.
+    /// The encoded size of the term, first index, count and tag.
     fn head_bytes(&self) -> usize {
         let count = match &self.shared {
             None => 0,
@@ -306,7 +313,7 @@ pub(crate) fn weight<T: Command>(commands: &[T]) -> usize {
 }
 
 impl<T> Batch<T> {
-    /// The term of all its entries.
+    /// The term of the entries.
     #[must_use]
     pub const fn term(&self) -> Term {
         self.term
@@ -329,14 +336,14 @@ impl<T> Batch<T> {
         Position { term: self.term, index: self.last() }
     }
 
-    /// How many entries it holds, at least 1.
+    /// The number of entries; at least 1.
     #[must_use]
     #[expect(clippy::len_without_is_empty, reason = "a batch is never empty")]
     pub const fn len(&self) -> usize {
         (self.end - self.start) as usize
     }
 
-    /// The commands in order; none for a blank entry, which still takes one index.
+    /// The commands in log order. Empty for a no-op entry, which still occupies one index.
     #[must_use]
     pub fn entries(&self) -> &[T] {
         let shared = self.shared.as_deref().unwrap_or_default();
@@ -344,14 +351,14 @@ impl<T> Batch<T> {
         shared.get(part).unwrap_or_default()
     }
 
-    /// The command at `index`; `None` outside the batch and for a blank entry.
+    /// The command at `index`, or `None` outside the batch and for a no-op entry.
     #[must_use]
     pub fn command(&self, index: Index) -> Option<&T> {
         let offset = index.0.checked_sub(self.first.0)?;
         self.entries().get(usize::try_from(offset).ok()?)
     }
 
-    /// Whether it is the blank entry of a new leader.
+    /// Whether this is an entry without a command: a no-op or a configuration entry.
     #[must_use]
     pub const fn is_blank(&self) -> bool {
         self.shared.is_none()
@@ -378,7 +385,7 @@ impl<T> Clone for Batch<T> {
     }
 }
 
-// Two batches are equal when they say the same, whatever memory they view.
+// Equality compares contents, not allocations.
 impl<T: PartialEq> PartialEq for Batch<T> {
     fn eq(&self, other: &Self) -> bool {
         self.term == other.term
@@ -405,9 +412,10 @@ impl<T: fmt::Debug> fmt::Debug for Batch<T> {
     }
 }
 
-/// A gapless chain of batches with terms that never fall: the payload of an append.
+/// The entries of an AppendEntries request: contiguous batches with non-decreasing terms.
 ///
-/// It can only be built valid, from a wire too. The common chain of one batch allocates nothing.
+/// Construction and deserialization both enforce this. A sequence of one batch, the common case,
+/// does not allocate.
 ///
 /// ```
 /// use raft_core::{Batch, Entries, EntriesError, Index, Term};
@@ -420,7 +428,7 @@ impl<T: fmt::Debug> fmt::Debug for Batch<T> {
 #[derive(Eq, Hash, PartialEq)]
 pub struct Entries<T> {
     head: Option<Batch<T>>,
-    /// The others, if there are any.
+    /// The batches after the first.
     #[expect(
         clippy::box_collection,
         reason = "rarely there: one word instead of three keeps messages small"
@@ -428,14 +436,14 @@ pub struct Entries<T> {
     tail: Option<Box<Vec<Batch<T>>>>,
 }
 
-/// Why batches are not a chain.
+/// The reason why batches do not form valid [`Entries`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum EntriesError {
-    /// A batch does not begin where the one before it ends.
+    /// A batch does not start right after the previous one.
     #[error("a batch does not begin where the one before it ends")]
     Gap,
-    /// A term is lower than the one before it.
+    /// A batch has a lower term than the previous one.
     #[error("a term is lower than the one before it")]
     TermFalls,
     /// A batch is empty, begins at index 0, or overflows the index space.
@@ -444,17 +452,17 @@ pub enum EntriesError {
 }
 
 impl<T> Entries<T> {
-    /// No entries: a heartbeat.
+    /// Creates an empty sequence, as in a heartbeat.
     #[must_use]
     pub const fn none() -> Self {
         Self { head: None, tail: None }
     }
 
-    /// Chains batches.
+    /// Creates a sequence from batches.
     ///
     /// # Errors
     ///
-    /// The batches have a gap, or their terms fall.
+    /// The batches have a gap, or their terms decrease.
     pub fn new(batches: impl IntoIterator<Item = Batch<T>>) -> Result<Self, EntriesError> {
         let mut chain = Self::none();
         for batch in batches {
@@ -463,11 +471,11 @@ impl<T> Entries<T> {
         Ok(chain)
     }
 
-    /// Adds a batch at the end.
+    /// Appends a batch.
     ///
     /// # Errors
     ///
-    /// The batch does not follow; the chain stays as it was.
+    /// The batch leaves a gap or has a lower term. The sequence is unchanged.
     pub fn push(&mut self, batch: Batch<T>) -> Result<(), EntriesError> {
         if let Some(before) = self.last_batch() {
             if before.last().0.checked_add(1) != Some(batch.first().0) {
@@ -488,7 +496,7 @@ impl<T> Entries<T> {
         self.head.iter().chain(self.tail.iter().flat_map(|tail| tail.iter()))
     }
 
-    /// Whether `take` accepts the batches, in order and up to the first that it does not.
+    /// Passes the batches to `take` in order, and stops at the first `false`.
     #[inline]
     pub(crate) fn all_taken(self, mut take: impl FnMut(Batch<T>) -> bool) -> bool {
         self.head.is_none_or(&mut take)
@@ -518,7 +526,7 @@ impl<T> Entries<T> {
         self.end().map(|end| end.index)
     }
 
-    /// How many entries it holds.
+    /// The number of entries.
     #[must_use]
     pub fn len(&self) -> usize {
         self.batches().map(Batch::len).sum()
@@ -531,14 +539,14 @@ impl<T> Entries<T> {
         weights.fold(0, usize::saturating_add)
     }
 
-    /// Whether it holds none.
+    /// Whether there are no entries.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.head.is_none()
     }
 }
 
-// A copy shares the commands, which need not be cloned.
+// Not derived: a clone shares the commands, so `T` need not be `Clone`.
 impl<T> Clone for Entries<T> {
     #[inline]
     fn clone(&self) -> Self {

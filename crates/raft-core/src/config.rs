@@ -1,22 +1,22 @@
-//! Configuration: who votes, which votes are enough, how long to wait, how much to hold.
+//! Node configuration: initial voters, quorums, timeouts and limits.
 //!
-//! # Which quorum for what
+//! # Read and write quorums
 //!
-//! The paper says "majority" everywhere, and needs only that certain ones meet (Howard, Malkhi and
-//! Spiegelman, *Flexible Paxos*, 2016). With a quorum system each use says which of the two kinds it
-//! needs:
+//! The Raft paper uses majorities throughout, but safety requires only that certain quorums
+//! intersect (Howard, Malkhi and Spiegelman, *Flexible Paxos*, 2016). Each use needs one of two
+//! kinds:
 //!
-//! | use | quorum | because |
+//! | use | quorum | reason |
 //! |---|---|---|
-//! | votes of an election (§5.2) | read | it must meet every quorum that committed an entry: one of its voters then holds the entry, and denies its vote to a log without it (leader completeness, §5.4.3) |
-//! | pre-votes (dissertation §9.6) | read | they ask whether an election would succeed |
-//! | copies that commit an entry (§5.3, §5.4.2) | write | every later election must meet it |
-//! | answers to a read round (dissertation §6.4) | write | whoever answers has not voted in a newer term yet. A newer leader needs a read quorum, so the vote of one who answered, so it is elected only after the read was asked |
-//! | quorum check (dissertation §6.2) | write | a leader that hears less can neither commit nor serve a read |
+//! | election (§5.2) | read | It intersects every quorum that committed an entry. The common voter has the entry and rejects a candidate that lacks it (Leader Completeness, §5.4.3). |
+//! | Pre-Vote (dissertation §9.6) | read | It predicts the result of an election. |
+//! | commitment (§5.3, §5.4.2) | write | Every later election quorum must intersect it. |
+//! | ReadIndex heartbeats (dissertation §6.4) | write | No responder has voted in a newer term yet. A newer leader needs the vote of one of them, so it is elected after the read arrived. |
+//! | CheckQuorum (dissertation §6.2) | write | With fewer responses a leader can neither commit nor serve reads. |
 //!
-//! Two read quorums must meet each other as well: both could otherwise elect in one term, each voter
-//! voting once (election safety, §5.2). [`Config::quorums`] refuses a system in which they do not.
-//! Two write quorums need not meet: one term has one leader, and terms meet through elections.
+//! Any two read quorums must also intersect, or two candidates could win one term (Election Safety,
+//! §5.2). [`Config::quorums`] rejects such a system. Write quorums need not intersect each other: a
+//! term has one leader, and elections connect the terms.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -32,33 +32,33 @@ use error::VOTERS_MAX;
 
 const COMMAND_BYTES_MAX: usize = 64 << 20;
 const APPEND_BYTES_MAX: usize = 1 << 20;
-/// The most bytes of a message or record besides its commands.
+/// Upper bound on the overhead of a message or record.
 pub(crate) const OVERHEAD_BYTES: usize =
     crate::batch::MESSAGE_BYTES + crate::members::MEMBERS_BYTES;
 
-/// A checked configuration of one node.
+/// The validated configuration of one node.
 ///
-/// Made by [`Config::new`] with usable defaults, changed by the methods named like its fields.
+/// [`Config::new`] sets the defaults below. Each setting has a builder method of the same name.
 ///
-/// | field | default | change it when |
+/// | setting | default | when to change it |
 /// |---|---|---|
-/// | `quorums` | a majority of the voters | some voters are more dependable, or commits should be cheaper than elections. It must be equal on all nodes |
-/// | `election_timeout` | 150 ms | a network round trip and a disk sync are together not well below it. Drawn between this and twice this |
-/// | `heartbeat_interval` | 30 ms | idle traffic matters; keep it below a third of the election timeout |
-/// | `append_entries_max` | 1,024 | a message must stay smaller |
-/// | `append_bytes_max` | 1 MiB, or what fits into a frame | messages must stay smaller |
-/// | `command_bytes_max` | 64 MiB, or what fits into a frame | clients should be refused earlier. A command above `append_bytes_max` travels alone |
-/// | `appends_in_flight_max` | 64 | round trips are long: raise it |
-/// | `open_bytes_max` | 64 MiB | memory for proposals that wait for a disk or a quorum must be smaller |
-/// | `requests_max` | 65,536 | memory for waiting requests must be smaller |
-/// | `fate_patience` | 10 s | clients give up earlier on a request whose leader was deposed |
-/// | `disk_patience` | 5 s | a leader should leave office earlier when its own disk hangs |
-/// | `kept_bytes_max` | 16 MiB | followers are often further behind than that: they then need a snapshot |
-/// | `election_delay` | 0 | this node should lead only if no other one can |
-/// | `last_applied` | none | the application keeps its state in a database of its own |
-/// | `members_change` | no | voters are added, removed or replaced while the cluster runs |
-/// | `follower_reads` | no | followers should serve reads |
-/// | `lease_reads` | no | reads should cost no round trip, and the clocks are known to be good enough |
+/// | `quorums` | majorities | Some voters are more reliable, or commits should be cheaper than elections. Must be the same on all nodes. |
+/// | `election_timeout` | 150 ms | It must be well above a round trip plus an fsync. Each timeout is randomized between this value and twice it. |
+/// | `heartbeat_interval` | 30 ms | To reduce idle traffic. Keep it below a third of the election timeout. |
+/// | `append_entries_max` | 1,024 | To make messages smaller. |
+/// | `append_bytes_max` | 1 MiB, or the frame size | To make messages smaller. |
+/// | `command_bytes_max` | 64 MiB, or the frame size | To reject smaller commands. A command above `append_bytes_max` is sent alone. |
+/// | `appends_in_flight_max` | 64 | Raise it for links with a long round trip. |
+/// | `open_bytes_max` | 64 MiB | To limit the memory of proposals that are not yet durable or committed. |
+/// | `requests_max` | 65,536 | To limit the memory of pending requests. |
+/// | `fate_patience` | 10 s | Clients of a deposed leader should time out sooner. |
+/// | `disk_patience` | 5 s | A leader with a stalled disk should step down sooner. |
+/// | `kept_bytes_max` | 16 MiB | Followers often lag by more than this, and so need a snapshot. |
+/// | `election_delay` | 0 | This node should become leader only if no other node can. |
+/// | `last_applied` | none | The state machine is persistent. |
+/// | `members_change` | off | To allow membership changes. |
+/// | `follower_reads` | off | To serve reads on followers. |
+/// | `lease_reads` | off | To serve reads without a round trip, if clock drift is bounded. |
 ///
 /// ```
 /// use core::time::Duration;
@@ -75,7 +75,7 @@ pub(crate) const OVERHEAD_BYTES: usize =
 pub struct Config {
     id: NodeId,
     voters: Vec<NodeId>,
-    /// Its members are the voters, in the same order: a member's place is the voter's slot.
+    /// Has the same members as `voters`, in the same order.
     quorums: QuorumSystem<NodeId>,
     pub(crate) election_timeout_ns: u64,
     pub(crate) heartbeat_interval_ns: u64,
@@ -90,22 +90,24 @@ pub struct Config {
     pub(crate) kept_bytes_max: usize,
     pub(crate) election_delay_ns: u64,
     pub(crate) last_applied: Index,
-    /// Changes of the members are allowed, so a member may be unknown here.
+    /// Membership changes are enabled, so messages may come from members that this node does not
+    /// know yet.
     pub(crate) is_open: bool,
-    /// The node learns its members from the log.
+    /// The node learns the membership from the log.
     is_joining: bool,
     pub(crate) follower_reads: bool,
-    /// How long after a round began its leader still leads, on the leader's clock.
+    /// The lease duration, measured on the leader's clock from the start of a heartbeat round.
     pub(crate) lease_ns: Option<u64>,
     lease_drift_per_mille: u32,
 }
 
 impl Config {
-    /// A configuration with the defaults of the table above: a majority elects and commits.
+    /// Creates the configuration of a node of a new cluster, with majority quorums and the defaults
+    /// above.
     ///
     /// # Errors
     ///
-    /// `id` is not among `voters`, one of them is named twice, or there are more than 64.
+    /// `voters` does not contain `id`, contains a duplicate, or has more than 64 nodes.
     pub fn new(id: NodeId, voters: impl IntoIterator<Item = NodeId>) -> Result<Self, ConfigError> {
         let mut voters: Vec<NodeId> = voters.into_iter().collect();
         voters.sort_unstable();
@@ -147,16 +149,18 @@ impl Config {
         })
     }
 
-    /// The last entry in the state of the application, if that survives a restart by itself. The node hands over no
-    /// command of this entry and those before it.
+    /// Sets `lastApplied` for a persistent state machine. The node delivers no command at or below
+    /// this index.
     ///
-    /// Write the index and the state in one transaction. The state may be older than the newest snapshot:
-    /// [`Event::Restore`](crate::Event::Restore) then replaces it as a whole, and the new index counts from
-    /// `is_last` on.
+    /// Store the index and the state in one transaction. If the state is older than the latest
+    /// snapshot, [`Event::Restore`](crate::Event::Restore) replaces it entirely; store the
+    /// snapshot's index with the chunk that has `is_last`.
     ///
-    /// It may also be ahead of the log on this node's disk. The node then follows a leader, but neither campaigns nor votes for a
-    /// log that ends before `index`. So a restored database beside an empty log founds no cluster: the node warns
-    /// (`state-ahead-of-log`), and rejects requests with [`Refusal::StateAheadOfLog`](crate::Refusal::StateAheadOfLog).
+    /// The state may also be ahead of this node's log. The node then follows a leader, but does not
+    /// campaign, and does not vote for a candidate whose log ends before `index`. A restored
+    /// database with an empty log therefore cannot bootstrap a cluster: the node warns
+    /// (`state-ahead-of-log`) and rejects requests with
+    /// [`Refusal::StateAheadOfLog`](crate::Refusal::StateAheadOfLog).
     ///
     /// ```
     /// use std::time::Duration;
@@ -186,9 +190,10 @@ impl Config {
         self
     }
 
-    /// The configuration of a node that joins a running cluster with an empty disk. It learns the
-    /// members from the log, and neither votes nor campaigns before. Add it there as a learner first:
-    /// see [`Request::Change`](crate::Request::Change).
+    /// Creates the configuration of a node that joins a running cluster with an empty log.
+    ///
+    /// The node learns the membership from the leader and does not campaign until it is a voter.
+    /// Add it as a learner first: see [`Request::Change`](crate::Request::Change).
     ///
     /// ```
     /// use raft_core::{Config, Raft};
@@ -199,19 +204,20 @@ impl Config {
     ///
     /// # Errors
     ///
-    /// None today.
+    /// Never fails.
     pub fn joining(id: NodeId) -> Result<Self, ConfigError> {
         Ok(Self { is_open: true, is_joining: true, ..Self::new(id, [id])? })
     }
 
-    /// Sets the quorums, if they are not majorities. Votes must be a *read* quorum; the copies that
-    /// commit an entry, and the answers that a leader needs, a *write* quorum. The top of
-    /// `src/config.rs` says why. Every node of a cluster must be given an equal system.
+    /// Replaces majorities with another quorum system, which must be the same on every node.
+    ///
+    /// An election needs a *read* quorum. Commitment, ReadIndex and CheckQuorum need a *write*
+    /// quorum.
     ///
     /// # Errors
     ///
-    /// The members of the system are not exactly the voters, or two of its read quorums do not meet,
-    /// so that two candidates of one term could both win.
+    /// The system's members are not exactly the voters, or two read quorums are disjoint, so that
+    /// two candidates could win the same term.
     ///
     /// ```
     /// use quorum::QuorumSystem;
@@ -219,9 +225,9 @@ impl Config {
     /// use transport::NodeId;
     /// let voters = [1, 2, 3, 4, 5].map(NodeId);
     /// let config = Config::new(NodeId(1), voters)?;
-    /// // Two copies commit; in return an election needs four of the five.
+    /// // Two replicas commit, so an election needs four of the five votes.
     /// let config = config.quorums(QuorumSystem::flexible(voters, 4, 2).unwrap())?;
-    /// // Two votes elect? Then nodes 1 and 2 could elect one leader, 3 and 4 another.
+    /// // With two votes, nodes 1 and 2 could elect one leader, and 3 and 4 another.
     /// let error = config.quorums(QuorumSystem::flexible(voters, 2, 4).unwrap()).unwrap_err();
     /// let (first, second) = ([1, 2].map(NodeId).into(), [3, 4, 5].map(NodeId).into());
     /// assert_eq!(error, ConfigError::TwoLeaders { first, second });
@@ -241,68 +247,71 @@ impl Config {
         Ok(self)
     }
 
-    /// The least time without a leader before a node campaigns. Each wait is drawn between this and
-    /// twice this (§5.2). It must be above the heartbeat interval.
+    /// Sets the minimum election timeout. Each timeout is randomized between this value and twice
+    /// it (§5.2).
     ///
     /// # Errors
     ///
-    /// It is not above the heartbeat interval.
+    /// The timeout is not longer than the heartbeat interval.
     pub fn election_timeout(mut self, timeout: Duration) -> Result<Self, ConfigError> {
         self.election_timeout_ns = nanos(timeout);
         self.checked_timing()
     }
 
-    /// How often an idle leader shows that it lives.
+    /// Sets the interval between the leader's heartbeats.
     ///
     /// # Errors
     ///
-    /// It is zero, or not below the election timeout.
+    /// The interval is zero, or not shorter than the election timeout.
     pub fn heartbeat_interval(mut self, interval: Duration) -> Result<Self, ConfigError> {
         self.heartbeat_interval_ns = nanos(interval);
         self.checked_timing()
     }
 
-    /// The most entries of one append.
+    /// Sets the maximum number of entries in one AppendEntries request.
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The limit is zero.
     pub fn append_entries_max(mut self, entries_max: usize) -> Result<Self, ConfigError> {
         self.append_entries_max = positive(entries_max, "append_entries_max")?;
         Ok(self)
     }
 
-    /// The most bytes of one append or record. A single heavier command still travels, alone.
+    /// Sets the maximum size of one AppendEntries request or record. A larger command is sent
+    /// alone.
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The limit is zero.
     pub fn append_bytes_max(mut self, bytes_max: usize) -> Result<Self, ConfigError> {
         self.append_bytes_max = positive(bytes_max, "append_bytes_max")?;
         Ok(self)
     }
 
-    /// The most unanswered appends per follower.
+    /// Sets the pipelining window: the maximum number of unacknowledged AppendEntries requests per
+    /// follower.
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The limit is zero.
     pub fn appends_in_flight_max(mut self, appends_max: usize) -> Result<Self, ConfigError> {
         self.appends_in_flight_max = positive(appends_max, "appends_in_flight_max")?;
         Ok(self)
     }
 
-    /// The most requests that may wait at this node; further ones are refused as overload.
+    /// Sets the maximum number of pending client requests. Further requests are rejected as
+    /// overload.
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The limit is zero.
     pub fn requests_max(mut self, requests_max: usize) -> Result<Self, ConfigError> {
         self.requests_max = positive(requests_max, "requests_max")?;
         Ok(self)
     }
 
-    /// How long a deposed leader waits to learn the fate of its proposals before it answers
+    /// Sets how long a deposed leader waits to learn the outcome of its proposals before it reports
     /// [`Outcome::Unknown`](crate::Outcome::Unknown).
     #[must_use]
     pub fn fate_patience(mut self, patience: Duration) -> Self {
@@ -310,76 +319,86 @@ impl Config {
         self
     }
 
-    /// The largest command, by [`weight_bytes`](crate::Command::weight_bytes). A proposal above it is
-    /// refused with both sizes.
+    /// Sets the maximum size of a command, by [`weight_bytes`](crate::Command::weight_bytes). A
+    /// larger proposal is rejected.
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The limit is zero.
     pub fn command_bytes_max(mut self, bytes_max: usize) -> Result<Self, ConfigError> {
         self.command_bytes_max = positive(bytes_max, "command_bytes_max")?;
         Ok(self)
     }
 
-    /// The most bytes of proposals that wait for this node's disk, and as many that wait for a quorum.
-    /// Further ones wait outside the log, again up to this size; then they are refused as overload.
+    /// Sets the backpressure limit for proposals, in bytes.
+    ///
+    /// It applies separately to entries that are not yet durable on the leader, to uncommitted
+    /// entries, and to proposals buffered outside the log. When the buffer is full, proposals are
+    /// rejected as overload.
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The limit is zero.
     pub fn open_bytes_max(mut self, bytes_max: usize) -> Result<Self, ConfigError> {
         self.open_bytes_max = positive(bytes_max, "open_bytes_max")?;
         Ok(self)
     }
 
-    /// How long a leader stays in office while its own disk acknowledges nothing. Until then it
-    /// commits with the disks of the others.
+    /// Sets how long the leader's disk may stall before it steps down. Until then it commits
+    /// entries that are durable on a quorum of followers.
     #[must_use]
     pub fn disk_patience(mut self, patience: Duration) -> Self {
         self.disk_patience_ns = nanos(patience);
         self
     }
 
-    /// How much of the log is kept in memory for followers that are behind, although a snapshot
-    /// contains it.
+    /// Sets how many bytes of log entries stay in memory after a snapshot covers them, so that a
+    /// lagging follower can catch up without a snapshot.
     #[must_use]
     pub const fn kept_bytes_max(mut self, bytes_max: usize) -> Self {
         self.kept_bytes_max = bytes_max;
         self
     }
 
-    /// How much longer than the others this node waits before it campaigns. A node with a delay leads
-    /// when the others cannot: a delay is no veto, which could leave a cluster without a leader.
+    /// Adds a delay to this node's election timeout, which lowers its election priority. The node
+    /// still becomes leader if no other node can.
     #[must_use]
     pub fn election_delay(mut self, delay: Duration) -> Self {
         self.election_delay_ns = nanos(delay);
         self
     }
 
-    /// Allows [`Request::Change`](crate::Request::Change). The node then listens to nodes that it does
-    /// not know: they may have joined without its notice. Set it on every node or on none.
+    /// Enables membership changes ([`Request::Change`](crate::Request::Change)). Set it on all
+    /// nodes or on none.
+    ///
+    /// The node then accepts requests from unknown nodes, which may have joined in entries that it
+    /// has not received yet.
     #[must_use]
     pub const fn members_change(mut self) -> Self {
         self.is_open = true;
         self
     }
 
-    /// Lets followers serve reads: they ask the leader for the commit index. Set it on every node.
+    /// Enables follower reads: a follower obtains the read index from the leader. Set it on every
+    /// node.
     #[must_use]
     pub const fn follower_reads(mut self) -> Self {
         self.follower_reads = true;
         self
     }
 
-    /// Lets the leader serve reads without a round trip while a write quorum has answered lately
-    /// (dissertation §6.4.1). Nodes that hear a leader then grant no vote. Set it on every node.
+    /// Enables lease reads (dissertation §6.4.1). Set it on every node.
     ///
-    /// **Reads are stale if clocks break the bound**: the rate of each clock must be within
-    /// `drift_per_mille` thousandths of real time, a paused machine included.
+    /// While a write quorum has recently acknowledged its heartbeats, the leader serves reads
+    /// without a round trip. In return, a node grants no vote within an election timeout of hearing
+    /// from a leader.
+    ///
+    /// **Reads can be stale if clock drift exceeds the bound.** Every clock must run within
+    /// `drift_per_mille` thousandths of real time, even while its machine is paused.
     ///
     /// # Errors
     ///
-    /// The drift leaves no time for a lease.
+    /// The drift is 1,000 per mille or more.
     pub fn lease_reads(mut self, drift_per_mille: u32) -> Result<Self, ConfigError> {
         if drift_per_mille >= 1_000 {
             let per_mille = drift_per_mille;
@@ -390,8 +409,8 @@ impl Config {
         Ok(self.with_lease())
     }
 
-    /// A voter waits an election timeout on its clock, which may run fast; the leader counts on its
-    /// own, which may run slow.
+    /// Computes the lease duration for the worst case: the voter's clock runs fast and the leader's
+    /// runs slow.
     fn with_lease(mut self) -> Self {
         if self.lease_ns.is_some() {
             let drift = u64::from(self.lease_drift_per_mille);
@@ -401,15 +420,16 @@ impl Config {
         self
     }
 
-    /// The largest message or record of a node with this configuration, in bytes of
+    /// The maximum size of a message or record under this configuration, in bytes of
     /// `transport::Bincode`.
     ///
-    /// The crate `runtime` tells the node how long its frames are, and the node lowers its limits
-    /// ([`Process::fit`](transport::Process::fit)). In another environment call `fit`, or give at least this limit to the frames on
-    /// the wire and on disk.
+    /// The `runtime` crate passes its frame size to [`Process::fit`](transport::Process::fit), and
+    /// the node lowers its limits to match. In another environment, call `fit` or allow frames of
+    /// this size on the wire and on disk.
     ///
-    /// It holds if [`weight_bytes`](crate::Command::weight_bytes) of the commands does not say less than
-    /// they take, and for quorum systems by weights. Expressions add their own size.
+    /// The bound assumes that [`weight_bytes`](crate::Command::weight_bytes) does not
+    /// underestimate, and that quorums are defined by weights. A quorum expression adds its own
+    /// size.
     ///
     /// ```
     /// use raft_core::Config;
@@ -444,12 +464,12 @@ impl Config {
         Ok(())
     }
 
-    /// The members as long as the log names none.
+    /// The membership that applies until the log contains a configuration entry.
     pub(crate) fn members(&self) -> Option<Members> {
         (!self.is_joining).then(|| Members::checked(self.quorums.clone()))
     }
 
-    /// This node.
+    /// The ID of this node.
     #[must_use]
     pub const fn id(&self) -> NodeId {
         self.id
@@ -461,14 +481,16 @@ impl Config {
         self.follower_reads
     }
 
-    /// The voters of a new cluster, this node included, in order. The first leader writes them into the log. From
-    /// then on the log names the members, and this list has no effect: see [`Raft::members`](crate::Raft::members).
+    /// The initial voters, sorted and including this node.
+    ///
+    /// The first leader writes them to the log. After that this list has no effect: see
+    /// [`Raft::members`](crate::Raft::members).
     #[must_use]
     pub fn voters(&self) -> &[NodeId] {
         &self.voters
     }
 
-    /// Which sets of these voters elect (read quorums), and which commit (write quorums).
+    /// The quorum system of the initial voters. Read quorums elect, and write quorums commit.
     ///
     /// ```
     /// use quorum::Side;
@@ -483,7 +505,7 @@ impl Config {
         &self.quorums
     }
 
-    /// The place of a voter in [`voters`](Self::voters).
+    /// The index of a voter in [`voters`](Self::voters).
     fn slot(&self, node: NodeId) -> Option<usize> {
         self.voters.binary_search(&node).ok()
     }

@@ -1,4 +1,4 @@
-//! Requests and events: what the local client asks and hears.
+//! The client interface: requests to a node, and the events that it emits.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -7,11 +7,11 @@ use transport::{EncodingError, Ends, NodeId, RequestId};
 
 use crate::{Batch, Entries, Index, Members, Position, Term};
 
-/// The requests of a client to its node.
+/// A request from the local application.
 ///
-/// Each request gets exactly one final event: [`Event::Refused`], [`Event::Proposed`],
-/// [`Event::Readable`], [`Event::Snapshotted`] or [`Event::Transferred`]. Only a crash of the node ends its
-/// requests without one.
+/// Every request completes with exactly one final event, unless the node crashes first:
+/// [`Event::Refused`], [`Event::Proposed`], [`Event::Readable`], [`Event::Snapshotted`] or
+/// [`Event::Transferred`].
 ///
 /// ```
 /// use raft_core::Request;
@@ -23,61 +23,64 @@ use crate::{Batch, Entries, Index, Members, Position, Term};
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Request<T> {
-    /// Append a command to the replicated log.
+    /// Appends a command to the replicated log.
     Propose {
-        /// The request's name.
+        /// The request ID.
         id: RequestId,
         /// The command.
         command: T,
     },
-    /// Find out when local state is fresh enough for a linearizable read (ReadIndex, dissertation
+    /// Waits until the local state machine can serve a linearizable read (ReadIndex, dissertation
     /// §6.4).
     Read {
-        /// The request's name.
+        /// The request ID.
         id: RequestId,
     },
-    /// Store the next part of a snapshot: commands that rebuild the application's state as of an entry.
-    /// The last part replaces the log up to there, on disk and in memory. Ends with
-    /// [`Event::Snapshotted`] once the part is durable: send the next one then.
+    /// Stores the next chunk of a snapshot: commands that rebuild the state machine as of one log
+    /// index.
     ///
-    /// Every node takes its own snapshots; no message is needed.
+    /// Completes with [`Event::Snapshotted`] when the chunk is durable; send the next chunk then.
+    /// After the last chunk the log is compacted, on disk and in memory. Each node takes its
+    /// snapshots independently.
     Snapshot {
-        /// The request's name.
+        /// The request ID.
         id: RequestId,
-        /// The last entry that the state contains: one that was handed over, after the last snapshot.
-        /// Equal in all parts; another one begins a new snapshot.
+        /// The last included index. It must be applied, and newer than the previous snapshot. All
+        /// chunks have the same index; a different one starts a new snapshot.
         index: Index,
-        /// The next commands.
+        /// The commands of this chunk.
         commands: Vec<T>,
-        /// Whether these are the last ones.
+        /// Whether this is the last chunk.
         is_last: bool,
     },
-    /// Replace the members. Any voters may follow any others, but each new voter must have been a
-    /// learner that has caught up. Ends as a proposal:
+    /// Changes the membership by joint consensus (§6). Any change is allowed, but each new voter
+    /// must be a learner that has caught up.
     ///
-    /// - `Committed`: the change is done. Nodes that it removes can be switched off.
-    /// - `Unknown`: the leader has changed meanwhile. The next one finishes the change, unless it never
-    ///   heard of it. Ask again there: a change that is done or under way is answered in the same way.
+    /// Completes with [`Event::Proposed`]:
     ///
-    /// Needs [`Config::members_change`](crate::Config::members_change).
+    /// - `Committed`: the change is complete, and removed nodes can be shut down.
+    /// - `Unknown`: the leader changed. The new leader completes the change if it has the entry.
+    ///   Retry there: the request is idempotent.
+    ///
+    /// Requires [`Config::members_change`](crate::Config::members_change).
     Change {
-        /// The request's name.
+        /// The request ID.
         id: RequestId,
-        /// The new members.
+        /// The new membership.
         members: Box<Members>,
     },
-    /// Hand the leadership over, to the voter with the longest log if none is named. Proposals wait
-    /// until that has happened, or an election timeout has passed without it.
+    /// Transfers leadership to another voter (dissertation §3.10). Proposals are buffered until the
+    /// transfer succeeds, or is aborted after an election timeout.
     Transfer {
-        /// The request's name.
+        /// The request ID.
         id: RequestId,
-        /// The next leader.
+        /// The target. `None` selects the voter with the highest match index.
         to: Option<NodeId>,
     },
 }
 
 impl<T> Request<T> {
-    /// The request's name.
+    /// The request ID.
     #[must_use]
     pub const fn id(&self) -> RequestId {
         match self {
@@ -90,9 +93,10 @@ impl<T> Request<T> {
     }
 }
 
-/// The answers of a node to its client.
+/// An output of a node for the local application.
 ///
-/// An application applies what is committed, and answers its clients by the other events:
+/// The application applies committed entries to its state machine, and responds to its clients on
+/// the other events:
 ///
 /// ```
 /// use raft_core::{Batch, Event, Index, Outcome, Term};
@@ -121,70 +125,74 @@ impl<T> Request<T> {
     ))
 )]
 pub enum Event<T> {
-    /// The next committed entries, for the application to apply. From index 1 on, or from the end of a
-    /// snapshot, in order, without gaps, each once per life of the process. They come in pages, one a
-    /// step; a batch that holds a proposal of this node comes before its [`Event::Proposed`].
+    /// The next committed entries, to be applied to the state machine.
+    ///
+    /// Entries are delivered in order and without gaps, starting at index 1 or after a snapshot,
+    /// and once between restarts. One step delivers a bounded page of them. A batch precedes the
+    /// [`Event::Proposed`] of the proposals in it.
     Committed(Batch<T>),
-    /// How a proposal that entered the log ended.
+    /// A proposal that was appended to the log has completed.
     Proposed {
-        /// The request.
+        /// The request ID.
         id: RequestId,
-        /// How it ended.
+        /// The outcome.
         outcome: Outcome,
     },
-    /// The application's state is now fresh enough for this read: everything acknowledged before
-    /// the read was asked has been handed over.
+    /// The read can be served from the state machine: every entry committed before the request has
+    /// been delivered.
     Readable {
-        /// The request.
+        /// The request ID.
         id: RequestId,
-        /// The last entry handed over.
+        /// The index of the last delivered entry.
         index: Index,
     },
-    /// The request was not executed and never will be. It is handed back.
+    /// The request was rejected. It was not executed and never will be.
     Refused {
-        /// The request, whole.
+        /// The original request.
         request: Request<T>,
         /// The leader, if this node knows it.
         leader: Option<NodeId>,
-        /// Why.
+        /// The reason.
         refusal: Refusal,
     },
-    /// This node's view of who leads has changed.
+    /// The leader known to this node has changed.
     Leader {
         /// The node's term.
         term: Term,
         /// The leader of that term, if known.
         leader: Option<NodeId>,
     },
-    /// The next commands of a snapshot, for the application to load in place of its state: after a
-    /// restart, or when this node was too far behind for the leader's log.
+    /// The next chunk of a snapshot that replaces the application's state. Emitted after a restart,
+    /// and after a snapshot from a peer is installed.
     Restore {
-        /// The last entry whose effect the snapshot contains.
+        /// The last included index and term.
         position: Position,
-        /// The next commands; none in a snapshot of an empty state.
+        /// The commands of this chunk; none if the snapshot is empty.
         commands: Entries<T>,
-        /// Forget the present state before these commands.
+        /// Whether this is the first chunk: clear the state before applying it.
         is_first: bool,
-        /// After these commands the state is that of `position`.
+        /// Whether this is the last chunk: after it, the state is complete as of `position`.
         is_last: bool,
     },
-    /// A part of a snapshot is durable.
+    /// A snapshot chunk is durable.
     Snapshotted {
-        /// The request.
+        /// The request ID.
         id: RequestId,
     },
-    /// The members have changed for good: the entry that names them is committed. While they
-    /// [are joint](Members::is_joint), another change follows by itself, and leaving nodes are still needed:
-    /// [`Removals`](crate::Removals) tells when they are not.
+    /// A configuration entry is committed.
+    ///
+    /// If the configuration [is joint](Members::is_joint), a second entry follows automatically,
+    /// and the outgoing voters are still needed. [`Removals`](crate::Removals) reports when they
+    /// can be shut down.
     Members {
-        /// The entry.
+        /// The index of the entry.
         index: Index,
-        /// The members.
+        /// The membership.
         members: Box<Members>,
     },
-    /// The node has handed its leadership over.
+    /// A leadership transfer has succeeded.
     Transferred {
-        /// The request.
+        /// The request ID.
         id: RequestId,
     },
 }
@@ -205,97 +213,98 @@ impl<T> Ends for Event<T> {
     }
 }
 
-/// How a proposal that entered the log ended.
+/// The outcome of a proposal that was appended to the log.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Outcome {
-    /// It is committed and will be applied everywhere.
+    /// The entry is committed, and every node will apply it.
     Committed {
         /// Its index.
         index: Index,
         /// Its term.
         term: Term,
     },
-    /// A newer term has committed another entry at its index, or before it: it was not executed and
-    /// never will be.
+    /// An entry of a newer term was committed at or before the proposal's index. The command was
+    /// not executed and never will be.
     Lost {
         /// The term of that entry.
         term: Term,
     },
-    /// The node lost its leadership, and did not learn the fate of the entry within the
-    /// configured patience: it may yet be committed.
+    /// The node lost leadership and did not learn the outcome within
+    /// [`Config::fate_patience`](crate::Config::fate_patience). The entry may be committed, now or
+    /// later.
     Unknown {
         /// The node's term when it gave up.
         term: Term,
     },
 }
 
-/// Why a request was refused.
+/// The reason why a request was rejected.
 ///
 /// ```
 /// use raft_core::Refusal;
-/// assert_eq!(Refusal::NotLeader.to_string(), "this node does not lead");
+/// assert_eq!(Refusal::NotLeader.to_string(), "this node is not the leader");
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq, thiserror::Error)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[non_exhaustive]
 pub enum Refusal {
-    /// Only a leader takes requests.
-    #[error("this node does not lead")]
+    /// This node is not the leader.
+    #[error("this node is not the leader")]
     NotLeader,
-    /// The leader lost its leadership before the request entered the log or was confirmed.
-    #[error("this node led when the request came, and no longer does")]
+    /// Leadership was lost before the proposal was appended or the read was confirmed.
+    #[error("this node lost leadership before the request completed")]
     LostLeadership,
-    /// Too many requests wait already.
-    #[error("too many requests wait already")]
+    /// Too many requests are pending.
+    #[error("too many requests are pending")]
     Overloaded,
-    /// A command is larger than [`Config::command_bytes_max`](crate::Config::command_bytes_max), or than a frame
-    /// of the environment.
+    /// A command exceeds [`Config::command_bytes_max`](crate::Config::command_bytes_max) or the
+    /// environment's frame size.
     #[error("a command of {bytes} bytes is larger than the {bytes_max} allowed")]
     TooLarge {
-        /// Its weight.
+        /// The command's weight.
         bytes: usize,
         /// The limit.
         bytes_max: usize,
     },
-    /// The configuration does not allow changes of the members.
-    #[error("the members of this cluster are fixed by its configuration")]
+    /// Membership changes are not enabled.
+    #[error("membership changes are not enabled in this cluster")]
     FixedMembers,
-    /// A change to other members is not done yet.
-    #[error("another change of the members is under way")]
+    /// A different membership change is in progress.
+    #[error("another membership change is in progress")]
     ChangeUnderWay,
-    /// A new voter does not have the log yet. Add it as a learner, and ask again when it has caught up.
-    #[error("{node} does not have the log yet: add it as a learner first")]
+    /// A new voter has not caught up with the log. Add it as a learner, and retry later.
+    #[error("{node} has not caught up with the log: add it as a learner first")]
     NotCaughtUp {
         /// The node.
         node: NodeId,
     },
-    /// The change leads to more members than can be counted, or names members that are joint.
-    #[error("these members cannot follow the present ones")]
+    /// The requested membership is joint, or the joint configuration would exceed 64 members.
+    #[error("the requested membership is joint, or the change would exceed 64 members")]
     BadMembers,
-    /// No other voter took the leadership over in time, or there is none.
-    #[error("no other voter took over")]
+    /// The leadership transfer timed out, has no eligible target, or overlaps with another one.
+    #[error("no other voter took over the leadership")]
     NoSuccessor,
-    /// The snapshot is not newer than the last one, reaches beyond what was handed over, or lacks its
-    /// beginning.
-    #[error("the state after that entry cannot be stored now")]
+    /// The snapshot's index is not applied yet, or is not newer than the latest snapshot.
+    #[error("the snapshot's index is not applied yet, or is not newer than the last snapshot")]
     BadSnapshot,
-    /// A command could be stored, but not read back: see [`Command::VERIFY_ENCODING`](crate::Command::VERIFY_ENCODING).
+    /// A command does not survive encoding and decoding: see
+    /// [`Command::VERIFY_ENCODING`](crate::Command::VERIFY_ENCODING).
     #[error("the command cannot be stored or sent: {0}")]
     Undecodable(EncodingError),
-    /// No leader is known, and this node cannot become one, because the state of its application contains entries that its log
-    /// lacks: see [`Config::last_applied`](crate::Config::last_applied).
+    /// No leader is known, and this node cannot campaign because its state machine is ahead of its
+    /// log: see [`Config::last_applied`](crate::Config::last_applied).
     #[error(
         "the application's state contains the entries up to {}, but the log ends at {}: this node cannot lead",
         .applied.0, .last.0
     )]
     StateAheadOfLog {
-        /// The last entry in the state of the application.
+        /// The last applied index.
         applied: Index,
-        /// The last entry of the log.
+        /// The last log index.
         last: Index,
     },
-    /// The node stopped before the request entered the log.
+    /// The node shut down before the request was appended to the log.
     #[error("the node has stopped")]
     Stopped,
 }

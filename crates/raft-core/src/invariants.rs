@@ -1,20 +1,20 @@
-//! Invariants: Raft's promises as functions over the nodes' states, for simulators and explorers.
+//! Raft's safety properties (figure 3 of the paper), as checks for simulation and model checking.
 //!
-//! The names are those of figure 3 of the Raft paper. [`election_safety`] and [`log_matching`] look
-//! at one moment; a [`Ledger`] remembers what was ever led and committed, and is fed a node after
-//! each of its steps.
+//! [`election_safety`], [`log_matching`] and [`agreement`] check a single global state. An
+//! [`InvariantChecker`] observes each node after each step, and also checks it against all earlier
+//! leaders and commits.
 //!
 //! ```
-//! use raft_core::invariants::{election_safety, Ledger};
+//! use raft_core::invariants::{election_safety, InvariantChecker};
 //! use raft_core::{Config, Raft};
 //! use transport::{NodeId, Recover};
 //!
 //! let config = Config::new(NodeId(1), [NodeId(1)]).unwrap();
 //! let raft: Raft<u64> = Raft::recover(&config, vec![]).unwrap();
-//! let mut ledger = Ledger::new();
-//! ledger.observe(&raft).unwrap();
+//! let mut checker = InvariantChecker::new();
+//! checker.observe(&raft).unwrap();
 //! election_safety([&raft]).unwrap();
-//! assert_eq!(ledger.committed().last().index.0, 0);
+//! assert_eq!(checker.committed().last().index.0, 0);
 //! ```
 
 use alloc::collections::BTreeMap;
@@ -25,11 +25,14 @@ use transport::NodeId;
 use crate::nodes::Nodes;
 use crate::{Batch, Command, Index, Log, Members, Raft, Role, Snapshot, Term};
 
-/// A promise that was broken, and by whom.
+#[doc(hidden)]
+pub use self::{InvariantChecker as Ledger, InvariantViolation as Broken};
+
+/// A violated safety property, with the nodes and entries involved.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
-pub enum Broken {
-    /// Two nodes led the same term.
+pub enum InvariantViolation {
+    /// Election Safety: two nodes were leader in the same term.
     #[error("election safety: {first} and {second} both led {term}")]
     ElectionSafety {
         /// The term.
@@ -39,7 +42,7 @@ pub enum Broken {
         /// The other.
         second: NodeId,
     },
-    /// Two logs hold the same term at an index, yet differ at or before it.
+    /// Log Matching: two logs have the same term at an index, but differ at or before it.
     #[error("log matching: logs that agree on {agreed} differ at {differs}")]
     LogMatching {
         /// An index at which the terms are equal.
@@ -47,7 +50,7 @@ pub enum Broken {
         /// An index at or before it at which the entries differ.
         differs: Index,
     },
-    /// A new leader lacks an entry that was committed in an earlier term.
+    /// Leader Completeness: a leader lacks an entry that was committed in an earlier term.
     #[error("leader completeness: {leader} leads {term} without the committed entry {missing}")]
     LeaderCompleteness {
         /// The leader.
@@ -57,42 +60,40 @@ pub enum Broken {
         /// The entry it lacks.
         missing: Index,
     },
-    /// Two nodes committed different entries at an index.
-    #[error(
-        "state machine safety: {node} committed another entry at {index} than was committed before"
-    )]
+    /// State Machine Safety: two nodes committed different entries at the same index.
+    #[error("state machine safety: {node} committed a different entry at index {index}")]
     StateMachineSafety {
         /// The second node.
         node: NodeId,
         /// The index.
         index: Index,
     },
-    /// A committed entry would not be found on a write quorum if every node crashed now.
-    #[error("committed entry {index} is durable on {}, which is no write quorum", Nodes(.holders))]
+    /// A committed entry is not durable on a write quorum.
+    #[error("committed entry {index} is durable on {}, which is not a write quorum", Nodes(.holders))]
     CommittedIsDurable {
         /// The last committed index.
         index: Index,
         /// The nodes whose durable logs hold it.
         holders: Vec<NodeId>,
     },
-    /// Two nodes committed different members at an index.
-    #[error("{node} committed other members at {index} than were committed before")]
+    /// Two nodes committed different configuration entries at the same index.
+    #[error("{node} committed a different configuration at index {index}")]
     MembersDiffer {
         /// The second node.
         node: NodeId,
         /// The index.
         index: Index,
     },
-    /// Two nodes took different snapshots of the same state.
+    /// Two nodes have different snapshots for the same index.
     #[error("the snapshot of {node} at {index} differs from another one at the same entry")]
     SnapshotsDiffer {
         /// The second node.
         node: NodeId,
-        /// The last entry that both contain.
+        /// The last included index.
         index: Index,
     },
-    /// A node's term or commit index fell, or it changed its vote within a term.
-    #[error("monotone state: the {what} of {node} went back")]
+    /// A node's term or commit index decreased, or it changed its vote within a term.
+    #[error("monotone state: the {what} of {node} regressed")]
     WentBack {
         /// The node.
         node: NodeId,
@@ -101,13 +102,13 @@ pub enum Broken {
     },
 }
 
-impl Broken {
-    /// The promise's name, as tools print it.
+impl InvariantViolation {
+    /// The name of the property, as printed in reports.
     ///
     /// ```
-    /// use raft_core::invariants::Broken;
+    /// use raft_core::invariants::InvariantViolation;
     /// use transport::NodeId;
-    /// let broken = Broken::WentBack { node: NodeId(1), what: "term" };
+    /// let broken = InvariantViolation::WentBack { node: NodeId(1), what: "term" };
     /// assert_eq!(broken.rule(), "monotone-state");
     /// ```
     #[must_use]
@@ -125,14 +126,14 @@ impl Broken {
     }
 }
 
-/// No two of these nodes lead the same term now. O(nodes · log nodes).
+/// Checks Election Safety: no two of these nodes are leader in the same term. O(nodes · log nodes).
 ///
 /// # Errors
 ///
-/// [`Broken::ElectionSafety`].
+/// [`InvariantViolation::ElectionSafety`].
 pub fn election_safety<'a, T: 'a>(
     nodes: impl IntoIterator<Item = &'a Raft<T>>,
-) -> Result<(), Broken> {
+) -> Result<(), InvariantViolation> {
     let mut leaders = BTreeMap::new();
     for node in nodes {
         if node.role() == Role::Leader {
@@ -142,17 +143,24 @@ pub fn election_safety<'a, T: 'a>(
     Ok(())
 }
 
-fn note_leader<T>(leaders: &mut BTreeMap<Term, NodeId>, node: &Raft<T>) -> Result<(), Broken> {
+fn note_leader<T>(
+    leaders: &mut BTreeMap<Term, NodeId>,
+    node: &Raft<T>,
+) -> Result<(), InvariantViolation> {
     let (term, second) = (node.term(), node.config().id());
     let first = *leaders.entry(term).or_insert(second);
-    if first == second { Ok(()) } else { Err(Broken::ElectionSafety { term, first, second }) }
+    if first == second {
+        Ok(())
+    } else {
+        Err(InvariantViolation::ElectionSafety { term, first, second })
+    }
 }
 
-/// If two logs agree on the term at an index, they are equal up to it, as far as both still have their
-/// entries. O(entries).
+/// Checks Log Matching: if two logs have the same term at an index, they are identical up to that
+/// index. Compacted entries are skipped. O(entries).
 ///
 /// ```
-/// use raft_core::invariants::{Broken, log_matching};
+/// use raft_core::invariants::{InvariantViolation, log_matching};
 /// use raft_core::{Batch, Index, Log, Term};
 /// let log = |command: u64| {
 ///     let mut log = Log::new();
@@ -161,13 +169,16 @@ fn note_leader<T>(leaders: &mut BTreeMap<Term, NodeId>, node: &Raft<T>) -> Resul
 /// };
 /// assert_eq!(log_matching(&log(7), &log(7)), Ok(()));
 /// let (agreed, differs) = (Index(1), Index(1));
-/// assert_eq!(log_matching(&log(7), &log(8)), Err(Broken::LogMatching { agreed, differs }));
+/// assert_eq!(log_matching(&log(7), &log(8)), Err(InvariantViolation::LogMatching { agreed, differs }));
 /// ```
 ///
 /// # Errors
 ///
-/// [`Broken::LogMatching`].
-pub fn log_matching<T: Command + PartialEq>(a: &Log<T>, b: &Log<T>) -> Result<(), Broken> {
+/// [`InvariantViolation::LogMatching`].
+pub fn log_matching<T: Command + PartialEq>(
+    a: &Log<T>,
+    b: &Log<T>,
+) -> Result<(), InvariantViolation> {
     let base = a.base().index.max(b.base().index);
     let mut agreed = a.last().index.min(b.last().index);
     while agreed > base && a.term_at(agreed) != b.term_at(agreed) {
@@ -177,18 +188,20 @@ pub fn log_matching<T: Command + PartialEq>(a: &Log<T>, b: &Log<T>) -> Result<()
         return Ok(());
     }
     match first_difference(a, b, Index(1), agreed) {
-        Some(differs) => Err(Broken::LogMatching { agreed, differs }),
+        Some(differs) => Err(InvariantViolation::LogMatching { agreed, differs }),
         None => Ok(()),
     }
 }
 
-/// All that figure 3 says about a single moment: election safety, log matching, equal committed entries, and a
-/// leader that has what older terms committed. For explorers, which visit moments and remember none; a
-/// [`Ledger`] also knows entries that were committed and then lost. O(nodes² · entries).
+/// Checks the properties of figure 3 on one global state: Election Safety, Log Matching, State
+/// Machine Safety and Leader Completeness. O(nodes² · entries).
+///
+/// It keeps no history, which suits a model checker. An [`InvariantChecker`] also detects entries
+/// that were committed and later lost.
 ///
 /// # Errors
 ///
-/// The first broken promise.
+/// The first violation.
 ///
 /// ```
 /// use raft_core::invariants::agreement;
@@ -200,7 +213,7 @@ pub fn log_matching<T: Command + PartialEq>(a: &Log<T>, b: &Log<T>) -> Result<()
 /// ```
 pub fn agreement<'a, T: Command + PartialEq + 'a>(
     nodes: impl IntoIterator<Item = &'a Raft<T>>,
-) -> Result<(), Broken> {
+) -> Result<(), InvariantViolation> {
     let nodes: Vec<&Raft<T>> = nodes.into_iter().collect();
     election_safety(nodes.iter().copied())?;
     for (place, node) in nodes.iter().enumerate() {
@@ -209,35 +222,37 @@ pub fn agreement<'a, T: Command + PartialEq + 'a>(
             let index = node.commit().min(other.commit());
             if differ_at(node.log(), other.log(), index) {
                 let node = other.config().id();
-                return Err(Broken::StateMachineSafety { node, index });
+                return Err(InvariantViolation::StateMachineSafety { node, index });
             }
         }
         let (leader, term) = (node.config().id(), node.term());
-        // This leader, or one before it, committed all that nodes of this term and of older ones know to be committed.
+        // Whatever a node of this or an older term knows as committed was committed by this leader
+        // or an earlier one.
         let older = nodes.iter().filter(|other| other.term() <= term);
         let missing = older
             .map(|other| (other, other.commit()))
             .find(|(other, index)| differ_at(node.log(), other.log(), *index));
         if let (Role::Leader, Some((_, missing))) = (node.role(), missing) {
-            return Err(Broken::LeaderCompleteness { leader, term, missing });
+            return Err(InvariantViolation::LeaderCompleteness { leader, term, missing });
         }
     }
     Ok(())
 }
 
-/// Whether the logs have different entries at an index, or one ends before it. Log matching is known.
+/// Whether the logs differ at `index`, or one ends before it. Assumes Log Matching.
 fn differ_at<T>(a: &Log<T>, b: &Log<T>, index: Index) -> bool {
     let is_kept = index >= a.base().index && index >= b.base().index;
     is_kept && a.term_at(index) != b.term_at(index)
 }
 
-/// [`log_matching`] for a log that has just grown by its last batch, in O(that batch): if the other
-/// log agrees on its end, it agrees on the batch and on the place before it. Asked after each growth
-/// of every log, it gives log matching for all of them by induction.
+/// Checks [`log_matching`] incrementally, for a log that has just appended a batch. O(batch).
+///
+/// If the other log has the batch's last entry, it must have the whole batch and the entry before
+/// it. Checking this after every append establishes Log Matching by induction.
 ///
 /// # Errors
 ///
-/// [`Broken::LogMatching`].
+/// [`InvariantViolation::LogMatching`].
 ///
 /// ```
 /// use raft_core::invariants::last_batch_matches;
@@ -250,7 +265,7 @@ fn differ_at<T>(a: &Log<T>, b: &Log<T>, index: Index) -> bool {
 pub fn last_batch_matches<T: Command + PartialEq>(
     grown: &Log<T>,
     other: &Log<T>,
-) -> Result<(), Broken> {
+) -> Result<(), InvariantViolation> {
     let Some(batch) = grown.batches().last() else {
         return Ok(());
     };
@@ -261,13 +276,13 @@ pub fn last_batch_matches<T: Command + PartialEq>(
     // Index 0 is in every log.
     let from = batch.first().previous();
     match first_difference(grown, other, from, agreed) {
-        Some(differs) => Err(Broken::LogMatching { agreed, differs }),
+        Some(differs) => Err(InvariantViolation::LogMatching { agreed, differs }),
         None => Ok(()),
     }
 }
 
-/// The first index of the range at which two logs differ. Of compacted entries only the last term is
-/// known.
+/// The first index in the range at which two logs differ. Of compacted entries only the last term
+/// is known.
 fn first_difference<T: Command + PartialEq>(
     a: &Log<T>,
     b: &Log<T>,
@@ -286,12 +301,13 @@ fn first_difference<T: Command + PartialEq>(
     None
 }
 
-/// All leaders and commits of a cluster so far, and the last state of each node.
+/// Checks safety over a whole execution. It records every leader, every committed entry, and the
+/// last observed state of each node.
 ///
-/// Feeding it a node whose state did not change costs O(log nodes).
+/// Observing a node whose state has not changed costs O(log nodes).
 ///
 /// ```
-/// use raft_core::invariants::{Broken, Ledger};
+/// use raft_core::invariants::{InvariantViolation, InvariantChecker};
 /// use raft_core::{Config, Raft, Record, Term};
 /// use transport::{NodeId, Recover, Stored, Token};
 /// let config = Config::new(NodeId(1), [NodeId(1)]).unwrap();
@@ -299,26 +315,26 @@ fn first_difference<T: Command + PartialEq>(
 ///     let record = Record::Ballot { term: Term(term), vote: None };
 ///     Raft::recover(&config, vec![Stored { token: Token(1), record }]).unwrap()
 /// };
-/// let mut ledger = Ledger::new();
-/// ledger.observe(&in_term(5)).unwrap();
+/// let mut checker = InvariantChecker::new();
+/// checker.observe(&in_term(5)).unwrap();
 /// let (node, what) = (NodeId(1), "term");
-/// assert_eq!(ledger.observe(&in_term(4)), Err(Broken::WentBack { node, what }));
-/// // After a crash a node may know less; what was committed and led stays on record.
-/// ledger.forget(node);
-/// ledger.observe(&in_term(4)).unwrap();
+/// assert_eq!(checker.observe(&in_term(4)), Err(InvariantViolation::WentBack { node, what }));
+/// // A crash resets the node's observed state, but not the history of leaders and commits.
+/// checker.forget(node);
+/// checker.observe(&in_term(4)).unwrap();
 /// ```
 #[derive(Clone, Debug)]
-pub struct Ledger<T> {
+pub struct InvariantChecker<T> {
     leaders: BTreeMap<Term, NodeId>,
     committed: Log<T>,
-    /// For runs of committed entries: the last index, and the term in which they were committed.
+    /// For each run of committed entries: its last index, and the term in which it was committed.
     committed_in: Vec<(Index, Term)>,
-    /// The members in force at the node that committed the last entry, if they may change. They need not
-    /// be on any disk yet.
+    /// The membership in effect on the node that committed the last entry, if membership changes
+    /// are enabled. It may not be durable anywhere yet.
     in_force: Option<Members>,
-    /// The members that committed entries name.
+    /// The committed configuration entries.
     members: BTreeMap<Index, Members>,
-    /// The newest snapshots, by their last entry.
+    /// The latest snapshots, by last included index.
     snapshots: BTreeMap<Index, Snapshot<T>>,
     /// Whether snapshots of one state may have different commands.
     has_any_layout: bool,
@@ -334,11 +350,11 @@ struct Seen {
     led: bool,
 }
 
-/// How many snapshots are remembered, to be compared with those of slower nodes.
+/// The number of snapshots retained for comparison with those of slower nodes.
 const SNAPSHOTS_MAX: usize = 4;
 
-impl<T: Command + PartialEq> Ledger<T> {
-    /// A ledger of a cluster that has done nothing yet.
+impl<T: Command + PartialEq> InvariantChecker<T> {
+    /// Creates a checker for a new cluster.
     #[must_use]
     pub const fn new() -> Self {
         Self {
@@ -353,7 +369,8 @@ impl<T: Command + PartialEq> Ledger<T> {
         }
     }
 
-    /// Compares only the positions and members of snapshots, for a machine whose nodes write the same state with different commands.
+    /// Compares snapshots only by position and membership. Use it if nodes may encode the same
+    /// state as different commands.
     #[must_use]
     pub const fn any_snapshot_layout(mut self) -> Self {
         self.has_any_layout = true;
@@ -366,12 +383,12 @@ impl<T: Command + PartialEq> Ledger<T> {
         &self.committed
     }
 
-    /// Judges a node after one of its steps.
+    /// Checks a node after one of its steps.
     ///
     /// # Errors
     ///
-    /// The first promise that the node breaks, alone or with what was seen before.
-    pub fn observe(&mut self, node: &Raft<T>) -> Result<(), Broken> {
+    /// The first property that the node violates, by itself or together with earlier observations.
+    pub fn observe(&mut self, node: &Raft<T>) -> Result<(), InvariantViolation> {
         let id = node.config().id();
         let before = self.seen.get(&id).copied();
         let now = Seen {
@@ -401,21 +418,23 @@ impl<T: Command + PartialEq> Ledger<T> {
         Ok(())
     }
 
-    /// The node crashed: what it knows may go back to what was durable.
+    /// Records that the node crashed, so that its state may revert to what was durable.
     pub fn forget(&mut self, node: NodeId) {
         self.seen.remove(&node);
     }
 
-    /// If every node crashed now, a write quorum would still hold the last committed entry. `recovered`
-    /// are all nodes as their durable records would rebuild them; the first one's quorum system judges.
+    /// Checks that the last committed entry is durable on a write quorum.
+    ///
+    /// `recovered` are all nodes as they would recover from their durable records. A write quorum
+    /// of any configuration that may be in effect is sufficient.
     ///
     /// # Errors
     ///
-    /// [`Broken::CommittedIsDurable`].
+    /// [`InvariantViolation::CommittedIsDurable`].
     pub fn committed_is_durable<'a>(
         &self,
         recovered: impl IntoIterator<Item = &'a Raft<T>>,
-    ) -> Result<(), Broken>
+    ) -> Result<(), InvariantViolation>
     where
         T: 'a,
     {
@@ -425,7 +444,7 @@ impl<T: Command + PartialEq> Ledger<T> {
             let log = node.log();
             if log.base().index >= last.index || log.term_at(last.index) == Some(last.term) {
                 holders.push(node.config().id());
-                // A later change is in force as soon as a leader appends it.
+                // A later configuration takes effect as soon as a leader appends it.
                 systems.extend([node.members_at(last.index), node.members()]);
             }
         }
@@ -434,34 +453,38 @@ impl<T: Command + PartialEq> Ledger<T> {
         if last.index == Index(0) || systems.any(is_held) {
             return Ok(());
         }
-        Err(Broken::CommittedIsDurable { index: last.index, holders })
+        Err(InvariantViolation::CommittedIsDurable { index: last.index, holders })
     }
 
-    fn leader_completeness(&self, leader: &Raft<T>) -> Result<(), Broken> {
+    fn leader_completeness(&self, leader: &Raft<T>) -> Result<(), InvariantViolation> {
         let runs = self.committed_in.partition_point(|&(_, term)| term < leader.term());
         let Some(&(last, _)) = runs.checked_sub(1).and_then(|run| self.committed_in.get(run))
         else {
             return Ok(());
         };
-        // Log matching makes the last entry stand for all before it, and a snapshot contains only committed
-        // ones.
+        // By Log Matching the last entry implies all earlier ones, and a snapshot contains only
+        // committed entries.
         let log = leader.log();
         if log.base().index >= last || log.term_at(last) == self.committed.term_at(last) {
             return Ok(());
         }
         let missing =
             first_difference(leader.log(), &self.committed, Index(1), last).unwrap_or(last);
-        Err(Broken::LeaderCompleteness {
+        Err(InvariantViolation::LeaderCompleteness {
             leader: leader.config().id(),
             term: leader.term(),
             missing,
         })
     }
 
-    fn state_machine_safety(&mut self, node: &Raft<T>, from: Index) -> Result<(), Broken> {
+    fn state_machine_safety(
+        &mut self,
+        node: &Raft<T>,
+        from: Index,
+    ) -> Result<(), InvariantViolation> {
         let agreed = self.committed.last().index.min(node.commit());
         if let Some(index) = first_difference(node.log(), &self.committed, from, agreed) {
-            return Err(Broken::StateMachineSafety { node: node.config().id(), index });
+            return Err(InvariantViolation::StateMachineSafety { node: node.config().id(), index });
         }
         let fresh: Vec<Batch<T>> =
             node.log().range(self.committed.last().index.next(), node.commit()).collect();
@@ -481,20 +504,20 @@ impl<T: Command + PartialEq> Ledger<T> {
     }
 }
 
-/// Members and snapshots.
-impl<T: Command + PartialEq> Ledger<T> {
-    fn members_safety(&mut self, node: &Raft<T>, from: Index) -> Result<(), Broken> {
+/// Membership and snapshots.
+impl<T: Command + PartialEq> InvariantChecker<T> {
+    fn members_safety(&mut self, node: &Raft<T>, from: Index) -> Result<(), InvariantViolation> {
         for (index, members) in node.changes(from, node.commit()) {
             let known = self.members.entry(index).or_insert_with(|| members.clone());
             if known != members {
                 let node = node.config().id();
-                return Err(Broken::MembersDiffer { node, index });
+                return Err(InvariantViolation::MembersDiffer { node, index });
             }
         }
         Ok(())
     }
 
-    fn snapshot_safety(&mut self, node: &Raft<T>) -> Result<(), Broken> {
+    fn snapshot_safety(&mut self, node: &Raft<T>) -> Result<(), InvariantViolation> {
         let Some(snapshot) = node.snapshot() else {
             return Ok(());
         };
@@ -514,7 +537,7 @@ impl<T: Command + PartialEq> Ledger<T> {
                     .is_none());
         if !is_same {
             let node = node.config().id();
-            return Err(Broken::SnapshotsDiffer { node, index });
+            return Err(InvariantViolation::SnapshotsDiffer { node, index });
         }
         while self.snapshots.len() > SNAPSHOTS_MAX {
             self.snapshots.pop_first();
@@ -523,7 +546,7 @@ impl<T: Command + PartialEq> Ledger<T> {
     }
 }
 
-fn went_back(node: NodeId, before: Seen, now: Seen) -> Result<(), Broken> {
+fn went_back(node: NodeId, before: Seen, now: Seen) -> Result<(), InvariantViolation> {
     let changed_vote = now.term == before.term && before.vote.is_some() && now.vote != before.vote;
     let what = if now.term < before.term {
         "term"
@@ -534,10 +557,10 @@ fn went_back(node: NodeId, before: Seen, now: Seen) -> Result<(), Broken> {
     } else {
         return Ok(());
     };
-    Err(Broken::WentBack { node, what })
+    Err(InvariantViolation::WentBack { node, what })
 }
 
-impl<T: Command + PartialEq> Default for Ledger<T> {
+impl<T: Command + PartialEq> Default for InvariantChecker<T> {
     fn default() -> Self {
         Self::new()
     }

@@ -1,3 +1,9 @@
+//! [glossary]: crate::docs::glossary
+//! [guarantees]: crate::docs::guarantees
+//! [guide]: crate::docs::guide
+//! [quorums]: crate::docs::quorums
+//! [tuning]: crate::docs::tuning
+//!
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
@@ -13,10 +19,20 @@ pub use batch::{Batch, Command, Entries, EntriesError};
 mod config;
 pub use config::{Config, ConfigError};
 
+mod display;
+
+#[cfg(any(doc, doctest))]
+pub mod docs;
+
 mod event;
 pub use event::{Event, Outcome, Refusal, Request};
 
-pub mod guide;
+mod forced_recovery;
+pub use forced_recovery::{Loss, Rescue};
+
+/// The guide is in the `docs` module.
+#[doc(hidden)]
+pub mod guide {}
 
 pub mod invariants;
 
@@ -31,8 +47,8 @@ pub use message::{Message, SnapshotHead, Verdict};
 
 mod nodes;
 
-mod place;
-pub use place::{Index, Position, Term};
+mod position;
+pub use position::{Index, Position, Term};
 
 mod raft;
 pub use raft::{Raft, Role};
@@ -43,9 +59,6 @@ pub use record::{Checkpoint, Record, RecoverError};
 mod removals;
 pub use removals::Removals;
 
-mod rescue;
-pub use rescue::{Loss, Rescue};
-
 mod schedule;
 pub use schedule::{SnapshotSchedule, Turn};
 
@@ -54,8 +67,6 @@ pub use snapshot::Snapshot;
 
 mod status;
 pub use status::{Peer, PeerState, Status};
-
-mod words;
 
 #[doc(no_inline)]
 pub use {quorum::QuorumSystem, transport};

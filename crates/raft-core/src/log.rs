@@ -1,7 +1,7 @@
-//! The log: a gapless run of batches. It begins at index 1, or after the last entry that was compacted.
+//! The in-memory log: contiguous batches with non-decreasing terms.
 //!
-//! One object per batch, not per entry, so that a log written 64 commands at a time is 64 times
-//! shorter to search. Terms never fall along it.
+//! It starts at index 1, or after the last compacted entry. It stores batches, not entries, so a
+//! lookup searches fewer elements.
 
 use alloc::vec::Vec;
 use core::mem::size_of_val;
@@ -9,7 +9,8 @@ use core::mem::size_of_val;
 use crate::batch::MESSAGE_BYTES;
 use crate::{Batch, Command, Entries, Index, Position, Term};
 
-/// A replicated log in memory. Finding an entry costs O(log batches), its end O(1).
+/// The replicated log in memory. A lookup by index costs O(log batches); the last position costs
+/// O(1).
 ///
 /// ```
 /// use raft_core::{Batch, Index, Log, Term};
@@ -23,27 +24,27 @@ use crate::{Batch, Command, Entries, Index, Position, Term};
 /// ```
 #[derive(Debug, Eq, Hash, PartialEq)]
 pub struct Log<T> {
-    /// The last entry that is gone; index 0 of term 0 when all are here.
+    /// The last compacted entry; index 0 and term 0 before any compaction.
     base: Position,
-    /// The last entry, or the base: asked for several times a step.
+    /// The last entry, or `base`. Cached, because every step reads it several times.
     last: Position,
     batches: Vec<Batch<T>>,
 }
 
 impl<T> Log<T> {
-    /// A log without entries.
+    /// Creates an empty log.
     #[must_use]
     pub const fn new() -> Self {
         Self::after(Position { term: Term(0), index: Index(0) })
     }
 
-    /// A log that begins after `base`, and holds no entry yet.
+    /// Creates an empty log that starts after `base`.
     #[must_use]
     pub const fn after(base: Position) -> Self {
         Self { base, last: base, batches: Vec::new() }
     }
 
-    /// The position before the first entry: of the last one that was compacted, if any was.
+    /// The position just before the first entry: the last compacted entry, or index 0.
     #[must_use]
     pub const fn base(&self) -> Position {
         self.base
@@ -61,8 +62,10 @@ impl<T> Log<T> {
         &self.batches
     }
 
-    /// The term of the entry at `index`; term 0 at index 0; `None` past the end and for an entry that
-    /// was compacted, the last one excepted.
+    /// The term of the entry at `index`.
+    ///
+    /// Index 0 has term 0. Returns `None` past the end, and for compacted entries other than the
+    /// [`base`](Self::base).
     #[must_use]
     #[inline]
     pub fn term_at(&self, index: Index) -> Option<Term> {
@@ -82,7 +85,8 @@ impl<T> Log<T> {
         self.find(index).map(Batch::term)
     }
 
-    /// The command at `index`: `None` outside the log, `Some(None)` for a blank entry.
+    /// The command at `index`: `None` outside the log, and `Some(None)` for an entry without a
+    /// command.
     #[must_use]
     pub fn command(&self, index: Index) -> Option<Option<&T>> {
         self.find(index).map(|batch| batch.command(index))
@@ -103,7 +107,7 @@ impl<T> Log<T> {
     pub fn last_index_at_most(&self, term: Term, limit: Index) -> Index {
         let low_terms = self.batches.partition_point(|batch| batch.term() <= term);
         let end = low_terms.checked_sub(1).and_then(|last| self.batches.get(last)).map(Batch::last);
-        // Terms never fall: without a batch that qualifies, only the base may.
+        // Terms never decrease, so if no batch qualifies, only the base can.
         let base = (self.base.term <= term).then_some(self.base.index);
         end.or(base).unwrap_or_default().min(limit)
     }
@@ -125,7 +129,7 @@ impl<T> Log<T> {
         self.batches.get(self.slot(index)?)
     }
 
-    /// The entries from `from` to `to` at most, as far as they stand in one batch.
+    /// The entries from `from` to at most `to` that lie in one batch.
     #[inline]
     pub(crate) fn piece(&self, from: Index, to: Index) -> Option<Batch<T>>
     where
@@ -134,7 +138,7 @@ impl<T> Log<T> {
         self.find(from)?.slice(from, to)
     }
 
-    /// Where the batch with `index` lies.
+    /// The offset in `batches` of the batch that contains `index`.
     #[inline]
     fn slot(&self, index: Index) -> Option<usize> {
         // Nearly every look-up is for one of the last two.
@@ -144,7 +148,8 @@ impl<T> Log<T> {
         near.or_else(|| self.older_slot(index))
     }
 
-    /// Gallops from the end: the first probes stay in cached memory, and an old index still costs O(log batches).
+    /// Exponential search from the end: the first probes hit the cache, and an old index still
+    /// costs O(log batches).
     #[cold]
     fn older_slot(&self, index: Index) -> Option<usize> {
         let (mut end, mut width) = (self.batches.len(), 1_usize);
@@ -163,8 +168,8 @@ impl<T> Log<T> {
 }
 
 impl<T: Command> Log<T> {
-    /// Appends a batch that begins right after the end and whose term is not lower. Anything else
-    /// is not appended, and the answer is `false`.
+    /// Appends a batch. Returns `false` and changes nothing if the batch does not start right after
+    /// the last entry, or has a lower term.
     pub fn append(&mut self, batch: Batch<T>) -> bool {
         let last = self.last;
         let follows = batch.first() == last.index.next() && batch.term() >= last.term;
@@ -175,21 +180,21 @@ impl<T: Command> Log<T> {
         follows
     }
 
-    /// Forgets every entry from `from` on.
+    /// Deletes the entry at `from` and all that follow it.
     pub fn truncate(&mut self, from: Index) {
         let keep = self.batches.partition_point(|batch| batch.last() < from);
         let cut =
             self.batches.get(keep).and_then(|batch| batch.slice(batch.first(), from.previous()));
         self.batches.truncate(keep);
-        // A cut at index 0 or 1 leaves nothing of the first batch.
+        // Truncating at index 0 or 1 leaves nothing of the first batch.
         if from > Index(1) {
             self.batches.extend(cut);
         }
         self.last = self.batches.last().map_or(self.base, Batch::end);
     }
 
-    /// Forgets every entry up to `to`, which becomes the [`base`](Self::base). An index outside the log
-    /// changes nothing.
+    /// Discards the entries up to and including `to`, which becomes the [`base`](Self::base). An
+    /// index outside the log has no effect.
     ///
     /// ```
     /// use raft_core::{Batch, Index, Log, Term};
@@ -215,7 +220,8 @@ impl<T: Command> Log<T> {
         self.last = self.batches.last().map_or(self.base, Batch::end);
     }
 
-    /// The last entry before those that take `bytes_max` bytes of memory and end with `to`.
+    /// The index just before the longest run of batches that ends at `to` and fits into `bytes_max`
+    /// bytes of memory.
     pub(crate) fn start_of_last_bytes(&self, to: Index, bytes_max: usize) -> Index {
         let end = self.batches.partition_point(|batch| batch.first() <= to);
         let mut bytes_left = bytes_max;
@@ -231,7 +237,7 @@ impl<T: Command> Log<T> {
         start.min(to)
     }
 
-    /// The entries from `from` to `to`, both included, batch by batch.
+    /// The entries in `from..=to`, batch by batch.
     pub fn range(&self, from: Index, to: Index) -> impl Iterator<Item = Batch<T>> + '_ {
         let start = self.slot(from).unwrap_or(0);
         self.batches
@@ -242,8 +248,10 @@ impl<T: Command> Log<T> {
             .filter_map(move |batch| batch.slice(from, to))
     }
 
-    /// The entries from `from` on, as one chain that fits into an append of `bytes_max` bytes and has at
-    /// most `entries_max` entries, but at least one if there is any. The commands are shared, not copied.
+    /// Returns the entries for one AppendEntries request that starts at `from`.
+    ///
+    /// The result respects both limits, but has at least one entry if the log has any from there.
+    /// Commands are shared, not copied.
     ///
     /// ```
     /// use raft_core::{Batch, Index, Log, Term};
@@ -259,7 +267,7 @@ impl<T: Command> Log<T> {
         self.chain_between(from, self.last().index, entries_max, bytes_max)
     }
 
-    /// As [`chain_from`](Self::chain_from), and no entry after `to`.
+    /// Like [`chain_from`](Self::chain_from), up to index `to`.
     pub(crate) fn chain_between(
         &self,
         from: Index,
@@ -281,7 +289,7 @@ impl<T: Command> Log<T> {
             }
             entries_left = entries_left.saturating_sub(piece.len());
             bytes_left = bytes_left.saturating_sub(bytes);
-            // A range of a log is a chain by construction.
+            // A range of a log is contiguous by construction.
             if chain.push(piece).is_err() || !whole || entries_left == 0 {
                 break;
             }
@@ -290,7 +298,7 @@ impl<T: Command> Log<T> {
     }
 }
 
-// A copy shares the commands, which need not be cloned.
+// Not derived: a clone shares the commands, so `T` need not be `Clone`.
 impl<T> Clone for Log<T> {
     fn clone(&self) -> Self {
         Self { base: self.base, last: self.last, batches: self.batches.clone() }

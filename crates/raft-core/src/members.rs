@@ -1,15 +1,15 @@
-//! Members: the nodes that vote, and those that only receive the log.
+//! Cluster membership: voters, learners and joint configurations.
 //!
 //! # Joint consensus (§6; dissertation §4.3)
 //!
-//! | members in force | an election and a commit need | next |
+//! | configuration | elections and commits need | next step |
 //! |---|---|---|
-//! | one system of voters | a quorum of it | a change appends the *joint* members of the old and the new system |
-//! | joint: `voters` and `outgoing` | a quorum of both | once the joint members are committed, the leader appends the new system alone |
+//! | simple | a quorum of the voters | a membership change appends the joint configuration, `C_old,new` |
+//! | joint | a quorum of `voters` and one of `outgoing` | when it commits, the leader appends `C_new` |
 //!
-//! Members are in force as soon as a node has them in its log, committed or not, and no longer when the
-//! entry is truncated. Any system may follow any other: two majorities of neighbouring sizes meet by
-//! themselves, weighted and flexible quorums do not.
+//! A configuration takes effect as soon as it is in a node's log, committed or not, and is reverted
+//! if the entry is truncated. Every change of voters uses joint consensus. Single-server changes
+//! rely on the overlap of majorities, which weighted and flexible quorums lack.
 
 use alloc::vec::Vec;
 
@@ -19,10 +19,11 @@ use transport::{NodeId, weakness};
 use crate::config::error::VOTERS_MAX;
 use crate::{ConfigError, Index};
 
-/// The most bytes that members take in a message: two systems of 64 weighted voters, and 64 learners.
+/// Upper bound on an encoded membership: two systems of 64 weighted voters, and 64 learners.
 pub(crate) const MEMBERS_BYTES: usize = 2_048;
 
-/// The members of a cluster, as an entry of the log names them.
+/// The membership of a cluster (the paper's *configuration*): voters with their quorum system, and
+/// learners.
 ///
 /// ```
 /// use raft_core::Members;
@@ -37,18 +38,18 @@ pub(crate) const MEMBERS_BYTES: usize = 2_048;
 #[cfg_attr(feature = "serde", serde(try_from = "serial::Claimed"))]
 pub struct Members {
     voters: QuorumSystem<NodeId>,
-    /// The system that a change is about to replace.
+    /// `C_old`, in a joint configuration.
     outgoing: Option<QuorumSystem<NodeId>>,
-    /// Sorted. A node that loses its vote by the change under way may be among them.
+    /// Sorted. May include an outgoing voter that the current change demotes.
     learners: Vec<NodeId>,
 }
 
 impl Members {
-    /// Voters of which a majority elects and commits.
+    /// Creates a membership with majority quorums.
     ///
     /// # Errors
     ///
-    /// There are none or more than 64, or one is named twice.
+    /// There are no voters, more than 64, or a duplicate.
     pub fn majority(voters: impl IntoIterator<Item = NodeId>) -> Result<Self, ConfigError> {
         let mut count = 0;
         let counted = voters.into_iter().inspect(|_| count += 1);
@@ -60,11 +61,12 @@ impl Members {
         })?)
     }
 
-    /// Voters with quorums of your choice: see [`Config::quorums`](crate::Config::quorums).
+    /// Creates a membership with the given quorum system: see
+    /// [`Config::quorums`](crate::Config::quorums).
     ///
     /// # Errors
     ///
-    /// There are more than 64 voters, or two read quorums do not meet.
+    /// There are more than 64 voters, or two read quorums are disjoint.
     pub fn new(voters: QuorumSystem<NodeId>) -> Result<Self, ConfigError> {
         let count = voters.size();
         if count > VOTERS_MAX {
@@ -76,16 +78,17 @@ impl Members {
         Ok(Self::checked(voters))
     }
 
-    /// Of a system that was checked before.
+    /// Wraps a quorum system that is already validated.
     pub(crate) const fn checked(voters: QuorumSystem<NodeId>) -> Self {
         Self { voters, outgoing: None, learners: Vec::new() }
     }
 
-    /// Adds nodes that receive the log and do not vote. A node has to be one before it becomes a voter.
+    /// Adds learners: non-voting members that receive the log. A node must be a learner before it
+    /// becomes a voter.
     ///
     /// # Errors
     ///
-    /// One is named twice or is a voter, or there are more than 64 members.
+    /// A learner is a duplicate or a voter, or there are more than 64 members.
     pub fn with_learners(
         mut self,
         learners: impl IntoIterator<Item = NodeId>,
@@ -103,44 +106,45 @@ impl Members {
         Ok(self)
     }
 
-    /// The voters, or the future ones while a change is under way.
+    /// The voters. In a joint configuration these are the new voters, `C_new`.
     #[must_use]
     pub const fn voters(&self) -> &QuorumSystem<NodeId> {
         &self.voters
     }
 
-    /// The voters that a change under way replaces. Until it ends, a quorum of both is needed.
+    /// The old voters of a joint configuration, `C_old`. Elections and commits need a quorum of
+    /// both sets.
     #[must_use]
     pub const fn outgoing(&self) -> Option<&QuorumSystem<NodeId>> {
         self.outgoing.as_ref()
     }
 
-    /// The nodes that receive the log and do not vote, in order.
+    /// The learners, sorted.
     #[must_use]
     pub fn learners(&self) -> &[NodeId] {
         &self.learners
     }
 
-    /// Whether a change is under way.
+    /// Whether this is a joint configuration.
     #[must_use]
     pub const fn is_joint(&self) -> bool {
         self.outgoing.is_some()
     }
 
-    /// Whether the node votes now.
+    /// Whether the node is a voter, old or new.
     #[must_use]
     pub fn is_voter(&self, node: NodeId) -> bool {
         let outgoing = self.outgoing.as_ref();
         self.voters.contains(&node) || outgoing.is_some_and(|system| system.contains(&node))
     }
 
-    /// Whether the voters for which `has` is true may commit.
+    /// Whether the voters for which `has` is true form a write quorum.
     pub(crate) fn is_write_quorum(&self, has: impl Fn(&NodeId) -> bool) -> bool {
         let systems = self.outgoing.iter().chain([&self.voters]);
         systems.into_iter().all(|system| system.is_write_quorum(&has))
     }
 
-    /// Everybody who takes part, in order: voters, those that a change under way replaces, and learners.
+    /// All members, sorted: voters, outgoing voters and learners.
     ///
     /// ```
     /// use raft_core::Members;
@@ -159,22 +163,24 @@ impl Members {
         ids
     }
 
-    /// The first entry of the change to `next`: the joint members, unless the voters stay.
+    /// The first entry of a change to `next`: the joint configuration, unless the voters are
+    /// unchanged.
     pub(crate) fn towards(&self, next: &Self) -> Self {
         Self { outgoing: (self.voters != next.voters).then(|| self.voters.clone()), ..next.clone() }
     }
 
-    /// The last entry of a change.
+    /// The final configuration of a change, `C_new`.
     pub(crate) fn settled(&self) -> Self {
         Self { outgoing: None, ..self.clone() }
     }
 }
 
-/// The members in force, prepared for counting: each has a slot, its place among all ids.
+/// The current configuration, indexed for counting quorums. A member's *slot* is its index in
+/// `ids`.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-pub(crate) struct Roll {
+pub(crate) struct Roster {
     ids: Vec<NodeId>,
-    /// None: the members are not known yet, and nobody can win.
+    /// `None` while the membership is unknown: then no set is a quorum.
     voters: Option<Voters>,
     outgoing: Option<Voters>,
 }
@@ -182,11 +188,11 @@ pub(crate) struct Roll {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Voters {
     system: QuorumSystem<NodeId>,
-    /// Of the system's members, in their order.
+    /// The slot of each member of `system`, in its order.
     slots: Vec<u8>,
 }
 
-impl Roll {
+impl Roster {
     pub(crate) fn of(members: &Members) -> Self {
         let ids = members.ids();
         debug_assert!(ids.len() <= VOTERS_MAX, "votes fit into a word");
@@ -202,7 +208,7 @@ impl Roll {
         }
     }
 
-    /// Everybody who takes part, in the order of the slots.
+    /// All members, by slot.
     pub(crate) fn ids(&self) -> &[NodeId] {
         &self.ids
     }
@@ -211,7 +217,7 @@ impl Roll {
         self.ids.binary_search(&node).ok()
     }
 
-    /// Whether the nodes in these slots may elect a leader.
+    /// Whether the nodes in these slots form a read quorum, which elects a leader.
     pub(crate) fn may_elect(&self, has: impl Fn(usize) -> bool) -> bool {
         if weakness("half-the-voters-elect") {
             return 2 * (0..self.ids.len()).filter(|&slot| has(slot)).count() >= self.ids.len();
@@ -223,13 +229,14 @@ impl Roll {
         })
     }
 
-    /// Whether the nodes in these slots may commit, and confirm that their leader leads.
+    /// Whether the nodes in these slots form a write quorum, which commits entries and confirms
+    /// leadership.
     pub(crate) fn may_commit(&self, has: impl Fn(usize) -> bool) -> bool {
         self.all(|voters| voters.may_commit(&has))
     }
 
-    /// Whether a quorum of the new voters has stored an entry after `index`. If not, nothing more is committed, and this is
-    /// quicker than [`stored_by_quorum`](Self::stored_by_quorum).
+    /// Whether a quorum of the new voters has stored an entry after `index`. If not, the commit
+    /// index cannot advance. Cheaper than [`stored_by_quorum`](Self::stored_by_quorum).
     #[inline]
     pub(crate) fn stores_after(&self, index: Index, stored: impl Fn(usize) -> Index) -> bool {
         let stores = |voters: &Voters| voters.may_commit(|slot| stored(slot) > index);
@@ -240,7 +247,7 @@ impl Roll {
         self.voters.as_ref().is_some_and(&test) && self.outgoing.as_ref().is_none_or(test)
     }
 
-    /// The greatest index that a quorum has stored, if the node in a slot has `stored` so far.
+    /// The highest index stored on a write quorum, given the match index of each slot.
     #[inline]
     pub(crate) fn stored_by_quorum(&self, stored: impl Fn(usize) -> Index) -> Index {
         let index = self.voters.as_ref();
@@ -278,7 +285,7 @@ mod serial {
     use crate::ConfigError;
     use crate::config::error::VOTERS_MAX;
 
-    /// Members as a wire or a disk may claim them.
+    /// A deserialized membership, before validation.
     #[derive(serde::Deserialize)]
     #[serde(rename = "Members")]
     pub(super) struct Claimed {

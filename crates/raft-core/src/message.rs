@@ -1,33 +1,32 @@
-//! Messages: what nodes say to each other.
+//! Protocol messages, and the RPCs of the paper to which they correspond.
 //!
-//! | message | says | answered by |
+//! | request | purpose | response |
 //! |---|---|---|
-//! | `PreVote` | "would you vote for me in this term?" It binds nobody and changes no state | `PreVoteReply` |
-//! | `Vote` | "vote for me in this term" (RequestVote, §5.2) | `VoteReply` |
-//! | `Append` | "these entries follow that position" (AppendEntries, §5.3); without entries a heartbeat | `AppendReply` |
-//! | `AppendMembers` | "the entry after that position names these members" (§6) | `AppendReply` |
-//! | `InstallSnapshot` | "these are the next commands of a snapshot" (§7) | `SnapshotReply`; the end: `AppendReply` |
-//! | `TimeoutNow` | "campaign at once" (dissertation §3.10) | `TransferVote` to all voters |
-//! | `TransferVote` | "vote for me, your leader wants it" | `VoteReply` |
-//! | `ReadIndex` | "which entry must a read see?" (dissertation §6.4) | `ReadIndexReply` |
+//! | `PreVote` | Pre-Vote (dissertation §9.6); changes no state | `PreVoteReply` |
+//! | `Vote` | RequestVote (§5.2) | `VoteReply` |
+//! | `Append` | AppendEntries (§5.3); a heartbeat if it has no entries | `AppendReply` |
+//! | `AppendMembers` | AppendEntries with one configuration entry (§6) | `AppendReply` |
+//! | `InstallSnapshot` | one chunk of a snapshot (§7) | `SnapshotReply`; `AppendReply` after the last chunk |
+//! | `TimeoutNow` | leadership transfer (dissertation §3.10) | `TransferVote` to all voters |
+//! | `TransferVote` | RequestVote that overrides the leader's lease | `VoteReply` |
+//! | `ReadIndex` | a follower read (dissertation §6.4) | `ReadIndexReply` |
 //!
-//! The last five are sent only where members change, logs are compacted, leadership is transferred or
-//! followers serve reads.
+//! Log catch-up from a peer reuses these messages with a reserved round number. A conflict response
+//! serves as the request, and an append or a snapshot chunk as the response: see
+//! `src/raft/catch_up.rs`.
 //!
-//! A *loan* uses the same messages, in a round that no leader reaches: a conflict asks a voter for the log after the
-//! sender's last entry, and an append or a part of a snapshot answers it. `src/raft/loan.rs` has the rules.
-//!
-//! Every request and reply carries a term: a node that hears a greater one follows it, and a stale
-//! sender is told the newer one. A `PreVote` is the exception: it carries a term nobody has entered.
+//! Every message carries a term. A node that sees a higher term adopts it and becomes a follower,
+//! and the sender of a stale request is told the current term. Pre-Vote is the exception: it
+//! carries a term that the sender has not entered.
 
 use alloc::boxed::Box;
 
 use crate::{Entries, Index, Members, Position, Term};
 
-/// The round of a loan. Leaders count theirs from 1 on.
-pub(crate) const LOAN: u64 = u64::MAX;
+/// The round number that marks catch-up messages. Leaders count up from 1 and never reach it.
+pub(crate) const CATCH_UP: u64 = u64::MAX;
 
-/// A message between two nodes. Cloning one shares its entries.
+/// A message between two nodes. Clones share the entries.
 ///
 /// ```
 /// use raft_core::{Batch, Entries, Index, Message, Position, Term};
@@ -50,141 +49,141 @@ pub(crate) const LOAN: u64 = u64::MAX;
     ))
 )]
 pub enum Message<T> {
-    /// Asks whether a candidacy would succeed. Dissertation §9.6.
+    /// Pre-Vote request: asks whether the receiver would grant its vote (dissertation §9.6).
     PreVote {
-        /// The term the sender would campaign in: its own plus one.
+        /// The sender's current term plus one.
         term: Term,
-        /// The end of its log.
+        /// The index and term of the sender's last log entry.
         last: Position,
     },
-    /// Answers a `PreVote`.
+    /// The response to `PreVote`.
     PreVoteReply {
-        /// The term asked about when granted, else the voter's own.
+        /// The requested term if granted, otherwise the voter's current term.
         term: Term,
-        /// Whether the sender may campaign.
+        /// Whether the voter would grant its vote.
         granted: bool,
     },
-    /// Asks for a vote. §5.2.
+    /// RequestVote (§5.2).
     Vote {
         /// The candidate's term.
         term: Term,
-        /// The end of its log.
+        /// `lastLogIndex` and `lastLogTerm`.
         last: Position,
     },
-    /// Answers a `Vote`.
+    /// The response to `Vote` or `TransferVote`.
     VoteReply {
         /// The voter's term.
         term: Term,
-        /// Whether it voted for the sender.
+        /// Whether the vote is granted.
         granted: bool,
     },
-    /// Replicates entries, or shows that the leader lives. §5.3.
+    /// AppendEntries (§5.3): replicates entries, or serves as a heartbeat.
     Append {
         /// The leader's term.
         term: Term,
-        /// The position right before the entries.
+        /// `prevLogIndex` and `prevLogTerm`.
         previous: Position,
         /// The entries; none for a heartbeat.
         entries: Entries<T>,
         /// The leader's commit index.
         commit: Index,
-        /// The leader's newest read round: an answer that echoes it shows that the sender still led
-        /// when the round began.
+        /// The leader's latest heartbeat round. A response that echoes it confirms that the
+        /// follower still accepted this leader after the round began.
         round: u64,
     },
-    /// Answers an `Append`.
+    /// The response to `Append`, `AppendMembers` or the last chunk of a snapshot.
     AppendReply {
         /// The follower's term.
         term: Term,
-        /// The round of the append.
+        /// The round of the request.
         round: u64,
-        /// Whether the entries were stored.
+        /// The result of the consistency check.
         verdict: Verdict,
     },
-    /// Replicates one entry: the members from here on. It travels alone.
+    /// AppendEntries with a single configuration entry (§6).
     AppendMembers {
         /// The leader's term.
         term: Term,
-        /// The position right before the entry.
+        /// `prevLogIndex` and `prevLogTerm`.
         previous: Position,
         /// The term of the entry.
         entry: Term,
-        /// The members.
+        /// The new membership.
         members: Box<Members>,
         /// The leader's commit index.
         commit: Index,
-        /// The leader's newest read round.
+        /// The leader's latest heartbeat round.
         round: u64,
     },
-    /// The next commands of a snapshot, for a follower that lacks entries which the leader no longer
-    /// has. §7.
+    /// InstallSnapshot (§7): one chunk of a snapshot, for a follower that needs compacted entries.
     InstallSnapshot {
         /// The leader's term.
         term: Term,
-        /// The leader's newest read round.
+        /// The leader's latest heartbeat round.
         round: u64,
-        /// The snapshot.
+        /// The snapshot's metadata.
         snapshot: Box<SnapshotHead>,
-        /// The number of the last command before these.
+        /// The chunk's offset: the number of commands before it.
         previous: Index,
-        /// The commands, numbered from 1 on.
+        /// The commands, numbered from 1 within the snapshot.
         commands: Entries<T>,
-        /// Whether these are the last ones.
+        /// Whether this is the last chunk.
         is_last: bool,
     },
-    /// Answers an `InstallSnapshot` that was not the last.
+    /// The response to an `InstallSnapshot` that did not complete the snapshot.
     SnapshotReply {
         /// The follower's term.
         term: Term,
-        /// The round of the message.
+        /// The round of the request.
         round: u64,
-        /// The snapshot.
+        /// The snapshot's last included index and term.
         position: Position,
-        /// The number of the last command that the follower has.
+        /// The number of commands that the follower has received.
         held: Index,
     },
-    /// Tells a follower to campaign at once, whoever leads. Dissertation §3.10.
+    /// Tells the target of a leadership transfer to start an election immediately (dissertation
+    /// §3.10).
     TimeoutNow {
         /// The leader's term.
         term: Term,
     },
-    /// Asks for a vote as `Vote` does, on behalf of the present leader: a voter that hears a leader
-    /// grants it all the same.
+    /// RequestVote during a leadership transfer. Unlike `Vote`, it is processed even while the
+    /// receiver honours a leader's lease.
     TransferVote {
         /// The candidate's term.
         term: Term,
-        /// The end of its log.
+        /// `lastLogIndex` and `lastLogTerm`.
         last: Position,
     },
-    /// Asks the leader which entry a read must see.
+    /// Asks the leader for a read index, for a follower read (dissertation §6.4).
     ReadIndex {
         /// The follower's term.
         term: Term,
-        /// The number of the question.
+        /// The sequence number of the request.
         number: u64,
     },
-    /// Answers a `ReadIndex`, and all before it.
+    /// The response to a `ReadIndex`. It also covers all earlier requests of that follower.
     ReadIndexReply {
         /// The leader's term.
         term: Term,
-        /// The number of the question.
+        /// The sequence number of the request.
         number: u64,
-        /// The state after this entry is fresh enough.
+        /// The read index: the read can be served once this entry is applied.
         index: Index,
     },
 }
 
-/// Which snapshot a message belongs to.
+/// The metadata of a snapshot, sent with every chunk.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct SnapshotHead {
-    /// The last entry whose effect it contains.
+    /// The last included index and term.
     pub position: Position,
-    /// The members at that position.
+    /// The membership as of that entry.
     pub members: Members,
 }
 
-/// A follower's answer to an append.
+/// The result of the AppendEntries consistency check.
 ///
 /// ```
 /// use raft_core::{Index, Position, Term, Verdict};
@@ -198,17 +197,17 @@ pub struct SnapshotHead {
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Verdict {
-    /// The follower's durable log equals the leader's up to here.
+    /// Success: the follower's durable log matches the leader's up to `index`.
     Matched {
-        /// The last index known to be equal.
+        /// The match index.
         index: Index,
     },
-    /// The follower has no entry at the append's `previous` position.
+    /// Failure: the follower has no entry that matches the request's `previous`.
     Conflict {
-        /// The index of that position: which append this answers.
+        /// The request's `prevLogIndex`, which identifies the rejected request.
         previous: Index,
-        /// The follower's best guess at the last position both logs share: its last entry, at most
-        /// `previous`, whose term is not above the one the leader named.
+        /// Where the logs may match: the follower's last entry whose index and term are both at
+        /// most those of `previous`.
         hint: Position,
     },
 }
@@ -234,8 +233,8 @@ impl<T> Message<T> {
         }
     }
 
-    /// Whether the message asks for a loan or is one: entries for a node without a leader, from a voter that refused it a
-    /// pre-vote.
+    /// Whether the message belongs to log catch-up from a peer, in which a leaderless node fetches
+    /// entries from a voter that rejected its pre-vote.
     ///
     /// ```
     /// use raft_core::{Index, Message, Position, Term, Verdict};
@@ -248,11 +247,11 @@ impl<T> Message<T> {
     pub const fn is_loan(&self) -> bool {
         matches!(
             self,
-            Self::Append { round: LOAN, .. }
-                | Self::AppendReply { round: LOAN, .. }
-                | Self::AppendMembers { round: LOAN, .. }
-                | Self::InstallSnapshot { round: LOAN, .. }
-                | Self::SnapshotReply { round: LOAN, .. }
+            Self::Append { round: CATCH_UP, .. }
+                | Self::AppendReply { round: CATCH_UP, .. }
+                | Self::AppendMembers { round: CATCH_UP, .. }
+                | Self::InstallSnapshot { round: CATCH_UP, .. }
+                | Self::SnapshotReply { round: CATCH_UP, .. }
         )
     }
 }

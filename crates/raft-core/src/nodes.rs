@@ -1,10 +1,10 @@
-//! Nodes in the text of an error.
+//! Formatting of node sets in error messages.
 
 use core::fmt;
 
 use transport::NodeId;
 
-/// Shows `{n1, n2}`.
+/// Displays as `{n1, n2}`.
 pub(crate) struct Nodes<'a>(pub(crate) &'a [NodeId]);
 
 impl fmt::Display for Nodes<'_> {

@@ -1,58 +1,62 @@
-//! The node: its state, and which room handles which input.
+//! The Raft node: its state, its role transitions, and the dispatch of inputs.
 //!
-//! # States and transitions (§5.2, figure 4; pre-vote from dissertation §9.6)
+//! # Roles (§5.2, figure 4; Pre-Vote from dissertation §9.6)
 //!
-//! | from | when | to |
+//! | from | event | to |
 //! |---|---|---|
-//! | any | hears a greater term (except in a pre-vote) | follower of that term |
-//! | follower | election timeout | pre-candidate; a quorum by itself: candidate |
-//! | pre-candidate | a read quorum would vote for it | candidate in the next term, votes for itself |
-//! | pre-candidate, candidate | election timeout, and its own ballot is durable | pre-candidate again |
-//! | pre-candidate, candidate | hears the term's leader | follower |
-//! | pre-candidate | a voter with a newer log lends it entries (`loan`) | follower without a leader; pre-candidate when it has them all |
-//! | candidate | a read quorum voted for it, itself included once its vote is durable | leader, appends a blank entry |
-//! | leader | no write quorum answered for an election timeout (check-quorum, §6.2), its disk hangs, or a change took its vote | follower |
-//! | follower | the leader hands over to it (dissertation §3.10) | candidate |
+//! | any | sees a higher term, except in Pre-Vote | follower in that term |
+//! | follower | election timeout | pre-candidate, or candidate if it is a quorum by itself |
+//! | pre-candidate | a read quorum grants pre-votes, and a write quorum has responded | candidate in the next term |
+//! | pre-candidate, candidate | election timeout, once its own vote is durable | pre-candidate |
+//! | pre-candidate, candidate | hears from the leader of the term | follower |
+//! | pre-candidate | receives catch-up entries from a voter | follower without a leader, then pre-candidate |
+//! | candidate | a read quorum grants votes; its own counts once durable | leader; appends a no-op entry |
+//! | leader | CheckQuorum fails (dissertation §6.2), its disk stalls, or its removal commits | follower |
+//! | follower | receives `TimeoutNow` (dissertation §3.10) | candidate |
 //!
 //! # Invariants (figure 3)
 //!
-//! - *One vote a term*, durable before it is told.
-//! - *No vote for a log that lacks applied entries*, not even the own: see `Config::last_applied`.
-//! - *Leader append-only*: a leader never truncates its log; a follower never truncates a committed
-//!   entry, and only at a real conflict.
-//! - *Commit rule* (§5.4.2): a leader counts copies only of an entry of its own term, and its own
-//!   copy only once durable.
-//! - *Reads* (dissertation §6.4): served at the commit index of a leader that has committed an entry
-//!   of its term and has heard a write quorum in a round that began after the read was asked.
+//! - A node grants one vote per term, and the vote is durable before the response is sent.
+//! - A node never votes for a log that lacks entries it has applied, not even for its own: see
+//!   `Config::last_applied`.
+//! - Leader Append-Only: a leader never truncates its log. A follower truncates only at a conflict,
+//!   and never a committed entry.
+//! - Commit rule (§5.4.2): a leader counts replicas only for entries of its current term, and
+//!   counts itself only once the entry is durable.
+//! - ReadIndex (dissertation §6.4): a read is served at the commit index of a leader that has
+//!   committed an entry in its term, after a write quorum has acknowledged a heartbeat round that
+//!   began after the read arrived.
 //!
-//! Which kind of quorum serves which purpose, and why: the top of `src/config.rs`. The invariants of
-//! snapshots and of changing members stand in their rooms.
+//! `src/config.rs` explains which quorum each step needs. The invariants of snapshots and
+//! membership changes are in their modules.
 //!
-//! # Rooms
+//! # Modules
 //!
-//! `election` (timers, votes), `loan` (of entries to a node that could lead but for its log), `follower`
-//! (storing appends), `appends` (building them), `leader` (replication, commit, quorum check),
-//! `progress` (what the leader knows of one peer), `install` (a snapshot in transit), `requests` (proposals until they end), `reads`,
-//! `apply` (pages for the application), `durability` (which part of the log is on disk), `snapshots`,
-//! `membership`, `transfer` (of the leadership), `scale` (what commands take), `keepalive` (long steps).
+//! | subject | modules |
+//! |---|---|
+//! | elections | `election`, `catch_up`, `transfer`, `keepalive` |
+//! | log replication | `leader`, `follower`, `appends`, `progress`, `durability`, `sizing` |
+//! | client requests | `requests`, `reads`, `apply`, `status` |
+//! | log compaction | `snapshots`, `install` |
+//! | membership changes | `membership` |
 //!
-//! Functions that a commit seldom needs are `#[cold]`. The compiler keeps them out of its path, which then fits into the
-//! processor's cache of instructions beside an application.
+//! Functions off the commit path are `#[cold]`, so that this path shares the instruction cache with
+//! the application's code.
 
 mod appends;
 mod apply;
+mod catch_up;
 pub(crate) mod durability;
 mod election;
 mod follower;
 mod install;
 mod keepalive;
 mod leader;
-mod loan;
 mod membership;
 mod progress;
 mod reads;
 mod requests;
-mod scale;
+mod sizing;
 mod snapshots;
 mod status;
 mod transfer;
@@ -65,25 +69,25 @@ use transport::{
     Context, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time, Token,
 };
 
-use crate::message::LOAN;
+use crate::message::CATCH_UP;
 use crate::record::Durable;
 use crate::{
     Command, Config, Event, Index, Log, Members, Message, Record, RecoverError, Refusal, Request,
     Snapshot, Term, Verdict,
 };
+use catch_up::CatchUp;
 use durability::Durability;
 use follower::Addition;
 use keepalive::Stalls;
 use leader::Leadership;
-use loan::Loan;
 use membership::Membership;
 use requests::Waiting;
-use scale::Scale;
+use sizing::Sizer;
 use snapshots::{Arriving, Snapshots, Source};
 
-/// One node of a Raft cluster, as a [`Process`].
+/// One node of a Raft cluster: a sans-IO state machine that implements [`Process`].
 ///
-/// `T` is the application's command. See the crate page for a whole cluster in a few lines.
+/// `T` is the application's command type. The [crate documentation](crate) shows a whole cluster.
 ///
 /// ```
 /// use raft_core::{Config, Raft, Role, Term};
@@ -102,11 +106,11 @@ pub struct Raft<T> {
     config: Config,
     term: Term,
     vote: Option<NodeId>,
-    /// The ballot in memory is newer than the last one persisted.
+    /// The term or vote has changed since it was last persisted.
     ballot_dirty: bool,
-    /// The record of the last ballot persisted.
+    /// The sequence number of the last term-and-vote record.
     ballot: Token,
-    /// The newest record that it recovered from.
+    /// The sequence number of the last record read during recovery.
     recovered: Token,
     log: Log<T>,
     durability: Durability,
@@ -114,25 +118,25 @@ pub struct Raft<T> {
     snapshots: Snapshots<T>,
     commit: Index,
     applied: Index,
-    /// The last command of the newest snapshot that was handed over, while that is under way.
+    /// While a snapshot is being restored: the number of its commands delivered so far.
     restoring: Option<Index>,
     role: RoleState,
     waiting: Waiting<T>,
-    /// Unwanted while the node follows, leads or counts votes.
-    loan: Loan,
-    scale: Scale<T>,
-    /// When to campaign, unless a leader is heard or a vote is given before.
+    /// `Unwanted` while the node has a leader, is the leader, or is a candidate.
+    catch_up: CatchUp,
+    sizer: Sizer<T>,
+    /// The election deadline. A message from the leader or a granted vote resets it.
     election_due: Time,
-    /// When the current leader was last heard.
+    /// When this node last heard from the current leader.
     leader_heard: Option<Time>,
-    /// When this node last answered any leader, which may count on that for a lease.
+    /// When this node last acknowledged any leader, whose lease may depend on that.
     bound_from: Option<Time>,
-    /// When the disk last acknowledged a record, or had nothing to write.
+    /// When the disk last acknowledged a record or was last idle.
     disk_heard: Time,
     /// The node's [`Context::busy_time`] at that moment.
     disk_heard_busy: Duration,
     stalls: Stalls,
-    /// An election was withheld because the application's state is ahead of the log.
+    /// The node could not campaign because its state machine is ahead of its log.
     has_withheld_election: bool,
     ignored: u64,
 }
@@ -144,12 +148,13 @@ enum RoleState {
     },
     PreCandidate {
         granted: Votes,
-        /// Who answered at all: with less than a write quorum it could commit nothing.
+        /// The voters that responded at all. Without a write quorum of them, a leader could not
+        /// commit.
         answered: Votes,
     },
     Candidate {
         granted: Votes,
-        /// The record of this node's own vote.
+        /// The sequence number of the record with this node's own vote.
         ballot: Token,
     },
     Leader(Leadership),
@@ -169,7 +174,7 @@ impl Votes {
     }
 }
 
-/// The role of a node, §5.1. The table at the top of `src/raft.rs` has the transitions.
+/// The role of a node (§5.1), including the pre-candidate role of Pre-Vote.
 ///
 /// ```
 /// use raft_core::{Config, Raft, Role};
@@ -180,13 +185,13 @@ impl Votes {
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum Role {
-    /// Follows a leader, or waits for one.
+    /// Replicates a leader's log, or waits for a leader.
     Follower,
-    /// Asks whether a candidacy would succeed.
+    /// Requests pre-votes, without incrementing its term.
     PreCandidate,
-    /// Asks for votes.
+    /// Requests votes.
     Candidate,
-    /// Leads its term.
+    /// Accepts proposals and replicates the log.
     Leader,
 }
 
@@ -208,13 +213,13 @@ impl<T> Raft<T> {
         self.term
     }
 
-    /// The candidate that got its vote in this term.
+    /// The candidate that this node voted for in the current term (`votedFor`).
     #[must_use]
     pub const fn vote(&self) -> Option<NodeId> {
         self.vote
     }
 
-    /// The leader of this term, as far as this node knows.
+    /// The leader of the current term, if known.
     #[must_use]
     pub const fn leader(&self) -> Option<NodeId> {
         match self.role {
@@ -224,33 +229,34 @@ impl<T> Raft<T> {
         }
     }
 
-    /// Every entry up to here is committed. When many are committed at once, the application gets them
-    /// in pages: see [`applied`](Self::applied).
+    /// The commit index. Committed entries are delivered in pages, so [`applied`](Self::applied)
+    /// may lag behind it.
     #[must_use]
     pub const fn commit(&self) -> Index {
         self.commit
     }
 
-    /// Every entry up to here has been handed over, by [`Event::Committed`] or [`Event::Restore`].
+    /// The last index delivered to the application, by [`Event::Committed`] or [`Event::Restore`].
     #[must_use]
     pub const fn applied(&self) -> Index {
         self.applied
     }
 
-    /// The members in force: the newest that the log names, committed or not. `None`: the node joins,
-    /// and does not know them yet.
+    /// The membership in effect: the latest configuration in the log, committed or not. `None` on a
+    /// joining node that has not received one yet.
     #[must_use]
     pub fn members(&self) -> Option<&Members> {
         self.members.current()
     }
 
-    /// The members in force after the entry at `index`, which the log must not have compacted.
+    /// The membership in effect after the entry at `index`, which must not be compacted.
     #[must_use]
     pub fn members_at(&self, index: Index) -> Option<&Members> {
         self.members.at(index)
     }
 
-    /// The entry that [`members`](Self::members) come from. 0: the log names none, or not any more.
+    /// The index of the configuration entry of [`members`](Self::members), or 0 if the log has none
+    /// or it was compacted.
     ///
     /// ```
     /// use raft_core::{Config, Index, Raft};
@@ -265,7 +271,8 @@ impl<T> Raft<T> {
         self.members.last_change()
     }
 
-    /// The members that founded the cluster. `None`: the log does not have its first entry, or that entry names no members.
+    /// The initial members of the cluster. `None` if the log lacks entry 1, or that entry is not a
+    /// configuration entry.
     ///
     /// ```
     /// use raft_core::{Config, Raft};
@@ -279,8 +286,8 @@ impl<T> Raft<T> {
         self.changes(Index(1), Index(1)).next().map(|(_, members)| members)
     }
 
-    /// Why this node does not become the leader although none is known, if the cause needs an operator: so far only
-    /// [`Refusal::StateAheadOfLog`].
+    /// The reason why this leaderless node cannot campaign, if it needs an operator's attention.
+    /// The only such reason is [`Refusal::StateAheadOfLog`].
     #[must_use]
     pub fn why_leaderless(&self) -> Option<Refusal> {
         let (applied, last) = (self.config.last_applied, self.log.last().index);
@@ -288,7 +295,7 @@ impl<T> Raft<T> {
         is_stuck.then_some(Refusal::StateAheadOfLog { applied, last })
     }
 
-    /// The entries between two, both included, that name members.
+    /// The configuration entries in `from..=to`.
     pub(crate) fn changes(
         &self,
         from: Index,
@@ -297,13 +304,13 @@ impl<T> Raft<T> {
         self.members.changes(from, to)
     }
 
-    /// Whether it holds the first parts of another node's snapshot.
+    /// Whether the node has received part of a snapshot from a peer.
     #[must_use]
     pub const fn is_receiving_snapshot(&self) -> bool {
         self.snapshots.incoming.is_some()
     }
 
-    /// The newest snapshot that is complete.
+    /// The latest complete snapshot.
     #[must_use]
     pub fn snapshot(&self) -> Option<&Snapshot<T>> {
         self.snapshots.newest.as_deref()
@@ -315,7 +322,7 @@ impl<T> Raft<T> {
         &self.log
     }
 
-    /// The last index of the log that survives a crash.
+    /// The index of the last durable log entry.
     #[must_use]
     pub const fn durable_index(&self) -> Index {
         self.durability.index()
@@ -327,7 +334,8 @@ impl<T> Raft<T> {
         &self.config
     }
 
-    /// How many inputs were ignored because no correct peer or world would have sent them.
+    /// The number of inputs that were ignored because no correct peer or environment would produce
+    /// them.
     #[must_use]
     pub const fn ignored(&self) -> u64 {
         self.ignored
@@ -363,15 +371,15 @@ impl<T: Command> Process for Raft<T> {
             RoleState::Leader(leadership) => leadership.due(),
             _ => self.election_due,
         };
-        Some(self.waiting.fates_due().map_or(duty, |due| due.min(duty)))
+        Some(self.waiting.orphans_due().map_or(duty, |due| due.min(duty)))
     }
 
     fn fit(&mut self, limits: Limits<Record<T>>) -> Result<(), LimitError> {
         self.config.fit(&limits)?;
-        let scale = Scale::new(limits);
-        self.scale = scale;
-        self.log.replace_batches(|batch| scale.weigh(batch));
-        self.snapshots.replace_batches(|batch| scale.weigh(batch));
+        let sizer = Sizer::new(limits);
+        self.sizer = sizer;
+        self.log.replace_batches(|batch| sizer.weigh(batch));
+        self.snapshots.replace_batches(|batch| sizer.weigh(batch));
         Ok(())
     }
 
@@ -384,20 +392,20 @@ impl<T: Command> Raft<T> {
     #[cold]
     fn start(&mut self, cx: &mut Context<'_, Self>) {
         self.hear_disk(cx);
-        // Before the crash it may have answered a leader that still counts on it.
+        // Before the crash it may have acknowledged a leader whose lease is still running.
         self.bound_from = (self.term > Term(0)).then_some(cx.now());
         self.reset_election(cx);
     }
 
     #[inline]
     fn on_message(&mut self, from: NodeId, message: Message<T>, cx: &mut Context<'_, Self>) {
-        let slot = self.members.roll().slot(from);
-        // Where members change, a node may have joined without this one's notice.
+        let slot = self.members.roster().slot(from);
+        // With membership changes, the sender may have joined in an entry that this node lacks.
         let is_stranger = slot.is_none() && !self.config.is_open;
         if is_stranger || from == self.config.id() {
             return self.ignore();
         }
-        if matches!(message, Message::Vote { .. }) && self.is_bound(cx.now()) {
+        if matches!(message, Message::Vote { .. }) && self.honours_lease(cx.now()) {
             return;
         }
         let binds = !matches!(
@@ -411,11 +419,11 @@ impl<T: Command> Raft<T> {
         match slot {
             Some(slot) if is_reply(&message) => self.on_reply(from, slot, message, cx),
             None if is_reply(&message) => self.ignore(),
-            _ => self.on_question(from, message, cx),
+            _ => self.on_peer_request(from, message, cx),
         }
     }
 
-    /// A member answers.
+    /// Dispatches a response from a member.
     #[inline]
     fn on_reply(
         &mut self,
@@ -426,9 +434,11 @@ impl<T: Command> Raft<T> {
     ) {
         match message {
             Message::AppendReply {
-                round: LOAN, verdict: Verdict::Conflict { hint, .. }, ..
+                round: CATCH_UP,
+                verdict: Verdict::Conflict { hint, .. },
+                ..
             } => {
-                self.lend(from, hint, cx);
+                self.serve_catch_up(from, hint, cx);
             }
             Message::AppendReply { term, round, verdict } => {
                 self.on_append_reply(slot, term, round, verdict, cx)
@@ -437,8 +447,8 @@ impl<T: Command> Raft<T> {
                 self.on_pre_vote_reply(from, slot, term, granted, cx);
             }
             Message::VoteReply { term, granted } => self.on_vote_reply(slot, term, granted, cx),
-            Message::SnapshotReply { round: LOAN, position, held, .. } => {
-                self.lend_more(from, position, held, cx);
+            Message::SnapshotReply { round: CATCH_UP, position, held, .. } => {
+                self.serve_next_chunk(from, position, held, cx);
             }
             Message::SnapshotReply { term, round, position, held } if term == self.term => {
                 self.on_snapshot_reply(slot, round, position, held, cx)
@@ -447,9 +457,9 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// A node wants something: entries stored, a vote, an answer.
+    /// Dispatches all other messages.
     #[inline]
-    fn on_question(&mut self, from: NodeId, message: Message<T>, cx: &mut Context<'_, Self>) {
+    fn on_peer_request(&mut self, from: NodeId, message: Message<T>, cx: &mut Context<'_, Self>) {
         match message {
             Message::Append { term, previous, entries, commit, round } => {
                 let entries = Addition::Entries(entries);
@@ -460,7 +470,7 @@ impl<T: Command> Raft<T> {
                 self.on_append(from, term, previous, members, commit, round, cx);
             }
             Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last } => {
-                let source = Source { node: from, term, is_loan: round == LOAN };
+                let source = Source { node: from, term, is_loan: round == CATCH_UP };
                 let part = Arriving { source, head: *snapshot, previous, commands, is_last };
                 self.on_install_snapshot(round, part, cx);
             }
@@ -491,13 +501,14 @@ impl<T: Command> Raft<T> {
     }
 
     fn on_wake(&mut self, cx: &mut Context<'_, Self>) {
-        self.expire_fates(cx);
-        if self.owes_a_page() {
-            // A leader that must step down does so first, or its keepalives would outlast another long step.
+        self.expire_orphans(cx);
+        if self.has_undelivered() {
+            // Step down first if necessary, or the leader's keepalives would continue through
+            // another long step.
             if !cx.step_limit().is_zero() && !self.passes_checks(cx) {
                 return self.become_follower(self.term, cx);
             }
-            self.hand_over(cx);
+            self.deliver(cx);
         }
         if matches!(self.role, RoleState::Leader(_)) {
             return self.lead(cx);
@@ -509,7 +520,7 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// A record is about to be written.
+    /// Starts the stall timer before a write to an idle disk.
     fn note_disk(&mut self, cx: &Context<'_, Self>) {
         if self.durability.is_idle() {
             self.hear_disk(cx);
@@ -520,8 +531,8 @@ impl<T: Command> Raft<T> {
         (self.disk_heard, self.disk_heard_busy) = (cx.now(), cx.busy_time());
     }
 
-    /// Whether the disk has acknowledged nothing for too long. The records of a long step reach the disk at its end, and get a
-    /// quarter of the patience from then on.
+    /// Whether the disk has stalled. The records of a long step reach the disk only when the step
+    /// ends, and then get a quarter of `disk_patience`.
     fn disk_hangs(&self, cx: &Context<'_, Self>) -> bool {
         let patience = Duration::from_nanos(self.config.disk_patience_ns);
         let busy = cx.busy_time().saturating_sub(self.disk_heard_busy).min(cx.step_limit());
@@ -529,8 +540,8 @@ impl<T: Command> Raft<T> {
         !self.durability.is_idle() && cx.caught_up_to() >= due
     }
 
-    /// Enters `term`, or stays in it, as a follower that knows no leader. What a leader had not yet
-    /// written is refused; what it had is awaited.
+    /// Becomes a follower without a leader in `term`. A former leader rejects its buffered
+    /// proposals, and waits for the outcome of those in its log.
     #[cold]
     fn become_follower(&mut self, term: Term, cx: &mut Context<'_, Self>) {
         let known = (self.term, self.leader());
@@ -550,7 +561,7 @@ impl<T: Command> Raft<T> {
         self.announce_leader(known, cx);
     }
 
-    /// Tells the client when the view of the leader differs from the one `known` before.
+    /// Emits `Event::Leader` if the term or leader differs from `known`.
     fn announce_leader(&mut self, known: (Term, Option<NodeId>), cx: &mut Context<'_, Self>) {
         let (term, leader) = (self.term, self.leader());
         if known != (term, leader) {
@@ -558,14 +569,14 @@ impl<T: Command> Raft<T> {
         }
         if known != (term, leader) && (leader.is_some() || known.1.is_some()) {
             if !matches!(self.role, RoleState::Leader(_)) {
-                // The one that would have confirmed them leads no more.
+                // The leader that would have confirmed the pending reads is gone.
                 self.drop_reads(Refusal::LostLeadership, cx);
             }
             cx.emit_early(Event::Leader { term, leader });
         }
     }
 
-    /// Persists the ballot if it changed. Whatever is sent afterwards waits for it.
+    /// Persists the term and vote if they changed. Later messages wait for that record.
     fn persist_ballot(&mut self, cx: &mut Context<'_, Self>) {
         if self.ballot_dirty {
             self.ballot_dirty = false;
@@ -573,7 +584,7 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Answers a peer once everything this node claims is durable.
+    /// Sends a response once all state written so far is durable.
     fn reply(&mut self, to: NodeId, message: Message<T>, cx: &mut Context<'_, Self>) {
         self.persist_ballot(cx);
         cx.send(to, message);
@@ -602,7 +613,7 @@ impl<T: Command> Recover for Raft<T> {
     fn recover(config: &Config, records: Vec<Stored<Record<T>>>) -> Result<Self, RecoverError> {
         let durable = Durable::fold(records)?;
         let snapshot = durable.snapshot;
-        // The configuration counts only before the first leader has written the founders into the log.
+        // `Config` supplies the membership only until the log has a configuration entry.
         let members = snapshot.as_ref().map(|snapshot| snapshot.members.clone());
         let first = members.or_else(|| config.members());
         Ok(Self {
@@ -613,7 +624,8 @@ impl<T: Command> Recover for Raft<T> {
             ballot: Token::NONE,
             recovered: durable.newest,
             durability: Durability::recovered(durable.log.last().index, durable.marks),
-            // Which entries are committed is learned again from the leader, but for those of a snapshot.
+            // The commit index is volatile: it restarts at the snapshot, and the leader supplies
+            // the rest.
             commit: durable.log.base().index,
             applied: Index(0),
             restoring: snapshot.is_some().then_some(Index(0)),
@@ -622,8 +634,8 @@ impl<T: Command> Recover for Raft<T> {
             snapshots: Snapshots::recovered(snapshot),
             role: RoleState::Follower { leader: None },
             waiting: Waiting::new(),
-            loan: Loan::Unwanted,
-            scale: Scale::NONE,
+            catch_up: CatchUp::Unwanted,
+            sizer: Sizer::NONE,
             election_due: Time::MAX,
             leader_heard: None,
             bound_from: None,

@@ -1,4 +1,4 @@
-//! Records: what survives a crash, and how a node is rebuilt from it.
+//! Persistent state: the records of the write-ahead log, and recovery from them.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -8,7 +8,8 @@ use transport::{NodeId, Stored, Token};
 use crate::raft::durability::Marks;
 use crate::{Batch, Command, ConfigError, Index, Log, Members, Position, Snapshot, Term};
 
-/// One record of a node's durable log. Written in order, and read back in the same order.
+/// A record of a node's write-ahead log. Recovery reads the records in the order in which they were
+/// written.
 ///
 /// ```
 /// use raft_core::{Batch, Config, Index, Raft, Record, Term};
@@ -34,35 +35,36 @@ use crate::{Batch, Command, ConfigError, Index, Log, Members, Position, Snapshot
     ))
 )]
 pub enum Record<T> {
-    /// The node entered `term`, or voted in it.
+    /// The persistent `currentTerm` and `votedFor`, written whenever either changes.
     Ballot {
-        /// The term.
+        /// The current term.
         term: Term,
-        /// The candidate that got its vote in that term.
+        /// The candidate voted for in that term.
         vote: Option<NodeId>,
     },
-    /// The log now ends with this batch: whatever stood at its first index and after is gone.
+    /// Log entries. They replace any existing entries from their first index on.
     Append(Batch<T>),
-    /// The log now ends with this entry, which names the members.
+    /// A configuration entry. It replaces any existing entries from its index on.
     Members {
-        /// The place of the entry.
+        /// The index and term of the entry.
         position: Position,
-        /// The members.
+        /// The membership.
         members: Box<Members>,
     },
-    /// The next commands of a snapshot. Without the checkpoint that closes them they mean nothing.
+    /// A snapshot chunk. It has no effect without the checkpoint that completes the snapshot.
     Snapshot {
-        /// The last entry whose effect the snapshot contains.
+        /// The last included index and term.
         position: Position,
-        /// The commands, numbered from 1 on.
+        /// The commands, numbered from 1 within the snapshot.
         commands: Batch<T>,
     },
-    /// A snapshot is complete: it stands for every entry up to its position.
+    /// Completes a snapshot, which then replaces every entry up to its position.
     Checkpoint(Box<Checkpoint>),
 }
 
 impl<T> Record<T> {
-    /// The sum of its commands' weights: to bound the log in bytes, as does `transport::groups`.
+    /// The total weight of the record's commands. `transport::groups` uses it to bound the size of
+    /// the log.
     ///
     /// ```
     /// use raft_core::{Batch, Index, Record, Term};
@@ -78,27 +80,29 @@ impl<T> Record<T> {
     }
 }
 
-/// The end of a snapshot on disk, and everything that older records would say besides it.
+/// The record that completes a snapshot. It repeats the persistent state, so that older records can
+/// be deleted.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Checkpoint {
-    /// The last entry whose effect the snapshot contains.
+    /// The last included index and term.
     pub position: Position,
-    /// The members at that position.
+    /// The membership as of that entry.
     pub members: Members,
-    /// The number of its last command; 0 if it has none.
+    /// The number of commands in the snapshot.
     pub commands: Index,
-    /// The term of the node.
+    /// The node's current term.
     pub term: Term,
     /// Its vote in that term.
     pub vote: Option<NodeId>,
-    /// The entries after the position are in this record and later ones; older records may still hold
-    /// entries that were replaced.
+    /// The sequence number from which records hold the entries after the snapshot. Older records
+    /// may hold entries that were overwritten.
     pub log_from: Token,
 }
 
-/// Why a node cannot be rebuilt. Nothing is repaired by guessing: the disk, or whoever wrote the
-/// records, needs a look.
+/// The reason why a node cannot recover from its records.
+///
+/// Recovery does not attempt repairs. Inspect the storage, or the code that wrote the records.
 ///
 /// ```
 /// use raft_core::{Batch, Config, Index, Raft, Record, RecoverError, Term};
@@ -106,30 +110,30 @@ pub struct Checkpoint {
 /// let config = Config::new(NodeId(1), [NodeId(1)]).unwrap();
 /// let record = Record::Append(Batch::<u64>::blank(Term(1), Index(1)));
 /// let error = Raft::recover(&config, vec![Stored { token: Token(1), record }]).unwrap_err();
-/// // The ballot that must come before an entry of its term is missing.
+/// // The term record that must precede this entry is missing.
 /// assert_eq!(error, RecoverError::FutureEntry { term: Term(1), reached: Term(0) });
 /// ```
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RecoverError {
-    /// The configuration is not usable.
+    /// The configuration is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// A batch begins past the end of the log, or its term is lower than the one before it.
+    /// A batch leaves a gap in the log, or has a lower term than the previous entry.
     #[error("the record at {first} does not continue a log that ends at {last}")]
     NotContiguous {
-        /// Where the batch begins.
+        /// The first index of the batch.
         first: Index,
-        /// Where the log ended.
+        /// The last index of the log.
         last: Index,
     },
-    /// A ballot's term is lower than one before it, or a second vote was cast in a term.
-    #[error("the ballot of {term} contradicts the one before it")]
+    /// The term decreased, or the vote changed within a term.
+    #[error("the term and vote recorded for {term} contradict the previous record")]
     BallotWentBack {
         /// The term of the record.
         term: Term,
     },
-    /// An entry has a term that the node had not entered.
+    /// An entry has a higher term than the node's current term.
     #[error("an entry of {term} was stored by a node that had only reached {reached}")]
     FutureEntry {
         /// The entry's term.
@@ -137,14 +141,14 @@ pub enum RecoverError {
         /// The node's term.
         reached: Term,
     },
-    /// Some part of a snapshot is missing.
+    /// A snapshot chunk is missing.
     #[error("the snapshot at {position} ends after command {held} of {expected}")]
     IncompleteSnapshot {
-        /// The last entry whose effect the snapshot contains.
+        /// The last included index and term.
         position: Position,
-        /// The last command that is there.
+        /// The number of commands found.
         held: Index,
-        /// The last command that should be.
+        /// The number of commands that the checkpoint declares.
         expected: Index,
     },
 }
@@ -154,17 +158,18 @@ pub(crate) struct Durable<T> {
     pub(crate) term: Term,
     pub(crate) vote: Option<NodeId>,
     pub(crate) log: Log<T>,
-    /// The members that entries of the log name.
+    /// The configuration entries of the log.
     pub(crate) changes: Vec<(Index, Members)>,
     pub(crate) snapshot: Option<Snapshot<T>>,
-    /// Where the log lies among the records.
+    /// The index from log entries to records.
     pub(crate) marks: Marks,
     pub(crate) newest: Token,
 }
 
 impl<T: Command> Durable<T> {
-    /// Folds records, oldest first; the newest checkpoint may stand first, as an environment that drops
-    /// older records gives it. Records older than the checkpoint count only as far as it says.
+    /// Replays records, oldest first. An environment that deletes old records may put the latest
+    /// checkpoint first. Of the records older than the checkpoint, only those that it references
+    /// count.
     pub(crate) fn fold(records: Vec<Stored<Record<T>>>) -> Result<Self, RecoverError> {
         let checkpoints = records.iter().filter_map(|stored| match &stored.record {
             Record::Checkpoint(checkpoint) => Some((stored.token, (**checkpoint).clone())),
@@ -182,7 +187,7 @@ impl<T: Command> Durable<T> {
                         state.add_part(commands);
                     }
                 }
-                // A snapshot that was not finished, and what the newest checkpoint repeats.
+                // Chunks of an incomplete snapshot, and state that the latest checkpoint repeats.
                 (Record::Snapshot { .. }, None)
                 | (Record::Checkpoint(_), _)
                 | (Record::Ballot { .. }, Some(_)) => {}
@@ -202,7 +207,7 @@ impl<T: Command> Durable<T> {
             }
         }
         if let Some((_, checkpoint)) = closing {
-            // An empty snapshot has no part that would replace those of one that was not finished.
+            // An empty snapshot has no first chunk that would discard those of an incomplete one.
             if let Some(snapshot) = &mut state.snapshot
                 && checkpoint.commands == Index(0)
             {
@@ -233,7 +238,7 @@ impl<T: Command> Durable<T> {
         }
     }
 
-    /// The next commands of the snapshot. One that was begun again starts anew.
+    /// Adds a snapshot chunk. A first chunk discards the earlier ones.
     fn add_part(&mut self, commands: Batch<T>) {
         if let Some(snapshot) = &mut self.snapshot {
             if commands.first() == Index(1) {
@@ -252,8 +257,8 @@ impl<T: Command> Durable<T> {
         Ok(())
     }
 
-    /// Appends a batch. A record older than the checkpoint may hold entries that did not last, and need not
-    /// continue the log: the record that replaced them is still to come.
+    /// Appends a batch. A record older than the checkpoint need not be contiguous with the log: its
+    /// entries may be overwritten by a later record.
     fn append(
         &mut self,
         token: Token,
@@ -266,7 +271,7 @@ impl<T: Command> Durable<T> {
             return Err(RecoverError::FutureEntry { term, reached });
         }
         let last = self.log.last().index;
-        // The snapshot contains what stands before.
+        // The snapshot covers the earlier entries.
         let from = first.max(self.log.base().index.next());
         if from <= last {
             self.log.truncate(from);

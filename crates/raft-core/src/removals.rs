@@ -1,4 +1,4 @@
-//! Committed removals: when a node that leaves the cluster can be switched off.
+//! Detection of committed removals, after which a node can be shut down.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -7,10 +7,12 @@ use transport::NodeId;
 
 use crate::Members;
 
-/// Finds the nodes whose removal is committed, from the [`Event::Members`](crate::Event::Members) of one node.
+/// Finds the nodes whose removal is committed, from the [`Event::Members`](crate::Event::Members)
+/// of one node.
 ///
-/// One event is not enough to decide that. A joint configuration does not count a leaving node among its
-/// [`voters`](Members::voters), but still needs its vote. And a node that joins replays configurations from before its time.
+/// A single event is not enough. A joint configuration omits an outgoing node from
+/// [`voters`](Members::voters) but still needs its vote, and a joining node replays configurations
+/// that predate it.
 ///
 /// ```
 /// use raft_core::{Members, Removals};
@@ -27,9 +29,10 @@ pub struct Removals {
 }
 
 impl Removals {
-    /// Takes the members of the next event. Returns the nodes that took part before it and are not needed any more.
+    /// Processes the membership of the next event. Returns the nodes that it removes.
     ///
-    /// After a restart the events repeat from the newest snapshot on, and so do the removals.
+    /// After a restart, events are replayed from the latest snapshot, so removals may be reported
+    /// again.
     pub fn observe(&mut self, members: &Members) -> Vec<NodeId> {
         let present: BTreeSet<NodeId> = members.ids().into_iter().collect();
         let removed = self.members.difference(&present).copied().collect();

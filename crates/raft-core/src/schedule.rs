@@ -1,13 +1,13 @@
-//! When an application takes a snapshot, and how fast.
+//! Snapshot policy: when to start a snapshot, and how to pace its chunks.
 //!
-//! | state | when | next |
+//! | state | event | result |
 //! |---|---|---|
-//! | resting | the log has grown enough | the application freezes its state, and writes the first part |
-//! | writing | the last part is durable | the next part |
-//! | writing | that was the last one | resting; the log is cut |
-//! | writing | a snapshot of the leader arrives | resting |
+//! | idle | the log has grown past a threshold | the application freezes its state and writes the first chunk |
+//! | writing | the previous chunk is durable | it writes the next chunk |
+//! | writing | the last chunk is written | idle; the log is compacted |
+//! | writing | a snapshot from the leader is installed | idle |
 //!
-//! One part is written at a time, so a snapshot delays the disk's other work by one part at most.
+//! Only one chunk is pending at a time, so a snapshot delays other writes by at most one chunk.
 
 use alloc::vec::Vec;
 
@@ -15,13 +15,14 @@ use transport::{RequestId, Token};
 
 use crate::{Batch, Command, Event, Index, Request};
 
-/// Tells an application around a [`Raft`](crate::Raft) node when to write the next part of a snapshot.
+/// Tells the application of a [`Raft`](crate::Raft) node when to write the next snapshot chunk.
 ///
-/// Show it every event and every durable token; after each step ask for its [`turn`](Self::turn). The
-/// stores `kv` and `redis-machine` of this workspace are examples.
+/// Pass it every event and every durable sequence number, and call [`turn`](Self::turn) after each
+/// step. The `kv` crate is an example.
 ///
-/// An application outside the node, such as a `Handler` of the crate `runtime`, receives events only when their
-/// records are durable. It gives [`Token::NONE`] with each of them, and needs no durable tokens.
+/// An application outside the process, such as a `Handler` of the `runtime` crate, receives events
+/// only after their records are durable. It passes [`Token::NONE`] with each event, and need not
+/// call [`durable`](Self::durable).
 ///
 /// ```
 /// use raft_core::{Batch, Event, Index, SnapshotSchedule, Term, Turn};
@@ -31,7 +32,7 @@ use crate::{Batch, Command, Event, Index, Request};
 /// assert_eq!(schedule.turn(1), Turn::Rest);
 /// schedule.hear(&Event::Committed(batch), Token::NONE);
 /// assert_eq!(schedule.turn(1), Turn::Begin);
-/// // Two small entries do not pay for writing a million keys again.
+/// // Two small entries do not justify a snapshot of a million keys.
 /// assert_eq!(schedule.turn(1_000_000), Turn::Rest);
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -41,7 +42,7 @@ pub struct SnapshotSchedule {
     /// Entries and bytes of commands since the last snapshot.
     entries: u64,
     bytes: usize,
-    /// The bytes of the last snapshot.
+    /// The size of the last snapshot in bytes.
     size: usize,
     writing: Option<Writing>,
     /// The newest record known to be durable.
@@ -53,25 +54,28 @@ pub struct SnapshotSchedule {
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 struct Writing {
     index: Index,
-    /// The record that holds the last part. None: the node has not said so yet.
+    /// The record of the last chunk; `None` until the node has reported it.
     part: Option<Token>,
     bytes: usize,
 }
 
-/// The next action of an application for its snapshot.
+/// The application's next snapshot action.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum Turn {
-    /// Nothing now.
+    /// Do nothing.
     Rest,
-    /// Freeze the present state, and write its first part.
+    /// Freeze the current state, and write the first chunk.
     Begin,
-    /// Write the next part.
+    /// Write the next chunk.
     Continue,
 }
 
 impl SnapshotSchedule {
-    /// A snapshot is due when the log has gained so many entries, or so many bytes of commands, but at
-    /// least as many as the last snapshot had: so snapshots never cost more than the log.
+    /// Creates a schedule that starts a snapshot after `entries_min` entries or `bytes_min` bytes
+    /// of commands.
+    ///
+    /// Each threshold grows with the size of the state, so that writing snapshots never costs more
+    /// than writing the log.
     #[must_use]
     pub const fn new(entries_min: u64, bytes_min: usize) -> Self {
         Self {
@@ -87,12 +91,12 @@ impl SnapshotSchedule {
         }
     }
 
-    /// Every record up to `token` is durable.
+    /// Notes that every record up to `token` is durable.
     pub fn durable(&mut self, token: Token) {
         self.durable = self.durable.max(token);
     }
 
-    /// The Raft node has emitted an event that waits for the record `after`.
+    /// Notes an event of the Raft node, which is released when the record `after` is durable.
     pub fn hear<T: Command>(&mut self, event: &Event<T>, after: Token) {
         match event {
             Event::Committed(batch) => self.grow(batch),
@@ -101,7 +105,7 @@ impl SnapshotSchedule {
                     writing.part = Some(after);
                 }
             }
-            // The node has a newer snapshot already, or cannot store this one.
+            // The node already has a newer snapshot, or cannot store this one.
             Event::Refused { request: Request::Snapshot { is_last, .. }, .. } => {
                 self.writing = None;
                 self.taken = self.taken.saturating_sub(u64::from(*is_last));
@@ -127,7 +131,7 @@ impl SnapshotSchedule {
         self.writing = None;
     }
 
-    /// The action that is due now. `keys` is about how many commands a snapshot would have.
+    /// The action that is due. `keys` estimates the number of commands in a snapshot.
     #[must_use]
     pub fn turn(&self, keys: usize) -> Turn {
         match &self.writing {
@@ -141,8 +145,8 @@ impl SnapshotSchedule {
         }
     }
 
-    /// Turns the next part of the state after the entry `applied` into a request for the Raft node. The
-    /// index is that of the first part, whatever was applied since.
+    /// Builds the request for the next chunk. The first chunk fixes the snapshot's index at
+    /// `applied`; later values are ignored.
     pub fn part<T: Command>(
         &mut self,
         applied: Index,
@@ -167,7 +171,7 @@ impl SnapshotSchedule {
         Request::Snapshot { id: RequestId(0), index: writing.index, commands, is_last }
     }
 
-    /// How many snapshots were taken, and how many loaded.
+    /// The number of snapshots taken, and the number restored.
     #[must_use]
     pub const fn counts(&self) -> (u64, u64) {
         (self.taken, self.loaded)

@@ -1,14 +1,14 @@
-//! Snapshots: commands that rebuild the application's state as of one entry.
+//! Snapshots, represented as commands that rebuild the state machine as of one log entry.
 //!
-//! A snapshot replaces the beginning of the log by a shorter one with the same effect. Its commands are
-//! numbered from 1 on, and share their memory with messages and records as those of the log do.
+//! A snapshot replaces a prefix of the log with a shorter sequence that has the same effect. Its
+//! commands are numbered from 1. Like log entries, they share memory with messages and records.
 
 use crate::{Log, Members, Position};
 
-/// The state of the application after the entry at [`position`](Self::position), as commands.
+/// The state machine as of the entry at [`position`](Self::position), represented as commands.
 ///
-/// The application makes one with [`Request::Snapshot`](crate::Request::Snapshot), and loads one when it
-/// hears [`Event::Restore`](crate::Event::Restore).
+/// The application creates one with [`Request::Snapshot`](crate::Request::Snapshot), and restores
+/// one on [`Event::Restore`](crate::Event::Restore).
 #[derive(Debug, Eq, Hash, PartialEq)]
 pub struct Snapshot<T> {
     pub(crate) position: Position,
@@ -17,26 +17,26 @@ pub struct Snapshot<T> {
 }
 
 impl<T> Snapshot<T> {
-    /// The last entry whose effect it contains.
+    /// The last included index and term.
     #[must_use]
     pub const fn position(&self) -> Position {
         self.position
     }
 
-    /// The members at that position.
+    /// The membership as of that entry.
     #[must_use]
     pub const fn members(&self) -> &Members {
         &self.members
     }
 
-    /// The commands, numbered from 1 on.
+    /// The commands, numbered from 1.
     #[must_use]
     pub const fn commands(&self) -> &Log<T> {
         &self.commands
     }
 }
 
-// A copy shares the commands, which need not be cloned.
+// Not derived: a clone shares the commands, so `T` need not be `Clone`.
 impl<T> Clone for Snapshot<T> {
     fn clone(&self) -> Self {
         Self {

@@ -1,4 +1,4 @@
-//! The state of a node, as an operator sees it.
+//! Node status and replication progress, for monitoring.
 
 use alloc::vec::Vec;
 
@@ -6,7 +6,7 @@ use transport::{NodeId, Time};
 
 use crate::{Index, Position, Role, Term};
 
-/// A view of a node, made by [`Raft::status`](crate::Raft::status).
+/// The state of a node, as returned by [`Raft::status`](crate::Raft::status).
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Status {
@@ -16,53 +16,54 @@ pub struct Status {
     pub term: Term,
     /// The leader of that term, if known.
     pub leader: Option<NodeId>,
-    /// The last entry known to be committed.
+    /// The commit index.
     pub commit: Index,
-    /// The last entry handed over to the application.
+    /// The last index delivered to the application.
     pub applied: Index,
-    /// The first entry that the log would hold: earlier ones were compacted.
+    /// The first log index that has not been compacted.
     pub first: Index,
     /// The last entry of the log.
     pub last: Position,
-    /// The position of the newest snapshot.
+    /// The last included index and term of the latest snapshot.
     pub snapshot: Option<Position>,
-    /// The bytes of entries that wait for the disk.
+    /// The size of the entries that are not durable yet.
     pub unwritten_bytes: usize,
-    /// The other members, as the leader knows them; empty at other nodes.
+    /// The replication progress of the other members. Empty unless this node is the leader.
     pub peers: Vec<Peer>,
 }
 
-/// Another member, as the leader knows it.
+/// The leader's view of another member.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Peer {
-    /// Its name.
+    /// Its ID.
     pub id: NodeId,
-    /// Whether it votes; otherwise it is a learner.
+    /// Whether it is a voter, as opposed to a learner.
     pub is_voter: bool,
-    /// The last entry that it certainly has on disk.
+    /// The paper's `matchIndex`: the last entry known to be durable on it.
     pub matched: Index,
-    /// The next entry to send to it: the paper's `nextIndex`. Appends are pipelined, so it advances before they are acknowledged.
+    /// The next entry to send to it: the paper's `nextIndex`. Appends are pipelined, so it advances
+    /// before they are acknowledged.
     pub next: Index,
-    /// When it last answered, on the leader's clock; the beginning of the leadership if it never did.
+    /// When it last responded, on the leader's clock. Initially, when the leader began to track it.
     pub heard: Time,
-    /// How the leader sends to it.
+    /// The replication mode.
     pub state: PeerState,
 }
 
-/// How a leader sends to a peer.
+/// The mode in which the leader replicates to a peer.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum PeerState {
-    /// The end of its log is not known yet.
+    /// The leader is searching for the last matching entry, one request at a time.
     Probing,
-    /// It receives entries as they come.
+    /// The leader pipelines new entries.
     Streaming,
-    /// It lacks entries that were compacted, and receives a snapshot.
+    /// The peer needs compacted entries, and is receiving a snapshot.
     Installing {
-        /// The snapshot.
+        /// The snapshot's last included index and term.
         snapshot: Position,
-        /// The number of the last command that it has.
+        /// The number of commands that the peer has received.
         held: Index,
     },
 }

@@ -1,4 +1,4 @@
-//! The reasons why a configuration is refused.
+//! Configuration errors.
 
 use alloc::vec::Vec;
 
@@ -6,10 +6,10 @@ use transport::NodeId;
 
 use crate::nodes::Nodes;
 
-/// The most members a cluster can have: votes are counted in one machine word.
+/// The maximum cluster size: a set of votes is a 64-bit mask.
 pub(crate) const VOTERS_MAX: usize = 64;
 
-/// Why a configuration is not usable.
+/// An invalid [`Config`](crate::Config) or [`Members`](crate::Members).
 ///
 /// ```
 /// use raft_core::{Config, ConfigError};
@@ -26,16 +26,16 @@ pub enum ConfigError {
         /// The node.
         id: NodeId,
     },
-    /// A voter is named twice.
-    #[error("voter {id} is named twice")]
+    /// A voter is listed twice.
+    #[error("voter {id} is listed twice")]
     RepeatedVoter {
         /// The voter.
         id: NodeId,
     },
-    /// There are more voters than can be counted.
-    #[error("{count} voters are more than the {VOTERS_MAX} that can be counted")]
+    /// There are more than 64 members.
+    #[error("{count} members exceed the limit of {VOTERS_MAX}")]
     TooManyVoters {
-        /// How many were named.
+        /// The number of members.
         count: usize,
     },
     /// The quorum system has a member that is not a voter.
@@ -50,7 +50,7 @@ pub enum ConfigError {
         /// The voter.
         id: NodeId,
     },
-    /// Two read quorums do not meet: each could elect a leader in the same term.
+    /// Two read quorums are disjoint, so each could elect a leader in the same term.
     #[error(
         "the read quorums {} and {} have no voter in common: both could elect in one term",
         Nodes(.first),
@@ -62,9 +62,9 @@ pub enum ConfigError {
         /// The other.
         second: Vec<NodeId>,
     },
-    /// Timeouts must be positive, and the heartbeat interval below the election timeout.
+    /// The heartbeat interval is zero, or not shorter than the election timeout.
     #[error(
-        "a heartbeat every {heartbeat_ns} ns cannot hold an election timeout of {election_ns} ns"
+        "the heartbeat interval ({heartbeat_ns} ns) must be positive and shorter than the election timeout ({election_ns} ns)"
     )]
     Timing {
         /// The heartbeat interval.
@@ -75,19 +75,19 @@ pub enum ConfigError {
     /// A limit is zero.
     #[error("{field} must be at least 1")]
     ZeroLimit {
-        /// The field.
+        /// The name of the setting.
         field: &'static str,
     },
-    /// A learner is named twice, or is a voter too.
-    #[error("learner {id} is named twice, or is a voter")]
+    /// A learner is listed twice, or is also a voter.
+    #[error("learner {id} is listed twice, or is a voter")]
     RepeatedLearner {
         /// The learner.
         id: NodeId,
     },
-    /// Clocks whose rates may differ by that much leave no time in which a lease holds.
+    /// The clock drift bound is too large for a lease.
     #[error("a clock drift of {per_mille} per mille leaves no time for a lease")]
     Drift {
-        /// The bound.
+        /// The drift bound.
         per_mille: u32,
     },
 }

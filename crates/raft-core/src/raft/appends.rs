@@ -1,4 +1,4 @@
-//! Appends: the messages that pass on a log or a snapshot. Leaders and lenders build them alike.
+//! Construction of AppendEntries and InstallSnapshot requests, for leaders and for log catch-up.
 
 use alloc::boxed::Box;
 
@@ -7,7 +7,7 @@ use crate::{
     Command, Config, Entries, Index, Log, Message, Position, Snapshot, SnapshotHead, Term,
 };
 
-/// The log of the sender, and what all its appends have in common.
+/// The sender's log, and the fields that all its requests share.
 pub(super) struct Sender<'a, T> {
     pub(super) log: &'a Log<T>,
     pub(super) members: &'a Membership,
@@ -17,14 +17,14 @@ pub(super) struct Sender<'a, T> {
     pub(super) round: u64,
 }
 
-/// An append with entries.
+/// An AppendEntries request with entries.
 pub(super) struct Next<T> {
     pub(super) message: Message<T>,
     pub(super) last: Index,
     pub(super) weight_bytes: usize,
 }
 
-/// The part of an append that is equal for several peers.
+/// The part of a request that can be reused for several peers.
 pub(super) struct Piece<T> {
     previous: Position,
     entries: Entries<T>,
@@ -33,8 +33,9 @@ pub(super) struct Piece<T> {
 }
 
 impl<T: Command> Sender<'_, T> {
-    /// The entries from `next` on, as many as one append holds. An entry that names members travels alone. Entries after
-    /// the same position are taken from `shared`; with `shares` they stay there for the next peer.
+    /// Builds the request that starts at `next`. A configuration entry is sent alone. Entries
+    /// cached in `shared` are reused if they start at the same index; `shares` caches them for the
+    /// next peer.
     #[inline]
     pub(super) fn append(
         &self,
@@ -63,7 +64,7 @@ impl<T: Command> Sender<'_, T> {
         Some(Next { message, last, weight_bytes })
     }
 
-    /// An append without entries, in place of those from `next` on.
+    /// Builds a request without entries, whose `prevLogIndex` is just before `next`.
     #[cold]
     pub(super) fn empty(&self, next: Index) -> Message<T> {
         let Self { log, term, commit, round, .. } = *self;
@@ -85,7 +86,8 @@ pub(super) fn position_before<T>(log: &Log<T>, next: Index) -> Position {
     Position { term: log.term_at(index).unwrap_or_default(), index }
 }
 
-/// The commands of a snapshot after `previous`, as many as one message holds; the number of the last one; and their weight.
+/// Builds the snapshot chunk after `previous`. Also returns the number of its last command, and its
+/// weight.
 pub(super) fn next_part<T: Command>(
     snapshot: &Snapshot<T>,
     previous: Index,
@@ -101,7 +103,7 @@ pub(super) fn next_part<T: Command>(
     (Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last }, last, bytes)
 }
 
-/// A part without commands. The peer answers it like any other.
+/// Builds an empty chunk, which the peer acknowledges like any other.
 pub(super) fn empty_part<T: Command>(
     snapshot: &Snapshot<T>,
     previous: Index,

@@ -1,44 +1,45 @@
-//! Handing over: what is committed reaches the application in pages, one a step.
+//! Delivery of committed entries to the state machine, one bounded page per step.
 //!
-//! | index | rises when | promises |
+//! | index | advances when | guarantee |
 //! |---|---|---|
-//! | `commit` | the leader says so, or a quorum has stored an entry | no entry up to here ever changes |
-//! | `applied` | a page was handed over | the application has seen every entry up to here |
+//! | `commit` | the leader reports it, or a quorum has stored an entry | entries up to here never change |
+//! | `applied` | a page is delivered | the application has received every entry up to here |
 //!
-//! `applied` never exceeds `commit`. Reads and answers to proposals wait for `applied`. While the two
-//! differ the node asks to be woken at once, so a restarted node that leads goes on sending heartbeats
-//! while its application catches up.
+//! `applied` never exceeds `commit`. Reads and proposals complete by `applied`. While it lags, the
+//! node requests an immediate wake-up. Paging lets a restarted leader keep sending heartbeats while
+//! its application replays the log.
 //!
-//! An application with a database of its own has some entries already: see
-//! [`Config::last_applied`](crate::Config::last_applied). They count as handed over when they are known to be
-//! committed. The database may be ahead of the log on disk, so nothing else follows from its index.
+//! A persistent state machine has already applied some entries: see
+//! [`Config::last_applied`](crate::Config::last_applied). They count as delivered once they are
+//! known to be committed. Its index implies nothing else, because it may be ahead of the durable
+//! log.
 
 use transport::Context;
 
 use super::Raft;
 use crate::{Command, Event, Index};
 
-/// The most entries of a page, and the bytes after which it ends.
+/// The limits of a page, in entries and in bytes.
 const PAGE_ENTRIES_MAX: usize = 1_024;
 const PAGE_BYTES_MAX: usize = 1 << 20;
 
 impl<T: Command> Raft<T> {
-    /// Whether the application lacks something that is committed.
-    pub(super) fn owes_a_page(&self) -> bool {
+    /// Whether committed entries or snapshot chunks are waiting for delivery.
+    pub(super) fn has_undelivered(&self) -> bool {
         self.restoring.is_some() || self.applied < self.commit
     }
 
-    /// Everything up to `commit` is committed.
+    /// Advances the commit index and delivers the next page.
     pub(super) fn commit_to(&mut self, commit: Index, cx: &mut Context<'_, Self>) {
         debug_assert!(commit >= self.commit, "commit never goes back");
         self.commit = commit;
-        self.hand_over(cx);
+        self.deliver(cx);
     }
 
-    /// Hands over the next page, and ends the proposals in it.
-    pub(super) fn hand_over(&mut self, cx: &mut Context<'_, Self>) {
+    /// Delivers the next page, and completes the proposals in it.
+    pub(super) fn deliver(&mut self, cx: &mut Context<'_, Self>) {
         if let Some(previous) = self.restoring {
-            return self.hand_over_snapshot(previous, cx);
+            return self.deliver_snapshot(previous, cx);
         }
         let before = self.applied;
         let (mut entries_left, mut bytes_left) = (PAGE_ENTRIES_MAX, PAGE_BYTES_MAX);
@@ -52,7 +53,8 @@ impl<T: Command> Raft<T> {
             bytes_left = bytes_left.saturating_sub(page.weight_bytes());
             self.applied = page.last();
             if let Some(page) = page.into_end(self.config.last_applied.next()) {
-                // A committed entry is durable on a write quorum: no crash of this node can undo it.
+                // A committed entry is durable on a write quorum, so it need not wait for the local
+                // disk.
                 cx.emit_early(Event::Committed(page));
             }
         }
@@ -66,9 +68,9 @@ impl<T: Command> Raft<T> {
         self.end_reads(cx);
     }
 
-    /// Hands over the commands of the snapshot after `previous`.
+    /// Delivers the snapshot's commands after `previous`.
     #[cold]
-    fn hand_over_snapshot(&mut self, previous: Index, cx: &mut Context<'_, Self>) {
+    fn deliver_snapshot(&mut self, previous: Index, cx: &mut Context<'_, Self>) {
         let Some(snapshot) = &self.snapshots.newest else {
             self.restoring = None;
             return;

@@ -1,8 +1,8 @@
-//! Durability: which part of the log in memory is also on disk, and where it lies there.
+//! Durability tracking: which prefix of the in-memory log is on disk, and in which records.
 //!
-//! An append that is still being written may be overtaken by a truncation. Its late acknowledgement
-//! then says nothing about the entries that replaced it, so a truncation also shortens every claim
-//! under way.
+//! Writes are asynchronous, so a truncation can overtake a pending write. Its late acknowledgement
+//! must not count for the entries that replaced the truncated ones. A truncation therefore also
+//! shortens every pending write.
 
 use alloc::collections::VecDeque;
 
@@ -10,89 +10,91 @@ use transport::Token;
 
 use crate::Index;
 
-/// The most claims under way. A leader writes no further record before one is acknowledged; a
-/// follower's further claims join the newest, and are believed a little later.
-const CLAIMS_MAX: usize = 1_024;
-/// Entries between two places that are remembered: a checkpoint keeps at most so many too many.
+/// The maximum number of pending writes. At the limit a leader stops appending, and a follower
+/// merges further writes into the last one, which delays their acknowledgement.
+const PENDING_MAX: usize = 1_024;
+/// The distance between marks, in entries. A checkpoint retains at most this many obsolete entries.
 const MARK_EVERY: u64 = 1_024;
 
-/// Invariant: the claims' tokens rise, and no claim and not `index` lies beyond the log.
+/// Invariant: the tokens of the pending writes increase, and neither they nor `index` exceed the
+/// log.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Durability {
     index: Index,
-    claims: VecDeque<Claim>,
-    /// The bytes of all claims.
+    pending: VecDeque<PendingWrite>,
+    /// The total size of the pending writes.
     unwritten_bytes: usize,
     marks: Marks,
 }
 
-/// "Once this token is durable, the log is durable up to here."
+/// A pending write: once `token` is durable, the log is durable up to `last`.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-struct Claim {
+struct PendingWrite {
     token: Token,
     last: Index,
     bytes: usize,
 }
 
 impl Durability {
-    /// Of a log just read from disk.
+    /// The state after recovery, when the whole log is durable.
     pub(super) const fn recovered(last: Index, marks: Marks) -> Self {
-        Self { index: last, claims: VecDeque::new(), unwritten_bytes: 0, marks }
+        Self { index: last, pending: VecDeque::new(), unwritten_bytes: 0, marks }
     }
 
     pub(super) const fn index(&self) -> Index {
         self.index
     }
 
-    /// The log was extended by the record `token`, which holds the entries from `first` to `last`.
+    /// Notes that the record `token` appends the entries `first..=last`.
     pub(super) fn appended(&mut self, token: Token, first: Index, last: Index, bytes: usize) {
         self.marks.appended(token, first);
-        self.claim(token, last, bytes);
+        self.push_pending(token, last, bytes);
     }
 
-    /// The log is gone. A snapshot takes its place, which contains the entries up to `committed`.
+    /// Notes that a snapshot replaces the whole log. Only entries up to `committed` are known to be
+    /// in it.
     pub(super) fn emptied(&mut self, committed: Index) {
         self.truncated(committed);
         self.marks = Marks::default();
     }
 
-    /// The record `token` completes the snapshot that contains all entries up to `last`.
+    /// Notes that the record `token` completes a snapshot whose last included index is `last`.
     pub(super) fn replaced(&mut self, token: Token, last: Index) {
-        self.claim(token, last, 0);
+        self.push_pending(token, last, 0);
     }
 
-    fn claim(&mut self, token: Token, last: Index, bytes: usize) {
+    fn push_pending(&mut self, token: Token, last: Index, bytes: usize) {
         self.unwritten_bytes = self.unwritten_bytes.saturating_add(bytes);
-        if self.claims.len() < CLAIMS_MAX {
-            self.claims.push_back(Claim { token, last, bytes });
-        } else if let Some(newest) = self.claims.back_mut() {
+        if self.pending.len() < PENDING_MAX {
+            self.pending.push_back(PendingWrite { token, last, bytes });
+        } else if let Some(newest) = self.pending.back_mut() {
             let bytes = newest.bytes.saturating_add(bytes);
-            *newest = Claim { token, last, bytes };
+            *newest = PendingWrite { token, last, bytes };
         }
     }
 
-    /// The log was cut down to end at `last`.
+    /// Notes that the log was truncated after `last`.
     pub(super) fn truncated(&mut self, last: Index) {
         self.index = self.index.min(last);
-        for claim in &mut self.claims {
-            claim.last = claim.last.min(last);
+        for write in &mut self.pending {
+            write.last = write.last.min(last);
         }
     }
 
-    /// Every record up to `token` is durable.
+    /// Notes that every record up to `token` is durable.
     pub(super) fn advance(&mut self, token: Token) {
-        while let Some(&claim) = self.claims.front()
-            && claim.token <= token
+        while let Some(&write) = self.pending.front()
+            && write.token <= token
         {
-            self.index = self.index.max(claim.last);
-            self.unwritten_bytes = self.unwritten_bytes.saturating_sub(claim.bytes);
-            self.claims.pop_front();
+            self.index = self.index.max(write.last);
+            self.unwritten_bytes = self.unwritten_bytes.saturating_sub(write.bytes);
+            self.pending.pop_front();
         }
     }
 
-    /// Whether nothing waits for the disk.
+    /// Whether no write is pending.
     pub(super) fn is_idle(&self) -> bool {
-        self.claims.is_empty()
+        self.pending.is_empty()
     }
 
     /// The bytes of entries that are not on disk yet.
@@ -100,24 +102,25 @@ impl Durability {
         self.unwritten_bytes
     }
 
-    /// Whether the disk keeps up so far that another record may be written.
+    /// Whether the pending writes are within their limits.
     pub(super) fn has_room(&self, bytes_max: usize) -> bool {
-        self.claims.len() < CLAIMS_MAX && self.unwritten_bytes < bytes_max
+        self.pending.len() < PENDING_MAX && self.unwritten_bytes < bytes_max
     }
 
-    /// A record such that the entries from `index` on are in it and in later ones. None: in no record.
+    /// A record at or before the one that holds the entry at `index`, or `None` if no record holds
+    /// it.
     pub(super) fn first_record(&self, index: Index) -> Option<Token> {
         self.marks.first_record(index)
     }
 
-    /// Entries up to `index` will not be asked for again.
+    /// Drops the marks of compacted entries.
     pub(super) fn compacted(&mut self, index: Index) {
         self.marks.compacted(index);
     }
 }
 
-/// Where the log lies on disk, roughly: "the entries from this index on are in records from that token
-/// on". Both rise.
+/// A sparse index from log index to record: the entries from an index on are in the records from
+/// its token on. Both increase.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(crate) struct Marks(VecDeque<(Index, Token)>);
 
@@ -161,9 +164,9 @@ mod tests {
             assert_eq!(durability.has_room(usize::MAX), number <= 1_024);
             durability.appended(Token(number), Index(number), Index(number), 10);
         }
-        assert_eq!(durability.claims.len(), CLAIMS_MAX);
+        assert_eq!(durability.pending.len(), PENDING_MAX);
         durability.advance(Token(4_999));
-        assert_eq!(durability.index(), Index(CLAIMS_MAX as u64 - 1));
+        assert_eq!(durability.index(), Index(PENDING_MAX as u64 - 1));
         durability.advance(Token(5_000));
         assert_eq!(durability.index(), Index(5_000));
         assert!(durability.is_idle() && durability.unwritten_bytes() == 0);

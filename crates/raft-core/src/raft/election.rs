@@ -1,13 +1,15 @@
-//! Elections: timers, pre-votes and votes. §5.2, §5.4.1; dissertation §9.6.
+//! Leader election: randomized timeouts, Pre-Vote and RequestVote (§5.2, §5.4.1; dissertation
+//! §9.6).
 
 use transport::{Context, NodeId, Time, Warning, weakness};
 
-use super::loan::Loan;
+use super::catch_up::CatchUp;
 use super::{Raft, RoleState, Votes};
 use crate::{Command, Message, Position, Refusal, Term};
 
 impl<T: Command> Raft<T> {
-    /// Draws the next election timeout, between the configured one and twice it (§5.2).
+    /// Restarts the election timer, with a random timeout between the minimum and twice that
+    /// (§5.2).
     pub(super) fn reset_election(&mut self, cx: &mut Context<'_, Self>) {
         let least_ns = self.config.election_timeout_ns;
         let extra_ns = cx.choose(least_ns);
@@ -16,7 +18,7 @@ impl<T: Command> Raft<T> {
             cx.now().plus_nanos(wait_ns.saturating_add(self.config.election_delay_ns));
     }
 
-    /// The election timeout has passed: ask whether a candidacy would succeed.
+    /// Starts the Pre-Vote phase after an election timeout.
     #[cold]
     pub(super) fn begin_election(&mut self, cx: &mut Context<'_, Self>) {
         let known = (self.term, self.leader());
@@ -32,17 +34,17 @@ impl<T: Command> Raft<T> {
             return self.ignore();
         };
         if known.1.is_none() {
-            self.loan = Loan::Wanted;
+            self.catch_up = CatchUp::Wanted;
         }
-        // It asks for pre-votes all the same: a rejection is what begins a loan.
+        // Request pre-votes even then, because a rejection starts log catch-up.
         self.warn_if_ahead_of_log(cx);
         let mut granted = Votes::default();
-        if let Some(slot) = self.members.roll().slot(self.config.id()) {
+        if let Some(slot) = self.members.roster().slot(self.config.id()) {
             granted.add(slot);
         }
         self.role = RoleState::PreCandidate { granted, answered: granted };
         self.announce_leader(known, cx);
-        // A voter that is a quorum by itself asks nobody.
+        // A voter that is a quorum by itself skips Pre-Vote.
         if self.would_lead(granted, granted) {
             return self.campaign(false, cx);
         }
@@ -50,19 +52,19 @@ impl<T: Command> Raft<T> {
         self.ask_peers(|| Message::PreVote { term, last }, cx);
     }
 
-    /// Whether this node is a candidate whose vote for itself is not on disk yet. Nobody has been
-    /// asked then, and another ballot would only queue behind the first: a disk slower than the
-    /// election timeout would never let anyone win.
+    /// Whether this candidate's own vote is not durable yet. Its requests have not been sent, and a
+    /// new election would only queue behind that write. Without this check, no node could win with
+    /// a disk slower than the election timeout.
     fn awaits_own_ballot(&self) -> bool {
-        let own = self.members.roll().slot(self.config.id());
+        let own = self.members.roster().slot(self.config.id());
         match &self.role {
             RoleState::Candidate { granted, .. } => own.is_some_and(|slot| !granted.has(slot)),
             _ => false,
         }
     }
 
-    /// Enters the next term, votes for itself and asks for the others' votes, on behalf of the present
-    /// leader if this is a transfer.
+    /// Starts an election: increments the term, votes for itself and sends RequestVote, or
+    /// `TransferVote` in a leadership transfer.
     #[cold]
     pub(super) fn campaign(&mut self, is_transfer: bool, cx: &mut Context<'_, Self>) {
         let Some(term) = self.term.next() else {
@@ -74,8 +76,8 @@ impl<T: Command> Raft<T> {
         let known = (self.term, self.leader());
         (self.term, self.vote, self.ballot_dirty) = (term, Some(self.config.id()), true);
         self.persist_ballot(cx);
-        self.loan = Loan::Unwanted;
-        // The own vote counts when it is durable, like everybody's (`on_durable`).
+        self.catch_up = CatchUp::Unwanted;
+        // Its own vote counts once it is durable, like any other: see `on_durable`.
         self.role = RoleState::Candidate { granted: Votes::default(), ballot: cx.last_token() };
         self.announce_leader(known, cx);
         self.reset_election(cx);
@@ -87,14 +89,15 @@ impl<T: Command> Raft<T> {
         self.ask_peers(question, cx);
     }
 
-    /// Whether a log that ends at `last` lacks entries that the application has applied. These were committed, so such a log
-    /// must not lead: its new entries would take their indexes, and the application would skip them. After a crash the election
-    /// restriction ensures the same; after a restore of the application's database alone, only this check does.
+    /// Whether a log that ends at `last` lacks entries that the state machine has applied. A leader
+    /// with such a log would reuse committed indexes, and the state machine would skip the new
+    /// entries. The election restriction prevents this after a crash, but not after the
+    /// application's database alone is restored from a backup.
     fn lacks_applied(&self, last: Position) -> bool {
         last.index < self.config.last_applied
     }
 
-    /// Says once why this node cannot win an election.
+    /// Warns once that the state machine is ahead of the log.
     fn warn_if_ahead_of_log(&mut self, cx: &mut Context<'_, Self>) {
         let last = self.log.last();
         if self.lacks_applied(last) && !core::mem::replace(&mut self.has_withheld_election, true) {
@@ -103,7 +106,8 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Whether a candidate whose log ends at `last` may get this node's vote (§5.4.1).
+    /// The election restriction (§5.4.1): whether the candidate's log is at least as up-to-date as
+    /// this one.
     fn is_up_to_date(&self, last: Position) -> bool {
         last >= self.log.last() && !self.lacks_applied(last)
     }
@@ -112,14 +116,14 @@ impl<T: Command> Raft<T> {
         let Some(members) = self.members.current() else {
             return;
         };
-        for &peer in self.members.roll().ids() {
+        for &peer in self.members.roster().ids() {
             if peer != self.config.id() && members.is_voter(peer) {
                 cx.send(peer, message());
             }
         }
     }
 
-    /// A pre-vote changes nothing here: no term, no vote, no timer.
+    /// Handles a Pre-Vote request, which changes neither the term, the vote nor the timer.
     #[cold]
     pub(super) fn on_pre_vote(
         &mut self,
@@ -134,8 +138,8 @@ impl<T: Command> Raft<T> {
         self.reply(from, Message::PreVoteReply { term, granted }, cx);
     }
 
-    /// Whether this node has heard, within an election timeout, a leader other than the asker. (A
-    /// leader that asks for pre-votes has given up leading.)
+    /// Whether this node has heard from a leader other than `asker` within the minimum election
+    /// timeout. A leader that requests pre-votes has already stepped down.
     pub(super) fn leader_is_alive_besides(&self, asker: NodeId, cx: &Context<'_, Self>) -> bool {
         if matches!(self.role, RoleState::Leader(_)) {
             return true;
@@ -166,30 +170,31 @@ impl<T: Command> Raft<T> {
                 return self.campaign(false, cx);
             }
         }
-        if for_this_attempt && self.loan == Loan::From(from) {
-            // The lender has nothing newer any more. Others may have.
+        if for_this_attempt && self.catch_up == CatchUp::From(from) {
+            // Catch-up from this peer is complete. Other voters may still have newer entries.
             self.begin_election(cx);
-        } else if !granted && self.loan == Loan::Wanted {
+        } else if !granted && self.catch_up == CatchUp::Wanted {
             self.ask_for_log(from, term, self.log.last(), cx);
         }
     }
 
-    /// Whether this node would be elected, and could then commit.
+    /// Whether this node could win the election and then commit entries.
     fn would_lead(&self, granted: Votes, answered: Votes) -> bool {
-        let roll = self.members.roll();
-        roll.may_elect(|slot| granted.has(slot)) && roll.may_commit(|slot| answered.has(slot))
+        let roster = self.members.roster();
+        roster.may_elect(|slot| granted.has(slot)) && roster.may_commit(|slot| answered.has(slot))
     }
 
-    /// Whether a lease forbids this node to vote: some leader may count on it until an election timeout
-    /// has passed. Dissertation §6.4.1, §4.2.3.
-    pub(super) fn is_bound(&self, now: Time) -> bool {
+    /// Whether this node must withhold its vote because a leader's lease may depend on it
+    /// (dissertation §4.2.3, §6.4.1).
+    pub(super) fn honours_lease(&self, now: Time) -> bool {
         let timeout_ns = self.config.election_timeout_ns;
         let is_lately = |from: Time| now < from.plus_nanos(timeout_ns);
         self.config.lease_ns.is_some()
             && (self.bound_from.is_some_and(is_lately) || self.hears_quorum(now))
     }
 
-    /// One vote a term, first come first served, and only for a log at least as up to date.
+    /// Handles RequestVote: one vote per term, first come first served, subject to the election
+    /// restriction.
     #[cold]
     pub(super) fn on_vote(
         &mut self,
@@ -233,10 +238,10 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// The record of this node's own vote is durable.
+    /// Counts this node's own vote, which has become durable.
     #[cold]
     pub(super) fn count_own_vote(&mut self, cx: &mut Context<'_, Self>) {
-        if let Some(slot) = self.members.roll().slot(self.config.id()) {
+        if let Some(slot) = self.members.roster().slot(self.config.id()) {
             self.count_vote(slot, cx);
         }
     }
@@ -244,7 +249,7 @@ impl<T: Command> Raft<T> {
     fn count_vote(&mut self, slot: usize, cx: &mut Context<'_, Self>) {
         if let RoleState::Candidate { granted, .. } = &mut self.role {
             granted.add(slot);
-            if self.members.roll().may_elect(|slot| granted.has(slot)) {
+            if self.members.roster().may_elect(|slot| granted.has(slot)) {
                 self.become_leader(cx);
             }
         }

@@ -1,31 +1,32 @@
-//! Following: storing what the leader appends. §5.3, figure 2 "AppendEntries RPC".
+//! The follower's side of log replication: the AppendEntries receiver (§5.3, figure 2).
 //!
-//! | an append | is answered | with |
+//! | request | response is sent | with |
 //! |---|---|---|
-//! | stores something new | once that is durable | its last index |
-//! | stores nothing, a heartbeat for one | at once | the same, but at most what is durable |
-//! | does not fit | at once | a hint |
+//! | has new entries | when they are durable | the index of its last entry |
+//! | has no new entries, such as a heartbeat | immediately | the same, capped at the durable index |
+//! | fails the consistency check | immediately | a hint for backtracking |
 //!
-//! So a slow disk costs a healthy leader neither its office nor its reads.
+//! Heartbeats do not wait for log writes, so a follower's slow disk neither fails CheckQuorum nor
+//! delays reads.
 
 use alloc::boxed::Box;
 
 use transport::{Context, NodeId, weakness};
 
-use super::loan::Loan;
+use super::catch_up::CatchUp;
 use super::{Raft, RoleState};
-use crate::message::LOAN;
+use crate::message::CATCH_UP;
 use crate::{Batch, Command, Entries, Index, Members, Message, Position, Record, Term, Verdict};
 
-/// The new part of an append.
+/// The payload of an AppendEntries request.
 pub(super) enum Addition<T> {
     Entries(Entries<T>),
-    /// One entry of this term, which names members.
+    /// One configuration entry, with its term.
     Members(Term, Box<Members>),
 }
 
 impl<T> Addition<T> {
-    /// The first and the last position, if it follows `previous`.
+    /// The first and last position of the payload, given the `previous` of the request.
     pub(super) fn span(&self, previous: Position) -> Option<(Position, Position)> {
         match self {
             Self::Entries(entries) => Some((entries.start()?, entries.end()?)),
@@ -50,11 +51,11 @@ impl<T: Command> Raft<T> {
         round: u64,
         cx: &mut Context<'_, Self>,
     ) {
-        if round == LOAN {
-            return self.borrow(from, term, previous, addition, cx);
+        if round == CATCH_UP {
+            return self.catch_up_entries(from, term, previous, addition, cx);
         }
         if term < self.term {
-            // A deposed leader learns the newer term from the answer, and steps down.
+            // The response tells a stale leader the current term, and it steps down.
             return self.answer_at_once(from, round, self.conflict(previous), cx);
         }
         let span = addition.span(previous);
@@ -78,7 +79,8 @@ impl<T: Command> Raft<T> {
             if weakness("commit-beyond-what-matches") { self.log.last().index } else { matched };
         let commit = commit.min(matched_or_held);
         if commit > self.commit && changes_marks {
-            // The next step hands the entries over, when the keepalive for this leader is in force.
+            // Deliver the entries in the next step, when the keepalive for this leader is
+            // registered.
             self.commit = commit;
         } else if commit > self.commit {
             self.commit_to(commit, cx);
@@ -96,18 +98,18 @@ impl<T: Command> Raft<T> {
         if self.leader() != Some(from) {
             let known = (self.term, self.leader());
             self.role = RoleState::Follower { leader: Some(from) };
-            self.loan = Loan::Unwanted;
+            self.catch_up = CatchUp::Unwanted;
             self.announce_leader(known, cx);
         }
         self.leader_heard = Some(cx.now());
         self.bound_from = Some(cx.now());
         self.reset_election(cx);
-        self.check_question(cx);
+        self.check_read_index(cx);
     }
 
-    /// Whether entries after `previous` join this log.
+    /// The consistency check: whether this log contains `previous`.
     pub(super) fn follows(&self, previous: Position) -> bool {
-        // Below the base everything is committed, and so equal.
+        // Compacted entries are committed, so they match.
         let is_compacted = previous.index < self.log.base().index;
         is_compacted || self.log.term_at(previous.index) == Some(previous.term)
     }
@@ -125,7 +127,7 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Stores what follows `previous`.
+    /// Stores the payload. Returns `false` if no correct leader could have sent it.
     pub(super) fn add(
         &mut self,
         previous: Position,
@@ -141,9 +143,9 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Stores the entries this log does not have yet. It truncates only where an entry conflicts:
-    /// a late, shorter append must not erase what came after it. `false`: the entries contradict a
-    /// committed one, which no correct leader sends; nothing is stored.
+    /// Appends the entries that are not in the log yet. It truncates only at a conflict, because a
+    /// delayed, shorter request must not delete later entries. Returns `false` if the entries
+    /// contradict a committed one, which no correct leader sends.
     fn store(&mut self, entries: Entries<T>, cx: &mut Context<'_, Self>) -> bool {
         entries.all_taken(|batch| {
             let Some(from) = self.first_difference(batch.term(), batch.first(), batch.last())
@@ -153,20 +155,21 @@ impl<T: Command> Raft<T> {
             if from <= self.commit {
                 return false;
             }
-            // An append from before a snapshot may claim an entry after it with an older term.
+            // A request older than the snapshot may have a lower term than the snapshot's last
+            // entry.
             let previous = self.log.term_at(from.previous());
             if previous.is_none_or(|term| term > batch.term()) {
                 return false;
             }
             if let Some(fresh) = batch.into_end(from) {
                 self.truncate(from);
-                self.append_durably(self.scale.weigh(fresh), cx);
+                self.append_durably(self.sizer.weigh(fresh), cx);
             }
             true
         })
     }
 
-    /// As [`store`](Self::store), for an entry that names members.
+    /// Like [`store`](Self::store), for a configuration entry.
     fn store_change(
         &mut self,
         position: Position,
@@ -185,7 +188,7 @@ impl<T: Command> Raft<T> {
         true
     }
 
-    /// Forgets the entries from `from` on, if there are any: they conflict with the leader's.
+    /// Deletes the conflicting entry at `from`, if there is one, and all that follow it.
     fn truncate(&mut self, from: Index) {
         if from <= self.log.last().index {
             self.log.truncate(from);
@@ -210,7 +213,7 @@ impl<T: Command> Raft<T> {
     /// The first index of a batch at which this log holds nothing, or an entry of another term.
     fn first_difference(&self, term: Term, first: Index, last: Index) -> Option<Index> {
         let end = self.log.last().index;
-        // Compacted entries are committed, and so equal.
+        // Compacted entries are committed, so they match.
         let first = first.max(self.log.base().index.next());
         if first > last {
             return None;
@@ -218,8 +221,8 @@ impl<T: Command> Raft<T> {
         if first > end {
             return Some(first);
         }
-        // Equal terms at an index mean equal logs up to it (log matching), so a look at the last
-        // shared index usually settles the whole batch.
+        // By Log Matching, equal terms at the last common index imply that all earlier entries
+        // match.
         let shared = last.min(end);
         if self.log.term_at(shared) == Some(term) {
             return (shared < last).then(|| shared.next());
@@ -235,14 +238,14 @@ impl<T: Command> Raft<T> {
         Verdict::Conflict { previous: previous.index, hint: self.shared_with(previous) }
     }
 
-    /// The best guess at the last position that a log with `previous` shares with this one. It skips a whole term
-    /// per round trip (end of §5.3).
+    /// The last position at which this log may match a log that contains `previous`. Backtracking
+    /// with this hint skips a whole term per round trip (end of §5.3).
     pub(super) fn shared_with(&self, previous: Position) -> Position {
         let index = self.log.last_index_at_most(previous.term, previous.index);
         Position { term: self.log.term_at(index).unwrap_or_default(), index }
     }
 
-    /// Answers once everything this node has written is durable.
+    /// Responds once everything that this node has written is durable.
     pub(super) fn answer(
         &mut self,
         to: NodeId,
@@ -255,7 +258,7 @@ impl<T: Command> Raft<T> {
         self.reply(to, message, cx);
     }
 
-    /// Answers as soon as the term is durable. The answer must claim nothing that is not.
+    /// Responds as soon as the term is durable. The response must acknowledge only durable entries.
     pub(super) fn answer_at_once(
         &mut self,
         to: NodeId,
@@ -270,7 +273,7 @@ impl<T: Command> Raft<T> {
     }
 }
 
-/// Whether a leader of `term` could have sent this after that position.
+/// Whether a leader of `term` could have sent entries with this span after `previous`.
 pub(super) fn is_well_formed(
     term: Term,
     previous: Position,

@@ -1,40 +1,42 @@
 //! Snapshot transfer: the leader's flow control and loss detection for one peer.
 //!
-//! A timeout cannot tell a lost part from a slow link, and repeating parts on a slow link only lengthens its queue. So the leader
-//! repeats nothing until it has evidence of a loss:
+//! A timeout cannot distinguish a lost chunk from a slow link, and retransmitting on a slow link
+//! only lengthens its queue. The leader therefore retransmits only on evidence of loss:
 //!
-//! | event | the leader |
+//! | condition | action of the leader |
 //! |---|---|
-//! | fewer than [`IN_FLIGHT_MAX`] parts are unacknowledged | sends the next part |
-//! | no progress for an election timeout | sends a *probe*: an empty part in a new round, which queues behind the others |
-//! | a reply in that round or a later one lacks commands that were sent before the probe | continues after the commands that the peer has |
-//! | a reply has fewer commands than an earlier one | the same: the peer has restarted |
+//! | fewer than [`IN_FLIGHT_MAX`] chunks are unacknowledged | sends the next chunk |
+//! | no progress for an election timeout | sends a *probe*: an empty chunk in a new round, queued behind the others |
+//! | a response in that round or later lacks commands sent before the probe | resumes from the peer's offset |
+//! | a response has a lower offset than an earlier one | the same: the peer has restarted |
 //!
+//! If the link reorders messages, a probe can overtake a chunk. That only causes a retransmission.
 //! On a link that reorders, a probe can overtake a part. That costs a repetition, and nothing else.
 
 use transport::Time;
 
 use crate::{Index, Position};
 
-/// The most unacknowledged parts. Few, so that they do not hold up heartbeats and appends.
+/// The maximum number of unacknowledged chunks. It is small so that they do not delay heartbeats
+/// and appends.
 const IN_FLIGHT_MAX: usize = 4;
 
-/// The time that one byte takes on the slowest link that the leader waits for: 0.5 Mbit/s.
+/// The transmission time of one byte on the slowest supported link, 0.5 Mbit/s.
 const BYTE_NS_MAX: u64 = 16_000;
 
-/// A snapshot in transit to a peer. Its commands are numbered from 1 on.
+/// The state of a snapshot transfer to one peer. Offsets count commands, from 1.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Install {
     pub(super) position: Position,
     /// The last command that the peer has.
     pub(super) held: Index,
-    /// The last command sent, if any part was.
+    /// The last command sent; `None` before the first chunk.
     sent: Option<Index>,
-    /// The last command of each unacknowledged part.
+    /// The last command of each unacknowledged chunk.
     in_flight: [Option<Index>; IN_FLIGHT_MAX],
-    /// The weight of the heaviest part sent.
+    /// The weight of the largest chunk sent.
     part_bytes: usize,
-    /// The round of the oldest unanswered probe, and the last command sent before it.
+    /// The round of the oldest unacknowledged probe, and the last command sent before it.
     probe: Option<(u64, Index)>,
     /// When the transfer began, advanced, or was last probed.
     pub(super) moved: Time,
@@ -53,7 +55,7 @@ impl Install {
         }
     }
 
-    /// A part with the commands up to `last` was sent.
+    /// Notes that a chunk with the commands up to `last` was sent.
     pub(super) fn sent(&mut self, last: Index, bytes: usize) {
         self.sent = Some(last);
         self.part_bytes = self.part_bytes.max(bytes);
@@ -62,17 +64,18 @@ impl Install {
         }
     }
 
-    /// A probe was sent as the first message of `round`.
+    /// Notes that a probe was sent as the first message of `round`.
     pub(super) fn probed(&mut self, round: u64, now: Time) {
         let sent = self.previous();
         self.probe.get_or_insert((round, sent));
         self.moved = now;
     }
 
-    /// The peer holds the commands up to `held`, and has not installed the snapshot.
+    /// Handles a response: the peer has the commands up to `held`, and the snapshot is incomplete.
     pub(super) fn answered(&mut self, round: u64, held: Index, now: Time) {
         let probe = self.probe.take_if(|&mut (probed, _)| round >= probed);
-        // The only part of an empty snapshot ends at 0. If it had arrived, the snapshot would be installed.
+        // The only chunk of an empty snapshot ends at 0. Had it arrived, the snapshot would be
+        // installed.
         let is_lost = probe.is_some_and(|(_, sent)| held < sent.max(Index(1)));
         if is_lost || held < self.held {
             *self = Self { part_bytes: self.part_bytes, ..Self::new(self.position, now) };
@@ -83,17 +86,19 @@ impl Install {
         self.in_flight = self.in_flight.map(|part| part.filter(|&last| last > held));
     }
 
-    /// Whether another part of a snapshot that ends at `end` may be sent. The last part is sent even if it is empty.
+    /// Whether another chunk of a snapshot with `end` commands may be sent. The last chunk is sent
+    /// even if it is empty.
     pub(super) fn may_send(&self, end: Index) -> bool {
         self.in_flight.contains(&None) && self.sent.is_none_or(|sent| sent < end)
     }
 
-    /// The last command before the next part.
+    /// The offset of the next chunk.
     pub(super) fn previous(&self) -> Index {
         self.sent.unwrap_or_default().max(self.held)
     }
 
-    /// How long one part may occupy the link. The peer receives nothing else meanwhile, and so answers nothing.
+    /// How long one chunk may occupy the link. Meanwhile the peer receives no heartbeat, and so
+    /// sends no response.
     pub(super) const fn silence_ns(&self) -> u64 {
         (self.part_bytes as u64).saturating_mul(BYTE_NS_MAX)
     }

@@ -1,19 +1,22 @@
-//! Keepalives: a node in a long step is busy, not dead.
+//! Keepalives: prevent elections while a node is busy in a long step, such as a slow command.
 //!
-//! The environment repeats marked messages while a step runs. Both kinds are ordinary messages that claim nothing, so every
-//! release understands them, and they neither confirm a read nor extend a lease:
+//! A node registers keepalive messages, and the environment resends them while a step runs. They
+//! are ordinary messages that acknowledge nothing, so every release understands them, and they
+//! neither confirm a read nor extend a lease.
 //!
-//! | sender | keepalive | marked | withdrawn |
+//! | sender | message | registered | withdrawn |
 //! |---|---|---|---|
-//! | leader | an empty append at the start of the log, in round 0 | on becoming leader; for a new member, with its first heartbeat | when the term or the leader changes |
-//! | follower | a conflict at the start of the log, in round 0 | on voting, and on accepting a leader | the same |
+//! | leader | an empty AppendEntries at index 0, in round 0 | on election; for a new member, with its first heartbeat | when the term or leader changes |
+//! | follower | a conflict response at index 0, in round 0 | on voting, and on accepting a leader | the same |
 //!
-//! A step that changes the marks hands nothing over to the application, so the marks are in force before the next long step.
+//! A step that changes the keepalives delivers no entries to the application, so they are
+//! registered before the next long step.
 //!
-//! An idle node sends no keepalives but the first. So a series of them shows that the sender is busy. A leader whose quorum is
-//! busy passes that on to its idle followers. [`Raft::peer_busy_time`] adds these periods up, for the timers of requests.
+//! An idle node sends each keepalive only once, so a series of them means that the sender is busy.
+//! A leader whose quorum is busy relays that to its idle followers. [`Raft::peer_busy_time`] sums
+//! these periods, for request timeouts.
 //!
-//! None of this happens in an environment without a step limit.
+//! Keepalives are disabled in an environment without a step limit.
 
 use core::time::Duration;
 
@@ -30,13 +33,15 @@ const NO_VERDICT: Verdict = Verdict::Conflict { previous: Index(0), hint: START 
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct Stalls {
     total: Duration,
-    /// When the last keepalive came that showed one.
+    /// When the last keepalive from a busy peer arrived.
     heard: Option<Time>,
 }
 
 impl<T> Raft<T> {
-    /// The total time for which this node's leader, or the quorum of that leader, was in long steps. A timer of a request adds its
-    /// growth, so that it outlasts a busy leader and expires on time for a dead one.
+    /// The total time that this node's leader, or that leader's quorum, has spent in long steps.
+    ///
+    /// Extend a request's timeout by the increase of this value. The request then outlasts a busy
+    /// leader, but still expires on time if the leader is down.
     ///
     /// ```
     /// use raft_core::{Config, Raft};
@@ -52,7 +57,7 @@ impl<T> Raft<T> {
 }
 
 impl<T: Command> Raft<T> {
-    /// The term or the leader has changed.
+    /// Replaces the keepalives after a change of term or leader.
     #[cold]
     pub(super) fn renew_keepalives(&mut self, cx: &mut Context<'_, Self>) {
         cx.withdraw_keepalives();
@@ -63,13 +68,13 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Marks a keepalive for each peer that has none.
+    /// Registers a keepalive for each peer that has none.
     pub(super) fn mark_heartbeats(&mut self, cx: &mut Context<'_, Self>) {
         let RoleState::Leader(leadership) = &mut self.role else {
             return;
         };
         let interval = Duration::from_nanos(self.config.heartbeat_interval_ns);
-        for (progress, &peer) in leadership.peers.iter_mut().zip(self.members.roll().ids()) {
+        for (progress, &peer) in leadership.peers.iter_mut().zip(self.members.roster().ids()) {
             if !progress.is_marked && peer != self.config.id() && !cx.step_limit().is_zero() {
                 progress.is_marked = true;
                 cx.keep_alive(peer, heartbeat(self.term), Token::NONE, interval);
@@ -77,7 +82,8 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Marks the keepalive for a leader, or for a candidate that may be the leader before this node hears of it.
+    /// Registers the keepalive for a leader, or for a candidate that may win before this node
+    /// learns of it.
     pub(super) fn mark_answer(&mut self, leader: NodeId, cx: &mut Context<'_, Self>) {
         if !cx.step_limit().is_zero() {
             self.persist_ballot(cx);
@@ -87,7 +93,7 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Notes a keepalive. The message is handled like any other as well.
+    /// Notes a keepalive. The message is also handled like any other.
     #[inline]
     pub(super) fn hear_keepalive(
         &mut self,
@@ -117,9 +123,10 @@ impl<T: Command> Raft<T> {
         self.stalls.total += gap.filter(|&gap| gap <= timeout).unwrap_or_default();
     }
 
-    /// Notes that a follower is busy. Whether this leader cannot commit without busy ones; then it tells the others.
+    /// Notes that a follower is busy. If the idle followers are no write quorum, the leader relays
+    /// the keepalive to them and returns `true`.
     fn waits_for_busy_quorum(&mut self, from: NodeId, cx: &mut Context<'_, Self>) -> bool {
-        let (now, slot) = (cx.now(), self.members.roll().slot(from));
+        let (now, slot) = (cx.now(), self.members.roster().slot(from));
         if let RoleState::Leader(leadership) = &mut self.role
             && let Some(progress) = slot.and_then(|slot| leadership.peers.get_mut(slot))
         {
@@ -133,7 +140,7 @@ impl<T: Command> Raft<T> {
         if self.is_write_quorum_with_self(&leadership.peers, is_ready) {
             return false;
         }
-        for (progress, &peer) in leadership.peers.iter().zip(self.members.roll().ids()) {
+        for (progress, &peer) in leadership.peers.iter().zip(self.members.roster().ids()) {
             if peer != self.config.id() && is_ready(progress) {
                 cx.send_early(peer, heartbeat(self.term));
             }

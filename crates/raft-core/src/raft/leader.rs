@@ -1,14 +1,15 @@
-//! Leading: replication, the commit rule and the quorum check. §5.3, §5.4.2; dissertation §6.2.
+//! The leader: log replication, heartbeats, the commit rule and CheckQuorum (§5.3, §5.4.2;
+//! dissertation §6.2).
 //!
-//! Appends leave before the leader's own disk has the entries (`send_early`): a crash may take the
-//! leader's copy, but that copy is not counted until it is durable.
+//! The leader sends entries in parallel with its own disk write (`send_early`; dissertation
+//! §10.2.1). This is safe because it counts its own replica only once that is durable.
 //!
-//! | the leader steps down when | because |
+//! | the leader steps down when | reason |
 //! |---|---|
-//! | it hears a newer term | another election was held |
-//! | no write quorum answered for an election timeout | it could neither commit nor serve a read |
-//! | its disk acknowledged nothing for the `disk_patience` | records pile up, and a healthy node should lead |
-//! | a change took its vote, and is committed | it is no member any more |
+//! | it sees a higher term | another election has started |
+//! | no write quorum responded for an election timeout | it can neither commit nor serve reads |
+//! | its disk stalled for `disk_patience` | writes accumulate, and a healthy node should take over |
+//! | its removal from the voters commits | it is not a voter |
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -21,35 +22,37 @@ use super::transfer::Transfer;
 use super::{Raft, RoleState};
 use crate::{Batch, Command, Entries, Index, Message, Term, Verdict};
 
-/// How many rounds are remembered with their beginning. A peer that answers later than so many rounds
-/// after its own does not extend the lease.
+/// The number of heartbeat rounds whose start times are kept. A response to an older round does not
+/// extend the lease.
 const ROUNDS_MAX: usize = 64;
 
-/// The most bytes of entries in a probe, which may conflict or be sent twice. A heavier one is sent without them.
+/// The maximum size of the entries in a probe, which may be rejected or sent twice. A larger probe
+/// is sent empty.
 const PROBE_BYTES_MAX: usize = 64 << 10;
-/// The same for its repetition at each heartbeat, which must not fill a slow link.
+/// The same limit for a probe that is resent with every heartbeat, which must not saturate a slow
+/// link.
 const REPEATED_BYTES_MAX: usize = 1 << 10;
 
-/// The state that only a leader has.
+/// The leader's volatile state.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Leadership {
-    /// By slot of the members in force; the leader's own is unused.
+    /// Indexed by slot in the current configuration. The leader's own slot is unused.
     pub(super) peers: Vec<Progress>,
     heartbeat_due: Time,
     quorum_due: Time,
-    /// The newest round begun.
+    /// The latest heartbeat round.
     pub(super) round: u64,
-    /// When the newest rounds began, the newest last.
+    /// The start times of the latest rounds, oldest first.
     rounds: VecDeque<Time>,
     /// Reads may be served by lease.
     pub(super) has_lease: bool,
-    /// A change of the members is not done.
+    /// A membership change may be in progress.
     pub(super) watches_change: bool,
     pub(super) transfer: Option<Transfer>,
 }
 
 impl Leadership {
-    /// When the leader next has something to do unasked.
+    /// The leader's next timer deadline.
     pub(super) fn due(&self) -> Time {
         let duty = self.heartbeat_due.min(self.quorum_due);
         self.transfer.map_or(duty, |transfer| transfer.due.min(duty))
@@ -64,7 +67,7 @@ impl Leadership {
     }
 }
 
-/// When the round so many rounds before the newest began, if that is remembered.
+/// The start time of the round `age` rounds before the latest, if it is still kept.
 fn round_began(rounds: &VecDeque<Time>, age: u64) -> Option<Time> {
     let place = rounds.len().checked_sub(usize::try_from(age).ok()?)?.checked_sub(1)?;
     rounds.get(place).copied()
@@ -76,7 +79,7 @@ impl<T: Command> Raft<T> {
         let known = (self.term, self.leader());
         let now = cx.now();
         let next = self.log.last().index.next();
-        let peers = self.members.roll().ids().iter();
+        let peers = self.members.roster().ids().iter();
         self.role = RoleState::Leader(Leadership {
             peers: peers.map(|_| Progress::new(next, now)).collect(),
             heartbeat_due: now.plus_nanos(self.config.heartbeat_interval_ns),
@@ -84,25 +87,26 @@ impl<T: Command> Raft<T> {
             round: 0,
             rounds: VecDeque::new(),
             has_lease: true,
-            // An earlier leader may have left one.
+            // An earlier leader may have left a change unfinished.
             watches_change: true,
             transfer: None,
         });
         self.announce_leader(known, cx);
-        // Committing this blank entry commits everything before it (§5.4.2, §8).
-        match self.founders() {
-            Some(founders) => self.append_members(founders, cx),
+        // Committing this no-op entry also commits all earlier entries (§5.4.2, §8).
+        match self.bootstrap_members() {
+            Some(bootstrap_members) => self.append_members(bootstrap_members, cx),
             None => self.append_durably(Batch::blank(self.term, next), cx),
         }
         self.replicate(cx);
     }
 
-    /// The leader's part of a wake-up: check that a quorum still answers, write what was proposed,
-    /// start a read round and show life.
+    /// Handles a wake-up on the leader: runs CheckQuorum, appends buffered proposals, starts a
+    /// ReadIndex round and sends heartbeats.
     pub(super) fn lead(&mut self, cx: &mut Context<'_, Self>) {
         let now = cx.now();
         if !self.passes_checks(cx) {
-            // Before the proposals at hand enter the log: so they are refused, not unknown.
+            // Step down before appending the buffered proposals, so that they are rejected and not
+            // left unknown.
             return self.become_follower(self.term, cx);
         }
         self.expire_transfer(cx);
@@ -124,11 +128,12 @@ impl<T: Command> Raft<T> {
         if silent || asked {
             self.heartbeat(silent, cx);
         }
-        // A lone voter, or one heavy enough, is a quorum by itself.
+        // The leader may be a quorum by itself, as the only voter or by weight.
         self.end_reads(cx);
     }
 
-    /// Once an election timeout: may this node go on leading? In between the answer is yes.
+    /// Runs CheckQuorum and the disk check, once per election timeout. Returns `false` if the
+    /// leader must step down.
     pub(super) fn passes_checks(&mut self, cx: &Context<'_, Self>) -> bool {
         let now = cx.now();
         let RoleState::Leader(leadership) = &mut self.role else {
@@ -141,8 +146,7 @@ impl<T: Command> Raft<T> {
         self.hears_quorum(cx.caught_up_to()) && !self.disk_hangs(cx)
     }
 
-    /// Whether a write quorum, this node included, answered within the last election timeout. With
-    /// less, nothing can be committed and no read served.
+    /// Whether a write quorum, including this node, responded within the last election timeout.
     pub(super) fn hears_quorum(&self, now: Time) -> bool {
         let RoleState::Leader(leadership) = &self.role else {
             return false;
@@ -150,8 +154,9 @@ impl<T: Command> Raft<T> {
         self.is_write_quorum_with_self(&leadership.peers, |peer| self.is_alive(peer, now))
     }
 
-    /// Whether a peer answered within the last election timeout, plus the time that a part of its snapshot may take. Without
-    /// that allowance, a leader that needs the peer for its quorum would step down during each part, and begin again.
+    /// Whether a peer responded within the last election timeout, plus the transmission time of a
+    /// snapshot chunk. Without that allowance, a leader that needs the peer for its quorum would
+    /// step down during each chunk and restart the transfer.
     pub(super) fn is_alive(&self, peer: &Progress, now: Time) -> bool {
         let silence_ns = match &peer.mode {
             Mode::Installing(install) => install.silence_ns(),
@@ -160,22 +165,22 @@ impl<T: Command> Raft<T> {
         now <= peer.heard.plus_nanos(self.config.election_timeout_ns.saturating_add(silence_ns))
     }
 
-    /// Whether the voters that meet `test`, this node among them if it votes, are a write quorum.
+    /// Whether the peers that satisfy `test`, plus this node if it is a voter, form a write quorum.
     pub(super) fn is_write_quorum_with_self(
         &self,
         peers: &[Progress],
         test: impl Fn(&Progress) -> bool,
     ) -> bool {
-        let own = self.members.roll().slot(self.config.id());
+        let own = self.members.roster().slot(self.config.id());
         let meets = |slot| Some(slot) == own || peers.get(slot).is_some_and(&test);
-        self.members.roll().may_commit(meets)
+        self.members.roster().may_commit(meets)
     }
 
-    /// Sends every peer what it lacks, as far as its window allows.
+    /// Sends each peer its missing entries, as far as its window allows.
     pub(super) fn replicate(&mut self, cx: &mut Context<'_, Self>) {
         // Most peers lack the same entries.
         let mut shared = None;
-        let count = self.members.roll().ids().len();
+        let count = self.members.roster().ids().len();
         for slot in 0..count {
             self.send_entries(slot, &mut shared, slot + 1 < count, cx);
         }
@@ -185,7 +190,7 @@ impl<T: Command> Raft<T> {
         self.send_entries(slot, &mut None, false, cx);
     }
 
-    /// Sends one peer what it lacks. With `shares`, the entries stay in `shared` for the next peer.
+    /// Sends one peer its missing entries. `shares` caches them in `shared` for the next peer.
     fn send_entries(
         &mut self,
         slot: usize,
@@ -198,7 +203,7 @@ impl<T: Command> Raft<T> {
             return;
         };
         let (Some(progress), Some(&peer)) =
-            (leadership.peers.get_mut(slot), self.members.roll().ids().get(slot))
+            (leadership.peers.get_mut(slot), self.members.roster().ids().get(slot))
         else {
             return;
         };
@@ -216,7 +221,7 @@ impl<T: Command> Raft<T> {
             commit: self.commit,
             round: leadership.round,
         };
-        // Each turn sends at least one entry, so the window bounds the loop.
+        // Each iteration sends at least one entry, so the window bounds the loop.
         while progress.next <= last
             && progress.is_open(self.config.appends_in_flight_max, self.config.open_bytes_max)
         {
@@ -232,20 +237,20 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Sends every peer an empty append behind everything sent so far, so that a lost append shows as a
-    /// conflict. With `repeats`, a peer whose log is not known gets its probe again instead, and a
-    /// snapshot that does not advance is probed.
+    /// Sends heartbeats. Each is positioned after all entries sent so far, so that a lost append
+    /// causes a conflict. With `repeats`, a peer in probing mode gets its probe again instead, and
+    /// a stalled snapshot transfer is probed.
     pub(super) fn heartbeat(&mut self, repeats: bool, cx: &mut Context<'_, Self>) {
         self.mark_heartbeats(cx);
         let (term, commit, now) = (self.term, self.commit, cx.now());
         let (base, last) = (self.log.base(), self.log.last().index);
-        for slot in 0..self.members.roll().ids().len() {
+        for slot in 0..self.members.roster().ids().len() {
             let RoleState::Leader(leadership) = &mut self.role else {
                 return;
             };
             let round = leadership.round;
             let (Some(progress), Some(&peer)) =
-                (leadership.peers.get_mut(slot), self.members.roll().ids().get(slot))
+                (leadership.peers.get_mut(slot), self.members.roster().ids().get(slot))
             else {
                 return;
             };
@@ -265,7 +270,7 @@ impl<T: Command> Raft<T> {
                         self.probe_snapshot(slot, cx);
                         continue;
                     }
-                    // A peer that has it says so, and needs no snapshot any more.
+                    // If the peer has this entry, it acknowledges it and the transfer ends.
                     if install.position.index < base.index { base } else { install.position }
                 }
                 _ if progress.next <= base.index => base,
@@ -278,7 +283,8 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Notes that a peer answered in this term. `false`: no leader sent that round.
+    /// Notes a response from a peer in this term. Returns `false` if this leader never sent that
+    /// round.
     pub(super) fn hear_peer(&mut self, slot: usize, round: u64, cx: &Context<'_, Self>) -> bool {
         let RoleState::Leader(leadership) = &mut self.role else {
             return false;
@@ -338,14 +344,14 @@ impl<T: Command> Raft<T> {
         self.end_reads(cx);
     }
 
-    /// Commits the last entry that a write quorum stores durably, if it is of this term (§5.4.2): an
-    /// older one, even on every node, could still be overwritten (figure 8).
+    /// Advances the commit index to the last entry that is durable on a write quorum, if that entry
+    /// is from the current term (§5.4.2). An older entry could still be overwritten (figure 8).
     pub(super) fn leader_commit(&mut self, cx: &mut Context<'_, Self>) {
         let RoleState::Leader(leadership) = &self.role else {
             return;
         };
-        let roll = self.members.roll();
-        let own = roll.slot(self.config.id());
+        let roster = self.members.roster();
+        let own = roster.slot(self.config.id());
         let stored = |slot| {
             if Some(slot) == own && weakness("own-append-counted-before-durable") {
                 self.log.last().index
@@ -356,11 +362,11 @@ impl<T: Command> Raft<T> {
                 peer.map_or(Index(0), |progress| progress.matched)
             }
         };
-        // Most answers commit nothing, and counting is quicker than sorting.
-        if !roll.stores_after(self.commit, stored) {
+        // Most responses commit nothing, and counting is cheaper than sorting.
+        if !roster.stores_after(self.commit, stored) {
             return;
         }
-        let index = roll.stored_by_quorum(stored);
+        let index = roster.stored_by_quorum(stored);
         let is_own = self.log.term_at(index) == Some(self.term);
         if index > self.commit && (is_own || weakness("older-term-committed-by-counting")) {
             self.commit_to(index, cx);

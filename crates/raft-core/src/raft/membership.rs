@@ -1,16 +1,15 @@
-//! Membership: which members are in force, and their change by joint consensus. The top of
-//! `src/members.rs` has the steps.
+//! Membership changes by joint consensus (§6). `src/members.rs` describes the two phases.
 //!
 //! # Invariants
 //!
-//! - The newest members of the log are in force, committed or not.
-//! - A change begins only when the one before it is committed, and so is an entry of the leader's term:
-//!   else the quorums of two leaders might not meet (Ongaro, raft-dev 2015).
-//! - A voter joins only with the log in hand: else a commit would wait until it has caught up.
-//! - A change is answered when the entry with the new members alone is committed. A quorum of them has it,
-//!   and elects without the nodes that were removed, whatever the others know. So these can be switched off.
-//! - A node may campaign if it votes in any members of its log that could still be in force. The only
-//!   node that has the last change may be one that the change removes.
+//! - The latest configuration in the log is in effect, committed or not.
+//! - A change starts only after the previous change and an entry of the leader's term have
+//!   committed. Otherwise the quorums of two leaders might not intersect (Ongaro, raft-dev, 2015).
+//! - A node becomes a voter only after it has caught up, so that it does not stall commits.
+//! - A change completes when `C_new` commits. A quorum of the new voters then has the entry and can
+//!   elect a leader without the removed nodes, which can be shut down.
+//! - A node may campaign if it is a voter in any configuration of its log that could still be in
+//!   effect, because the only node with the latest entry may be one that the entry removes.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -20,17 +19,17 @@ use transport::{Context, NodeId, RequestId};
 use super::progress::{Mode, Progress};
 use super::{Raft, RoleState};
 use crate::config::error::VOTERS_MAX;
-use crate::members::Roll;
+use crate::members::Roster;
 use crate::{
     Batch, Command, Event, Index, Members, Message, Outcome, Position, Record, Refusal, Request,
 };
 
-/// The requests that wait for a change of the members.
+/// Pending membership change requests.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct Changes {
-    /// Asked before the leader has committed anything in its term.
+    /// Requests received before the leader committed an entry in its term.
     early: Vec<(RequestId, Box<Members>)>,
-    /// For the change under way. One that is asked for again is answered each time.
+    /// Requests for the change in progress, including retries. Each gets a response.
     open: Vec<RequestId>,
 }
 
@@ -40,29 +39,29 @@ impl Changes {
     }
 }
 
-/// The members of the log, oldest first.
+/// The configuration entries of the log, oldest first.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Membership {
-    /// Before the first change. None: the node joins, and does not know them yet.
+    /// The configuration before the first of `changes`. `None` on a joining node.
     first: Option<Members>,
     changes: Vec<(Index, Members)>,
-    /// The newest, prepared for counting.
-    roll: Roll,
+    /// The latest configuration, indexed for counting quorums.
+    roster: Roster,
 }
 
 impl Membership {
     pub(super) fn new(first: Option<Members>, changes: Vec<(Index, Members)>) -> Self {
-        let mut membership = Self { first, changes, roll: Roll::default() };
+        let mut membership = Self { first, changes, roster: Roster::default() };
         membership.renew();
         membership
     }
 
     fn renew(&mut self) {
-        self.roll = self.current().map(Roll::of).unwrap_or_default();
+        self.roster = self.current().map(Roster::of).unwrap_or_default();
     }
 
-    pub(super) const fn roll(&self) -> &Roll {
-        &self.roll
+    pub(super) const fn roster(&self) -> &Roster {
+        &self.roster
     }
 
     pub(super) fn current(&self) -> Option<&Members> {
@@ -70,19 +69,19 @@ impl Membership {
         newest.or(self.first.as_ref())
     }
 
-    /// The members in force after the entry at `index`.
+    /// The configuration in effect after the entry at `index`.
     pub(super) fn at(&self, index: Index) -> Option<&Members> {
         let after = self.changes.partition_point(|&(place, _)| place <= index);
         let change = after.checked_sub(1).and_then(|last| self.changes.get(last));
         change.map(|(_, members)| members).or(self.first.as_ref())
     }
 
-    /// The entry that the newest members come from; 0 if it is not in the log.
+    /// The index of the latest configuration entry, or 0 if the log has none.
     pub(super) fn last_change(&self) -> Index {
         self.changes.last().map_or(Index(0), |&(index, _)| index)
     }
 
-    /// The changes between two entries, both included.
+    /// The configuration entries in `from..=to`.
     pub(super) fn changes(
         &self,
         from: Index,
@@ -102,7 +101,7 @@ impl Membership {
         self.renew();
     }
 
-    /// The log was cut down to end before `from`.
+    /// Reverts the configuration entries at and after `from`.
     pub(super) fn truncate(&mut self, from: Index) {
         if self.last_change() >= from && !self.changes.is_empty() {
             self.changes.retain(|&(index, _)| index < from);
@@ -110,14 +109,14 @@ impl Membership {
         }
     }
 
-    /// The entries up to `to` are gone.
+    /// Folds the configuration entries up to `to` into `first`.
     pub(super) fn compact(&mut self, to: Index) {
         let first = self.at(to).cloned();
         self.first = first;
         self.changes.retain(|&(index, _)| index > to);
     }
 
-    /// A snapshot took the place of the log.
+    /// Resets to the configuration of an installed snapshot.
     pub(super) fn restart(&mut self, members: Members) {
         *self = Self::new(Some(members), Vec::new());
     }
@@ -130,18 +129,18 @@ impl Membership {
     }
 }
 
-/// How a change that was asked for begins.
+/// The first step of a requested change.
 enum Step {
-    /// Later: the leader has not committed anything in its term.
+    /// Wait until the leader has committed an entry in its term.
     Wait,
-    /// It is under way already.
+    /// The same change is already in progress.
     Join,
-    /// With these members.
+    /// Append this configuration.
     Begin(Box<Members>),
 }
 
 impl<T: Command> Raft<T> {
-    /// Whether this node has, or may have, a vote.
+    /// Whether this node is a voter in a configuration that may be in effect.
     pub(super) fn may_campaign(&self) -> bool {
         self.members.may_campaign(self.config.id(), self.commit)
     }
@@ -165,7 +164,7 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// How the change to `next` begins, if it may.
+    /// Validates the change to `next` and decides its first step.
     fn first_step(&self, next: &Members) -> Result<Step, Refusal> {
         let current = self.members.current().filter(|_| self.config.is_open);
         let current = current.ok_or(Refusal::FixedMembers)?;
@@ -185,14 +184,14 @@ impl<T: Command> Raft<T> {
         late.map_or(Ok(Step::Begin(first.into())), |node| Err(Refusal::NotCaughtUp { node }))
     }
 
-    /// Begins the changes that were asked for before the leader had committed anything in its term.
+    /// Starts the changes that waited for the leader's first commit.
     pub(super) fn begin_early_changes(&mut self, cx: &mut Context<'_, Self>) {
         for (id, members) in core::mem::take(&mut self.waiting.changes.early) {
             self.on_change(id, members, cx);
         }
     }
 
-    /// Answers the change under way if its last entry was handed over.
+    /// Completes the current change once `C_new` has been delivered.
     pub(super) fn end_changes(&mut self, cx: &mut Context<'_, Self>) {
         let index = self.members.last_change();
         let is_joint = self.members.current().is_some_and(Members::is_joint);
@@ -206,7 +205,8 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Leadership is lost. Whether the next leader finishes the change is unknown, unless it is done.
+    /// Handles the loss of leadership. The outcome of a change is unknown unless `C_new` has
+    /// committed.
     pub(super) fn leave_changes(&mut self, refusal: Refusal, cx: &mut Context<'_, Self>) {
         let Changes { early, open } = core::mem::take(&mut self.waiting.changes);
         for (id, members) in early {
@@ -225,12 +225,12 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Whether one append would bring the peer to the end of the log.
+    /// Whether the peer is within one AppendEntries request of the end of the log.
     fn has_caught_up(&self, node: NodeId) -> bool {
         let RoleState::Leader(leadership) = &self.role else {
             return false;
         };
-        let slot = self.members.roll().slot(node);
+        let slot = self.members.roster().slot(node);
         let progress = slot.and_then(|slot| leadership.peers.get(slot));
         progress.is_some_and(|progress| {
             let reach = progress.matched.plus(self.config.append_entries_max as u64);
@@ -238,25 +238,26 @@ impl<T: Command> Raft<T> {
         })
     }
 
-    /// The founders, as long as neither the log nor a snapshot names members. The first leader writes them
-    /// down, as the first entry of its term. From then on the voters of the configuration mean nothing.
-    pub(super) fn founders(&self) -> Option<Members> {
+    /// The initial members, if neither the log nor a snapshot has a configuration yet. The first
+    /// leader appends them in place of its no-op entry. After that the voters in `Config` have no
+    /// effect.
+    pub(super) fn bootstrap_members(&self) -> Option<Members> {
         let is_named = self.members.last_change() > Index(0) || self.snapshots.newest.is_some();
         self.members.current().filter(|_| !is_named).cloned()
     }
 
-    /// The leader appends an entry that names the members, which are in force from now on.
+    /// Appends a configuration entry on the leader. It takes effect immediately.
     #[cold]
     pub(super) fn append_members(&mut self, members: Members, cx: &mut Context<'_, Self>) {
         let position = Position { term: self.term, index: self.log.last().index.next() };
-        let old = self.members.roll().ids().to_vec();
+        let old = self.members.roster().ids().to_vec();
         self.store_members(position, members, cx);
         let RoleState::Leader(leadership) = &mut self.role else {
             return;
         };
         let peers = core::mem::take(&mut leadership.peers);
         let mut known: Vec<(NodeId, Progress)> = old.into_iter().zip(peers).collect();
-        for &id in self.members.roll().ids() {
+        for &id in self.members.roster().ids() {
             let place = known.iter().position(|&(peer, _)| peer == id);
             let progress = place.map(|place| known.swap_remove(place).1);
             let new = || Progress::new(position.index, cx.now());
@@ -265,7 +266,7 @@ impl<T: Command> Raft<T> {
         leadership.watches_change = true;
     }
 
-    /// Appends an entry that names members to the log in memory and on disk.
+    /// Appends a configuration entry to the log in memory and on disk.
     #[cold]
     pub(super) fn store_members(
         &mut self,
@@ -285,8 +286,8 @@ impl<T: Command> Raft<T> {
         self.members.append(index, members);
     }
 
-    /// Something was committed: the leader leaves joint members behind, and its office if it has no vote
-    /// any more.
+    /// Continues a change after a commit. After `C_old,new` the leader appends `C_new`; after
+    /// `C_new` it steps down if it is not a voter.
     pub(super) fn advance_change(&mut self, cx: &mut Context<'_, Self>) {
         let RoleState::Leader(leadership) = &mut self.role else {
             return;
@@ -303,11 +304,11 @@ impl<T: Command> Raft<T> {
             self.append_members(settled, cx);
             self.replicate(cx);
         } else if !current.is_voter(self.config.id()) {
-            // The others learn that the change is committed, and one of them leads at once.
+            // Announce the commit, and transfer leadership to avoid an election timeout.
             self.heartbeat(false, cx);
-            if let Some((_, heir)) = self.heir(None) {
+            if let Some((_, successor)) = self.successor(None) {
                 let term = self.term;
-                cx.send_early(heir, Message::TimeoutNow { term });
+                cx.send_early(successor, Message::TimeoutNow { term });
             }
             self.become_follower(self.term, cx);
         }

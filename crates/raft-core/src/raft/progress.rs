@@ -1,12 +1,12 @@
-//! Progress: what a leader knows of one peer.
+//! Replication progress: the leader's `nextIndex`, `matchIndex` and flow control for one peer.
 //!
-//! | mode | sends | leaves it when |
+//! | mode | the leader sends | transition |
 //! |---|---|---|
-//! | probing | one append at a time, re-sent by each heartbeat; a heavy one without its entries | an append matches → streaming |
-//! | streaming | appends in a row, `next` moving ahead, up to the window | one conflicts → probing |
-//! | installing | a snapshot, a few messages ahead: see `install` | the peer's log reaches the snapshot → streaming |
+//! | probing | one append at a time, resent with each heartbeat; without entries if they are large | success → streaming |
+//! | streaming | pipelined appends up to the window, advancing `next` optimistically | conflict → probing |
+//! | installing | a snapshot, a few chunks at a time: see `install` | the peer's log reaches the snapshot → streaming |
 //!
-//! In every mode, a peer whose next entry was compacted gets a snapshot.
+//! In any mode, a peer whose next entry has been compacted gets a snapshot.
 
 use alloc::collections::VecDeque;
 
@@ -15,27 +15,27 @@ use transport::Time;
 use super::install::Install;
 use crate::{Index, Position};
 
-/// Invariant: `matched < next`, and the indexes in flight rise.
+/// Invariant: `matched < next`, and the in-flight indexes increase.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Progress {
-    /// The peer's durable log is known to equal the leader's up to here.
+    /// `matchIndex`: the peer's durable log is known to match the leader's up to here.
     pub(super) matched: Index,
-    /// The first entry to send next.
+    /// `nextIndex`: the next entry to send.
     pub(super) next: Index,
     pub(super) mode: Mode,
-    /// When it last answered in this term.
+    /// When the peer last responded in this term.
     pub(super) heard: Time,
-    /// When its last keepalive came. It counts as busy until it answers otherwise.
+    /// When its last keepalive arrived. It counts as busy until it sends another response.
     pub(super) busy_heard: Option<Time>,
-    /// Whether a keepalive for it is marked.
+    /// Whether a keepalive is registered for it.
     pub(super) is_marked: bool,
-    /// The newest read round it answered, and when that round began.
+    /// The latest heartbeat round that it acknowledged, and when that round began.
     pub(super) round: u64,
     pub(super) round_began: Time,
-    /// The last index of each unanswered append, and its size.
+    /// The last index and the size of each unacknowledged append.
     in_flight: VecDeque<(Index, usize)>,
     in_flight_bytes: usize,
-    /// The size of the unanswered probe.
+    /// The size of the unacknowledged probe.
     pub(super) probe_bytes: usize,
 }
 
@@ -47,7 +47,7 @@ pub(super) enum Mode {
 }
 
 impl Progress {
-    /// Of a peer about which a new leader knows nothing.
+    /// The initial progress after an election.
     pub(super) const fn new(next: Index, now: Time) -> Self {
         Self {
             matched: Index(0),
@@ -64,7 +64,7 @@ impl Progress {
         }
     }
 
-    /// Whether it was sent everything up to `last`, the end of the log.
+    /// Whether every entry up to `last` has been sent.
     pub(super) const fn lacks_nothing(&self, last: Index) -> bool {
         self.next.0 > last.0 && !matches!(self.mode, Mode::Installing(_))
     }
@@ -80,7 +80,7 @@ impl Progress {
         }
     }
 
-    /// An append with entries up to `last` was sent.
+    /// Notes that entries up to `last` were sent.
     pub(super) fn sent(&mut self, last: Index, bytes: usize) {
         match &mut self.mode {
             Mode::Probing { waiting } => (*waiting, self.probe_bytes) = (true, bytes),
@@ -93,7 +93,7 @@ impl Progress {
         }
     }
 
-    /// The peer accepted an append of this term, and its durable log equals the leader's up to `index`.
+    /// Handles a successful response: the peer's durable log matches up to `index`.
     pub(super) fn matches(&mut self, index: Index) {
         self.matched = self.matched.max(index);
         match self.mode {
@@ -102,8 +102,8 @@ impl Progress {
                 self.mode = Mode::Streaming;
                 self.next = self.matched;
             }
-            // While it is probed, `next` only falls. So it has everything before `next`, though perhaps
-            // not on disk yet.
+            // `next` only decreases while probing, so the peer has every entry before it, though
+            // perhaps not durably.
             Mode::Probing { .. } => (self.mode, self.probe_bytes) = (Mode::Streaming, 0),
             Mode::Streaming => {}
         }
@@ -116,11 +116,10 @@ impl Progress {
         }
     }
 
-    /// The peer has no entry where an append expected `previous`; nothing changes when that answers
-    /// an append that no longer matters.
+    /// Handles a rejection of the append at `previous`. A stale rejection is ignored.
     pub(super) fn conflicts(&mut self, previous: Index, shared: Index) {
-        // An entry that matched before conflicts only at a peer that lost its disk. Probing it again at once
-        // would never end; heartbeats keep asking.
+        // Only a peer that lost its disk rejects an entry that matched before. Probing it again
+        // immediately would loop forever, so leave that to heartbeats.
         let current = previous > self.matched
             && match self.mode {
                 Mode::Probing { .. } => previous == self.next.previous(),
@@ -130,12 +129,12 @@ impl Progress {
         if current {
             self.mode = Mode::Probing { waiting: false };
             self.forget_flight();
-            // Late answers must not take the leader below what is known to match.
+            // A delayed response must not move `next` below the match index.
             self.next = shared.max(self.matched).next();
         }
     }
 
-    /// The peer gets the snapshot at `position`, from its beginning unless it is under way.
+    /// Starts to transfer the snapshot at `position`, unless that transfer is in progress.
     pub(super) fn install(&mut self, position: Position, now: Time) {
         if matches!(self.mode, Mode::Installing(install) if install.position == position) {
             return;

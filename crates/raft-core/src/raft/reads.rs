@@ -1,13 +1,15 @@
-//! Reads: when may a state be read so that nothing acknowledged before is missing? Dissertation §6.4.
+//! Linearizable reads: ReadIndex, follower reads and leases (dissertation §6.4).
 //!
-//! | asked at | the entry to see is known when | served when |
-//! |---|---|---|
-//! | the leader | a write quorum has answered a round that began after the question, or a lease holds | it was handed over |
-//! | a follower | the leader has answered `ReadIndex`, for which it does the same | it was handed over |
+//! | node | the read index is known when |
+//! |---|---|
+//! | leader | a write quorum has acknowledged a heartbeat round that began after the read arrived, or the lease is valid |
+//! | follower | the leader has responded to `ReadIndex`, after the same check |
 //!
-//! A lease (§6.4.1): every voter that answers a round refuses its vote for an election timeout after it.
-//! So no newer leader exists before the oldest round of a quorum is that old, measured on clocks that may
-//! differ as much as the configuration says.
+//! The read is served once the entry at the read index has been delivered.
+//!
+//! Leases (§6.4.1): a voter that acknowledges a round grants no vote for an election timeout. So no
+//! newer leader exists until an election timeout, reduced by the drift bound, after the start of
+//! the latest round that a quorum acknowledged.
 
 use alloc::collections::VecDeque;
 
@@ -16,19 +18,20 @@ use transport::{Context, NodeId, RequestId, Time, weakness};
 use super::{Raft, RoleState};
 use crate::{Command, Event, Index, Message, Refusal, Request, Term};
 
-/// So many numbers that two lives of a node do not share any.
+/// The range of initial `ReadIndex` numbers, large enough to make a collision across restarts
+/// negligible.
 const QUESTIONS: u64 = 1 << 62;
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct Reads {
-    /// In the order of their rounds.
+    /// Ordered by round.
     waiting: VecDeque<Read>,
-    /// One of them waits for a round that has not begun.
+    /// A read is waiting for a round that has not begun.
     is_round_wanted: bool,
-    /// Of a follower: the number before its first question, which is drawn. The leader may still answer
-    /// questions of a former life, and those know nothing of later entries.
+    /// On a follower: the random number before its first `ReadIndex` request. The leader may still
+    /// respond to requests from before a restart, and those read indexes are stale.
     question_start: u64,
-    /// The number of its newest question, and when it was sent.
+    /// The number of the latest `ReadIndex` request, and when it was sent.
     question: u64,
     asked: Time,
 }
@@ -36,9 +39,9 @@ pub(super) struct Reads {
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 struct Read {
     asker: Asker,
-    /// The leader's round, or the follower's question.
+    /// The leader's heartbeat round, or the number of the follower's `ReadIndex` request.
     round: u64,
-    /// The entry that it has to see, once that is known.
+    /// The read index, once it is known.
     index: Option<Index>,
 }
 
@@ -64,7 +67,7 @@ impl Reads {
     }
 }
 
-/// At the leader.
+/// The leader's side.
 impl<T: Command> Raft<T> {
     pub(super) fn on_read(&mut self, id: RequestId, cx: &mut Context<'_, Self>) {
         self.await_read(Asker::Client(id), cx);
@@ -74,13 +77,13 @@ impl<T: Command> Raft<T> {
         let RoleState::Leader(leadership) = &self.role else {
             return;
         };
-        // A round that has begun may have been answered before this read was asked.
+        // The current round may have been acknowledged before this read arrived.
         let round = leadership.round.saturating_add(1);
         let round = if weakness("stale-read-round-accepted") { leadership.round } else { round };
         self.waiting.reads.push(asker, round);
         if self.holds_lease(cx.now()) {
             self.end_reads(cx);
-            // One that still waits for its page may need a round after the lease.
+            // A read that still waits for delivery may outlast the lease, and then needs a round.
             self.waiting.reads.is_round_wanted = !self.waiting.reads.waiting.is_empty();
         }
     }
@@ -105,9 +108,9 @@ impl<T: Command> Raft<T> {
         asked
     }
 
-    /// Whether reads of `round` may be served: the leader has committed an entry of its own term,
-    /// and a write quorum has answered an append sent in that round or a later one. Whoever is elected
-    /// later needs the vote of one of them, so nobody newer had committed when the read was asked.
+    /// Whether reads of `round` may be served: the leader has committed an entry in its term, and a
+    /// write quorum has acknowledged that round or a later one. Any later leader needs a vote from
+    /// that quorum, so none had committed anything when the read arrived.
     fn confirms_round(&self, round: u64) -> bool {
         let RoleState::Leader(leadership) = &self.role else {
             return false;
@@ -117,7 +120,7 @@ impl<T: Command> Raft<T> {
             && self.is_write_quorum_with_self(&leadership.peers, |peer| peer.round >= round)
     }
 
-    /// Whether no other leader can exist now, by the clocks.
+    /// Whether the lease is valid, so that no other leader can exist.
     fn holds_lease(&self, now: Time) -> bool {
         let (RoleState::Leader(leadership), Some(lease_ns)) = (&self.role, self.config.lease_ns)
         else {
@@ -130,7 +133,7 @@ impl<T: Command> Raft<T> {
             })
     }
 
-    /// Ends the reads whose entry is known and handed over.
+    /// Completes the reads whose read index is known and delivered.
     #[inline]
     pub(super) fn end_reads(&mut self, cx: &mut Context<'_, Self>) {
         if !self.waiting.reads.waiting.is_empty() {
@@ -138,7 +141,7 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    // Most steps end none: the check alone belongs into them.
+    // A separate function, so that the common case inlines only the check above.
     #[inline(never)]
     fn end_known_reads(&mut self, cx: &mut Context<'_, Self>) {
         while let Some(&read) = self.waiting.reads.waiting.front() {
@@ -155,7 +158,7 @@ impl<T: Command> Raft<T> {
                     let reply = Message::ReadIndexReply { term, number, index };
                     cx.send_early(node, reply);
                 }
-                // While a snapshot is loaded, there is no state to read.
+                // The state machine is incomplete while a snapshot is being restored.
                 Asker::Client(id) if index <= self.applied && self.restoring.is_none() => {
                     let index = self.applied;
                     cx.emit_early(Event::Readable { id, index });
@@ -171,7 +174,7 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Refuses all reads: the leader that would confirm them is no more.
+    /// Rejects all pending reads, because the leader that would confirm them is gone.
     pub(super) fn drop_reads(&mut self, refusal: Refusal, cx: &mut Context<'_, Self>) {
         if self.waiting.reads.waiting.is_empty() {
             return;
@@ -186,9 +189,9 @@ impl<T: Command> Raft<T> {
     }
 }
 
-/// At a follower.
+/// The follower's side.
 impl<T: Command> Raft<T> {
-    /// Whether this node may ask a leader on behalf of its client.
+    /// Whether follower reads are enabled and a leader is known.
     pub(super) fn forwards_reads(&self) -> bool {
         let knows_leader = matches!(self.role, RoleState::Follower { leader: Some(_) });
         self.config.follower_reads && knows_leader
@@ -204,16 +207,16 @@ impl<T: Command> Raft<T> {
         reads.push(Asker::Client(id), question);
     }
 
-    /// Asks the leader for all reads that were gathered.
+    /// Sends one `ReadIndex` request for all buffered reads.
     pub(super) fn ask_for_reads(&mut self, cx: &mut Context<'_, Self>) {
         if self.waiting.reads.is_round_wanted {
             self.waiting.reads.is_round_wanted = false;
             self.waiting.reads.question += 1;
-            self.repeat_question(cx);
+            self.send_read_index(cx);
         }
     }
 
-    fn repeat_question(&mut self, cx: &mut Context<'_, Self>) {
+    fn send_read_index(&mut self, cx: &mut Context<'_, Self>) {
         if let RoleState::Follower { leader: Some(leader) } = self.role {
             let (term, number) = (self.term, self.waiting.reads.question);
             self.waiting.reads.asked = cx.now();
@@ -222,13 +225,14 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// The leader lives. A question without an answer was probably lost.
-    pub(super) fn check_question(&mut self, cx: &mut Context<'_, Self>) {
+    /// Resends an overdue `ReadIndex` request. Called on contact with the leader, when the request
+    /// was probably lost.
+    pub(super) fn check_read_index(&mut self, cx: &mut Context<'_, Self>) {
         let reads = &self.waiting.reads;
         let is_open = reads.waiting.back().is_some_and(|read| read.index.is_none());
         let interval_ns = self.config.heartbeat_interval_ns;
         if is_open && !reads.is_round_wanted && cx.now() >= reads.asked.plus_nanos(interval_ns) {
-            self.repeat_question(cx);
+            self.send_read_index(cx);
         }
     }
 

@@ -1,11 +1,11 @@
-//! Requests: proposals, from the asking to the one final answer. Reads have a room of their own.
+//! Client requests: proposals from their arrival to their final event. Reads are in `reads`.
 //!
-//! | request | waits in | ends |
+//! | request | queue | outcome |
 //! |---|---|---|
-//! | proposal, not yet in the log | `buffer` until a wake-up gathers a batch, while disk and quorum keep up | → `tickets`; refused when leadership is lost |
-//! | proposal in the log of a leader | `tickets`, in log order | committed |
-//! | proposal in the log of a former leader | `fates` | committed, lost, or unknown after the patience |
-//! | change of the members | `changes` | its last entry is committed; unknown when leadership is lost |
+//! | proposal, not yet in the log | `buffer` | moves to `tickets` on a wake-up, unless there is backpressure; rejected if leadership is lost |
+//! | proposal in the leader's log | `tickets` | committed; moves to `orphans` if leadership is lost |
+//! | proposal in a deposed leader's log | `orphans` | committed, lost, or unknown after `fate_patience` |
+//! | membership change | `changes` | committed with `C_new`; unknown if leadership is lost |
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -15,24 +15,24 @@ use transport::{Context, RequestId, Time};
 
 use super::membership::Changes;
 use super::reads::Reads;
-use super::scale::Scale;
+use super::sizing::Sizer;
 use super::{Raft, RoleState};
 use crate::batch::{count_within, weight};
 use crate::{Batch, Command, Event, Index, Outcome, Position, Refusal, Request, Term};
 
-/// Everything that waits for an answer.
+/// All pending client requests.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Waiting<T> {
     buffer: Vec<T>,
     buffer_ids: Vec<RequestId>,
     buffer_bytes: usize,
-    /// In index order, all of the current leadership.
+    /// Proposals appended in the current term, in log order.
     tickets: VecDeque<Ticket>,
-    /// The last index and the size of each batch of this leadership that is not committed.
+    /// The last index and the size of each uncommitted batch of the current term.
     uncommitted: VecDeque<(Index, usize)>,
     uncommitted_bytes: usize,
-    /// Of former leaderships, with the time at which to give up.
-    fates: Vec<(Ticket, Time)>,
+    /// Proposals from earlier terms as leader, with their deadlines.
+    orphans: Vec<(Ticket, Time)>,
     pub(super) reads: Reads,
     pub(super) changes: Changes,
 }
@@ -53,22 +53,22 @@ impl<T> Waiting<T> {
             tickets: VecDeque::new(),
             uncommitted: VecDeque::new(),
             uncommitted_bytes: 0,
-            fates: Vec::new(),
+            orphans: Vec::new(),
             reads: Reads::default(),
             changes: Changes::default(),
         }
     }
 
-    /// When the first former proposal is given up. Patience is the same for all and time does not
-    /// go back, so the fates stand in the order in which they are due.
-    pub(super) fn fates_due(&self) -> Option<Time> {
-        self.fates.first().map(|&(_, due)| due)
+    /// The earliest deadline of an orphaned proposal. All have the same timeout and time is
+    /// monotonic, so they are sorted by deadline.
+    pub(super) fn orphans_due(&self) -> Option<Time> {
+        self.orphans.first().map(|&(_, due)| due)
     }
 
     pub(super) fn len(&self) -> usize {
         self.buffer.len()
             + self.tickets.len()
-            + self.fates.len()
+            + self.orphans.len()
             + self.reads.len()
             + self.changes.len()
     }
@@ -89,14 +89,14 @@ impl<T> Waiting<T> {
 }
 
 impl<T: Command> Raft<T> {
-    /// Whether the next wake-up should come as soon as possible.
+    /// Whether the node needs an immediate wake-up.
     pub(super) fn wants_flush(&self) -> bool {
         let has_batch = !self.waiting.buffer.is_empty() && self.may_write();
-        has_batch || self.waiting.reads.is_round_wanted() || self.owes_a_page()
+        has_batch || self.waiting.reads.is_round_wanted() || self.has_undelivered()
     }
 
-    /// Whether another batch may enter the log. While the disk or the quorum is behind, or another node
-    /// is about to lead, proposals wait outside.
+    /// Whether another batch may be appended. Proposals stay buffered while the disk or the quorum
+    /// lags, and during a leadership transfer.
     fn may_write(&self) -> bool {
         let bytes_max = self.config.open_bytes_max;
         let is_leaving = matches!(&self.role, RoleState::Leader(it) if it.transfer.is_some());
@@ -130,11 +130,11 @@ impl<T: Command> Raft<T> {
     }
 
     fn on_propose(&mut self, id: RequestId, command: T, cx: &mut Context<'_, Self>) {
-        if !self.scale.is_known() {
+        if !self.sizer.is_known() {
             let bytes = command.weight_bytes();
             return self.gather(id, command, bytes, cx);
         }
-        match self.scale.weigh_command(command) {
+        match self.sizer.weigh_command(command) {
             Some((command, Ok(bytes))) => self.gather(id, command, bytes, cx),
             Some((command, Err(refusal))) => {
                 self.refuse(Request::Propose { id, command }, refusal, cx);
@@ -143,7 +143,7 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Keeps a command of this weight for the next batch, if there is room.
+    /// Buffers a command of this weight for the next batch, or rejects it.
     #[inline]
     fn gather(&mut self, id: RequestId, command: T, bytes: usize, cx: &mut Context<'_, Self>) {
         let bytes_max = self.config.command_bytes_max;
@@ -161,7 +161,7 @@ impl<T: Command> Raft<T> {
         self.refuse(Request::Propose { id, command }, refusal, cx);
     }
 
-    /// The request ends when the entry at `position` does.
+    /// Completes the request when the outcome of the entry at `position` is known.
     pub(super) fn await_commit(&mut self, id: RequestId, position: Position) {
         let Position { term, index } = position;
         self.waiting.tickets.push_back(Ticket { id, index, term });
@@ -173,18 +173,18 @@ impl<T: Command> Raft<T> {
         cx.emit_early(Event::Refused { request, leader, refusal });
     }
 
-    /// Writes the gathered proposals to the log, in batches that one append can carry. Whether
-    /// there were any.
+    /// Appends the buffered proposals to the log, in batches that fit into one AppendEntries
+    /// request. Returns whether there were any.
     pub(super) fn flush_proposals(&mut self, cx: &mut Context<'_, Self>) -> bool {
         if self.waiting.buffer.is_empty() || !self.may_write() {
             return false;
         }
         let (entries_max, bytes_max) =
             (self.config.append_entries_max, self.config.append_bytes_max);
-        // Commands that take no more than they say, each alone, take no more together.
+        // If no command underestimates its size, the batch need not be measured again.
         let is_measured =
-            self.scale.is_known() && weight(&self.waiting.buffer) == self.waiting.buffer_bytes;
-        let scale = if is_measured { Scale::NONE } else { self.scale };
+            self.sizer.is_known() && weight(&self.waiting.buffer) == self.waiting.buffer_bytes;
+        let sizer = if is_measured { Sizer::NONE } else { self.sizer };
         let mut buffer = mem::take(&mut self.waiting.buffer);
         let mut ids = mem::take(&mut self.waiting.buffer_ids);
         let mut commands = buffer.drain(..);
@@ -202,12 +202,12 @@ impl<T: Command> Raft<T> {
                 self.waiting.tickets.push_back(Ticket { id, index, term });
                 index = index.next();
             }
-            scale.split(batch, bytes_max, &mut |batch| {
+            sizer.split(batch, bytes_max, &mut |batch| {
                 self.waiting.appended(batch.last(), batch.weight_bytes());
                 self.append_durably(batch, cx);
             });
         }
-        // At the end of the index space nothing more enters the log, and everybody hears so.
+        // If the log indexes are exhausted, reject the remaining proposals.
         for (id, command) in next_ids.by_ref().zip(commands.by_ref()) {
             self.refuse(Request::Propose { id, command }, Refusal::Overloaded, cx);
         }
@@ -219,7 +219,7 @@ impl<T: Command> Raft<T> {
         true
     }
 
-    /// Ends the proposals that were handed over.
+    /// Completes the proposals whose entries were delivered.
     pub(super) fn end_proposals(&mut self, cx: &mut Context<'_, Self>) {
         self.waiting.committed(self.commit);
         while let Some(&ticket) = self.waiting.tickets.front()
@@ -231,23 +231,24 @@ impl<T: Command> Raft<T> {
         if self.waiting.changes.len() > 0 {
             self.end_changes(cx);
         }
-        if !self.waiting.fates.is_empty() {
-            // Terms never fall along a log: no log with an entry of this term at the last index handed
-            // over holds an older entry after it.
+        if !self.waiting.orphans.is_empty() {
+            // Terms never decrease along a log, so no entry of an older term can commit after the
+            // last delivered one.
             let settled = self.log.term_at(self.applied).unwrap_or_default();
-            let fates = mem::take(&mut self.waiting.fates);
-            for (ticket, due) in fates {
+            let orphans = mem::take(&mut self.waiting.orphans);
+            for (ticket, due) in orphans {
                 if ticket.index <= self.applied || ticket.term < settled {
                     self.end_ticket(ticket, settled, cx);
                 } else {
-                    self.waiting.fates.push((ticket, due));
+                    self.waiting.orphans.push((ticket, due));
                 }
             }
         }
     }
 
-    /// The entry committed at the ticket's index decides its fate, or an entry of the newer term
-    /// `settled` before it. A snapshot that took the place of the entry tells neither.
+    /// Completes a proposal. Its outcome follows from the entry committed at its index, or from an
+    /// earlier entry with the newer term `settled`. It is unknown if a snapshot has replaced the
+    /// entry.
     fn end_ticket(&self, ticket: Ticket, settled: Term, cx: &mut Context<'_, Self>) {
         let Ticket { id, index, term } = ticket;
         let is_reached = index <= self.applied;
@@ -264,7 +265,7 @@ impl<T: Command> Raft<T> {
         cx.emit_early(Event::Proposed { id, outcome });
     }
 
-    /// The node stops: each request gets its final event now.
+    /// Completes every pending request on shutdown.
     pub(super) fn end_requests(&mut self, queued: Vec<Request<T>>, cx: &mut Context<'_, Self>) {
         if let RoleState::Leader(leadership) = &mut self.role
             && let Some(transfer) = leadership.transfer.take()
@@ -272,13 +273,13 @@ impl<T: Command> Raft<T> {
             self.refuse(transfer.request(), Refusal::Stopped, cx);
         }
         self.depose(Refusal::Stopped, cx);
-        for (Ticket { id, .. }, _) in mem::take(&mut self.waiting.fates) {
+        for (Ticket { id, .. }, _) in mem::take(&mut self.waiting.orphans) {
             cx.emit_early(Event::Proposed { id, outcome: Outcome::Unknown { term: self.term } });
         }
         queued.into_iter().for_each(|request| self.refuse(request, Refusal::Stopped, cx));
     }
 
-    /// Leadership is lost: what never entered the log is refused, what did is awaited.
+    /// Handles the loss of leadership: rejects buffered proposals, and orphans those in the log.
     #[cold]
     pub(super) fn depose(&mut self, refusal: Refusal, cx: &mut Context<'_, Self>) {
         let commands = mem::take(&mut self.waiting.buffer);
@@ -292,16 +293,16 @@ impl<T: Command> Raft<T> {
         self.leave_changes(refusal, cx);
         let due = cx.now().plus_nanos(self.config.fate_patience_ns);
         let tickets = mem::take(&mut self.waiting.tickets);
-        self.waiting.fates.extend(tickets.into_iter().map(|ticket| (ticket, due)));
+        self.waiting.orphans.extend(tickets.into_iter().map(|ticket| (ticket, due)));
     }
 
-    /// Gives up on the fates that have been unknown for too long.
-    pub(super) fn expire_fates(&mut self, cx: &mut Context<'_, Self>) {
-        if self.waiting.fates.is_empty() {
+    /// Reports `Unknown` for orphaned proposals whose deadline has passed.
+    pub(super) fn expire_orphans(&mut self, cx: &mut Context<'_, Self>) {
+        if self.waiting.orphans.is_empty() {
             return;
         }
         let (now, term) = (cx.now(), self.term);
-        self.waiting.fates.retain(|&(ticket, due)| {
+        self.waiting.orphans.retain(|&(ticket, due)| {
             let expired = due <= now;
             if expired {
                 let outcome = Outcome::Unknown { term };

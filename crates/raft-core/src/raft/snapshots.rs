@@ -1,20 +1,24 @@
-//! Snapshots: taken by the application of each node, sent to followers that lack compacted entries. §7.
+//! Log compaction (§7): taking snapshots, and sending them to followers that need compacted
+//! entries.
 //!
-//! | draft | grows by | when complete |
+//! | partial snapshot | chunks come from | when it is complete |
 //! |---|---|---|
-//! | `taking` | the application's commands, one request a part | it replaces the log up to its position |
-//! | `incoming` | the leader's messages | it replaces the whole log, and the application loads it |
+//! | `taking` | the application, one per request | it replaces the log up to its position |
+//! | `incoming` | InstallSnapshot messages | it replaces the whole log, and the application restores it |
 //!
-//! Every part is an ordinary record. A checkpoint closes them: it names the position, the members and the
-//! ballot, and lets the disk forget what is older. A crash before it leaves the node as it was.
+//! Each chunk is an ordinary record. A checkpoint record completes the snapshot: it holds the
+//! position, membership, term and vote, and allows older records to be deleted. After a crash
+//! before the checkpoint, the chunks are ignored.
 //!
 //! # Invariants
 //!
-//! - A snapshot contains committed entries only, and each newer one contains more.
-//! - The log is cut only behind a complete snapshot, so that the two together never have a gap.
-//! - A partial snapshot has one [`Source`]. Two nodes may order the commands of the same state differently, so parts of two
-//!   snapshots at the same position do not fit together. A restart discards it, and recovery begins anew at each first part.
-//! - An installed snapshot leaves no older entry, not even one at its own index: its term may differ.
+//! - A snapshot covers only committed entries, and each snapshot covers more than the previous one.
+//! - The log is compacted only up to a complete snapshot, so there is never a gap between the two.
+//! - A partial snapshot has one [`Source`]. Nodes may order the commands of the same state
+//!   differently, so chunks from two sources cannot be combined. A restart discards a partial
+//!   snapshot, and recovery starts over at each first chunk.
+//! - Installing a snapshot discards the whole log, including an entry at the snapshot's index,
+//!   whose term may differ.
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -26,7 +30,7 @@ use super::appends::{empty_part, next_part};
 use super::progress::Mode;
 use super::{Raft, RoleState};
 use crate::batch::count_within;
-use crate::message::LOAN;
+use crate::message::CATCH_UP;
 use crate::{
     Batch, Checkpoint, Command, Entries, Event, Index, Log, Members, Message, Position, Record,
     Refusal, Request, Snapshot, SnapshotHead, Term, Verdict,
@@ -35,26 +39,27 @@ use crate::{
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Snapshots<T> {
     pub(super) newest: Option<Arc<Snapshot<T>>>,
-    /// The one on its way to peers. A newer one does not replace it before all have it: a peer that is
-    /// slower than the snapshots are made would never get a whole one.
+    /// The snapshot being sent to peers. A newer one does not replace it during a transfer, or a
+    /// slow peer might never receive a complete snapshot.
     sending: Option<Arc<Snapshot<T>>>,
     taking: Option<Draft<T>>,
     pub(super) incoming: Option<(Source, Draft<T>)>,
-    /// The checkpoint of the newest, until it is durable. Then the log is cut.
+    /// The checkpoint of the latest snapshot, until it is durable. Then the log is compacted.
     closing: Option<Token>,
 }
 
-/// The sender of a snapshot. All parts with the same source and position belong to one snapshot: a leader that restarts leads in
-/// another term, and a lender sends only a snapshot that is durable.
+/// The sender of a snapshot. Chunks with the same source and position belong to one snapshot: a
+/// restarted leader has a new term, and catch-up sends only durable snapshots.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Source {
     pub(super) node: NodeId,
     pub(super) term: Term,
-    /// A former leader lends under its old term, and may have written its snapshot again since.
+    /// A former leader serves catch-up under its old term, and may have rewritten its snapshot
+    /// since.
     pub(super) is_loan: bool,
 }
 
-/// The next commands of a snapshot, as they arrive.
+/// A received snapshot chunk.
 pub(super) struct Arriving<T> {
     pub(super) source: Source,
     pub(super) head: SnapshotHead,
@@ -63,19 +68,19 @@ pub(super) struct Arriving<T> {
     pub(super) is_last: bool,
 }
 
-/// What a node has of a snapshot after a part of it arrived.
+/// The state of an incoming snapshot after a chunk.
 pub(super) enum Received {
-    /// All of it: it is installed.
+    /// Complete and installed.
     Whole,
-    /// The commands up to this number.
+    /// Incomplete, with this many commands.
     UpTo(Index),
 }
 
-/// A snapshot that is not complete.
+/// A partial snapshot.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Draft<T> {
     snapshot: Snapshot<T>,
-    /// The record of the first part.
+    /// The record of the first chunk.
     first: Option<Token>,
 }
 
@@ -104,7 +109,7 @@ impl<T> Snapshots<T> {
     }
 }
 
-/// Taking.
+/// Taking snapshots.
 impl<T: Command> Raft<T> {
     #[cold]
     pub(super) fn on_snapshot_part(
@@ -115,8 +120,8 @@ impl<T: Command> Raft<T> {
         is_last: bool,
         cx: &mut Context<'_, Self>,
     ) {
-        let scale = self.scale;
-        let (mut commands, refusal) = scale.weigh_all(commands);
+        let sizer = self.sizer;
+        let (mut commands, refusal) = sizer.weigh_all(commands);
         if let Some(refusal) = refusal {
             let why = format_args!("no snapshot was taken, so the log keeps growing: {refusal}");
             cx.warn(Warning::new("snapshot-rejected", why));
@@ -143,11 +148,12 @@ impl<T: Command> Raft<T> {
             let first = draft.snapshot.commands.last().index.next();
             if let Some(batch) = Batch::commands(term, first, commands.drain(..count)) {
                 let store = &mut |batch| self.store_part(&mut draft, batch, cx);
-                scale.split(batch, bytes_max, store);
+                sizer.split(batch, bytes_max, store);
             }
         }
         if is_last {
-            // The checkpoint lets the disk forget the parts of one that is arriving: its sender begins again.
+            // The checkpoint allows the chunks of an incoming snapshot to be deleted, so that
+            // transfer restarts.
             self.snapshots.incoming = None;
             let token = self.write_checkpoint(&draft, cx);
             self.snapshots.newest = Some(Arc::new(draft.snapshot));
@@ -158,7 +164,7 @@ impl<T: Command> Raft<T> {
         cx.emit(Event::Snapshotted { id });
     }
 
-    /// Writes a part, and appends it to the draft.
+    /// Persists a chunk and appends it to the partial snapshot.
     fn store_part(&mut self, draft: &mut Draft<T>, batch: Batch<T>, cx: &mut Context<'_, Self>) {
         let position = draft.snapshot.position;
         if draft.snapshot.commands.append(batch.clone()) {
@@ -170,7 +176,8 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Closes the parts of a snapshot. Older records may go, but for the entries after it.
+    /// Completes a snapshot. Older records can be deleted, except its chunks and the entries after
+    /// it.
     fn write_checkpoint(&mut self, draft: &Draft<T>, cx: &mut Context<'_, Self>) -> Token {
         self.persist_ballot(cx);
         let Snapshot { position, members, commands } = &draft.snapshot;
@@ -189,7 +196,7 @@ impl<T: Command> Raft<T> {
         cx.checkpoint(Record::Checkpoint(Box::new(checkpoint)), keep_from)
     }
 
-    /// The disk has every record up to `token`.
+    /// Compacts the log if the checkpoint is among the records up to `token`, which are durable.
     pub(super) fn close_snapshot(&mut self, token: Token, now: Time) {
         if self.snapshots.closing.is_some_and(|closing| closing <= token) {
             self.snapshots.closing = None;
@@ -197,8 +204,8 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Cuts the log behind the newest snapshot, and keeps some entries before it for followers that are
-    /// not far behind, all of them for one that is getting an older snapshot.
+    /// Compacts the log up to the latest snapshot. It retains trailing entries for lagging
+    /// followers, and all entries after an older snapshot that is still being sent.
     #[cold]
     fn compact(&mut self, now: Time) {
         let Some(newest) = &self.snapshots.newest else {
@@ -207,7 +214,7 @@ impl<T: Command> Raft<T> {
         let to = newest.position.index;
         let mut keep = self.log.start_of_last_bytes(to, self.config.kept_bytes_max);
         if !self.is_sending(now) {
-            // It may need as much memory as the whole state.
+            // Release it: it may be as large as the whole state.
             self.snapshots.sending = None;
         } else if let Some(sending) = &self.snapshots.sending {
             keep = keep.min(sending.position.index);
@@ -218,9 +225,9 @@ impl<T: Command> Raft<T> {
     }
 }
 
-/// Sending.
+/// Sending snapshots.
 impl<T: Command> Raft<T> {
-    /// Whether a snapshot is on its way to a peer that is alive.
+    /// Whether a snapshot is being sent to a live peer.
     fn is_sending(&self, now: Time) -> bool {
         let RoleState::Leader(leadership) = &self.role else {
             return false;
@@ -229,7 +236,7 @@ impl<T: Command> Raft<T> {
         peers.any(|peer| matches!(peer.mode, Mode::Installing(_)) && self.is_alive(peer, now))
     }
 
-    /// Sends a peer the next commands of a snapshot, as far as its window allows.
+    /// Sends a peer the next chunks, as far as its window allows.
     #[cold]
     pub(super) fn send_snapshot(&mut self, slot: usize, cx: &mut Context<'_, Self>) {
         let base = self.log.base().index;
@@ -244,7 +251,7 @@ impl<T: Command> Raft<T> {
         };
         let round = leadership.round;
         let (Some(progress), Some(&peer)) =
-            (leadership.peers.get_mut(slot), self.members.roll().ids().get(slot))
+            (leadership.peers.get_mut(slot), self.members.roster().ids().get(slot))
         else {
             return;
         };
@@ -262,10 +269,10 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Asks a peer whose snapshot does not advance how much of it has arrived: see `install`.
+    /// Asks for the peer's offset in a stalled transfer: see `install`.
     #[cold]
     pub(super) fn probe_snapshot(&mut self, slot: usize, cx: &mut Context<'_, Self>) {
-        // The peer gets the newest snapshot if the former one was given up.
+        // Switches to the latest snapshot if the previous one was released.
         self.send_snapshot(slot, cx);
         let (Some(snapshot), RoleState::Leader(leadership)) =
             (&self.snapshots.sending, &mut self.role)
@@ -276,7 +283,7 @@ impl<T: Command> Raft<T> {
         let round = leadership.round;
         if let Some(Mode::Installing(install)) =
             leadership.peers.get_mut(slot).map(|it| &mut it.mode)
-            && let Some(&peer) = self.members.roll().ids().get(slot)
+            && let Some(&peer) = self.members.roster().ids().get(slot)
         {
             install.probed(round, cx.now());
             cx.send_early(peer, empty_part(snapshot, install.previous(), self.term, round));
@@ -307,7 +314,7 @@ impl<T: Command> Raft<T> {
     }
 }
 
-/// Receiving.
+/// Receiving snapshots.
 impl<T: Command> Raft<T> {
     #[cold]
     pub(super) fn on_install_snapshot(
@@ -318,8 +325,8 @@ impl<T: Command> Raft<T> {
     ) {
         let Source { node: from, term, .. } = arriving.source;
         let position = arriving.head.position;
-        if term < self.term && round != LOAN {
-            // The answer tells a deposed leader the newer term.
+        if term < self.term && round != CATCH_UP {
+            // The response tells a stale leader the current term.
             let (previous, hint) = (position.index, Position::default());
             return self.answer_at_once(from, round, Verdict::Conflict { previous, hint }, cx);
         }
@@ -327,8 +334,8 @@ impl<T: Command> Raft<T> {
         if matches!(self.role, RoleState::Leader(_)) || is_forged {
             return self.ignore();
         }
-        if round == LOAN {
-            return self.borrow_part(from, term, arriving, cx);
+        if round == CATCH_UP {
+            return self.catch_up_chunk(from, term, arriving, cx);
         }
         self.follow(from, cx);
         if self.has_snapshot(position) {
@@ -347,18 +354,18 @@ impl<T: Command> Raft<T> {
             Received::UpTo(held) => {
                 let term = self.term;
                 let reply = Message::SnapshotReply { term, round, position, held };
-                // It waits for the disk, which so sets the pace of the transfer.
+                // The response waits for the disk, which paces the transfer.
                 self.reply(from, reply, cx);
             }
         }
     }
 
-    /// Whether the log has every entry of the snapshot at this position, which are committed.
+    /// Whether this node already has every entry that the snapshot at `position` covers.
     pub(super) fn has_snapshot(&self, position: Position) -> bool {
         position.index <= self.commit || self.log.term_at(position.index) == Some(position.term)
     }
 
-    /// Stores the next commands of a snapshot, and installs it if they are the last.
+    /// Stores a chunk, and installs the snapshot if it was the last.
     pub(super) fn receive(
         &mut self,
         arriving: Arriving<T>,
@@ -377,7 +384,7 @@ impl<T: Command> Raft<T> {
         if previous == held && follows {
             self.persist_ballot(cx);
             for batch in commands.batches() {
-                self.store_part(&mut draft, self.scale.weigh(batch.clone()), cx);
+                self.store_part(&mut draft, self.sizer.weigh(batch.clone()), cx);
             }
             if is_last {
                 self.install(draft, cx);
@@ -389,11 +396,11 @@ impl<T: Command> Raft<T> {
         Received::UpTo(held)
     }
 
-    /// The snapshot takes the place of the log and of the application's state.
+    /// Replaces the log and the state machine with the snapshot.
     fn install(&mut self, draft: Draft<T>, cx: &mut Context<'_, Self>) {
         let position = draft.snapshot.position;
         self.log = Log::after(position);
-        // Before the checkpoint, which must not keep an entry of the old log.
+        // This precedes the checkpoint, which must not retain entries of the old log.
         self.durability.emptied(self.commit);
         self.members.restart(draft.snapshot.members.clone());
         let token = self.write_checkpoint(&draft, cx);
@@ -402,6 +409,6 @@ impl<T: Command> Raft<T> {
         (self.snapshots.taking, self.snapshots.closing) = (None, None);
         self.commit = position.index;
         self.restoring = Some(Index(0));
-        self.hand_over(cx);
+        self.deliver(cx);
     }
 }

@@ -1,4 +1,4 @@
-//! The state of a node in words for its operator.
+//! Construction of the [`Status`] of a node.
 
 use alloc::vec::Vec;
 
@@ -7,7 +7,7 @@ use super::{Raft, RoleState};
 use crate::{Command, Peer, PeerState, Status};
 
 impl<T: Command> Raft<T> {
-    /// A view of the node for its operator. O(members).
+    /// Returns the node's state and its peers' replication progress, for monitoring. O(members).
     ///
     /// ```
     /// use raft_core::{Config, Raft, Role};
@@ -28,7 +28,7 @@ impl<T: Command> Raft<T> {
     pub fn status(&self) -> Status {
         let peers = match &self.role {
             RoleState::Leader(leadership) => {
-                let peers = self.members.roll().ids().iter().zip(&leadership.peers);
+                let peers = self.members.roster().ids().iter().zip(&leadership.peers);
                 let others = peers.filter(|&(&id, _)| id != self.config.id());
                 others.map(|(&id, peer)| self.peer(id, peer)).collect()
             }

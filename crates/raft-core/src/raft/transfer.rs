@@ -1,12 +1,13 @@
-//! Transfer: the leader lets another voter win the next election. Dissertation §3.10.
+//! Leadership transfer (dissertation §3.10).
 //!
-//! | step | the leader | ends when |
+//! | phase | action of the leader | ends when |
 //! |---|---|---|
-//! | catching up | writes no new proposal | the heir has the whole log |
-//! | told | sends the heir `TimeoutNow` | it hears a newer term: done |
+//! | catching up | appends no new proposals | the successor has the whole log |
+//! | handing over | sends `TimeoutNow` to the successor | the leader sees a higher term |
 //!
-//! After an election timeout in either step the leader gives up, and goes on as before. It serves no more
-//! reads by lease in its term: a late `TimeoutNow` may still call an election that ignores the lease.
+//! If the transfer takes longer than an election timeout, the leader aborts it and resumes. After
+//! sending `TimeoutNow` it serves no more lease reads in its term, because a delayed `TimeoutNow`
+//! could still start an election that overrides the lease.
 
 use transport::{Context, NodeId, RequestId, Time};
 
@@ -17,14 +18,14 @@ use crate::{Command, Event, Message, Refusal, Request, Term};
 pub(super) struct Transfer {
     id: RequestId,
     asked: Option<NodeId>,
-    heir: NodeId,
+    successor: NodeId,
     slot: usize,
     pub(super) due: Time,
     is_told: bool,
 }
 
 impl Transfer {
-    /// The request that began it.
+    /// The request that started the transfer.
     pub(super) const fn request<T>(&self) -> Request<T> {
         Request::Transfer { id: self.id, to: self.asked }
     }
@@ -39,43 +40,44 @@ impl<T: Command> Raft<T> {
         cx: &mut Context<'_, Self>,
     ) {
         let due = cx.now().plus_nanos(self.config.election_timeout_ns);
-        let heir = self.heir(to);
+        let successor = self.successor(to);
         let request = Request::Transfer { id, to };
         let RoleState::Leader(leadership) = &mut self.role else {
             return self.refuse(request, Refusal::NotLeader, cx);
         };
-        let Some((slot, heir)) = heir.filter(|_| leadership.transfer.is_none()) else {
+        let Some((slot, successor)) = successor.filter(|_| leadership.transfer.is_none()) else {
             return self.refuse(request, Refusal::NoSuccessor, cx);
         };
-        leadership.transfer = Some(Transfer { id, asked: to, heir, slot, due, is_told: false });
+        leadership.transfer =
+            Some(Transfer { id, asked: to, successor, slot, due, is_told: false });
         self.advance_transfer(cx);
     }
 
-    /// The voter named, or the one with the longest log; never this node.
-    pub(super) fn heir(&self, to: Option<NodeId>) -> Option<(usize, NodeId)> {
+    /// The requested voter, or the one with the highest match index; never this node.
+    pub(super) fn successor(&self, to: Option<NodeId>) -> Option<(usize, NodeId)> {
         let (RoleState::Leader(leadership), Some(members)) = (&self.role, self.members.current())
         else {
             return None;
         };
-        let peers = self.members.roll().ids().iter().zip(&leadership.peers);
+        let peers = self.members.roster().ids().iter().zip(&leadership.peers);
         let voters = peers.enumerate().filter(|(_, (id, _))| {
-            let is_heir = **id != self.config.id() && members.voters().contains(id);
-            is_heir && to.is_none_or(|to| to == **id)
+            let is_eligible = **id != self.config.id() && members.voters().contains(id);
+            is_eligible && to.is_none_or(|to| to == **id)
         });
         let best = voters.max_by_key(|(slot, (_, peer))| (peer.matched, usize::MAX - slot));
         best.map(|(slot, (id, _))| (slot, *id))
     }
 
-    /// Tells the heir to campaign once it has the whole log.
+    /// Sends `TimeoutNow` once the successor has the whole log.
     #[inline]
     pub(super) fn advance_transfer(&mut self, cx: &mut Context<'_, Self>) {
         if matches!(&self.role, RoleState::Leader(it) if it.transfer.is_some()) {
-            self.tell_heir(cx);
+            self.send_timeout_now(cx);
         }
     }
 
     #[cold]
-    fn tell_heir(&mut self, cx: &mut Context<'_, Self>) {
+    fn send_timeout_now(&mut self, cx: &mut Context<'_, Self>) {
         let last = self.log.last().index;
         let RoleState::Leader(leadership) = &mut self.role else {
             return;
@@ -88,11 +90,11 @@ impl<T: Command> Raft<T> {
             transfer.is_told = true;
             leadership.has_lease = false;
             let term = self.term;
-            cx.send_early(transfer.heir, Message::TimeoutNow { term });
+            cx.send_early(transfer.successor, Message::TimeoutNow { term });
         }
     }
 
-    /// Gives up on a transfer that takes too long.
+    /// Aborts a transfer that has timed out.
     pub(super) fn expire_transfer(&mut self, cx: &mut Context<'_, Self>) {
         let now = cx.now();
         if let RoleState::Leader(leadership) = &mut self.role
@@ -116,7 +118,7 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// The leader wants this node to lead.
+    /// Handles `TimeoutNow`: starts an election without Pre-Vote.
     #[cold]
     pub(super) fn on_timeout_now(&mut self, term: Term, cx: &mut Context<'_, Self>) {
         let follows = matches!(self.role, RoleState::Follower { .. });

@@ -1,4 +1,4 @@
-//! A payload exists once, whoever holds it, and a steady state allocates next to nothing.
+//! Allocation counts: payloads are never copied, and the steady state barely allocates.
 
 use std::collections::VecDeque;
 
@@ -19,7 +19,7 @@ struct Loop {
     now: Time,
     committed: u64,
     messages: u64,
-    /// Where the first command of each batch lies that somebody sent, wrote or handed over.
+    /// The address of the first command of each batch that was sent, written or delivered.
     seen: Option<Vec<*const Bytes>>,
 }
 
@@ -116,12 +116,12 @@ fn a_batch_is_one_piece_of_memory_in_every_message_record_log_and_hand_over() {
     net.propose(&mut commands(1), 1);
     let seen = net.seen.take().unwrap();
     let first = seen[0];
-    // Two appends, three records, three times handed over.
+    // Two appends, three records, three deliveries.
     assert_eq!(seen.iter().filter(|&&place| place == first).count(), 8);
     for node in &net.nodes {
         let batches = node.log().batches();
         assert!(batches.iter().any(|batch| batch.entries().as_ptr() == first));
-        // A blank one, the 64, the one: an object per batch, not per entry.
+        // The no-op, the 64 and the single command: one object per batch, not per entry.
         assert_eq!(batches.len(), 3);
     }
 }

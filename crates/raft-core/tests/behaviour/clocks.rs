@@ -1,4 +1,4 @@
-//! Leases on clocks of different speeds: within the bound no read is stale, beyond it one is.
+//! Leases under clock drift: no read is stale within the bound, and one is beyond it.
 
 use raft_core::{Config, Event, Message, Raft, Request, Role};
 use transport::{
@@ -7,8 +7,8 @@ use transport::{
 
 type Node = Raft<u64>;
 
-/// Three nodes whose clocks run at rates of their own. Disks are durable at once, and messages arrive at
-/// once, but for those from and to a node that is cut off.
+/// Three nodes whose clocks run at rates of their own. Disks are durable at once, and messages
+/// arrive at once, but for those from and to a node that is cut off.
 struct Skewed {
     nodes: Vec<(Node, Effects<Node>)>,
     /// The speed of each clock in per cent of real time.

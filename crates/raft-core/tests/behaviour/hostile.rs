@@ -1,5 +1,5 @@
-//! Input that no correct peer, client or world would give. Forged messages can break Raft's safety;
-//! they must never make a node panic, forget a request, or hold more than its limits allow.
+//! Input that no correct peer, client or environment produces. Forged messages can break Raft's
+//! safety, but must never make a node panic, lose a request or exceed its limits.
 
 use std::time::Duration;
 
@@ -47,7 +47,7 @@ fn chain(random: &mut Seeded) -> Entries<u64> {
         };
         let Some(batch) = batch else { break };
         first = batch.last().next();
-        // What does not fit is refused, and the chain stays as it was.
+        // What does not fit is rejected, and the chain stays as it was.
         let _ = chain.push(batch);
         era = era.max(term(random));
     }
@@ -135,7 +135,7 @@ fn message_of_a_feature(random: &mut Seeded) -> Message<u64> {
     }
 }
 
-/// One node in a world that keeps no rule.
+/// One node in an environment that violates the contract.
 struct Victim {
     config: Config,
     raft: Raft<u64>,
@@ -300,7 +300,7 @@ fn forged_snapshots_members_and_transfers_never_panic() {
     );
 }
 
-/// A million steps and more, in lives of a hundred.
+/// Over a million steps, in runs of a hundred.
 #[test]
 fn forged_input_in_any_order_never_panics() {
     let mut random = Seeded::new(0xBAD);
@@ -309,7 +309,7 @@ fn forged_input_in_any_order_never_panics() {
         let n = life % 5 + 1;
         let mut victim = Victim::new(config(n));
         for step in 0..STEPS_PER_LIFE {
-            // Half of the lives begin as they should.
+            // Half of the runs start correctly.
             let input = if step == 0 && life % 2 == 0 {
                 Input::Start
             } else {
@@ -367,7 +367,7 @@ fn the_longest_timeouts_do_not_overflow() {
     assert_eq!(raft.deadline(), Some(Time::MAX));
 }
 
-/// An append names each entry by its place: what claims another place is not stored.
+/// Entries whose indexes do not follow `previous` are not stored.
 #[test]
 fn entries_that_do_not_follow_their_previous_position_are_ignored() {
     let mut random = Seeded::new(1);

@@ -1,4 +1,4 @@
-//! One node in an environment with long steps: its keepalives, and its judgement of peers and of its disk afterwards.
+//! Long steps: a node's keepalives, and its failure detection for peers and disk afterwards.
 
 use std::time::Duration;
 
@@ -60,7 +60,7 @@ impl Node {
         node
     }
 
-    /// Whether entries were handed over.
+    /// Whether entries were delivered.
     fn step(&mut self, input: Input<Raft<u64>>) -> bool {
         let mut choices = Scripted::default();
         let cx = Context::new(self.now, self.now, &mut choices, &mut self.effects);

@@ -406,8 +406,8 @@ mod section_5_3_log_replication {
 
     #[test]
     fn a_conflict_costs_one_round_trip_per_term_not_per_entry() {
-        // End of section 5.3. The follower skips what is newer than the leader's term there, and the
-        // leader skips what is newer than the follower's.
+        // End of section 5.3. The follower skips what is newer than the leader's term there, and
+        // the leader skips what is newer than the follower's.
         let run = |term| std::iter::once(1).chain([term; 500]).collect::<Vec<u64>>();
         for (leader, follower) in
             [(vec![1, 3], run(2)), (run(3), vec![1, 2]), (run(3), run(2)), (run(2), run(3))]

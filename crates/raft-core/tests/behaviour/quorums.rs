@@ -1,4 +1,4 @@
-//! Other quorum systems than a majority: who elects, who commits, what is refused.
+//! Weighted and flexible quorums: elections, commits and invalid systems.
 //!
 //! Flexible pairs: Howard, Malkhi and Spiegelman, *Flexible Paxos*, 2016. Weights: Gifford 1979.
 
@@ -8,7 +8,7 @@ use crate::common::clients::Ending;
 use crate::common::say::{granted, pre_vote_granted, vote, vote_reply};
 use crate::common::{Net, at};
 use quorum::QuorumSystem;
-use raft_core::invariants::{Broken, Ledger};
+use raft_core::invariants::{InvariantChecker, InvariantViolation};
 use raft_core::{Config, ConfigError, Index, Raft, Role};
 use transport::{NodeId, Recover};
 
@@ -256,7 +256,7 @@ mod refused {
 
     #[test]
     fn a_system_that_could_elect_two_leaders_in_one_term() {
-        // Every read quorum meets every write quorum, which is enough for Paxos.
+        // Every read quorum intersects every write quorum, which is enough for Paxos.
         let system = QuorumSystem::flexible(nodes([1, 2, 3, 4]), 2, 3).unwrap();
         let error = config().quorums(system).unwrap_err();
         let (first, second) = (nodes([1, 2]), nodes([3, 4]));
@@ -296,14 +296,17 @@ mod refused {
 fn the_ledger_asks_whether_the_holders_of_a_committed_entry_are_a_write_quorum() {
     let mut net = flexible(4, 2);
     net.elect(1);
-    let mut ledger: Ledger<u64> = Ledger::new();
-    ledger.observe(net.node(1)).unwrap();
+    let mut checker: InvariantChecker<u64> = InvariantChecker::new();
+    checker.observe(net.node(1)).unwrap();
     let empty = |id| -> Raft<u64> { Raft::recover(net.node(id).config(), vec![]).unwrap() };
     let (second, third) = (empty(2), empty(3));
-    let judge = |nodes: &[&Raft<u64>]| ledger.committed_is_durable(nodes.iter().copied());
+    let judge = |nodes: &[&Raft<u64>]| checker.committed_is_durable(nodes.iter().copied());
     assert_eq!(judge(&[net.node(1), net.node(2), &third]), Ok(()));
     let error = judge(&[net.node(1), &second, &third]).unwrap_err();
     let (index, holders) = (Index(1), vec![NodeId(1)]);
-    assert_eq!(error, Broken::CommittedIsDurable { index, holders });
-    assert_eq!(error.to_string(), "committed entry 1 is durable on {n1}, which is no write quorum");
+    assert_eq!(error, InvariantViolation::CommittedIsDurable { index, holders });
+    assert_eq!(
+        error.to_string(),
+        "committed entry 1 is durable on {n1}, which is not a write quorum"
+    );
 }

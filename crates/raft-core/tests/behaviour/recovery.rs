@@ -1,4 +1,4 @@
-//! Recovery: a node is what its records say, and records that no node writes are refused.
+//! Recovery: records restore the durable state, and impossible records are rejected.
 
 use crate::common::{Net, entry, records};
 use quickcheck::{Arbitrary, Gen, QuickCheck};

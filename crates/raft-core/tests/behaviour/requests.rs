@@ -1,4 +1,4 @@
-//! Every request ends exactly once: committed, lost, unknown, readable or refused.
+//! Every request ends exactly once: committed, lost, unknown, readable or rejected.
 
 use std::time::Duration;
 
@@ -98,7 +98,8 @@ mod proposals {
         net.check_end();
     }
 
-    // The new leader's only entry may stand before the old proposal, and nothing may ever follow it.
+    // The new leader's only entry may stand before the old proposal, and nothing may ever follow
+    // it.
     #[test]
     fn a_loss_is_told_without_waiting_for_the_log_to_grow_as_long() {
         let mut net = Net::new(3);

@@ -1,4 +1,5 @@
-//! An application whose database was restored beside an empty log. influxdata/influxdb#1947: the next writes were skipped.
+//! An application whose database was restored beside an empty log. influxdata/influxdb#1947: the
+//! next writes were skipped.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Everything that travels or is stored survives serde, and what breaks a rule is refused there.
+//! Serde round trips of messages and records, and rejection of invalid values.
 #![cfg(feature = "serde")]
 
 use crate::common::Net;
@@ -155,7 +155,7 @@ fn requests_and_events_survive() {
     assert!(events.iter().all(survives));
 }
 
-/// What a wire might bring instead of a chain.
+/// Invalid sequences of batches, as they might arrive.
 #[test]
 fn entries_that_are_no_chain_are_refused_while_decoding() {
     let decode = |text: &str| serde_json::from_str::<Entries<u64>>(text).map_err(|e| e.to_string());

@@ -1,4 +1,4 @@
-//! Raft in the crate `runtime`, both with their default limits, which fit together.
+//! Raft on the `runtime` crate: the default limits of the two are compatible.
 
 use raft_core::{Command, Config, Event, Outcome, Raft, Refusal, Request};
 use runtime::Runtime;

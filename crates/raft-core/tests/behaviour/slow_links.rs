@@ -1,4 +1,5 @@
-//! Catch-up over a simulated link with limited bandwidth. hashicorp/consul#9609: a follower never finished its snapshot.
+//! Catch-up over a simulated link with limited bandwidth. hashicorp/consul#9609: a follower never
+//! finished its snapshot.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -22,7 +23,8 @@ const STATE_BYTES: usize = COMMAND_BYTES * COMMANDS as usize;
 
 type Nodes = Cluster<Raft<Bytes>>;
 
-/// The link into the slow node. It carries one message at a time, and queues the others without a limit.
+/// The link into the slow node. It carries one message at a time, and queues the others without a
+/// limit.
 #[derive(Default)]
 struct Link {
     /// Other messages overtake queued parts of a snapshot, as in `Runtime::start_with_bulk`.
@@ -93,7 +95,8 @@ impl Link {
         }
     }
 
-    /// Runs until the slow node has applied the entries up to `index`. Returns the bytes sent, per byte of the state.
+    /// Runs until the slow node has applied the entries up to `index`. Returns the bytes sent, per
+    /// byte of the state.
     fn catch_up(
         mut self,
         nodes: &mut Nodes,

@@ -1,4 +1,4 @@
-//! Compaction: the log is cut, and nobody misses anything.
+//! Log compaction and snapshot transfer.
 
 use std::time::Duration;
 
@@ -112,7 +112,7 @@ fn a_follower_that_is_a_little_behind_needs_no_snapshot() {
 }
 
 // hashicorp/raft#697, #704: what followed a snapshot's last index in the old log survived, and the
-// follower refused every append and downloaded for ever.
+// follower rejected every append and downloaded forever.
 #[test]
 fn a_conflicting_entry_at_the_snapshots_last_index_does_not_survive() {
     let mut net = Net::seeded(3, 1, cut, |id| {
@@ -427,7 +427,8 @@ fn an_edited_configuration_counts_neither_before_a_snapshot_nor_after_it() {
     assert_eq!(voters(&net), 3);
 }
 
-// Found by a campaign: the checkpoint of the node's own snapshot forgot the parts of the arriving one.
+// Found by a campaign: the checkpoint of the node's own snapshot forgot the parts of the arriving
+// one.
 #[test]
 fn a_snapshot_that_arrives_begins_again_after_the_node_has_taken_its_own() {
     let mut net = Net::new(3);
@@ -472,7 +473,8 @@ fn parts_of_two_senders_or_terms_never_form_one_snapshot() {
     use transport::cluster::Cluster;
     const LOAN: u64 = u64::MAX;
     let ids @ [one, two, three] = [1, 2, 3].map(NodeId);
-    // The second sender with its term and round, after the leader 1 of term 1; and whether the follower restarts between them.
+    // The second sender with its term and round, after the leader 1 of term 1; and whether the
+    // follower restarts between them.
     for (sender, term, round, restarts) in [
         (two, 2, 0, false),
         (one, 2, 0, false),
@@ -490,7 +492,7 @@ fn parts_of_two_senders_or_terms_never_form_one_snapshot() {
             cluster.restart(three).unwrap();
         }
         if round == LOAN {
-            // After two election timeouts it takes a loan.
+            // After two election timeouts it accepts catch-up messages.
             (0..2).for_each(|_| cluster.wake(three).unwrap());
         }
         let answers = cluster.hear(three, sender, part_of_two(term, round, true, [2, 1])).unwrap();
@@ -500,7 +502,8 @@ fn parts_of_two_senders_or_terms_never_form_one_snapshot() {
 
         cluster.hear(three, sender, part_of_two(term, round, false, [4, 3])).unwrap();
         cluster.hear(three, sender, part_of_two(term, round, true, [2, 1])).unwrap();
-        // An environment may keep the part of the first sender, although the checkpoint has made it obsolete.
+        // An environment may keep the part of the first sender, although the checkpoint has made it
+        // obsolete.
         let newest = records.last().unwrap().token;
         let later = cluster.nodes()[&three].disk().durable().iter().filter(|it| it.token > newest);
         records.extend(later.cloned());

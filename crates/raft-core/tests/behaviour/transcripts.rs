@@ -1,46 +1,46 @@
-//! Conversations as text: verbs in, what the nodes say to each other out.
+//! Data-driven tests: scenario commands in, a transcript of the nodes' messages out.
 //!
-//! Each file of `data/` holds verbs (lines that begin with `>`), prose (lines that begin with `#`)
-//! and what follows from them. `RAFT_TRANSCRIPTS=write cargo test -p raft-core --test behaviour transcripts`
-//! writes what follows anew; the difference then shows what a change did to the protocol.
+//! Each file in `data/` has commands (lines that start with `>`), comments (`#`) and the expected
+//! output. `RAFT_TRANSCRIPTS=write cargo test -p raft-core --test behaviour transcripts`
+//! regenerates the output, so that the diff shows how a change affects the protocol.
 //!
-//! | verb | does |
+//! | command | effect |
 //! |---|---|
-//! | `nodes 3` | makes a cluster of new nodes |
-//! | `logs 3: 1 2 \| 1` | makes a cluster in term 3 whose nodes hold entries of these terms; one entry an append |
-//! | `members 3 of 4` | makes a cluster of new nodes of which the first three are its members. Members may change, a snapshot leaves no older entry in memory, and an append holds three entries |
-//! | `elect 1` | node 1 times out and wins; its conversation is not told |
-//! | `timeout 1` | time moves to the deadline of node 1, and it wakes up |
-//! | `propose 1 3` | three commands for node 1, which it gathers into one batch |
-//! | `read 1` | a read of node 1 |
-//! | `snapshot 1` | the application of node 1 stores its state, in parts of three commands |
-//! | `change 1: 1 2 3 \| 4` | node 1 is asked for these voters, and for these learners |
-//! | `transfer 1`, `transfer 1 3` | node 1 is asked to hand over its leadership, perhaps to node 3 |
-//! | `deliver` | everything under way arrives, in order |
-//! | `deliver 1 2` | the oldest message from 1 to 2 arrives |
-//! | `deliver until 1 leads` | messages arrive until node 1 leads |
-//! | `run 400` | 400 ms pass, in which messages arrive at once; only news is told |
-//! | `run until 3 asks` | time passes likewise, until node 3 asks for pre-votes |
-//! | `drop`, `drop 1 2` | everything under way, or from 1 to 2, is lost |
-//! | `isolate 1`, `cut 1 2`, `heal` | links stop and work again |
-//! | `crash 1`, `restart 1` | a node stops, and comes back with its disk |
-//! | `state` | shows every node: role, term, commit index, snapshot if it has one, terms of its entries |
+//! | `nodes 3` | creates a cluster of new nodes |
+//! | `logs 3: 1 2 \| 1` | creates a cluster in term 3 whose logs have entries of these terms, with one entry per append |
+//! | `members 3 of 4` | creates four nodes, three of them members, with membership changes, no entries kept behind a snapshot, and three entries per append |
+//! | `elect 1` | node 1 times out and wins; the messages are not shown |
+//! | `timeout 1` | advances time to the deadline of node 1, and wakes it |
+//! | `propose 1 3` | proposes three commands to node 1, as one batch |
+//! | `read 1` | sends a read to node 1 |
+//! | `snapshot 1` | node 1 takes a snapshot, in chunks of three commands |
+//! | `change 1: 1 2 3 \| 4` | requests these voters and learners at node 1 |
+//! | `transfer 1`, `transfer 1 3` | node 1 transfers leadership, to any node or to node 3 |
+//! | `deliver` | delivers all in-flight messages in order |
+//! | `deliver 1 2` | delivers the oldest message from 1 to 2 |
+//! | `deliver until 1 leads` | delivers messages until node 1 is leader |
+//! | `run 400` | runs for 400 ms without message delays; only state changes are shown |
+//! | `run until 3 asks` | runs likewise until node 3 requests pre-votes |
+//! | `drop`, `drop 1 2` | drops all in-flight messages, or those from 1 to 2 |
+//! | `isolate 1`, `cut 1 2`, `heal` | cuts and restores links |
+//! | `crash 1`, `restart 1` | crashes a node, and restarts it from its disk |
+//! | `state` | shows each node's role, term, commit index, snapshot and entry terms |
 
 use std::fmt::Write as _;
 use std::path::Path;
 
 use crate::common::{Net, records};
 use raft_core::{Event, Message, Raft, Role};
-use transport::{Envelope, NodeId, Words};
+use transport::{Describe, Envelope, NodeId};
 
-/// A cluster that writes down what happens to it.
+/// A cluster that records a transcript.
 struct Teller {
     net: Net,
     text: String,
     told: Vec<Told>,
 }
 
-/// The part of a node's state that has been told already.
+/// The part of a node's state that the transcript already shows.
 #[derive(Clone, Copy, Default, PartialEq)]
 struct Told {
     role: Option<(Role, u64)>,
@@ -64,7 +64,7 @@ impl Teller {
         writeln!(self.text, "  {line}").unwrap();
     }
 
-    /// Tells what has changed at a node.
+    /// Records the state changes of a node.
     fn news(&mut self, id: u32) {
         let slot = id as usize - 1;
         if !self.net.is_up(id) {
@@ -158,7 +158,7 @@ impl Teller {
         }
     }
 
-    /// Verbs of an operator, and of an application that takes snapshots.
+    /// Commands for membership changes, leadership transfer and snapshots.
     fn arrange(&mut self, verb: &str) {
         let words: Vec<&str> = verb.split_whitespace().collect();
         let id = |word: &str| word.trim_end_matches(':').parse::<u32>().unwrap();
@@ -194,7 +194,7 @@ impl Teller {
 
 fn cluster(verb: &str) -> Option<Net> {
     if let Some(count) = verb.strip_prefix("nodes ") {
-        // The stories depend on who times out first, and so on the seed.
+        // The scenarios depend on which node times out first, and so on the seed.
         let (count, seed) = (count.parse().unwrap(), 2);
         return Some(Net::seeded(count, seed, |config| config, |_| Vec::new()));
     }
@@ -219,7 +219,7 @@ fn cluster(verb: &str) -> Option<Net> {
     ))
 }
 
-/// The prose and the verbs of a transcript, each verb followed by what it leads to.
+/// The comments and commands of a transcript, each command followed by its output.
 fn retell(transcript: &str) -> String {
     let mut told = String::new();
     let mut teller: Option<Teller> = None;

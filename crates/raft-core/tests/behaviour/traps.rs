@@ -1,8 +1,8 @@
-//! Traps that caught other implementations, each with where it was found.
+//! Regression tests for bugs of other implementations, each with its source.
 //!
-//! Not applicable: a log that is read from storage while leading (openraft#1795), because this log lives
-//! in memory; a disk that reports its writes out of order (openraft#1960), because a token covers all
-//! earlier records.
+//! Not applicable: a log that is read from storage while leading (openraft#1795), because this log
+//! lives in memory; a disk that reports its writes out of order (openraft#1960), because a token
+//! covers all earlier records.
 
 mod elections;
 mod embedding;

@@ -1,17 +1,18 @@
-//! Messages that arrive elections late. Random schedules of single steps seldom get that far, so a step here is an era: one node
-//! is cut off, another stands for election, and the entries that are sent may stay in the network for a later era.
+//! Messages that are delayed across several elections. Random single steps rarely get that far, so
+//! each step here is an *era*: one node is partitioned, another campaigns, and entries may stay in
+//! flight until a later era.
 
 use crate::common::{Net, records};
 use raft_core::{Message, Role};
 use transport::testing::times;
 use transport::{Choose, Envelope, Seeded};
 
-/// Messages with entries that have not arrived: appends and loans.
+/// Undelivered messages with entries: appends and catch-up responses.
 type Kept = Vec<Envelope<Message<u64>>>;
 
 #[derive(Clone, Copy, Debug)]
 struct Era {
-    /// A node of an earlier version, which ignores questions for its log, and asks none. 0: there is none.
+    /// A node of an earlier version, without log catch-up; 0 for none.
     earlier: u32,
     /// A kept append arrives before links fail.
     arrives: Option<usize>,
@@ -36,7 +37,7 @@ impl Era {
         }
     }
 
-    /// Whether a kept loan arrived.
+    /// Whether a delayed catch-up response arrived.
     fn play(self, net: &mut Net, kept: &mut Kept) -> bool {
         net.heal();
         let appends = (0..kept.len()).filter(|&place| !kept[place].message.is_loan());
@@ -57,7 +58,7 @@ impl Era {
             net.flush();
             self.deliver(net, kept);
         }
-        // It wants a loan again, and the answer to an earlier question arrives.
+        // It wants to catch up again, and the response to an earlier request arrives.
         let is_for_it =
             |it: &Envelope<Message<u64>>| it.message.is_loan() && it.target.0 == self.stands;
         let late = kept.iter().position(is_for_it);
@@ -89,7 +90,7 @@ impl Era {
 
 const LOGS: [&[u64]; 5] = [&[1], &[1, 1], &[1, 2], &[1, 2, 2], &[1, 3]];
 
-/// Plays the eras of this seed, and returns how many loans came late.
+/// Runs the eras of this seed, and returns the number of delayed catch-up responses.
 fn story(seed: u64) -> usize {
     let mut random = Seeded::new(seed);
     let mut ends: Vec<usize> = (0..LOGS.len()).collect();

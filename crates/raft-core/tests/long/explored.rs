@@ -1,5 +1,5 @@
-//! Every interleaving of small clusters, over links that keep the order of messages: elections at the same time, a
-//! command, and crashes. The exact numbers of states show every change of the protocol.
+//! Model checking of small clusters over FIFO links, with concurrent elections, a command and
+//! crashes. The exact state counts detect any change of the protocol.
 
 use explorer::{Explored, Explorer, Network, Requests};
 use raft_core::invariants::agreement;
@@ -59,7 +59,7 @@ fn crashes_with_slow_disks_on_three_nodes() {
     assert_eq!(states(&explored), 15_945);
 }
 
-/// The node that had the command comes back without its office, and the next candidate lacks the entry.
+/// The node that had the command restarts as a follower, and the next candidate lacks the entry.
 #[test]
 fn two_elections_a_command_and_a_loan_on_three_nodes() {
     let explored = cluster(3, 1)

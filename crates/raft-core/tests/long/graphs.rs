@@ -1,7 +1,9 @@
-//! The guarantee: a cluster goes on whenever one node exchanges messages with a quorum, whatever the logs were.
+//! Liveness under partial partitions: the cluster commits whenever one node is connected to a
+//! quorum, whatever the logs contain.
 //!
-//! Before links fail, each node in turn leads, and writes two commands that some of the others miss. Every choice of these is
-//! tried. Then the leader stays up or crashes, and clients propose to every leader.
+//! Before links fail, each node in turn leads, and writes two commands that some of the others
+//! miss. Every choice of these is tried. Then the leader stays up or crashes, and clients propose
+//! to every leader.
 
 use std::time::Duration;
 

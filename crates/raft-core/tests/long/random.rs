@@ -1,5 +1,5 @@
-//! Random schedules: faults of every kind, then a healed phase in which the cluster must make
-//! progress. A failure prints the schedule, shrunk.
+//! Random schedules with fault injection, followed by a fault-free phase in which the cluster must
+//! make progress. A failure prints the shrunk schedule.
 //!
 //! The schedules are the same on every run. `RAFT_SEED=17` asks for other ones.
 
@@ -138,7 +138,7 @@ impl Arbitrary for Schedule {
     }
 }
 
-/// Short patience and tight limits. Appends of one entry part what longer ones keep together.
+/// Short timeouts and tight limits. Single-entry appends expose interleavings that batches hide.
 fn quick(config: Config, seed: u16) -> Config {
     config
         .fate_patience(Duration::from_millis(700))
@@ -276,7 +276,7 @@ struct Reached {
     commits: u64,
 }
 
-/// Now and then somebody takes a snapshot, changes the members or hands the leadership over.
+/// Occasionally takes a snapshot, changes the membership or transfers leadership.
 fn arrange(net: &mut Net, random: &mut Seeded) {
     let id = random.choose(net.size().into()) as u32 + 1;
     let leader = net.leader().unwrap_or(id);
@@ -380,10 +380,10 @@ fn survives(
         let term = net.ids().map(|id| net.durable(id).term.0).max();
         reached.set(Reached {
             terms: terms + term.unwrap_or(0),
-            commits: commits + net.monitor.ledger.committed().last().index.0,
+            commits: commits + net.monitor.checker.committed().last().index.0,
         });
         recovers(&mut net);
-        TestResult::from_bool(net.monitor.ledger.committed().last().index > Index(0))
+        TestResult::from_bool(net.monitor.checker.committed().last().index > Index(0))
     }
 }
 

@@ -1,8 +1,8 @@
-//! The requests of clients, their answers, and the promises made to them.
+//! Test clients: their requests, their responses, and the checks of these.
 
 use std::collections::BTreeMap;
 
-use raft_core::invariants::Ledger;
+use raft_core::invariants::InvariantChecker;
 use raft_core::{Event, Index, Outcome, Refusal, Request};
 use transport::{NodeId, RequestId};
 
@@ -14,7 +14,7 @@ pub(crate) enum Ending {
     Unknown,
     Readable(Index),
     Refused(Refusal, Option<NodeId>),
-    /// A part of a snapshot is stored, or the leadership handed over.
+    /// A snapshot chunk is stored, or leadership is transferred.
     Done,
     /// The process that held it crashed.
     Crashed,
@@ -71,22 +71,22 @@ impl Clients {
         open
     }
 
-    /// Judges one event of a node that has handed over everything up to `applied`.
+    /// Checks one event of a node that has delivered the entries up to `applied`.
     pub(crate) fn hear(
         &mut self,
         node: u32,
         event: &Event<u64>,
         applied: Index,
-        ledger: &Ledger<u64>,
+        checker: &InvariantChecker<u64>,
     ) {
         match event {
             Event::Proposed { id, outcome } => {
                 let ending = match outcome {
                     Outcome::Committed { index, term } => {
                         assert!(*index <= applied, "the entry is handed over before the answer");
-                        let log = ledger.committed();
+                        let log = checker.committed();
                         assert_eq!(log.term_at(*index), Some(*term), "{id} at {index}");
-                        // A change of the members is an entry without a command.
+                        // A configuration entry has no command.
                         let command = log.command(*index).expect("a committed entry");
                         assert!(command.is_none_or(|&command| command == id.0), "{id}");
                         self.acknowledged = self.acknowledged.max(*index);
@@ -122,9 +122,9 @@ impl Clients {
         }
     }
 
-    /// A refused or lost proposal must never be committed.
-    pub(crate) fn check_never_executed(&self, ledger: &Ledger<u64>) {
-        for batch in ledger.committed().batches() {
+    /// A rejected or lost proposal must never be committed.
+    pub(crate) fn check_never_executed(&self, checker: &InvariantChecker<u64>) {
+        for batch in checker.committed().batches() {
             for command in batch.entries() {
                 let ending = self.ending(RequestId(*command));
                 let never = matches!(ending, Some(Ending::Lost | Ending::Refused(..)));

@@ -1,5 +1,5 @@
-//! A cluster for tests that read like stories: `transport`'s [`Cluster`] with nodes 1 to n and verbs
-//! of Raft. Every step is judged by [`Judge`].
+//! The test cluster: `transport`'s [`Cluster`] with nodes 1 to n and helpers for Raft. [`Judge`]
+//! checks every step.
 #![allow(dead_code, reason = "each test file uses its own part")]
 
 pub(crate) mod clients;
@@ -74,7 +74,8 @@ impl Net {
         Self::seeded(n, 1, change, |_| Vec::new())
     }
 
-    /// `n` nodes of which the first `voters` are the members; the others wait to join. Members may change.
+    /// `n` nodes of which the first `voters` are the members; the others wait to join. Members may
+    /// change.
     pub(crate) fn growing(n: u32, voters: u32, change: impl Fn(Config) -> Config) -> Self {
         let config = |config: Config| {
             let id = config.id();
@@ -163,7 +164,7 @@ impl Net {
             .collect()
     }
 
-    /// The events that the node has emitted in this life.
+    /// The events that the node has emitted since its last start.
     pub(crate) fn events(&self, id: u32) -> &[Event<u64>] {
         self.0.events(NodeId(id))
     }
@@ -179,7 +180,7 @@ impl Net {
         self.monitor.clients.ending(id)
     }
 
-    /// Everything that must hold at the end of a story.
+    /// The checks at the end of a test.
     pub(crate) fn check_end(&self) {
         let live: Vec<&Raft> = self.nodes().values().filter_map(Node::process).collect();
         for (place, a) in live.iter().enumerate() {
@@ -187,7 +188,7 @@ impl Net {
                 log_matching(a.log(), b.log()).unwrap();
             }
         }
-        self.monitor.clients.check_never_executed(&self.monitor.ledger);
+        self.monitor.clients.check_never_executed(&self.monitor.checker);
     }
 }
 
@@ -216,7 +217,7 @@ impl Net {
         self.0.tick().unwrap();
     }
 
-    /// Nodes that gather a batch write it. Time stands still.
+    /// Nodes append their buffered proposals. Time does not advance.
     pub(crate) fn flush(&mut self) {
         self.0.flush().unwrap();
     }
@@ -229,12 +230,12 @@ impl Net {
 
 // The network.
 impl Net {
-    /// Delivers the message at this place of the wire, unless its link is cut.
+    /// Delivers the in-flight message with this index, unless its link is cut.
     pub(crate) fn deliver(&mut self, place: usize) {
         self.0.deliver(place).unwrap();
     }
 
-    /// Delivers, in order, until nothing is under way. Nobody wakes up.
+    /// Delivers, in order, until nothing is in flight. Nobody wakes up.
     pub(crate) fn deliver_all(&mut self) {
         self.0.deliver_all().unwrap();
     }
@@ -248,7 +249,7 @@ impl Net {
         true
     }
 
-    /// Loses the parts of snapshots under way, and delivers the rest.
+    /// Loses the parts of snapshots in flight, and delivers the rest.
     pub(crate) fn deliver_all_but_snapshots(&mut self) {
         let is_part = |message: &Message<u64>| matches!(message, Message::InstallSnapshot { .. });
         self.wire.retain(|envelope| !is_part(&envelope.message));
@@ -271,7 +272,7 @@ impl Net {
         self.0.take(NodeId(from), NodeId(to))
     }
 
-    /// A node hears a message that need not have been sent; the answers to its sender.
+    /// Injects a message, and returns the responses to its sender.
     pub(crate) fn hear(&mut self, to: u32, from: u32, message: Message<u64>) -> Vec<Message<u64>> {
         self.0.hear(NodeId(to), NodeId(from), message).unwrap()
     }
@@ -346,7 +347,8 @@ impl Net {
         self.0.request(NodeId(id), request).unwrap();
     }
 
-    /// The application of a node stores a snapshot of all that it has applied, in parts of three commands.
+    /// The application of a node stores a snapshot of all that it has applied, in parts of three
+    /// commands.
     pub(crate) fn snapshot(&mut self, id: u32) -> RequestId {
         let state = self.monitor.states.get(&NodeId(id)).cloned();
         let mut rest = state.unwrap_or_default();
@@ -377,14 +379,14 @@ impl Net {
         request
     }
 
-    /// This node times out and wins; its blank entry commits where the network allows.
+    /// This node times out and wins; its no-op entry commits where the network allows.
     pub(crate) fn elect(&mut self, id: u32) {
         self.time_out(id);
         self.deliver_all();
         assert_eq!(self.role(id), Role::Leader, "node {id} wins");
     }
 
-    /// The leader shows that it lives, and everybody answers.
+    /// The leader sends heartbeats, and every node responds.
     pub(crate) fn heartbeat(&mut self, id: u32) {
         self.time_out(id);
         self.deliver_all();

@@ -1,8 +1,8 @@
-//! The promises that every step of every test must keep.
+//! The invariant checks that run after every step of every test.
 
 use std::collections::BTreeMap;
 
-use raft_core::invariants::{Ledger, election_safety};
+use raft_core::invariants::{InvariantChecker, election_safety};
 use raft_core::{Event, Index, Members, Message, Position, Record, Term, Verdict};
 use transport::cluster::{Monitor, Node, Nodes};
 use transport::{Envelope, NodeId, Stored};
@@ -10,7 +10,8 @@ use transport::{Envelope, NodeId, Stored};
 use super::Raft;
 use super::clients::Clients;
 
-/// The durable state of a node, read from its records on a second path: the same facts as `Raft::recover`.
+/// The durable state of a node, read from its records on a second path: the same facts as
+/// `Raft::recover`.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Durable {
     pub(crate) term: Term,
@@ -85,14 +86,14 @@ impl Durable {
     }
 }
 
-/// Judges the exported invariants; that nothing leaves a node before the disk holds what it claims;
-/// that entries are handed over in order; that every request ends once; that no read is stale.
+/// Checks the exported invariants, and that messages report only durable state, entries are
+/// delivered in order, every request completes once, and no read is stale.
 #[derive(Debug, Default)]
 pub(crate) struct Judge {
-    pub(crate) ledger: Ledger<u64>,
+    pub(crate) checker: InvariantChecker<u64>,
     pub(crate) clients: Clients,
     pub(crate) durable: BTreeMap<NodeId, Durable>,
-    /// The last entry that each node has handed over, in this life.
+    /// The last entry that each node has delivered since its last start.
     applied: BTreeMap<NodeId, Index>,
     /// The state of each node's application: all commands that it applied.
     pub(crate) states: BTreeMap<NodeId, Vec<u64>>,
@@ -105,9 +106,9 @@ fn process(nodes: &Nodes<Raft>, node: NodeId) -> &Raft {
 impl Monitor<Raft> for Judge {
     fn stepped(&mut self, node: NodeId, nodes: &Nodes<Raft>) {
         let raft = process(nodes, node);
-        self.ledger.observe(raft).unwrap();
+        self.checker.observe(raft).unwrap();
         election_safety(nodes.values().filter_map(Node::process)).unwrap();
-        let last = self.ledger.committed().last();
+        let last = self.checker.committed().last();
         if raft.commit() == last.index && last.index > Index(0) {
             let holds = |id: &NodeId| self.durable.get(id).is_some_and(|it| it.holds(last));
             let systems = [raft.members_at(last.index), raft.members()];
@@ -121,8 +122,8 @@ impl Monitor<Raft> for Judge {
         assert_eq!(applied, raft.applied(), "everything that was handed over");
     }
 
-    /// The disk of a node holds everything that its messages claim. Figure 2: "updated on stable storage before
-    /// responding".
+    /// The disk of a node holds everything that its messages claim. Figure 2: "updated on stable
+    /// storage before responding".
     fn sent(&mut self, envelope: &Envelope<Message<u64>>, _: &Nodes<Raft>) {
         let Envelope { source, target, message } = envelope;
         assert_ne!(source, target, "nobody writes to itself");
@@ -149,7 +150,7 @@ impl Monitor<Raft> for Judge {
     }
 
     fn emitted(&mut self, node: NodeId, event: &Event<u64>, nodes: &Nodes<Raft>) {
-        self.ledger.observe(process(nodes, node)).unwrap();
+        self.checker.observe(process(nodes, node)).unwrap();
         let applied = self.applied.entry(node).or_default();
         let state = self.states.entry(node).or_default();
         match event {
@@ -165,7 +166,7 @@ impl Monitor<Raft> for Judge {
                 state.extend(commands.batches().flat_map(|batch| batch.entries()));
                 if *is_last {
                     *applied = position.index;
-                    let log = self.ledger.committed().batches().iter();
+                    let log = self.checker.committed().batches().iter();
                     let before = log.take_while(|batch| batch.first() <= position.index);
                     let before = before.filter_map(|it| it.slice(Index(1), position.index));
                     let all: Vec<u64> = before.flat_map(|it| it.entries().to_vec()).collect();
@@ -174,7 +175,7 @@ impl Monitor<Raft> for Judge {
             }
             _ => {}
         }
-        self.clients.hear(node.0, event, *applied, &self.ledger);
+        self.clients.hear(node.0, event, *applied, &self.checker);
     }
 
     fn synced(&mut self, node: NodeId, stored: &Stored<Record<u64>>) {
@@ -184,7 +185,7 @@ impl Monitor<Raft> for Judge {
     fn crashed(&mut self, node: NodeId, _: &Nodes<Raft>) {
         self.applied.remove(&node);
         self.states.remove(&node);
-        self.ledger.forget(node);
+        self.checker.forget(node);
         self.clients.crashed(node.0);
     }
 

@@ -1,4 +1,4 @@
-//! Messages in short, for tests that speak for a peer.
+//! Message constructors, for tests that impersonate a peer.
 
 use raft_core::{Batch, Entries, Index, Message, Position, Term, Verdict};
 
@@ -17,10 +17,10 @@ pub(crate) fn append(
     }
 }
 
-/// The round of a loan.
+/// The round number of catch-up messages.
 pub(crate) const LOAN: u64 = u64::MAX;
 
-/// Entries that a voter lends.
+/// A catch-up response with entries.
 pub(crate) fn loan(term: u64, previous: Position, entries: &[Batch<u64>]) -> Message<u64> {
     Message::Append {
         term: Term(term),

@@ -133,7 +133,7 @@ fn a_candidate_counts_its_own_vote_only_when_durable() {
     assert_eq!(net.wire.len(), 2);
 }
 
-// Ours: each timeout began a new term, whose ballot queued behind the one before.
+// Each timeout must not start a new term whose record queues behind the previous one.
 #[test]
 fn a_disk_slower_than_the_election_timeout_delays_an_election_but_does_not_prevent_it() {
     let mut net = Net::new(1);
@@ -206,7 +206,7 @@ fn two_nodes_of_which_one_is_down_have_no_leader_and_no_rising_term() {
     assert!(net.leader().is_some());
 }
 
-// The end of the number space: refuse to go on, never wrap.
+// At the last term a node stops campaigning; the term never wraps.
 #[test]
 fn the_last_term_is_led_like_any_other_and_not_left() {
     let mut net = Net::with_logs(u64::MAX - 1, &[&[1], &[1], &[1]]);

@@ -1,4 +1,4 @@
-//! Reports of people who ran a Raft library in a service.
+//! Problems reported by users who embedded a Raft library in a service.
 
 use crate::common::say::vote;
 use crate::common::{Net, at};
@@ -68,7 +68,7 @@ fn a_page_ends_with_a_slow_command() {
     assert_eq!((first, &rest[..]), (2, &[1, 2, 0][..]));
 }
 
-// etcd#7617, #7970: disks that stall, not the network, cost a healthy leader its office.
+// etcd#7617, #7970: stalled disks, not the network, made a healthy leader step down.
 #[test]
 fn a_stall_of_the_followers_disks_deposes_no_leader_and_stops_no_read() {
     let mut net = Net::new(3);
@@ -89,7 +89,7 @@ fn a_stall_of_the_followers_disks_deposes_no_leader_and_stops_no_read() {
     assert!(net.ending(write).is_some());
 }
 
-// hashicorp/raft#503, tarantool#9399: the leader's disk hangs, and it goes on for ever.
+// hashicorp/raft#503, tarantool#9399: a leader with a hung disk never stepped down.
 #[test]
 fn a_leader_with_a_hanging_disk_piles_up_little_and_then_steps_down() {
     let patience = Duration::from_secs(1);
@@ -298,7 +298,7 @@ impl Databases {
         self.0.restart(THREE).unwrap();
     }
 
-    /// The commands that the third node has handed over, and those that it has restored.
+    /// The commands that the third node has delivered, and those that it has restored.
     fn handed(&self) -> (usize, usize) {
         let commands = self.0.events(THREE).iter().map(|event| match event {
             Event::Committed(batch) => (batch.entries().len(), 0),
@@ -309,7 +309,8 @@ impl Databases {
     }
 }
 
-// openraft#617, openraft#620, hashicorp/raft#523, dragonboat#45: an application with a database got old commands again.
+// openraft#617, openraft#620, hashicorp/raft#523, dragonboat#45: an application with a database got
+// old commands again.
 #[test]
 fn an_application_with_a_database_gets_no_command_twice() {
     for (has_snapshot, held, expected) in [
@@ -336,7 +337,8 @@ fn an_application_with_a_database_gets_no_command_twice() {
     }
 }
 
-// The others had committed entries that this node had applied, and not stored, when the power failed.
+// The others had committed entries that this node had applied, and not stored, when the power
+// failed.
 #[test]
 fn the_database_of_an_application_may_be_ahead_of_the_log() {
     let mut net = Databases::new();

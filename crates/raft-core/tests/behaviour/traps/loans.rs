@@ -1,4 +1,5 @@
-//! Loans: the only node that reaches a quorum lacks entries, and gets them from a voter that refused it.
+//! Log catch-up from a peer: the only node that reaches a quorum lacks entries, and fetches them
+//! from a voter that rejected its pre-vote.
 //!
 //! `tests/long/graphs.rs` has every partition of three and four nodes.
 
@@ -23,7 +24,7 @@ fn star(net: &mut Net) {
     }
 }
 
-/// Node 1 has asked for pre-votes twice, and nobody answered: it borrows.
+/// Node 1 has requested pre-votes twice without a response, so it accepts catch-up messages.
 fn lonely(term: u64, log: &[u64]) -> Net {
     let mut net = Net::with_logs(term, &[log, &[1], &[1]]);
     net.partition(&[1]);
@@ -79,7 +80,7 @@ fn a_hub_borrows_a_snapshot_if_the_entries_are_gone() {
     }
 }
 
-/// Node 3 stands for election. Nodes of earlier versions neither borrow nor lend: they ignore these messages.
+/// Node 3 campaigns. Nodes of earlier versions ignore catch-up messages.
 fn stand_among(net: &mut Net, earlier: &[u32]) {
     for _ in 0..6 {
         net.time_out(3);
@@ -121,7 +122,7 @@ fn a_copy_that_was_lent_is_not_counted() {
     net.propose(1);
     net.settle();
     assert_eq!(net.log(2), [1, 1]);
-    // Node 1 stands still from here on. Node 3 leads term 2, and its entry reaches node 4 alone.
+    // Node 1 is paused from here on. Node 3 leads term 2, and its entry reaches only node 4.
     net.advance(Duration::from_millis(400));
     net.time_out(3);
     while net.role(3) != Role::Leader {
@@ -173,7 +174,7 @@ fn a_loan_of_a_newer_term_survives_a_crash() {
     assert_eq!((net.log(1), net.term(1)), (vec![1, 7], 7));
 }
 
-// The leader believed for ever that the follower still had what it had given up.
+// The leader believed forever that the follower still had what it had given up.
 #[test]
 fn a_follower_that_gives_up_entries_for_a_loan_comes_back_to_its_leader() {
     let logs: [&[u64]; 5] = [&[1, 2, 2], &[1], &[1, 2, 2], &[1, 2, 2], &[1, 3]];

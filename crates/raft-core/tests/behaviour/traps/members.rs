@@ -1,4 +1,4 @@
-//! Changes of the members.
+//! Membership changes.
 
 use crate::common::clients::Ending;
 use crate::common::{Net, members};
@@ -143,7 +143,7 @@ fn a_new_leader_finishes_the_change_that_it_finds() {
     net.run_ms(100);
     net.change(1, &[2, 3, 4], &[]);
     net.deliver_all();
-    // Stop as soon as the joint members are committed, and their successor is on nobody else's disk.
+    // Stop as soon as the joint configuration is committed, while `C_new` is on no other disk.
     net.crash(1, 0);
     net.run_ms(2_000);
     let leader = net.leader().unwrap();
@@ -201,7 +201,7 @@ fn a_node_whose_removal_is_not_committed_may_still_campaign() {
     let mut net = Net::growing(2, 2, |config| config);
     net.elect(1);
     net.change(1, &[2], &[]);
-    // The joint members are committed; their successor reaches nobody.
+    // The joint configuration is committed; `C_new` reaches nobody.
     while net.node(1).members().unwrap().is_joint() {
         if !net.flush_or_deliver() {
             break;
@@ -211,7 +211,7 @@ fn a_node_whose_removal_is_not_committed_may_still_campaign() {
     net.wire.clear();
     net.crash(1, 9);
     net.restart(1);
-    // Node 2 could also borrow the entry, but not from a node of a release without loans.
+    // Node 2 could also fetch the entry, but not from a release without log catch-up.
     net.time_out(1);
     assert_eq!(net.role(1), Role::PreCandidate);
     net.run_ms(3_000);
@@ -313,7 +313,7 @@ fn changes_need_the_configuration_and_sound_members() {
     );
 }
 
-// openraft#586, etcd#10563: an operator switches nodes off when he hears that they are removed.
+// openraft#586, etcd#10563: an operator shuts nodes down as soon as their removal is reported.
 #[test]
 fn removed_nodes_can_be_switched_off_once_the_change_is_answered() {
     let cases: [(u32, &[u32], &[u32]); 4] = [
@@ -371,7 +371,8 @@ fn a_change_that_is_asked_again_is_answered_again() {
     assert!(matches!(net.ending(again), Some(Ending::Committed(_))));
 }
 
-// d-engine#431, MicroRaft#43: an operator makes the list of voters longer, and restarts node by node.
+// d-engine#431, MicroRaft#43: an operator makes the list of voters longer, and restarts node by
+// node.
 #[test]
 fn a_longer_list_of_voters_elects_no_second_leader() {
     for (is_open, has_snapshot) in [(true, false), (true, true), (false, false), (false, true)] {

@@ -1,11 +1,11 @@
-//! Reads.
+//! Linearizable reads with ReadIndex.
 
 use crate::common::Net;
 use crate::common::clients::Ending;
 use crate::common::say::{matched, reply};
 use raft_core::{Index, Refusal, Role};
 
-/// Node 1 just won, and its blank entry has reached nobody.
+/// Node 1 just won, and its no-op entry has reached nobody.
 fn fresh_leader(logs: &[&[u64]]) -> Net {
     let mut net = Net::with_logs(1, logs);
     net.time_out(1);
@@ -142,7 +142,7 @@ fn recovered_nodes_serve_what_was_acknowledged_before_they_all_crashed() {
     let leader = net.leader().unwrap();
     let read = net.read(leader);
     net.settle();
-    // The clients' floor is judged by the network; here the index is at least the write's.
+    // The test cluster checks for stale reads; here the index is at least that of the write.
     assert!(matches!(net.ending(read), Some(Ending::Readable(index)) if index >= Index(3)));
 }
 

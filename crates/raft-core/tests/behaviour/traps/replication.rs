@@ -14,7 +14,7 @@ fn an_append_from_index_zero_is_not_stored_twice_and_never_undoes_a_commit() {
     net.hear(1, 2, both.clone());
     net.hear(1, 2, both);
     assert_eq!((net.log(1), net.commit(1)), (vec![1, 1], 2));
-    // What no correct leader sends is refused.
+    // What no correct leader sends is rejected.
     let ignored = net.node(1).ignored();
     assert_eq!(net.hear(1, 2, append(2, at(0, 0), &[entry(2, 1)], 2)), []);
     assert_eq!(net.hear(1, 2, append(2, at(2, 1), &[entry(2, 2)], 2)), []);
@@ -114,7 +114,7 @@ fn stepping_down_does_not_roll_back_the_commit_index() {
     assert_eq!((net.role(1), net.commit(1), net.log(1)), (Role::Follower, 2, vec![1, 1]));
 }
 
-// CCF#5927, raft-rs#557, etcd raft#149: late refusals pushed `next` to or below `match`.
+// CCF#5927, raft-rs#557, etcd raft#149: late rejections pushed `next` to or below `match`.
 #[test]
 fn a_late_conflict_does_not_take_the_leader_below_what_matches() {
     let mut net = Net::new(3);
@@ -186,8 +186,8 @@ fn a_commit_index_beyond_the_log_is_taken_as_far_as_the_log_matches() {
 }
 
 // openraft#898: a node whose disk was wiped came back under its name, and its leader panicked.
-// Raft does not survive this: the node may vote a second time in a term. What is promised is
-// that its leader neither panics nor floods it, and leaves it behind until the next election.
+// Raft does not tolerate this: the node may vote twice in a term. The guarantee is only that its
+// leader neither panics nor floods it, and leaves it behind until the next election.
 #[test]
 fn a_wiped_node_is_neither_flooded_nor_trusted_by_its_leader() {
     let mut net = Net::new(3);

@@ -1,4 +1,4 @@
-//! Handing over the leadership, leases, and reads at followers.
+//! Leadership transfer, leases and follower reads.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ fn leadership_is_handed_over_without_waiting_for_a_timeout() {
     }
 }
 
-// openraft#1805: the heir lacked entries, and lost the election for everybody.
+// openraft#1805: the target lacked entries and lost the election, which left no leader.
 #[test]
 fn the_heir_gets_the_whole_log_first() {
     let mut net = Net::new(3);
@@ -85,7 +85,7 @@ fn nobody_is_elected_while_a_lease_holds_and_no_read_is_served_after_it() {
     net.elect(1);
     net.run_ms(100);
     net.partition(&[1]);
-    // Even a candidate that asks out of turn waits for the voters' patience.
+    // Voters ignore even an unprompted RequestVote until the lease expires.
     let term = net.term(2);
     net.hear(2, 3, vote(term + 1, at(9, 9)));
     assert_eq!((net.term(2), net.node(2).vote()), (term, Some(NodeId(1))));
@@ -102,8 +102,8 @@ fn nobody_is_elected_while_a_lease_holds_and_no_read_is_served_after_it() {
     assert!(is_over && net.leader().is_some_and(|id| id != 1));
 }
 
-// jraft#34, etcd raft#166: clocks of different speeds. The voter's may run a tenth too fast, the leader's a
-// tenth too slow.
+// jraft#34, etcd raft#166: clocks of different speeds. The voter's may run a tenth too fast, the
+// leader's a tenth too slow.
 #[test]
 fn a_lease_is_shorter_than_the_patience_of_the_fastest_clock() {
     let mut net = Net::with(3, leased);
@@ -123,7 +123,7 @@ fn a_lease_is_shorter_than_the_patience_of_the_fastest_clock() {
     assert!((60..=123).contains(&millis), "{millis} ms");
 }
 
-// A voter that crashed may have promised its patience to a leader.
+// A voter that crashed may have granted a lease before the crash.
 #[test]
 fn a_restarted_voter_waits_for_the_lease_it_may_have_granted() {
     let mut net = Net::with(3, leased);
@@ -174,7 +174,7 @@ fn followers_serve_reads_that_see_everything_acknowledged() {
     for read in reads {
         assert!(matches!(net.ending(read), Some(Ending::Readable(_))));
     }
-    // A lost question is repeated, and one without a leader ends.
+    // A lost `ReadIndex` request is resent, and a read without a leader is rejected.
     let read = net.read(2);
     net.flush();
     net.wire.clear();

@@ -1,6 +1,6 @@
-//! Raft in words: the lines of transcripts, traces and diagrams.
+//! Text descriptions of Raft messages, events and states, for transcripts, traces and diagrams.
 //!
-//! `3@4` is the entry with index 3 of term 4.
+//! `3@4` is the entry with index 3 and term 4.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -8,16 +8,16 @@ use alloc::vec::Vec;
 use core::fmt::Write as _;
 
 use quorum::QuorumSystem;
-use transport::{NodeId, Summary, Words};
+use transport::{Describe, NodeId, Summary};
 
 use crate::{
     Command, Entries, Event, Index, Log, Members, Message, Outcome, Raft, Request, Role, Verdict,
 };
 
-/// The terms of so many entries are shown, those of the newest ones.
+/// The number of trailing log entries whose terms are shown.
 const ENTRIES_SHOWN: u64 = 24;
 
-impl<T: Command> Words for Raft<T> {
+impl<T: Command> Describe for Raft<T> {
     fn message(message: &Message<T>) -> String {
         let answer = |granted: &bool| if *granted { "yes" } else { "no" };
         match message {
@@ -100,7 +100,7 @@ impl<T: Command> Words for Raft<T> {
     }
 }
 
-/// The messages that carry entries, and their answers.
+/// Describes the messages that carry entries, and their responses.
 fn replication<T>(message: &Message<T>) -> String {
     let is_loan = message.is_loan();
     match message {
@@ -140,7 +140,7 @@ fn replication<T>(message: &Message<T>) -> String {
     }
 }
 
-/// Each batch of entries, after a comma.
+/// The index range of each batch, preceded by a comma.
 fn places<T>(entries: &Entries<T>) -> String {
     let mut text = String::new();
     for batch in entries.batches() {
@@ -157,7 +157,7 @@ fn within(round: u64) -> String {
     if round == 0 { String::new() } else { format!(", round {round}") }
 }
 
-/// The terms of the entries that the node still has.
+/// The terms of the entries in the log.
 fn terms<T>(log: &Log<T>) -> String {
     let (base, last) = (log.base().index.0, log.last().index.0);
     let from = base.max(last.saturating_sub(ENTRIES_SHOWN));
@@ -170,7 +170,7 @@ fn terms<T>(log: &Log<T>) -> String {
     text
 }
 
-/// Voters, then learners. Joint members stand on both sides of an *and*.
+/// Displays the role in lower case.
 impl core::fmt::Display for Role {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         f.pad(match self {

@@ -1,9 +1,9 @@
-//! Scale: what commands really take, when the environment can measure records.
+//! Encoded sizes of commands, for environments that can measure records.
 //!
-//! Raft bounds messages and records by [`Command::weight_bytes`](crate::Command::weight_bytes). A type that does not
-//! say its weight, or says too little, would lead to records that no disk takes and messages that no link carries. So a
-//! command is measured before it enters the log, and each batch once on every node. The same check rejects a command that
-//! could not be decoded again.
+//! Raft bounds messages and records by [`Command::weight_bytes`](crate::Command::weight_bytes). An
+//! underestimate would produce frames that are too large to store or send. So each command is
+//! measured before it enters the log, and each batch once on every node. The same check rejects a
+//! command that cannot be decoded.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -14,27 +14,27 @@ use transport::Limits;
 use crate::config::OVERHEAD_BYTES;
 use crate::{Batch, Command, Index, Record, Refusal};
 
-/// It belongs to the environment: two nodes are equal whatever scales they have.
-pub(super) struct Scale<T>(Option<Limits<Record<T>>>);
+/// Measures records. It belongs to the environment, so `Eq` and `Hash` ignore it.
+pub(super) struct Sizer<T>(Option<Limits<Record<T>>>);
 
-impl<T> Scale<T> {
+impl<T> Sizer<T> {
     pub(super) const NONE: Self = Self(None);
 
     pub(super) const fn new(limits: Limits<Record<T>>) -> Self {
         Self(Some(limits))
     }
 
-    /// Whether the environment can measure.
+    /// Whether the environment can measure records.
     pub(super) const fn is_known(&self) -> bool {
         self.0.is_some()
     }
 }
 
-impl<T: Command> Scale<T> {
-    /// The command and its weight, or why it cannot be stored. `None` if the environment kept the command, which no correct
-    /// one does.
+impl<T: Command> Sizer<T> {
+    /// Returns the command with its weight, or with the reason why it cannot be stored. `None` if
+    /// the environment kept a clone, which no correct one does.
     pub(super) fn weigh_command(self, command: T) -> Option<(T, Result<usize, Refusal>)> {
-        Batch::lend(command, |batch| {
+        Batch::inspect(command, |batch| {
             if let Some(limits) = self.0.filter(|_| T::VERIFY_ENCODING) {
                 limits.verify(&Record::Append(batch.clone())).map_err(Refusal::Undecodable)?;
             }
@@ -42,7 +42,8 @@ impl<T: Command> Scale<T> {
         })
     }
 
-    /// The commands of a snapshot, and why they cannot be stored if one does not decode or does not fit into a frame.
+    /// Returns the commands of a snapshot, with a rejection if one cannot be decoded or exceeds the
+    /// frame size.
     pub(super) fn weigh_all(self, commands: Vec<T>) -> (Vec<T>, Option<Refusal>) {
         let Some(limits) = self.0 else {
             return (commands, None);
@@ -62,7 +63,7 @@ impl<T: Command> Scale<T> {
         (commands, undecodable.or((heaviest > bytes_max).then_some(too_large)))
     }
 
-    /// The batch, with the weight that it has if its commands say less.
+    /// Corrects the weight of a batch whose commands underestimate it.
     pub(super) fn weigh(self, batch: Batch<T>) -> Batch<T> {
         let Some(limits) = self.0.filter(|_| !batch.is_blank()) else {
             return batch;
@@ -73,7 +74,7 @@ impl<T: Command> Scale<T> {
         }
     }
 
-    /// Passes on the batch, in parts if it is heavier than its commands say.
+    /// Passes the batch to `take`, split as needed if its measured size exceeds `bytes_max`.
     pub(super) fn split(self, batch: Batch<T>, bytes_max: usize, take: &mut dyn FnMut(Batch<T>)) {
         if self.0.is_none() {
             return take(batch);
@@ -88,28 +89,28 @@ impl<T: Command> Scale<T> {
     }
 }
 
-impl<T> Clone for Scale<T> {
+impl<T> Clone for Sizer<T> {
     fn clone(&self) -> Self {
         *self
     }
 }
 
-impl<T> Copy for Scale<T> {}
+impl<T> Copy for Sizer<T> {}
 
-impl<T> fmt::Debug for Scale<T> {
+impl<T> fmt::Debug for Sizer<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Scale").field(&self.0).finish()
     }
 }
 
-impl<T> PartialEq for Scale<T> {
+impl<T> PartialEq for Sizer<T> {
     fn eq(&self, _: &Self) -> bool {
         true
     }
 }
 
-impl<T> Eq for Scale<T> {}
+impl<T> Eq for Sizer<T> {}
 
-impl<T> Hash for Scale<T> {
+impl<T> Hash for Sizer<T> {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }

@@ -1,17 +1,16 @@
-//! Rescue: new members for a cluster that has lost a quorum of its voters for good.
+//! Forced recovery after quorum loss: an offline rewrite of one survivor's membership.
 //!
-//! A quorum that is only unreachable comes back, and needs no rescue. Without one, nobody can know what
-//! the lost voters had committed. So this is no request to a running node, but an edit of the disk of one
-//! survivor, offline, with the operator's consent:
+//! It is for voters that are permanently lost, not for unreachable ones. The survivors cannot know
+//! what the lost voters committed, so the operator must accept the possible loss:
 //!
-//! 1. Stop all survivors. Take the one with the greatest last position, in the order of
-//!    [`Position`](crate::Position).
-//! 2. [`Rescue::plan`] reads its records. Show the operator [`loss`](Rescue::loss).
-//! 3. Append the records of [`accept_loss`](Rescue::accept_loss) to its disk, and start it.
-//! 4. Start the other survivors. They follow it, if the configuration lets members change.
+//! 1. Stop all survivors, and choose the one with the greatest last [`Position`](crate::Position).
+//! 2. Read its records with [`Rescue::plan`], and show [`loss`](Rescue::loss) to the operator.
+//! 3. Append the records of [`accept_loss`](Rescue::accept_loss) to its write-ahead log, and start
+//!    it.
+//! 4. Start the other survivors. They follow it if membership changes are enabled.
 //!
-//! **Never start a lost voter again with its old disk**: the lost voters together may still be a quorum of
-//! the old members, and elect a second leader.
+//! **Never restart a lost voter with its old data.** The lost voters may still form a quorum of the
+//! old configuration and elect a second leader.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -22,7 +21,9 @@ use transport::{NodeId, Stored};
 use crate::record::Durable;
 use crate::{Command, Config, Index, Members, Position, Record, RecoverError, Term};
 
-/// A plan to force new members upon a cluster, made from the records of one survivor.
+/// A plan for forced recovery after quorum loss: it imposes a new membership on one survivor.
+///
+/// Committed entries may be lost. See [the procedure](crate::docs::quorum_loss).
 ///
 /// ```
 /// use raft_core::{Config, Members, Raft, Rescue, Role};
@@ -36,7 +37,7 @@ use crate::{Command, Config, Index, Members, Position, Record, RecoverError, Ter
 /// cluster.settle()?;
 /// let mut disk = cluster.nodes()[&voters[0]].disk().durable().to_vec();
 ///
-/// // Nodes 2 and 3 have burnt down.
+/// // Nodes 2 and 3 are permanently lost.
 /// let alone = Members::majority([voters[0]]).unwrap();
 /// let rescue = Rescue::<u64>::plan(&config(voters[0]), disk.clone(), alone).unwrap();
 /// assert_eq!(rescue.loss().lost_voters, voters[1..]);
@@ -56,26 +57,26 @@ pub struct Rescue<T> {
     log: crate::Log<T>,
 }
 
-/// The price of a [`Rescue`].
+/// The possible data loss of a [`Rescue`].
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Loss {
-    /// The last entry that is kept. Entries after it are lost, if the lost voters had any: clients may
-    /// have been told that they are committed.
+    /// The last entry that is kept. Any later entries on the lost voters are lost, even if they
+    /// were acknowledged to clients.
     pub last: Position,
-    /// Entries after this one may never have been committed, and will be: a client may have been told
-    /// that they failed.
+    /// The last index known to be committed. Later entries will become committed, even if their
+    /// clients saw a failure.
     pub certain: Index,
-    /// The voters that are given up.
+    /// The voters that are removed.
     pub lost_voters: Vec<NodeId>,
 }
 
 impl<T: Command> Rescue<T> {
-    /// Reads the records of a survivor.
+    /// Plans the recovery from a survivor's records, with `members` as the new membership.
     ///
     /// # Errors
     ///
-    /// The records are not those of a node.
+    /// The records are inconsistent.
     pub fn plan(
         config: &Config,
         records: Vec<Stored<Record<T>>>,
@@ -102,10 +103,11 @@ impl<T: Command> Rescue<T> {
         })
     }
 
-    /// Also drops the entry `index` and all later ones, committed or not: for an entry that the state machine cannot apply.
-    /// No other survivor may be started afterwards, because it may have applied them.
+    /// Also discards the entry at `index` and all later ones, committed or not. Use it for an entry
+    /// that the state machine cannot apply.
     ///
-    /// Returns `None` if the log does not hold the entry: it is part of the snapshot, or beyond the end.
+    /// Do not start any other survivor afterwards, because it may have applied those entries.
+    /// Returns `None` if the entry is compacted or beyond the end of the log.
     #[must_use]
     pub fn before(mut self, index: Index) -> Option<Self> {
         if index <= self.log.base().index || index > self.log.last().index {
@@ -116,16 +118,16 @@ impl<T: Command> Rescue<T> {
         Some(self)
     }
 
-    /// The price, for the operator to read.
+    /// The possible data loss, for the operator to review.
     pub const fn loss(&self) -> &Loss {
         &self.loss
     }
 
-    /// The records to append to the survivor's disk, whose newest record has the token `newest`. The
-    /// operator has read [`loss`](Self::loss) and agrees.
+    /// Accepts the [`loss`](Self::loss), and returns the records to append to the survivor's
+    /// write-ahead log. `newest` is the sequence number of its last record.
     #[must_use]
     pub fn accept_loss(self, newest: transport::Token) -> Vec<Stored<Record<T>>> {
-        // A term that no other survivor has entries of.
+        // No other survivor has entries of this term.
         let term = self.term.next().unwrap_or(self.term);
         let index = self.loss.last.index.next();
         let ballot = Record::Ballot { term, vote: None };

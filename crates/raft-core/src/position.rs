@@ -1,8 +1,8 @@
-//! Places: terms, indexes, and the pair of both that names an entry.
+//! Terms, log indexes, and the position that identifies a log entry by both.
 
 use core::fmt;
 
-/// A term: an era of at most one leader. Raft §5.1.
+/// A term: a numbered period with at most one leader (§5.1).
 ///
 /// ```
 /// use raft_core::Term;
@@ -14,8 +14,7 @@ use core::fmt;
 pub struct Term(pub u64);
 
 impl Term {
-    /// The term after this one; `None` at the end of the number space, where a node stops
-    /// campaigning rather than wrap.
+    /// The next term, or `None` on overflow. A node in the last term stops campaigning.
     #[must_use]
     pub const fn next(self) -> Option<Self> {
         match self.0.checked_add(1) {
@@ -31,7 +30,7 @@ impl fmt::Display for Term {
     }
 }
 
-/// A place in the log. The first entry has index 1; index 0 stands before it.
+/// A log index. The first entry has index 1, and index 0 denotes the empty log.
 ///
 /// ```
 /// use raft_core::Index;
@@ -43,7 +42,7 @@ impl fmt::Display for Term {
 pub struct Index(pub u64);
 
 impl Index {
-    /// The index `count` places later, saturating.
+    /// Adds `count`, saturating.
     #[must_use]
     pub const fn plus(self, count: u64) -> Self {
         Self(self.0.saturating_add(count))
@@ -55,7 +54,7 @@ impl Index {
         self.plus(1)
     }
 
-    /// The index before this one; 0 stays 0.
+    /// The previous index, saturating at 0.
     #[must_use]
     pub const fn previous(self) -> Self {
         Self(self.0.saturating_sub(1))
@@ -68,10 +67,11 @@ impl fmt::Display for Index {
     }
 }
 
-/// The name of an entry: in Raft, equal positions mean equal logs up to there (log matching).
+/// The term and index of a log entry. By Log Matching, two logs that share a position are identical
+/// up to it.
 ///
-/// Ordered as §5.4.1 compares logs: by term, then by index. A log whose last position is greater is
-/// more up to date.
+/// Positions are ordered by term, then by index: the log with the greater last position is more
+/// up-to-date (§5.4.1).
 ///
 /// ```
 /// use raft_core::{Index, Position, Term};
@@ -82,9 +82,9 @@ impl fmt::Display for Index {
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Position {
-    /// The term whose leader made the entry.
+    /// The term in which the entry was created.
     pub term: Term,
-    /// Its place.
+    /// The log index.
     pub index: Index,
 }
 

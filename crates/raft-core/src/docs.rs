@@ -1,0 +1,57 @@
+//! Guides, included from the crate's `docs` directory.
+
+#[doc = include_str!("../docs/event-loop.md")]
+pub mod event_loop {}
+
+#[doc = include_str!("../docs/glossary.md")]
+pub mod glossary {}
+
+#[doc = include_str!("../docs/guarantees.md")]
+pub mod guarantees {}
+
+/// [event-loop]: crate::docs::event_loop
+/// [leadership]: crate::docs::leadership
+/// [membership]: crate::docs::membership
+/// [multi-raft]: crate::docs::multi_raft
+/// [quorum-loss]: crate::docs::quorum_loss
+/// [quorums]: crate::docs::quorums
+/// [reads]: crate::docs::reads
+/// [snapshots]: crate::docs::snapshots
+/// [storage]: crate::docs::storage
+/// [tuning]: crate::docs::tuning
+///
+#[doc = include_str!("../docs/guide.md")]
+pub mod guide {}
+
+#[doc = include_str!("../docs/leadership.md")]
+pub mod leadership {}
+
+/// [quorum-loss]: crate::docs::quorum_loss
+///
+#[doc = include_str!("../docs/membership.md")]
+pub mod membership {}
+
+#[doc = include_str!("../docs/multi-raft.md")]
+pub mod multi_raft {}
+
+#[doc = include_str!("../docs/quorum-loss.md")]
+pub mod quorum_loss {}
+
+/// [membership]: crate::docs::membership
+///
+#[doc = include_str!("../docs/quorums.md")]
+pub mod quorums {}
+
+#[doc = include_str!("../docs/reads.md")]
+pub mod reads {}
+
+#[doc = include_str!("../docs/snapshots.md")]
+pub mod snapshots {}
+
+/// [membership]: crate::docs::membership
+///
+#[doc = include_str!("../docs/storage.md")]
+pub mod storage {}
+
+#[doc = include_str!("../docs/tuning.md")]
+pub mod tuning {}

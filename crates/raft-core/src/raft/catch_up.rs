@@ -1,0 +1,217 @@
+//! Log catch-up from a peer: a node whose pre-vote is rejected fetches the missing entries from
+//! that voter.
+//!
+//! This is an extension of Raft for partial network partitions. The only node that reaches a quorum
+//! may lack an entry that its voters have. The election restriction (§5.4.1) would then prevent
+//! every election. Traces and [`Message::is_loan`] call these messages a *loan*.
+//!
+//! | state | behaviour of the requester | transition |
+//! |---|---|---|
+//! | `Unwanted` | has a leader, is leader or candidate, or is in its first Pre-Vote, which a node with a newer log will probably win | an election timeout without a leader → `Wanted` |
+//! | `Wanted` | requests the entries after its last one from each voter that rejects its pre-vote | entries arrive → `From` that voter |
+//! | `From(source)` | stores the source's entries and requests more | the source grants its pre-vote, or an election timeout without progress → `Wanted`, with a new Pre-Vote |
+//!
+//! The source keeps no state. It sends the append or snapshot chunk that the leader of its last
+//! entry could have sent. Requests and responses carry the round [`CATCH_UP`]. No leader reaches
+//! that round, so a version without catch-up ignores the request.
+//!
+//! # Safety (figure 3)
+//!
+//! A follower *acknowledges* an entry when it responds to an append of the entry's own term.
+//! Leaders count only these responses.
+//!
+//! - Log Matching: every log is a prefix of the log of the leader of its last term. Catch-up
+//!   transfers a segment of such a log, which is stored like an append.
+//! - Leader Completeness: a node that acknowledged a committed entry still has it when it votes in
+//!   a later term. The term of a catch-up message is at least that of the requester's last entry,
+//!   and so of the committed entry. If the terms are equal, both logs are prefixes of the same
+//!   leader's log, and the requester's only grows. If the message's term is higher, that term's
+//!   leader had the committed entry by induction, and so does the source.
+//! - Election Safety and Leader Append-Only: candidates and leaders do not catch up.
+//! - State Machine Safety: catch-up commits nothing, and never overwrites a committed entry.
+//!
+//! # Rules
+//!
+//! | rule | what would go wrong without it |
+//! |---|---|
+//! | the requester acknowledges nothing | a leader of an older term could commit an entry that a newer leader lacks |
+//! | a message with a lower term than the requester's last entry is ignored | it could delete a committed entry |
+//! | a message carries the term of the source's last entry, not its current term | the previous rule would compare the wrong term |
+//! | a requester that truncates its log first increments its term, unless the message is from its current term | this term's leader may count on the truncated entries and would never resend them; a snapshot is exempt, because a leader counts on no entry that it replaces |
+//! | one source at a time | two sources could overwrite each other's entries forever |
+//! | the request carries the voter's term | it would depose a leader that Pre-Vote protects |
+
+use transport::{Context, NodeId};
+
+use super::appends::{Sender, next_part};
+use super::follower::{Addition, is_well_formed};
+use super::snapshots::{Arriving, Received};
+use super::{Raft, RoleState};
+use crate::message::CATCH_UP;
+use crate::{Command, Index, Message, Position, Term, Verdict};
+
+/// The catch-up state of the requester.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(super) enum CatchUp {
+    Unwanted,
+    Wanted,
+    From(NodeId),
+}
+
+/// The source's side.
+impl<T: Command> Raft<T> {
+    /// Handles a request for the entries after `last`.
+    #[cold]
+    pub(super) fn serve_catch_up(
+        &mut self,
+        to: NodeId,
+        last: Position,
+        cx: &mut Context<'_, Self>,
+    ) {
+        if last >= self.log.last() || self.leader_is_alive_besides(to, cx) {
+            return;
+        }
+        let shared = self.log.last_index_at_most(last.term, last.index);
+        if shared < self.log.base().index {
+            return self.serve_chunk(to, Index(0), cx);
+        }
+        let sender = Sender {
+            log: &self.log,
+            members: &self.members,
+            config: &self.config,
+            term: self.log.last().term,
+            commit: Index(0),
+            round: CATCH_UP,
+        };
+        if let Some(next) = sender.append(shared.next(), &mut None, false) {
+            self.reply(to, next.message, cx);
+        }
+    }
+
+    /// Handles a request for the next chunk: the requester has `held` commands of the snapshot at
+    /// `position`.
+    #[cold]
+    pub(super) fn serve_next_chunk(
+        &mut self,
+        to: NodeId,
+        position: Position,
+        held: Index,
+        cx: &mut Context<'_, Self>,
+    ) {
+        if !self.leader_is_alive_besides(to, cx) {
+            let newest = self.snapshots.newest.as_ref();
+            let is_newest = newest.is_some_and(|newest| newest.position == position);
+            self.serve_chunk(to, if is_newest { held } else { Index(0) }, cx);
+        }
+    }
+
+    /// Sends the chunk of the latest snapshot that follows `previous`.
+    fn serve_chunk(&mut self, to: NodeId, previous: Index, cx: &mut Context<'_, Self>) {
+        if let Some(snapshot) = &self.snapshots.newest {
+            let term = self.log.last().term;
+            let (message, ..) = next_part(snapshot, previous, &self.config, term, CATCH_UP);
+            self.reply(to, message, cx);
+        }
+    }
+}
+
+/// The requester's side.
+impl<T: Command> Raft<T> {
+    /// Requests the entries after `last`. The source must already have entered `term`.
+    pub(super) fn ask_for_log(
+        &mut self,
+        source: NodeId,
+        term: Term,
+        last: Position,
+        cx: &mut Context<'_, Self>,
+    ) {
+        let verdict = Verdict::Conflict { previous: last.index, hint: last };
+        self.reply(source, Message::AppendReply { term, round: CATCH_UP, verdict }, cx);
+    }
+
+    /// Whether to accept a catch-up message with this term from this node.
+    fn accepts_catch_up(&self, from: NodeId, term: Term) -> bool {
+        let is_source = self.catch_up == CatchUp::Wanted || self.catch_up == CatchUp::From(from);
+        is_source && term >= self.log.last().term
+    }
+
+    /// Stores entries from the source, and requests more.
+    #[cold]
+    pub(super) fn catch_up_entries(
+        &mut self,
+        from: NodeId,
+        term: Term,
+        previous: Position,
+        addition: Addition<T>,
+        cx: &mut Context<'_, Self>,
+    ) {
+        if !is_well_formed(term, previous, addition.span(previous)) {
+            return self.ignore();
+        }
+        if !self.accepts_catch_up(from, term) {
+            return;
+        }
+        if !self.follows(previous) {
+            if previous.index > self.commit {
+                self.wait_for(from, cx);
+                self.ask_for_log(from, term, self.shared_with(previous), cx);
+            }
+            return;
+        }
+        let fresh = self.first_new(previous, &addition);
+        let Some(fresh) = fresh.filter(|&fresh| fresh > self.commit) else {
+            return;
+        };
+        if fresh <= self.log.last().index && term < self.term {
+            // The new term is persisted before the truncation, so a crash cannot keep only the
+            // truncation.
+            let Some(newer) = self.term.next() else {
+                return;
+            };
+            self.become_follower(newer, cx);
+        }
+        if self.add(previous, addition, cx) {
+            self.ask_again(from, term, cx);
+        }
+    }
+
+    /// Stores a snapshot chunk from the source, and requests the next one.
+    #[cold]
+    pub(super) fn catch_up_chunk(
+        &mut self,
+        from: NodeId,
+        term: Term,
+        arriving: Arriving<T>,
+        cx: &mut Context<'_, Self>,
+    ) {
+        let position = arriving.head.position;
+        if !self.accepts_catch_up(from, term) || self.has_snapshot(position) {
+            return;
+        }
+        match self.receive(arriving, cx) {
+            Received::Whole => self.ask_again(from, term, cx),
+            Received::UpTo(held) => {
+                self.wait_for(from, cx);
+                let reply = Message::SnapshotReply { term, round: CATCH_UP, position, held };
+                self.reply(from, reply, cx);
+            }
+        }
+    }
+
+    /// Once the new entries are durable, asks the source for a pre-vote and for more entries.
+    fn ask_again(&mut self, source: NodeId, source_term: Term, cx: &mut Context<'_, Self>) {
+        self.wait_for(source, cx);
+        let last = self.log.last();
+        if let Some(term) = self.term.next() {
+            self.reply(source, Message::PreVote { term, last }, cx);
+        }
+        self.ask_for_log(source, source_term, last, cx);
+    }
+
+    fn wait_for(&mut self, source: NodeId, cx: &mut Context<'_, Self>) {
+        self.catch_up = CatchUp::From(source);
+        // Pre-votes are counted by slot, and the new entries may change the membership.
+        self.role = RoleState::Follower { leader: None };
+        self.reset_election(cx);
+    }
+}
