@@ -1,29 +1,29 @@
-//! The acceptor: its promise, and the last proposal it accepted.
+//! The acceptor role: the highest ballot promised, and the last proposal accepted.
 //!
 //! # Rules (*Paxos Made Simple*, §2.2)
 //!
-//! | message | condition | reaction |
+//! | request | condition | action |
 //! |---|---|---|
-//! | prepare `b` | `b` is greater than its promise | promises `b` |
-//! | prepare `b` | `b` is its promise | repeats the answer |
-//! | accept `(b, v)` | `b` is not below its promise | accepts `(b, v)`, and promises `b` |
-//! | accept `(b, v)` | it has accepted `(b, v)` | repeats the answer |
-//! | either | `b` is below its promise | refuses, and names the promise |
+//! | prepare `b` | `b` is higher than the promise | promises `b` |
+//! | prepare `b` | `b` equals the promise | repeats the response |
+//! | accept `(b, v)` | `b` is at least the promise | accepts `(b, v)` and promises `b` |
+//! | accept `(b, v)` | `(b, v)` is already accepted | repeats the response |
+//! | either | `b` is lower than the promise | rejects it and reports the promise |
 //!
 //! # Invariants
 //!
-//! - The promise never decreases, and it is never below the accepted ballot. An accept must raise the promise.
-//!   Otherwise a later accept of a lower ballot would replace the accepted proposal, and the highest one could be
-//!   forgotten.
-//! - An acceptor accepts one value a ballot.
+//! - The promise never decreases, and is never lower than the accepted ballot. Accepting must raise
+//!   the promise, or a delayed accept request with a lower ballot could overwrite the highest
+//!   accepted proposal.
+//! - An acceptor accepts at most one value per ballot.
 //!
-//! Both survive a crash only if every [`Change::New`] is durable before the answer is sent.
+//! Both hold across a crash only if every [`Change::New`] is durable before the response is sent.
 
 use transport::weakness;
 
 use crate::{Ballot, Proposal};
 
-/// The state of one acceptor. It is a plain value; the caller makes its changes durable.
+/// The state of a Paxos acceptor. The caller persists its changes.
 ///
 /// ```
 /// use paxos_core::{Acceptor, Ballot, Change, Outbid, Proposal};
@@ -42,20 +42,20 @@ pub struct Acceptor<V> {
     accepted: Option<Proposal<V>>,
 }
 
-/// Whether an answer contains new information.
+/// Whether a request changed the state.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum Change {
-    /// The state changed. It must be durable before the answer is sent.
+    /// The state changed, and must be durable before the response is sent.
     New,
-    /// The question is a repetition, and the state is unchanged.
+    /// The request was a duplicate, and the state is unchanged.
     Repeated,
 }
 
-/// A ballot arrived after a greater one was promised.
+/// A request was rejected because the acceptor has promised a higher ballot.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq, thiserror::Error)]
 #[error("{promised} was promised")]
 pub struct Outbid {
-    /// The promise.
+    /// The promised ballot.
     pub promised: Ballot,
 }
 
@@ -72,10 +72,10 @@ pub struct Outbid {
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq, thiserror::Error)]
 pub enum Denial {
-    /// A greater ballot was promised.
+    /// A higher ballot was promised.
     #[error(transparent)]
     Outbid(#[from] Outbid),
-    /// Another value was accepted in the same ballot. No correct proposer does that.
+    /// A different value was accepted in the same ballot. No correct proposer causes this.
     #[error("another value was accepted in {ballot}")]
     SecondValue {
         /// The ballot.
@@ -84,18 +84,18 @@ pub enum Denial {
 }
 
 impl<V> Acceptor<V> {
-    /// Creates an acceptor without promise or proposal.
+    /// Creates an acceptor that has promised and accepted nothing.
     #[must_use]
     pub const fn new() -> Self {
         Self { promised: None, accepted: None }
     }
 
-    /// Phase 1: promises to accept nothing below `ballot`. The answer to the proposer then contains the result of
-    /// [`accepted`](Self::accepted).
+    /// Phase 1b: promises not to accept any ballot lower than `ballot`. The response to the
+    /// proposer must include [`accepted`](Self::accepted).
     ///
     /// # Errors
     ///
-    /// A greater ballot was promised.
+    /// A higher ballot was promised.
     pub fn prepare(&mut self, ballot: Ballot) -> Result<Change, Outbid> {
         match self.promised {
             Some(promised) if promised > ballot => Err(Outbid { promised }),
@@ -107,13 +107,13 @@ impl<V> Acceptor<V> {
         }
     }
 
-    /// The greatest ballot promised.
+    /// The highest ballot promised.
     #[must_use]
     pub const fn promised(&self) -> Option<Ballot> {
         self.promised
     }
 
-    /// The last accepted proposal, which has the greatest ballot.
+    /// The accepted proposal with the highest ballot.
     #[must_use]
     pub const fn accepted(&self) -> Option<&Proposal<V>> {
         self.accepted.as_ref()
@@ -121,11 +121,11 @@ impl<V> Acceptor<V> {
 }
 
 impl<V: PartialEq> Acceptor<V> {
-    /// Phase 2: accepts `proposal` unless a greater ballot was promised.
+    /// Phase 2b: accepts `proposal` unless a higher ballot was promised.
     ///
     /// # Errors
     ///
-    /// A greater ballot was promised, or another value was accepted in this one.
+    /// A higher ballot was promised, or a different value was accepted in this ballot.
     pub fn accept(&mut self, proposal: Proposal<V>) -> Result<Change, Denial> {
         let ballot = proposal.ballot;
         if let Some(promised) = self.promised

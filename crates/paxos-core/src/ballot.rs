@@ -1,46 +1,47 @@
-//! Ballots, totally ordered and each owned by one node, and the proposals made in them.
+//! Ballots (proposal numbers) and proposals.
 
 use core::fmt;
 
 use transport::NodeId;
 
-/// The number of an attempt to get a value chosen.
+/// A ballot: the proposal number of one attempt to get a value chosen.
 ///
-/// Ordered by round, then by node. Each ballot belongs to the node it names. No other node may use it, and its owner
-/// proposes at most one value in it (*Paxos Made Simple*, §2.2: "different proposers choose their numbers from disjoint
-/// sets").
+/// Ballots are totally ordered, by round and then by node. Only the node in a ballot may use it,
+/// and it proposes at most one value in it. Proposers thus draw from disjoint sets of numbers, as
+/// §2.2 of *Paxos Made Simple* requires.
 ///
 /// ```
 /// use paxos_core::Ballot;
 /// use transport::NodeId;
 /// let first = Ballot::above(None, NodeId(2)).unwrap();
 /// assert_eq!(first, Ballot::new(1, NodeId(2)));
-/// // A node with a greater id needs no new round for a greater ballot.
+/// // A node with a higher ID gets a higher ballot in the same round.
 /// assert_eq!(Ballot::above(Some(first), NodeId(3)), Some(Ballot { round: 1, node: NodeId(3) }));
 /// assert_eq!(Ballot::above(Some(first), NodeId(1)), Some(Ballot { round: 2, node: NodeId(1) }));
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Ballot {
-    /// The round; the first one is 1, the last one [`ROUND_MAX`](Self::ROUND_MAX).
+    /// The round, from 1 to [`ROUND_MAX`](Self::ROUND_MAX).
     pub round: u64,
-    /// The owner.
+    /// The proposer that owns the ballot.
     pub node: NodeId,
 }
 
 impl Ballot {
-    /// The last round that a node uses or accepts, 2⁴⁸. At a thousand rounds a second it is some nine thousand years
-    /// away. A later one comes from a faulty or malicious sender.
+    /// The highest round that a node uses or accepts, 2⁴⁸. At a thousand rounds per second it lasts
+    /// about nine thousand years, so a higher round indicates a faulty sender.
     pub const ROUND_MAX: u64 = 1 << 48;
 
-    /// The ballot of `node` in `round`. To outbid another ballot, use [`above`](Self::above).
+    /// Creates the ballot of `node` in `round`. To preempt another ballot, use
+    /// [`above`](Self::above).
     #[must_use]
     pub const fn new(round: u64, node: NodeId) -> Self {
         Self { round, node }
     }
 
-    /// The least ballot of `node` that is greater than `other`, or its first one without `other`. `None` after the last
-    /// round, when a node stops proposing.
+    /// The lowest ballot of `node` that is higher than `other`, or its first ballot if `other` is
+    /// `None`. Returns `None` when the rounds are exhausted.
     #[must_use]
     pub fn above(other: Option<Self>, node: NodeId) -> Option<Self> {
         let Some(other) = other else {
@@ -48,14 +49,14 @@ impl Ballot {
         };
         if node > other.node {
             let round = other.round;
-            return Some(Self { round, node }).filter(|ballot| ballot.is_believable());
+            return Some(Self { round, node }).filter(|ballot| ballot.is_in_range());
         }
         let round = other.round.checked_add(1)?;
-        Some(Self { round, node }).filter(|ballot| ballot.is_believable())
+        Some(Self { round, node }).filter(|ballot| ballot.is_in_range())
     }
 
-    /// Whether a node may have used it.
-    pub(crate) const fn is_believable(&self) -> bool {
+    /// Whether the round is within the valid range.
+    pub(crate) const fn is_in_range(&self) -> bool {
         self.round <= Self::ROUND_MAX
     }
 }
@@ -66,9 +67,9 @@ impl fmt::Display for Ballot {
     }
 }
 
-/// A value proposed in a ballot.
+/// A proposal: a ballot and the value proposed in it.
 ///
-/// All proposals of one ballot carry the same value, so a ballot names its proposal.
+/// A ballot has at most one value, so it identifies its proposal.
 ///
 /// ```
 /// use paxos_core::{Ballot, Proposal};

@@ -1,27 +1,27 @@
-//! Configuration: the quorums, the waiting times and the limits.
+//! Node configuration: quorums, timeouts and limits.
 
 use core::time::Duration;
 
 use quorum::QuorumSystem;
 use transport::NodeId;
 
-/// The most bytes of a message or a record besides its value: two ballots, tags and a length.
+/// Upper bound on the overhead of a message or record: two ballots, tags and a length.
 const OVERHEAD_BYTES: usize = 64;
 
-/// A checked configuration of one node.
+/// The validated configuration of one node.
 ///
-/// [`Config::new`] sets usable defaults, and the methods with the names of the fields change them.
+/// [`Config::new`] sets the defaults below. Each setting has a builder method of the same name.
 ///
-/// | field | default | change it when |
+/// | setting | default | when to change it |
 /// |---|---|---|
-/// | `resend_interval` | 50 ms | a round trip and a disk sync together take longer. It doubles up to the longest back-off |
-/// | `backoff` | 10 ms to 1 s | many nodes propose at once over a slow network: raise both |
-/// | `ask_interval` | 1 s | idle traffic matters, or late nodes should learn sooner. Drawn between this and twice this |
-/// | `patience` | 10 s | clients give up earlier |
-/// | `requests_max` | 1,024 | memory for waiting requests must be smaller |
-/// | `value_bytes_max` | 1 MiB with its frame | the codec's frame limit is another: see [`frame_bytes_max`](Config::frame_bytes_max) |
-/// | `records_max` | 64 | records cost more than checkpoints, or less |
-/// | `replaces_lost_disk` | no | this node has lost its disk |
+/// | `resend_interval` | 50 ms | A round trip plus an fsync takes longer. |
+/// | `backoff` | 10 ms to 1 s | Raise both if many nodes propose at once over a slow network. |
+/// | `ask_interval` | 1 s | To reduce idle traffic, or to let lagging nodes learn the decision sooner. |
+/// | `patience` | 10 s | Requests should time out sooner. |
+/// | `requests_max` | 1,024 | To limit the memory of pending requests. |
+/// | `value_bytes_max` | 1 MiB, less overhead | The codec has a different frame limit: see [`frame_bytes_max`](Config::frame_bytes_max). |
+/// | `records_max` | 64 | To trade the size of the log against the frequency of checkpoints. |
+/// | `replaces_lost_disk` | off | This node has lost its stable storage. |
 ///
 /// ```
 /// use core::time::Duration;
@@ -51,7 +51,7 @@ pub struct Config {
     pub(crate) replaces_lost_disk: bool,
 }
 
-/// The reason why a configuration is not usable.
+/// An invalid [`Config`].
 ///
 /// ```
 /// use paxos_core::{Config, ConfigError};
@@ -73,21 +73,21 @@ pub enum ConfigError {
     /// A limit is zero.
     #[error("{field} must be at least 1")]
     ZeroLimit {
-        /// The field.
+        /// The name of the setting.
         field: &'static str,
     },
-    /// The shortest back-off is above the longest one.
-    #[error("a back-off of {min_ns} ns at least and {max_ns} ns at most")]
+    /// The minimum backoff exceeds the maximum.
+    #[error("the minimum backoff ({min_ns} ns) exceeds the maximum ({max_ns} ns)")]
     Backoff {
-        /// The shortest.
+        /// The minimum.
         min_ns: u64,
-        /// The longest.
+        /// The maximum.
         max_ns: u64,
     },
 }
 
 impl Config {
-    /// A configuration with the defaults of the table above.
+    /// Creates a configuration with the defaults above.
     ///
     /// # Errors
     ///
@@ -111,19 +111,21 @@ impl Config {
         })
     }
 
-    /// The time without an answer after which a question is sent again. It doubles each time, up to the longest
-    /// back-off.
+    /// Sets the initial retransmission timeout. It doubles with each retransmission, up to the
+    /// maximum backoff.
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The interval is zero.
     pub fn resend_interval(mut self, interval: Duration) -> Result<Self, ConfigError> {
         self.resend_interval_ns = positive(nanos(interval), "resend_interval")?;
         Ok(self)
     }
 
-    /// The time that an outbid proposer waits before its next ballot: at least `min`, plus a random time below a
-    /// window. The window doubles with every failure from `min` to `max`.
+    /// Sets the randomized exponential backoff of a preempted proposer.
+    ///
+    /// The proposer waits for `min` plus a random time within a window. The window starts at `min`
+    /// and doubles with each failure, up to `max`.
     ///
     /// # Errors
     ///
@@ -137,44 +139,47 @@ impl Config {
         Ok(self)
     }
 
-    /// The time that a node without the decision stays idle before it asks a peer, or finishes the value that it has
-    /// accepted.
+    /// Sets how long an idle node waits before it asks a peer for the decision, or completes a
+    /// proposal that it has accepted. Each wait is randomized between this value and twice it.
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The interval is zero.
     pub fn ask_interval(mut self, interval: Duration) -> Result<Self, ConfigError> {
         self.ask_interval_ns = positive(nanos(interval), "ask_interval")?;
         Ok(self)
     }
 
-    /// The longest time that a request may wait before the node gives it up.
+    /// Sets the timeout of client requests.
     #[must_use]
     pub fn patience(mut self, patience: Duration) -> Self {
         self.patience_ns = nanos(patience);
         self
     }
 
-    /// The most requests that may wait at this node. Further ones are refused as overload.
+    /// Sets the maximum number of pending requests. Further requests are rejected as overload.
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The limit is zero.
     pub fn requests_max(mut self, requests_max: usize) -> Result<Self, ConfigError> {
         self.requests_max = positive(requests_max, "requests_max")?;
         Ok(self)
     }
 
-    /// The largest value that this node proposes, by [`Value::weight_bytes`](crate::Value).
+    /// Sets the maximum size of a value that this node proposes, by
+    /// [`Value::weight_bytes`](crate::Value).
     #[must_use]
     pub const fn value_bytes_max(mut self, bytes_max: usize) -> Self {
         self.value_bytes_max = bytes_max;
         self
     }
 
-    /// The most bytes of one message in the encoding of `transport::Bincode`, if [`Value::weight_bytes`](crate::Value) is
-    /// true: the least frame limit of the codec. A message beyond it never arrives, and a node that has accepted such a
-    /// value could promise nothing to anybody.
+    /// The maximum size of a message in bytes of `transport::Bincode`, assuming that
+    /// [`Value::weight_bytes`](crate::Value) does not underestimate.
+    ///
+    /// The codec's frame limit must be at least this. An oversized message is never delivered, so
+    /// an acceptor that holds an oversized value could never send a promise again.
     ///
     /// ```
     /// use paxos_core::Config;
@@ -188,28 +193,29 @@ impl Config {
         self.value_bytes_max.saturating_add(OVERHEAD_BYTES)
     }
 
-    /// The most bytes of one record, in the same encoding.
+    /// The maximum size of a record, in the same encoding.
     #[must_use]
     pub const fn record_bytes_max(&self) -> usize {
         self.frame_bytes_max()
     }
 
-    /// The most records between two checkpoints.
+    /// Sets the maximum number of records between two checkpoints.
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The limit is zero.
     pub fn records_max(mut self, records_max: usize) -> Result<Self, ConfigError> {
         self.records_max = positive(records_max, "records_max")?;
         Ok(self)
     }
 
-    /// States that an empty log of this node is a lost one, and not that of a new node.
+    /// Declares that an empty log means lost storage, not a new node.
     ///
-    /// A node with this setting and without records takes no part until every other member has told it its state, and
-    /// refuses requests with [`Refusal::Rejoining`](crate::Refusal::Rejoining). Then it is a member like any other. With
-    /// records the setting has no effect, so it may stay. Do not set it on the nodes of a new cluster: they would wait
-    /// for each other.
+    /// With this setting, a node without records does not participate until every other member has
+    /// sent its acceptor state. Until then it rejects requests with
+    /// [`Refusal::Rejoining`](crate::Refusal::Rejoining). The setting has no effect on a node with
+    /// records, so it can stay on. Do not set it in a new cluster, where the nodes would wait for
+    /// each other forever.
     ///
     /// ```
     /// use paxos_core::{Config, Event, Paxos, Phase, Refusal, Request};
@@ -236,13 +242,13 @@ impl Config {
         self
     }
 
-    /// This node.
+    /// The ID of this node.
     #[must_use]
     pub const fn id(&self) -> NodeId {
         self.id
     }
 
-    /// The members and their quorums: a read quorum promises, a write quorum accepts.
+    /// The members and their quorums. Phase 1 needs a read quorum, and phase 2 a write quorum.
     #[must_use]
     pub const fn quorums(&self) -> &QuorumSystem<NodeId> {
         &self.quorums

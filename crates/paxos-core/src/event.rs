@@ -1,13 +1,14 @@
-//! Requests of the local client, and their events.
+//! The client interface: requests to a node, and the events that it emits.
 
 use transport::{Ends, RequestId};
 
 use crate::Ballot;
 
-/// A request of a client to its node.
+/// A request from the local application.
 ///
-/// Each request gets exactly one final event: any but [`Event::Learned`] and [`Event::RecordsLost`]. A crash of the node ends
-/// its requests without one. The name is unique among the requests that the node holds.
+/// Every request completes with exactly one final event, unless the node crashes first. All events
+/// are final except [`Event::Learned`] and [`Event::RecordsLost`]. Request IDs must be unique among
+/// the node's pending requests.
 ///
 /// ```
 /// use paxos_core::Request;
@@ -19,23 +20,23 @@ use crate::Ballot;
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Request<V> {
-    /// Have a value decided: this one, unless another is decided first.
+    /// Proposes a value. Completes with the decision, which may be a different value.
     Propose {
-        /// The name of the request.
+        /// The request ID.
         id: RequestId,
         /// The value.
         value: V,
     },
-    /// Find out the decision without proposing a value. It competes with no proposal: the node begins a ballot only to
-    /// finish a value that may already be chosen, and only if its proposer does not finish it soon.
+    /// Reads the decision without proposing a value, and without competing with proposers. The node
+    /// starts a ballot only if a value may already be chosen and its proposer does not finish soon.
     Learn {
-        /// The name of the request.
+        /// The request ID.
         id: RequestId,
     },
 }
 
 impl<V> Request<V> {
-    /// The name of the request.
+    /// The request ID.
     #[must_use]
     pub const fn id(&self) -> RequestId {
         match self {
@@ -44,15 +45,15 @@ impl<V> Request<V> {
     }
 }
 
-/// An event for a client of the node.
+/// An output of a node for the local application.
 ///
-/// | final event | meaning | may the proposal still be chosen because of this request? |
+/// | final event | meaning | can this request's value still be chosen? |
 /// |---|---|---|
-/// | `Decided`, `is_own` | this value is decided, for ever | it was |
-/// | `Decided`, not `is_own` | another value is decided, for ever | no |
-/// | `Undecided` | nothing was decided when the node began to ask | |
-/// | `Unknown` | the value was offered, and patience ended before its outcome was known | yes |
-/// | `Refused` | the value was never offered to any acceptor | no |
+/// | `Decided` with `is_own` | the proposed value is chosen | it is chosen |
+/// | `Decided` without `is_own` | a different value is chosen | no |
+/// | `Undecided` | no value was chosen at some point during the request | |
+/// | `Unknown` | the value was sent to acceptors, and the request timed out | yes |
+/// | `Refused` | the value was never sent to an acceptor | no |
 ///
 /// ```
 /// use paxos_core::Event;
@@ -64,46 +65,46 @@ impl<V> Request<V> {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Event<V> {
-    /// The node knows the decision. This event occurs once per incarnation, before any other event reports the
-    /// decision.
+    /// The node has learned the decision. Emitted once between restarts, before any other event
+    /// that reports it.
     Learned {
         /// The decision.
         value: V,
     },
-    /// This value is decided, and no other ever will be.
+    /// The request completed: this value is chosen, and no other ever will be.
     Decided {
-        /// The request.
+        /// The request ID.
         id: RequestId,
         /// The decision.
         value: V,
-        /// Whether it equals the value that this request proposed. Another client may have proposed an equal value. To
-        /// distinguish them, put a name into each value.
+        /// Whether the decision equals the value of this request. Another client may have proposed
+        /// an equal value; include a unique ID in each value to tell them apart.
         is_own: bool,
     },
-    /// Ends a [`Request::Learn`]: a read quorum had accepted nothing when it was asked, and it was asked after the
-    /// request arrived. So nothing was decided at some moment between the two.
+    /// Completes a [`Request::Learn`]: a read quorum, queried after the request arrived, had
+    /// accepted nothing. The result is linearizable.
     Undecided {
-        /// The request.
+        /// The request ID.
         id: RequestId,
     },
-    /// The node gave up a proposal after its value was offered. The value may still be chosen.
+    /// The node abandoned a proposal after sending its value to acceptors. The value may still be
+    /// chosen.
     Unknown {
-        /// The request.
+        /// The request ID.
         id: RequestId,
     },
-    /// The request had no effect. A value was never offered to any acceptor, and never will be because of this request.
-    /// The event returns it.
+    /// The request was rejected. Its value was not sent to any acceptor, and never will be.
     Refused {
-        /// The request, whole.
+        /// The original request.
         request: Request<V>,
         /// The reason.
         refusal: Refusal,
     },
-    /// Another member knows a ballot of this node that the node does not know, so it has lost records and takes no part
-    /// any more. This event occurs once per incarnation, before the node refuses the waiting requests. See
-    /// [`Refusal::RecordsLost`].
+    /// The node has detected that it lost records, and stops participating: see
+    /// [`Refusal::RecordsLost`]. Emitted once between restarts, before the pending requests are
+    /// rejected.
     RecordsLost {
-        /// The unknown ballot.
+        /// The ballot of this node that a peer reported, and of which it has no record.
         ballot: Ballot,
     },
 }
@@ -118,21 +119,21 @@ impl<V> Ends for Event<V> {
     }
 }
 
-/// The reason why a request was refused.
+/// The reason why a request was rejected.
 ///
 /// ```
 /// use paxos_core::Refusal;
-/// assert_eq!(Refusal::Overloaded.to_string(), "too many requests wait already");
+/// assert_eq!(Refusal::Overloaded.to_string(), "too many requests are pending");
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq, thiserror::Error)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[non_exhaustive]
 pub enum Refusal {
-    /// No quorum answered within the configured patience.
-    #[error("no quorum answered in time")]
+    /// The request timed out: see [`Config::patience`](crate::Config::patience).
+    #[error("no quorum responded in time")]
     GaveUp,
-    /// Too many requests wait already.
-    #[error("too many requests wait already")]
+    /// Too many requests are pending.
+    #[error("too many requests are pending")]
     Overloaded,
     /// The value is larger than the configuration allows.
     #[error("a value of {bytes} bytes; the limit is {bytes_max}")]
@@ -142,19 +143,19 @@ pub enum Refusal {
         /// The limit.
         bytes_max: usize,
     },
-    /// The node has no greater ballot left.
-    #[error("there is no ballot left")]
+    /// The node has exhausted its ballots.
+    #[error("the ballot numbers are exhausted")]
     NoBallotLeft,
-    /// The node already holds a request with this name. The earlier request continues and gets its own event.
-    #[error("this node already holds a request of this name")]
+    /// A pending request has the same ID. That request is unaffected.
+    #[error("a pending request has the same ID")]
     RepeatedId,
-    /// The node lost its disk, and some other members have not told it their state yet:
-    /// [`Paxos::awaited`](crate::Paxos::awaited) lists them.
+    /// The node lost its storage, and is waiting for the state of the members in
+    /// [`Paxos::awaited`](crate::Paxos::awaited).
     #[error("this node lost its disk and waits for the state of every other member")]
     Rejoining,
-    /// Another member knows a ballot of this node that the node does not know. So its records are lost, or they are an
-    /// old copy, and it takes no part any more. Remove them, and restart the node with
-    /// [`Config::replaces_lost_disk`](crate::Config::replaces_lost_disk).
-    #[error("this node has lost records of ballots that other members know")]
+    /// A peer reported a ballot of this node of which the node has no record, so its storage was
+    /// lost or rolled back. The node has stopped participating. Delete its records and restart it
+    /// with [`Config::replaces_lost_disk`](crate::Config::replaces_lost_disk).
+    #[error("this node has lost records: a peer reported one of its ballots that it does not know")]
     RecordsLost,
 }

@@ -1,32 +1,34 @@
-//! Invariants: the guarantees of Paxos as functions over the nodes' states, for simulators and tests.
+//! The safety properties of Paxos, as checks for simulation and model checking.
 //!
-//! [`agreement`] and [`one_value_a_ballot`] check one moment. [`decided_is_durable`] checks the state that would remain
-//! if every node crashed. A [`Ledger`] records all proposed, accepted and decided values. The caller passes it a node
-//! after each of its steps.
+//! [`agreement`] and [`one_value_a_ballot`] check a single global state. [`decided_is_durable`]
+//! checks the state that would remain if every node crashed. An [`InvariantChecker`] observes each
+//! node after each step, and also checks it against all values proposed, accepted and decided
+//! earlier.
 //!
-//! | rule | source |
-//! |---|---|
-//! | agreement | *Paxos Made Simple*, §2: only a single value is chosen |
-//! | validity | the same: only a value that has been proposed may be chosen |
-//! | promise-monotone, one-value-a-ballot | the same, §2.2: P1a, and a proposer's unique number |
-//! | decided-is-chosen | *Paxos Made Simple*, §2.2: a value is chosen when a quorum has accepted *one* ballot |
-//! | decision-stable | *The Part-Time Parliament*, §2.1: entries in ink |
-//! | nothing-forgotten | *Paxos Made Simple*, §2.5: an acceptor remembers across failures |
-//! | decided-is-durable | *Paxos Made Simple*, §2.5: an acceptor records its response before it sends it |
+//! | property | statement | source |
+//! |---|---|---|
+//! | `agreement` | only one value is chosen | *Paxos Made Simple*, §2.1 |
+//! | `validity` | only a proposed value is chosen | §2.1 |
+//! | `promise-monotone` | an acceptor's promise never decreases | §2.2, P1a |
+//! | `one-value-a-ballot` | a ballot has at most one value | §2.2 |
+//! | `decided-is-chosen` | a learned value was accepted by a quorum in one ballot | §2.2 |
+//! | `nothing-forgotten` | an acceptor's state survives a restart | §2.5 |
+//! | `decided-is-durable` | an acceptor persists its state before it responds | §2.5 |
+//! | `decision-stable` | a learned value never changes | *The Part-Time Parliament*, §2.1 |
 //!
 //! ```
-//! use paxos_core::invariants::{Ledger, agreement};
+//! use paxos_core::invariants::{InvariantChecker, agreement};
 //! use paxos_core::{Config, Paxos};
 //! use quorum::QuorumSystem;
 //! use transport::{NodeId, Recover};
 //!
 //! let config = Config::new(NodeId(1), QuorumSystem::majority([NodeId(1)]).unwrap()).unwrap();
 //! let paxos: Paxos<u64> = Paxos::recover(&config, vec![]).unwrap();
-//! let mut ledger = Ledger::new();
-//! ledger.propose(7);
-//! ledger.observe(&paxos).unwrap();
+//! let mut checker = InvariantChecker::new();
+//! checker.propose(7);
+//! checker.observe(&paxos).unwrap();
 //! agreement([&paxos]).unwrap();
-//! assert_eq!(ledger.decided(), None);
+//! assert_eq!(checker.decided(), None);
 //! ```
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -36,16 +38,19 @@ use transport::{NodeId, Stored};
 
 use crate::{Ballot, Paxos, Phase, Proposal, Record, Value};
 
-/// A broken guarantee, and the node that broke it.
+#[doc(hidden)]
+pub use self::{InvariantChecker as Ledger, InvariantViolation as Broken};
+
+/// A violated safety property, with the nodes and ballots involved.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
-pub enum Broken {
+pub enum InvariantViolation {
     /// Two different values were decided.
-    #[error("agreement: {second} decided another value than {first} did")]
+    #[error("agreement: {second} and {first} decided different values")]
     Agreement {
         /// The node that decided first.
         first: NodeId,
-        /// The node that decided another value.
+        /// The node that decided a different value.
         second: NodeId,
     },
     /// A node accepted or decided a value that was never proposed.
@@ -55,7 +60,7 @@ pub enum Broken {
         node: NodeId,
     },
     /// A promise or an accepted ballot decreased.
-    #[error("monotone promise: the {what} of {node} went back")]
+    #[error("monotone promise: the {what} of {node} regressed")]
     WentBack {
         /// The node.
         node: NodeId,
@@ -68,7 +73,7 @@ pub enum Broken {
         /// The ballot.
         ballot: Ballot,
     },
-    /// A node knew the decision, and then another one or none.
+    /// A node changed or forgot its decision.
     #[error("stable decision: {node} changed its decision")]
     DecisionChanged {
         /// The node.
@@ -80,14 +85,14 @@ pub enum Broken {
         /// The node.
         node: NodeId,
     },
-    /// If every node crashed now, a later ballot might choose another value than the decided one.
+    /// If every node crashed now, a later ballot could choose a value other than the decision.
     #[error("{copies} nodes hold the decided value durably, and a later ballot may choose another")]
     DecidedIsDurable {
         /// The number of nodes that hold the decided value, in any ballot.
         copies: usize,
     },
-    /// A node restarted with less state than its disk holds.
-    #[error("nothing forgotten: {node} came back without the {what} on its disk")]
+    /// A node recovered less state than its records contain.
+    #[error("nothing forgotten: {node} recovered without the {what} in its records")]
     Forgot {
         /// The node.
         node: NodeId,
@@ -96,13 +101,13 @@ pub enum Broken {
     },
 }
 
-impl Broken {
-    /// The name of the guarantee, as tools print it.
+impl InvariantViolation {
+    /// The name of the property, as printed in reports.
     ///
     /// ```
-    /// use paxos_core::invariants::Broken;
+    /// use paxos_core::invariants::InvariantViolation;
     /// use transport::NodeId;
-    /// let broken = Broken::Agreement { first: NodeId(1), second: NodeId(2) };
+    /// let broken = InvariantViolation::Agreement { first: NodeId(1), second: NodeId(2) };
     /// assert_eq!(broken.rule(), "agreement");
     /// ```
     #[must_use]
@@ -120,14 +125,14 @@ impl Broken {
     }
 }
 
-/// Checks that all nodes that know a decision know the same one. O(nodes).
+/// Checks that no two nodes have learned different values. O(nodes).
 ///
 /// # Errors
 ///
-/// [`Broken::Agreement`].
+/// [`InvariantViolation::Agreement`].
 pub fn agreement<'a, V: Value + 'a>(
     nodes: impl IntoIterator<Item = &'a Paxos<V>>,
-) -> Result<(), Broken> {
+) -> Result<(), InvariantViolation> {
     let mut first: Option<(NodeId, &V)> = None;
     for node in nodes {
         let (second, Some(value)) = (node.config().id(), node.decided()) else {
@@ -135,7 +140,7 @@ pub fn agreement<'a, V: Value + 'a>(
         };
         match first {
             Some((first, decided)) if decided != value => {
-                return Err(Broken::Agreement { first, second });
+                return Err(InvariantViolation::Agreement { first, second });
             }
             _ => first = Some((second, value)),
         }
@@ -147,10 +152,10 @@ pub fn agreement<'a, V: Value + 'a>(
 ///
 /// # Errors
 ///
-/// [`Broken::SecondValue`].
+/// [`InvariantViolation::SecondValue`].
 pub fn one_value_a_ballot<'a, V: Value + 'a>(
     nodes: impl IntoIterator<Item = &'a Paxos<V>>,
-) -> Result<(), Broken> {
+) -> Result<(), InvariantViolation> {
     let accepted = nodes.into_iter().filter_map(|node| node.acceptor().accepted());
     let accepted: Vec<&Proposal<V>> = accepted.collect();
     for (place, one) in accepted.iter().enumerate() {
@@ -159,40 +164,41 @@ pub fn one_value_a_ballot<'a, V: Value + 'a>(
             others.clone().find(|other| other.ballot == one.ballot && other != &one)
         {
             let ballot = other.ballot;
-            return Err(Broken::SecondValue { ballot });
+            return Err(InvariantViolation::SecondValue { ballot });
         }
     }
     Ok(())
 }
 
-/// Checks that later proposals can only choose `decided`. From some ballot on, a write quorum of these nodes must have
-/// accepted it or know that it is decided, and no node may have accepted another value. O(nodes²).
+/// Checks that a later ballot could only choose `decided`, even if every node crashed now.
+/// O(nodes²).
 ///
-/// A node that has lost its disk and not rejoined promises nothing. So it counts as one of them, as long as another member
-/// can tell it the value.
+/// `recovered` are all members as they would recover from their durable records. There must be a
+/// ballot from which on a write quorum has accepted or learned the value, and no node has accepted
+/// a different one. Acceptances below a ballot with a different value do not count, because a read
+/// quorum could adopt that value.
 ///
-/// `recovered` are all members, each as rebuilt from its durable records. So the check shows that the decision would be
-/// found if every node crashed now. Equal values of different ballots are not added up across a ballot with another
-/// value, because a read quorum could miss the greater of them.
+/// A rejoining node makes no promises, so it counts towards the quorum as long as another member
+/// has the value.
 ///
 /// ```
-/// use paxos_core::invariants::{Broken, decided_is_durable};
+/// use paxos_core::invariants::{InvariantViolation, decided_is_durable};
 /// use paxos_core::{Config, Paxos};
 /// use quorum::QuorumSystem;
 /// use transport::{NodeId, Recover};
 /// let config = Config::new(NodeId(1), QuorumSystem::majority([NodeId(1)]).unwrap()).unwrap();
 /// let forgetful = Paxos::recover(&config, vec![]).unwrap();
 /// let broken = decided_is_durable(&7_u64, [&forgetful]).unwrap_err();
-/// assert_eq!(broken, Broken::DecidedIsDurable { copies: 0 });
+/// assert_eq!(broken, InvariantViolation::DecidedIsDurable { copies: 0 });
 /// ```
 ///
 /// # Errors
 ///
-/// [`Broken::DecidedIsDurable`].
+/// [`InvariantViolation::DecidedIsDurable`].
 pub fn decided_is_durable<'a, V: Value + 'a>(
     decided: &V,
     recovered: impl IntoIterator<Item = &'a Paxos<V>>,
-) -> Result<(), Broken> {
+) -> Result<(), InvariantViolation> {
     let nodes: Vec<&Paxos<V>> = recovered.into_iter().collect();
     let accepted = |node: &'a Paxos<V>| {
         let proposal = node.acceptor().accepted();
@@ -200,7 +206,7 @@ pub fn decided_is_durable<'a, V: Value + 'a>(
     };
     let knows = |node: &Paxos<V>| node.decided() == Some(decided);
     let mut ballots = nodes.iter().filter_map(|&node| accepted(node));
-    // Once all nodes that accepted it know the decision, no ballot is left.
+    // Nodes that have learned the decision keep no accepted ballot.
     let is_safe = is_settled_from(&nodes, None, &accepted, &knows)
         || ballots.any(|(ballot, is_decided)| {
             is_decided && is_settled_from(&nodes, Some(ballot), &accepted, &knows)
@@ -210,11 +216,12 @@ pub fn decided_is_durable<'a, V: Value + 'a>(
     }
     let holds = |node: &&&'a Paxos<V>| knows(node) || accepted(node).is_some_and(|(_, is)| is);
     let copies = nodes.iter().filter(holds).count();
-    Err(Broken::DecidedIsDurable { copies })
+    Err(InvariantViolation::DecidedIsDurable { copies })
 }
 
-/// Whether a write quorum knows the decision or has accepted it in `first` or later, and no node has accepted another
-/// value there. Without a first ballot only nodes that know the decision count.
+/// Whether a write quorum has learned the decision or accepted it in ballot `first` or higher, and
+/// no node has accepted a different value in those ballots. Without `first`, only nodes that have
+/// learned it count.
 fn is_settled_from<'a, V: Value>(
     nodes: &[&'a Paxos<V>],
     first: Option<Ballot>,
@@ -240,11 +247,11 @@ fn is_settled_from<'a, V: Value>(
         && quorums.is_write_quorum(|node| holders.contains(node) || rejoining.contains(node))
 }
 
-/// Checks that a node recovered from `records` has at least the promise and the proposal that they name. The function
-/// reads the records independently of the node. O(records).
+/// Checks that a node recovered from `records` has at least the promise and the accepted proposal
+/// in them. It reads the records independently of the recovery code. O(records).
 ///
 /// ```
-/// use paxos_core::invariants::{Broken, nothing_forgotten};
+/// use paxos_core::invariants::{InvariantViolation, nothing_forgotten};
 /// use paxos_core::{Ballot, Config, Paxos, Record};
 /// use quorum::QuorumSystem;
 /// use transport::{NodeId, Recover, Stored, Token};
@@ -254,16 +261,16 @@ fn is_settled_from<'a, V: Value>(
 /// let records = vec![Stored { token: Token(1), record }];
 /// let forgetful = Paxos::recover(&config, vec![]).unwrap();
 /// let what = "promise";
-/// assert_eq!(nothing_forgotten(&forgetful, &records), Err(Broken::Forgot { node, what }));
+/// assert_eq!(nothing_forgotten(&forgetful, &records), Err(InvariantViolation::Forgot { node, what }));
 /// ```
 ///
 /// # Errors
 ///
-/// [`Broken::Forgot`].
+/// [`InvariantViolation::Forgot`].
 pub fn nothing_forgotten<V: Value>(
     node: &Paxos<V>,
     records: &[Stored<Record<V>>],
-) -> Result<(), Broken> {
+) -> Result<(), InvariantViolation> {
     let (mut promised, mut accepted, mut decided) = (None, None, None);
     for stored in records {
         match &stored.record {
@@ -287,17 +294,18 @@ pub fn nothing_forgotten<V: Value>(
         return Ok(());
     };
     let node = node.config().id();
-    Err(Broken::Forgot { node, what })
+    Err(InvariantViolation::Forgot { node, what })
 }
 
-/// All values that were proposed, accepted and decided in a cluster, and each node's last state.
+/// Checks safety over a whole execution. It records every value proposed, accepted and decided, and
+/// the last observed state of each node.
 ///
-/// It must observe the cluster from the beginning, because it compares the first decision with all earlier acceptances.
-/// Observing a node whose state did not change costs O(log ballots + log nodes) and one comparison of values. The first
-/// decision costs O(ballots · nodes).
+/// It must observe the cluster from the start, because it checks the first decision against all
+/// earlier acceptances. That check costs O(ballots · nodes). Observing an unchanged node costs
+/// O(log ballots + log nodes) and one comparison of values.
 ///
 /// ```
-/// use paxos_core::invariants::{Broken, Ledger};
+/// use paxos_core::invariants::{InvariantViolation, InvariantChecker};
 /// use paxos_core::{Ballot, Config, Paxos, Proposal, Record};
 /// use quorum::QuorumSystem;
 /// use transport::{NodeId, Recover, Stored, Token};
@@ -306,29 +314,29 @@ pub fn nothing_forgotten<V: Value>(
 ///     let config = Config::new(NodeId(node), quorums.clone()).unwrap();
 ///     Paxos::recover(&config, vec![Stored { token: Token(1), record }]).unwrap()
 /// };
-/// let mut ledger = Ledger::new();
-/// ledger.propose(7);
-/// ledger.propose(8);
+/// let mut checker = InvariantChecker::new();
+/// checker.propose(7);
+/// checker.propose(8);
 /// let (first, second) = (NodeId(1), NodeId(2));
 /// let accepted = Record::Accepted(Proposal { ballot: Ballot { round: 1, node: first }, value: 7 });
-/// ledger.observe(&holding(1, accepted.clone())).unwrap();
+/// checker.observe(&holding(1, accepted.clone())).unwrap();
 /// let knows = |node, value| holding(node, Record::Decided(value));
 /// // One of three has accepted it.
-/// let early = ledger.clone().observe(&knows(1, 7));
-/// assert_eq!(early, Err(Broken::NotChosen { node: first }));
-/// ledger.observe(&holding(2, accepted)).unwrap();
-/// ledger.observe(&knows(1, 7)).unwrap();
-/// assert_eq!(ledger.observe(&knows(2, 8)), Err(Broken::Agreement { first, second }));
+/// let early = checker.clone().observe(&knows(1, 7));
+/// assert_eq!(early, Err(InvariantViolation::NotChosen { node: first }));
+/// checker.observe(&holding(2, accepted)).unwrap();
+/// checker.observe(&knows(1, 7)).unwrap();
+/// assert_eq!(checker.observe(&knows(2, 8)), Err(InvariantViolation::Agreement { first, second }));
 /// ```
 #[derive(Clone, Debug)]
-pub struct Ledger<V> {
+pub struct InvariantChecker<V> {
     proposed: Vec<V>,
     accepted: BTreeMap<Ballot, Accepted<V>>,
     decided: Option<(NodeId, V)>,
     seen: BTreeMap<NodeId, Seen>,
 }
 
-/// The value accepted in a ballot, and the nodes that accepted it. Crashes remove nothing.
+/// The value accepted in a ballot, and every node that ever accepted it.
 #[derive(Clone, Debug)]
 struct Accepted<V> {
     value: V,
@@ -342,8 +350,8 @@ struct Seen {
     is_decided: bool,
 }
 
-impl<V: Value> Ledger<V> {
-    /// A ledger for a new cluster.
+impl<V: Value> InvariantChecker<V> {
+    /// Creates a checker for a new cluster.
     #[must_use]
     pub const fn new() -> Self {
         Self {
@@ -371,19 +379,21 @@ impl<V: Value> Ledger<V> {
     ///
     /// # Errors
     ///
-    /// The first guarantee that the node breaks, alone or together with earlier observations.
-    pub fn observe(&mut self, node: &Paxos<V>) -> Result<(), Broken> {
+    /// The first property that the node violates, by itself or together with earlier observations.
+    pub fn observe(&mut self, node: &Paxos<V>) -> Result<(), InvariantViolation> {
         let id = node.config().id();
         self.observe_acceptor(node)?;
         let is_known = self.seen.get(&id).is_some_and(|seen| seen.is_decided);
         match (node.decided(), &self.decided) {
-            (None, _) if is_known => return Err(Broken::DecisionChanged { node: id }),
+            (None, _) if is_known => return Err(InvariantViolation::DecisionChanged { node: id }),
             (None, _) => {}
             (Some(value), Some((_, decided))) if value == decided => {}
-            (Some(_), Some(_)) if is_known => return Err(Broken::DecisionChanged { node: id }),
+            (Some(_), Some(_)) if is_known => {
+                return Err(InvariantViolation::DecisionChanged { node: id });
+            }
             (Some(_), Some((first, _))) => {
                 let (first, second) = (*first, id);
-                return Err(Broken::Agreement { first, second });
+                return Err(InvariantViolation::Agreement { first, second });
             }
             (Some(value), None) => {
                 self.is_valid(id, value)?;
@@ -400,16 +410,16 @@ impl<V: Value> Ledger<V> {
         Ok(())
     }
 
-    /// Records a crash of the node: its state may return to the durable one.
+    /// Records that the node crashed, so that its state may revert to what was durable.
     pub fn forget(&mut self, node: NodeId) {
         self.seen.remove(&node);
     }
 
-    fn observe_acceptor(&mut self, node: &Paxos<V>) -> Result<(), Broken> {
+    fn observe_acceptor(&mut self, node: &Paxos<V>) -> Result<(), InvariantViolation> {
         let id = node.config().id();
         let (promised, accepted) = (node.acceptor().promised(), node.acceptor().accepted());
         let ballot = accepted.map(|proposal| proposal.ballot);
-        // A node that knows the decision is no longer an acceptor.
+        // A node discards its acceptor state when it learns the decision.
         if let Some(before) = self.seen.get(&id)
             && node.decided().is_none()
         {
@@ -421,12 +431,12 @@ impl<V: Value> Ledger<V> {
                 ""
             };
             if !what.is_empty() {
-                return Err(Broken::WentBack { node: id, what });
+                return Err(InvariantViolation::WentBack { node: id, what });
             }
         }
         if ballot > promised {
             let what = "promise";
-            return Err(Broken::WentBack { node: id, what });
+            return Err(InvariantViolation::WentBack { node: id, what });
         }
         let Some(Proposal { ballot, value }) = accepted else {
             return Ok(());
@@ -436,7 +446,7 @@ impl<V: Value> Ledger<V> {
                 first.by.insert(id);
                 Ok(())
             }
-            Some(_) => Err(Broken::SecondValue { ballot: *ballot }),
+            Some(_) => Err(InvariantViolation::SecondValue { ballot: *ballot }),
             None => {
                 self.is_valid(id, value)?;
                 let value = value.clone();
@@ -447,8 +457,9 @@ impl<V: Value> Ledger<V> {
         }
     }
 
-    /// Whether a write quorum accepted some ballot of this value, even if its members have crashed since.
-    fn is_chosen(&self, node: &Paxos<V>, value: &V) -> Result<(), Broken> {
+    /// Checks that a write quorum accepted this value in one ballot, even if its members have
+    /// crashed since.
+    fn is_chosen(&self, node: &Paxos<V>, value: &V) -> Result<(), InvariantViolation> {
         let quorums = node.config().quorums();
         let mut ballots = self.accepted.values();
         let is_chosen = ballots.any(|accepted| {
@@ -458,18 +469,18 @@ impl<V: Value> Ledger<V> {
             return Ok(());
         }
         let node = node.config().id();
-        Err(Broken::NotChosen { node })
+        Err(InvariantViolation::NotChosen { node })
     }
 
-    fn is_valid(&self, node: NodeId, value: &V) -> Result<(), Broken> {
+    fn is_valid(&self, node: NodeId, value: &V) -> Result<(), InvariantViolation> {
         if self.proposed.contains(value) {
             return Ok(());
         }
-        Err(Broken::Validity { node })
+        Err(InvariantViolation::Validity { node })
     }
 }
 
-impl<V: Value> Default for Ledger<V> {
+impl<V: Value> Default for InvariantChecker<V> {
     fn default() -> Self {
         Self::new()
     }

@@ -1,14 +1,14 @@
-//! The learner: it counts acceptances of ballots and finds the decision.
+//! The learner role: counts acceptances to find out which value is chosen.
 //!
 //! # Rules
 //!
-//! 1. A value is chosen once a write quorum has accepted *one* ballot (*Paxos Made Simple*, §2.1).
-//!    Acceptances of different ballots are never added up, even if their values are equal.
-//! 2. The decision is the first value learned, and it never changes.
+//! 1. A value is chosen once a write quorum has accepted it in *one* ballot (*Paxos Made Simple*,
+//!    §2.2). Acceptances from different ballots are never combined, even for equal values.
+//! 2. The first value learned is the decision, and it never changes.
 //!
-//! The learner keeps only the greatest ballot of each acceptor, so memory does not grow with the ballots. If a later
-//! acceptance replaces an earlier one, a chosen ballot may stay unrecognized. A ballot that is not chosen is never
-//! taken for chosen. The later ballot then carries the same value.
+//! The learner keeps only the highest ballot of each acceptor, so its memory is bounded. It can
+//! therefore miss a chosen ballot when an acceptor moves on to a higher one, which then has the
+//! same value. It never reports a value that is not chosen.
 
 use alloc::vec::Vec;
 
@@ -17,7 +17,7 @@ use transport::{NodeId, weakness};
 
 use crate::{Ballot, Change};
 
-/// The state of one learner, as a plain value.
+/// The state of a Paxos learner.
 ///
 /// ```
 /// use paxos_core::{Ballot, Learner};
@@ -34,16 +34,16 @@ use crate::{Ballot, Change};
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Learner<V> {
-    /// The greatest ballot that each acceptor is known to have accepted, sorted by acceptor.
+    /// The highest ballot that each acceptor is known to have accepted, sorted by acceptor.
     accepted: Vec<(NodeId, Ballot)>,
     decided: Option<V>,
 }
 
-/// A second decision was announced, with another value. The known decision stays.
+/// A node announced a decision that differs from the known one, which is kept.
 #[derive(Clone, Debug, Eq, Hash, PartialEq, thiserror::Error)]
 #[error("another value was decided")]
 pub struct Contradiction<V> {
-    /// The value announced second.
+    /// The conflicting value.
     pub value: V,
 }
 
@@ -60,7 +60,7 @@ impl<V> Learner<V> {
         self.decided.as_ref()
     }
 
-    /// Whether `node` is known to have accepted `ballot`, or a later one.
+    /// Whether `node` is known to have accepted `ballot` or a higher one.
     #[must_use]
     pub fn has_accepted(&self, node: NodeId, ballot: Ballot) -> bool {
         self.place(node)
@@ -73,9 +73,10 @@ impl<V> Learner<V> {
 }
 
 impl<V: Clone> Learner<V> {
-    /// Records that `from` accepted `value` in `ballot`. Returns whether that decides.
+    /// Records that `from` accepted `value` in `ballot`. Returns whether this completes a write
+    /// quorum.
     ///
-    /// The learner ignores unknown nodes, repetitions, and ballots below a later one of the same acceptor.
+    /// Ignores non-members, duplicates, and ballots lower than one already seen from that acceptor.
     pub fn on_accepted(
         &mut self,
         from: NodeId,
@@ -111,7 +112,7 @@ impl<V: PartialEq> Learner<V> {
     ///
     /// # Errors
     ///
-    /// Another value was decided before. No correct node announces that.
+    /// A different value was already decided. No correct node causes this.
     pub fn on_decided(&mut self, value: V) -> Result<Change, Contradiction<V>> {
         match &self.decided {
             None => {

@@ -1,3 +1,7 @@
+//! [glossary]: crate::docs::glossary
+//! [guarantees]: crate::docs::guarantees
+//! [guide]: crate::docs::guide
+//!
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
@@ -15,6 +19,11 @@ pub use ballot::{Ballot, Proposal};
 
 mod config;
 pub use config::{Config, ConfigError};
+
+mod display;
+
+#[cfg(any(doc, doctest))]
+pub mod docs;
 
 mod event;
 pub use event::{Event, Refusal, Request};
@@ -41,8 +50,6 @@ pub use rejoin::Rejoin;
 
 mod value;
 pub use value::Value;
-
-mod words;
 
 #[doc(no_inline)]
 pub use {quorum::QuorumSystem, transport};

@@ -1,14 +1,15 @@
-//! Messages between nodes.
+//! Protocol messages.
 //!
-//! | message | meaning | answers |
+//! | request | purpose | responses |
 //! |---|---|---|
-//! | `Prepare` | "promise me this ballot" (phase 1a) | `Promise`, `Refused`, `Decided` |
-//! | `Accept` | "accept this proposal" (phase 2a) | `Accepted`, `Refused`, `Decided` |
-//! | `Ask` | "do you know the decision?" | `Decided`, or none |
-//! | `Question` | "have you accepted a value?" | `Answer`, `Decided` |
-//! | `Rejoin` | "I lost my disk: what have you promised and accepted?" | `State`, `Decided` |
+//! | `Prepare` | phase 1a | `Promise`, `Refused`, `Decided` |
+//! | `Accept` | phase 2a | `Accepted`, `Refused`, `Decided` |
+//! | `Ask` | periodic poll for the decision | `Decided`, or none |
+//! | `Question` | quorum read for a `Learn` request | `Answer`, `Decided` |
+//! | `Rejoin` | state transfer after storage loss | `State`, `Decided` |
 //!
-//! Every answer names its ballot or question. So an answer to an older one never counts for a newer one.
+//! Each response other than `Decided` carries the ballot or number of its request, so a stale
+//! response never counts for a newer request.
 
 use crate::{Ballot, Proposal};
 
@@ -25,62 +26,62 @@ use crate::{Ballot, Proposal};
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Message<V> {
-    /// Phase 1a: the ballot's owner asks for a promise.
+    /// Phase 1a: a proposer requests a promise.
     Prepare {
         /// The ballot.
         ballot: Ballot,
     },
-    /// Phase 1b: the sender will accept nothing below the ballot.
+    /// Phase 1b: the acceptor promises not to accept any lower ballot.
     Promise {
         /// The ballot.
         ballot: Ballot,
-        /// The proposal of the greatest ballot that it had accepted.
+        /// The highest-numbered proposal that it has accepted, if any.
         accepted: Option<Proposal<V>>,
     },
-    /// Phase 2a: the ballot's owner asks to accept.
+    /// Phase 2a: a proposer requests acceptance of its proposal.
     Accept(Proposal<V>),
-    /// Phase 2b: the sender has accepted the ballot's proposal.
+    /// Phase 2b: the acceptor has accepted the ballot's proposal.
     Accepted {
         /// The ballot.
         ballot: Ballot,
     },
-    /// The sender has promised a greater ballot.
+    /// A negative acknowledgement (nack): the acceptor has promised a higher ballot.
     Refused {
-        /// The ballot that was refused.
+        /// The rejected ballot.
         ballot: Ballot,
-        /// The greater one.
+        /// The promised ballot.
         promised: Ballot,
     },
-    /// The value is chosen.
+    /// Announces the chosen value.
     Decided {
         /// The value.
         value: V,
     },
-    /// A node that knows no decision asks for it.
+    /// Polls a peer for the decision.
     Ask,
-    /// A node whose clients wait for the decision asks whether a value was accepted.
+    /// A query on behalf of `Learn` requests: asks whether the acceptor has accepted any value.
     Question {
-        /// The number of the question at its sender.
+        /// The sender's number for this query.
         number: u64,
     },
-    /// The answer of a node that knows no decision.
+    /// The response to a `Question`, from a node that has not learned the decision.
     Answer {
-        /// The number of the question.
+        /// The number of the query.
         number: u64,
         /// Whether the node has accepted a value.
         has_accepted: bool,
     },
-    /// A node that lost its disk asks for the state of every other member. Only a node with
-    /// [`Config::replaces_lost_disk`](crate::Config::replaces_lost_disk) sends it.
+    /// Requests an acceptor's state after storage loss. Sent only by a node with
+    /// [`Config::replaces_lost_disk`](crate::Config::replaces_lost_disk).
     Rejoin {
-        /// The number that the sender drew for its return.
+        /// A random nonce that identifies this attempt to rejoin.
         number: u64,
     },
-    /// The durable state of an acceptor, for a node that rejoins.
+    /// The response to a `Rejoin`: the acceptor's durable state.
     State {
-        /// The number of the return.
+        /// The nonce of the request.
         number: u64,
-        /// The promise.
+        /// The promised ballot.
         promised: Option<Ballot>,
         /// The last accepted proposal.
         accepted: Option<Proposal<V>>,
@@ -106,7 +107,7 @@ impl<V> Message<V> {
         }
     }
 
-    /// Every ballot that it names.
+    /// All ballots in the message.
     pub(crate) fn ballots(&self) -> impl Iterator<Item = Ballot> {
         let (promised, accepted) = match self {
             Self::Promise { accepted, .. } => (None, accepted.as_ref()),
@@ -119,8 +120,8 @@ impl<V> Message<V> {
         named.chain(accepted)
     }
 
-    /// Whether a node may have used every ballot that it names.
-    pub(crate) fn is_believable(&self) -> bool {
-        self.ballots().all(|ballot| ballot.is_believable())
+    /// Whether all ballots in the message are within the valid range.
+    pub(crate) fn is_in_range(&self) -> bool {
+        self.ballots().all(|ballot| ballot.is_in_range())
     }
 }

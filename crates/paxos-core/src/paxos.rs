@@ -1,40 +1,45 @@
-//! The node: proposer, acceptor and learner in one process.
+//! The Paxos node: proposer, acceptor and learner in one process.
 //!
-//! # Phases and transitions
+//! # States
 //!
 //! | from | event | to |
 //! |---|---|---|
-//! | quiet | a proposal arrives; or the ask timer expires and the node has accepted a value; or a question found one that nobody finished | preparing |
-//! | quiet | the ask timer expires, and nothing was accepted | quiet, a peer is asked |
-//! | preparing | a read quorum promised, and there is a value to offer | accepting |
-//! | preparing | a read quorum promised, nothing was accepted, and there is nothing to offer | quiet |
-//! | preparing | the resend timer expires, no request waits, and the node has accepted nothing | quiet |
-//! | preparing, accepting | a message names a greater ballot, or a member that lost its disk rejoins | backing off |
-//! | backing off | the random wait is over | preparing, in a ballot above all known ones |
-//! | any | a write quorum accepted one ballot, or a node announces the decision | decided |
+//! | quiet | a client proposes; or an accepted value is still unfinished when the poll timer or a query expires | preparing |
+//! | quiet | the poll timer expires, and nothing is accepted | quiet; polls a peer |
+//! | preparing | a read quorum promises, and there is a value to propose | accepting |
+//! | preparing | a read quorum promises, and there is no value to propose | quiet |
+//! | preparing | retransmission timeout, with no pending request and nothing accepted | quiet |
+//! | preparing, accepting | preempted by a higher ballot, or a member rejoins | backing off |
+//! | backing off | the backoff expires | preparing, with a ballot above all known ones |
+//! | any | a write quorum accepts one ballot, or a peer announces the decision | decided |
 //! | rejoining | every other member has sent its state | quiet |
-//! | any but decided and rejoining | a message names a ballot of this node that it does not know | stopped |
+//! | any but decided and rejoining | a peer reports a ballot of this node of which it has no record | stopped |
 //!
 //! # Invariants
 //!
-//! - *A ballot is used once.* A node promises its own ballot before it asks others, and the question waits for the
-//!   record of that promise. So the recovered promise of this node is not below any of its ballots that another node
-//!   has received, and its next ballot is above the promise.
-//! - *Only durable state is reported.* A promise and an acceptance leave once their records are safe, and the node
-//!   counts its own under the same condition.
-//! - *One value a ballot*, offered after a read quorum of promises for that ballot.
-//! - *The decision never changes*. Once it is known, the node is neither proposer nor acceptor, and answers every
-//!   question with the decision. A decided value is durable on a write quorum. No crash can undo it, so it is announced
-//!   at once.
+//! - A ballot is never reused. A proposer first promises its own ballot, and its prepare requests
+//!   wait until that promise is durable. After a restart, its next ballot is therefore higher than
+//!   any that it has sent.
+//! - Only durable state is reported. Promises and acceptances are sent after their records are
+//!   durable, and the node counts its own only then.
+//! - A ballot has one value, proposed after a read quorum has promised that ballot.
+//! - The decision never changes. A node that has learned it stops acting as proposer and acceptor,
+//!   and responds to every request with the decision. A chosen value is durable on a write quorum,
+//!   so it is announced without waiting for the local disk.
 //!
-//! # Files
+//! # Modules
 //!
-//! `accepting` (prepares and accepts of peers), `asking` (questions for the decision, without a ballot), `proposing`
-//! (ballots, back-off, decisions), `rejoining` (lost disks), `requests` (the waiting requests of clients).
+//! | module | subject |
+//! |---|---|
+//! | `proposing` | both phases as a proposer, backoff and retransmission |
+//! | `accepting` | prepare and accept requests from peers |
+//! | `query` | quorum reads without a ballot |
+//! | `rejoining` | recovery from storage loss, and its detection |
+//! | `requests` | pending client requests |
 
 mod accepting;
-mod asking;
 mod proposing;
+mod query;
 mod rejoining;
 mod requests;
 
@@ -48,11 +53,11 @@ use crate::{
     Acceptor, Ballot, Config, Event, Learner, Message, Proposal, Proposer, Record, RecoverError,
     Request, Value,
 };
-use asking::Question;
-use rejoining::Return;
+use query::Question;
+use rejoining::RejoinState;
 use requests::Waiting;
 
-/// One node of a cluster that agrees on one value, as a [`Process`].
+/// One node of a single-decree Paxos cluster: a sans-IO state machine that implements [`Process`].
 ///
 /// ```
 /// use paxos_core::{Config, Paxos, Phase, Request};
@@ -67,7 +72,7 @@ use requests::Waiting;
 /// cluster.sync_at_once(false);
 /// cluster.request(NodeId(1), Request::Propose { id: RequestId(1), value: 7 })?;
 /// assert_eq!(cluster.process(NodeId(1)).map(Paxos::phase), Some(Phase::Preparing));
-/// // Its question to the two others waits until its own promise is durable.
+/// // Its prepare requests wait until its own promise is durable.
 /// assert_eq!(cluster.wire.len(), 0);
 /// cluster.sync(NodeId(1))?;
 /// assert_eq!(cluster.wire.len(), 2);
@@ -79,25 +84,26 @@ pub struct Paxos<V> {
     acceptor: Acceptor<V>,
     learner: Learner<V>,
     activity: Activity<V>,
-    /// The last value that this node offered. Its acceptances count even when the next ballot has begun.
+    /// This node's last proposal. Its acceptances still count after the next ballot has started.
     offer: Option<Offer<V>>,
-    /// In the order of arrival, which is the order in which their patience ends.
+    /// Pending requests in order of arrival, which is also the order of their deadlines.
     waiting: VecDeque<Waiting<V>>,
-    /// For the requests to learn. It continues beside a ballot.
+    /// The query for pending `Learn` requests. It can run concurrently with a ballot.
     question: Option<Question>,
-    /// Drawn with the first question of this incarnation.
+    /// The random base of query numbers, drawn at the first query since the start.
     first_question: Option<u64>,
-    /// The last question of a node that rejoins.
+    /// The sender and nonce of the last `Rejoin` request.
     last_rejoin: Option<(NodeId, u64)>,
-    /// The greatest ballot that a refusal named, as far as it was accepted.
+    /// The highest ballot reported by a nack, capped at `ROUNDS_PER_REFUSAL_MAX` rounds ahead.
     outbid_by: Option<Ballot>,
-    /// Promises for ballots of its own since another member was known to have promised as much.
-    unheard: u64,
-    /// Ballots given up since this node's last success.
+    /// The number of own ballots promised since a peer was last known to have an equally high
+    /// promise.
+    unconfirmed: u64,
+    /// The number of consecutive failed ballots, which determines the backoff.
     failures: u32,
-    /// Ballots begun in this incarnation.
+    /// Ballots started since the node started.
     attempts: u64,
-    /// Ballots and questions begun in this incarnation.
+    /// Ballots and queries started since the node started.
     begun: u64,
     /// Records since the last checkpoint.
     records: usize,
@@ -113,16 +119,16 @@ enum Activity<V> {
         due: Time,
     },
     Attempting(Attempt<V>),
-    /// The node lost its disk, and takes no part yet.
-    Rejoining(Return<V>),
-    /// The node has lost records without knowing it before, and takes no part any more.
+    /// The node lost its storage, and does not participate yet.
+    Rejoining(RejoinState<V>),
+    /// The node has detected an undeclared loss of records, and does not participate.
     Stopped,
 }
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Attempt<V> {
     proposer: Proposer<V>,
-    /// Its place among the ballots and questions of this incarnation.
+    /// Its sequence number among ballots and queries.
     begun: u64,
     /// The record of this node's own promise, until it is durable.
     own_promise: Option<Token>,
@@ -137,7 +143,7 @@ struct Offer<V> {
     own_acceptance: Option<Token>,
 }
 
-/// The activity of a node. The table at the top of `src/paxos.rs` has the transitions.
+/// What a node is currently doing.
 ///
 /// ```
 /// use paxos_core::{Config, Paxos, Phase};
@@ -149,26 +155,26 @@ struct Offer<V> {
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum Phase {
-    /// Proposes nothing.
+    /// Not proposing.
     Quiet,
-    /// Was outbid, and waits before it tries again.
+    /// Preempted, and waiting before the next ballot.
     BackingOff,
-    /// Phase 1: collects promises.
+    /// Phase 1: collecting promises.
     Preparing,
-    /// Phase 2: collects acceptances.
+    /// Phase 2: collecting acceptances.
     Accepting,
-    /// Knows the decision.
+    /// Has learned the decision.
     Decided,
-    /// Lost its disk, and waits for the state of every other member. See
+    /// Waiting for the state of every other member after storage loss: see
     /// [`Config::replaces_lost_disk`](crate::Config::replaces_lost_disk).
     Rejoining,
-    /// Has lost records, as a message of another member proves, and takes no part any more. See
+    /// Not participating, because it has detected a loss of records: see
     /// [`Refusal::RecordsLost`](crate::Refusal::RecordsLost).
     Stopped,
 }
 
 impl<V> Paxos<V> {
-    /// The activity of the node.
+    /// The current phase.
     #[must_use]
     pub const fn phase(&self) -> Phase {
         match &self.activity {
@@ -190,7 +196,7 @@ impl<V> Paxos<V> {
         self.learner.decided()
     }
 
-    /// The promise and the accepted proposal of the node; none once it knows the decision.
+    /// The node's acceptor state. It is empty once the node has learned the decision.
     #[must_use]
     pub const fn acceptor(&self) -> &Acceptor<V> {
         &self.acceptor
@@ -205,8 +211,9 @@ impl<V> Paxos<V> {
         }
     }
 
-    /// The members whose state a rejoining node misses. Two nodes that miss each other have both lost their disks, and
-    /// neither can rejoin. Empty for any other node.
+    /// The members whose state a rejoining node is still waiting for; empty on any other node.
+    ///
+    /// Two nodes that wait for each other have both lost their storage, and neither can rejoin.
     ///
     /// ```
     /// use paxos_core::{Config, Paxos};
@@ -233,13 +240,13 @@ impl<V> Paxos<V> {
         })
     }
 
-    /// The number of requests that wait for their final event.
+    /// The number of pending requests.
     #[must_use]
     pub fn waiting(&self) -> usize {
         self.waiting.len()
     }
 
-    /// The number of ballots that this node has begun in this incarnation.
+    /// The number of ballots that this node has started since its last restart.
     #[must_use]
     pub const fn attempts(&self) -> u64 {
         self.attempts
@@ -251,7 +258,8 @@ impl<V> Paxos<V> {
         &self.config
     }
 
-    /// The number of inputs that were ignored because no correct peer or driver would have sent them.
+    /// The number of inputs that were ignored because no correct peer or driver would have sent
+    /// them.
     #[must_use]
     pub const fn ignored(&self) -> u64 {
         self.ignored
@@ -296,7 +304,7 @@ impl<V: Value> Process for Paxos<V> {
             Activity::Stopped => Time::MAX,
         };
         let question_due = self.question.as_ref().map(|question| question.due);
-        let others = self.patience_due().into_iter().chain(question_due);
+        let others = self.request_deadline().into_iter().chain(question_due);
         let due = others.fold(duty, Time::min);
         (due < Time::MAX).then_some(due)
     }
@@ -310,7 +318,7 @@ impl<V: Value> Paxos<V> {
         } else if matches!(self.activity, Activity::Quiet { .. }) {
             self.rest(cx);
         } else if matches!(self.activity, Activity::Rejoining(_)) {
-            self.begin_return(cx);
+            self.begin_rejoin(cx);
         }
     }
 
@@ -318,8 +326,8 @@ impl<V: Value> Paxos<V> {
         if from == self.config.id() || !self.config.quorums().contains(&from) {
             return self.ignore();
         }
-        // A single absurd round would leave no ballot for any node.
-        if !message.is_believable() {
+        // One message with a huge round would otherwise exhaust the ballots of every node.
+        if !message.is_in_range() {
             return self.ignore();
         }
         if self.decided().is_none() {
@@ -344,12 +352,12 @@ impl<V: Value> Paxos<V> {
                 self.on_answer(from, number, has_accepted, cx)
             }
             Message::Rejoin { number } => self.on_rejoin(from, number, cx),
-            // An answer to a return that is over.
+            // A late response to a completed rejoin.
             Message::State { .. } => {}
         }
     }
 
-    /// This node's own promise and acceptance count once their records are safe.
+    /// Counts this node's own promise and acceptance once their records are durable.
     fn on_durable(&mut self, token: Token, cx: &mut Context<'_, Self>) {
         let id = self.config.id();
         if let Some(offer) = &mut self.offer
@@ -365,8 +373,8 @@ impl<V: Value> Paxos<V> {
             && attempt.own_promise.is_some_and(|record| record <= token)
         {
             attempt.own_promise = None;
-            // Nothing was accepted since the promise. A greater ballot would have ended the attempt, and a lower one
-            // was refused.
+            // Nothing was accepted since the promise: a higher ballot would have ended the attempt,
+            // and a lower one was rejected.
             let ballot = attempt.proposer.ballot();
             let accepted = self.acceptor.accepted().cloned();
             self.on_promise(id, ballot, accepted, cx);
@@ -381,7 +389,7 @@ impl<V: Value> Paxos<V> {
         self.continue_question(cx);
         let now = cx.now();
         match &self.activity {
-            Activity::Quiet { ask_due } if now >= *ask_due => self.look_around(cx),
+            Activity::Quiet { ask_due } if now >= *ask_due => self.on_poll_timeout(cx),
             Activity::BackingOff { due } if now >= *due => {
                 if self.has_nothing_to_do() {
                     self.rest(cx);
@@ -397,12 +405,12 @@ impl<V: Value> Paxos<V> {
                     self.resend(cx);
                 }
             }
-            Activity::Rejoining(state) if now >= state.due => self.continue_return(cx),
+            Activity::Rejoining(state) if now >= state.due => self.continue_rejoin(cx),
             _ => {}
         }
     }
 
-    /// Whether no request waits for a decision, and no accepted value has to be finished here.
+    /// Whether no request is pending and no accepted proposal needs to be completed.
     fn has_nothing_to_do(&self) -> bool {
         self.waiting.is_empty() && self.acceptor.accepted().is_none()
     }
@@ -417,7 +425,8 @@ impl<V: Value> Paxos<V> {
         true
     }
 
-    /// Persists a change of the acceptor: as a plain record, or as a checkpoint when the log has grown.
+    /// Persists a change of the acceptor state, as a checkpoint if the log has reached
+    /// `records_max`.
     fn persist(&mut self, change: Record<V>, cx: &mut Context<'_, Self>) -> Token {
         self.records = self.records.saturating_add(1);
         if self.records < self.config.records_max {
@@ -451,13 +460,13 @@ impl<V: Value> Paxos<V> {
         }
     }
 
-    /// The place of the next ballot or question among those of this incarnation.
+    /// The sequence number for the next ballot or query.
     const fn begin(&mut self) -> u64 {
         self.begun = self.begun.saturating_add(1);
         self.begun
     }
 
-    /// The longest time between two attempts to get an answer.
+    /// The maximum retransmission timeout.
     fn longest_wait_ns(&self) -> u64 {
         let config = &self.config;
         config.backoff_max_ns.max(config.resend_interval_ns)
@@ -481,11 +490,11 @@ impl<V: Value> Recover for Paxos<V> {
             if config.quorums().is_write_quorum(|&member| member == node) {
                 return Err(RecoverError::OnlyCopy { node });
             }
-            activity = Activity::Rejoining(Return::new());
+            activity = Activity::Rejoining(RejoinState::new());
         }
         Ok(Self {
             config: config.clone(),
-            unheard: Self::unheard_before(config, &acceptor),
+            unconfirmed: Self::unconfirmed_before(config, &acceptor),
             acceptor,
             learner,
             activity,

@@ -1,17 +1,17 @@
-//! The proposer: one ballot, from the first prepare to the proposal.
+//! The proposer role: one ballot, from phase 1 to the choice of a value.
 //!
 //! # Stages (*Paxos Made Simple*, §2.2)
 //!
-//! | stage | condition | next |
+//! | stage | condition | next stage |
 //! |---|---|---|
-//! | asking | a read quorum promised, and a node in it had accepted a value | offering the value of the *highest* ballot accepted |
-//! | asking | a read quorum promised, and no node in it had accepted a value | free |
-//! | free | the owner has a value of its own | offering it |
+//! | preparing | a read quorum has promised, and reported an accepted proposal | proposing the value of the *highest* ballot reported |
+//! | preparing | a read quorum has promised, and reported none | free |
+//! | free | the caller supplies a value | proposing that value |
 //!
 //! # Invariants
 //!
-//! - Only promises of this ballot count, each acceptor's once.
-//! - At most one value is offered in the ballot.
+//! - Only promises for this ballot count, one per acceptor.
+//! - At most one value is proposed in the ballot.
 
 use alloc::vec::Vec;
 
@@ -20,7 +20,7 @@ use transport::{NodeId, weakness};
 
 use crate::{Ballot, Proposal};
 
-/// One ballot of its owner, as a plain value. A failed attempt is followed by a new one.
+/// The state of a Paxos proposer for one ballot. Create a new one for each attempt.
 ///
 /// ```
 /// use paxos_core::{Ballot, Mandate, Proposal, Proposer};
@@ -46,21 +46,21 @@ pub struct Proposer<V> {
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 enum Stage<V> {
-    Asking {
+    Preparing {
         /// The nodes that promised, sorted.
         promised: Vec<NodeId>,
-        /// The proposal with the greatest ballot among those that they had accepted.
+        /// The highest-numbered proposal that they reported.
         highest: Option<Proposal<V>>,
     },
     Free,
-    Offering(Proposal<V>),
+    Proposing(Proposal<V>),
 }
 
-/// The values that a proposer may propose after a read quorum of promises.
+/// The result of phase 1: which value the proposer may propose.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum Mandate {
-    /// Any value: no node in the quorum has accepted one. So no value was chosen in a lower ballot, and none ever will
-    /// be.
+    /// Any value. No acceptor in the quorum has accepted one, so no lower ballot has chosen or can
+    /// choose a value.
     Free,
     /// Only the value of [`Proposer::proposal`], because it may already be chosen.
     Bound,
@@ -70,15 +70,15 @@ impl<V> Proposer<V> {
     /// Creates a proposer for `ballot`.
     #[must_use]
     pub const fn new(ballot: Ballot) -> Self {
-        let stage = Stage::Asking { promised: Vec::new(), highest: None };
+        let stage = Stage::Preparing { promised: Vec::new(), highest: None };
         Self { ballot, stage }
     }
 
-    /// Records the answer of `from` to a prepare: it promised `ballot`, and had accepted `accepted` before. The promise
-    /// that completes a read quorum returns the mandate, once.
+    /// Records a promise for `ballot` from `from`, with the proposal that it had accepted. Returns
+    /// the mandate exactly once, when a read quorum is complete.
     ///
-    /// The proposer ignores an answer about another ballot, a second one of the same acceptor, one of an unknown node,
-    /// one that claims to have accepted this ballot or a later one, and all answers after the mandate.
+    /// Ignores promises for other ballots, duplicates, promises from non-members, and those that
+    /// report a proposal in this ballot or a higher one.
     pub fn on_promise(
         &mut self,
         from: NodeId,
@@ -86,7 +86,7 @@ impl<V> Proposer<V> {
         accepted: Option<Proposal<V>>,
         quorums: &QuorumSystem<NodeId>,
     ) -> Option<Mandate> {
-        let Stage::Asking { promised, highest } = &mut self.stage else {
+        let Stage::Preparing { promised, highest } = &mut self.stage else {
             return None;
         };
         let ballot = if weakness("stale-promise-counted") { self.ballot } else { ballot };
@@ -115,7 +115,7 @@ impl<V> Proposer<V> {
         }
         match highest.take() {
             Some(Proposal { value, .. }) => {
-                self.stage = Stage::Offering(Proposal { ballot, value });
+                self.stage = Stage::Proposing(Proposal { ballot, value });
                 Some(Mandate::Bound)
             }
             None => {
@@ -125,17 +125,17 @@ impl<V> Proposer<V> {
         }
     }
 
-    /// Offers a value of the owner, after [`Mandate::Free`].
+    /// Sets the value to propose, after [`Mandate::Free`].
     ///
     /// # Errors
     ///
-    /// The proposer is not free. The error returns the value.
+    /// The proposer is not free to choose. The value is returned.
     pub fn offer(&mut self, value: V) -> Result<(), V> {
         if !matches!(self.stage, Stage::Free) {
             return Err(value);
         }
         let ballot = self.ballot;
-        self.stage = Stage::Offering(Proposal { ballot, value });
+        self.stage = Stage::Proposing(Proposal { ballot, value });
         Ok(())
     }
 
@@ -145,21 +145,21 @@ impl<V> Proposer<V> {
         self.ballot
     }
 
-    /// The offered proposal, if there is one.
+    /// The proposal for phase 2, once its value is determined.
     #[must_use]
     pub const fn proposal(&self) -> Option<&Proposal<V>> {
         match &self.stage {
-            Stage::Offering(proposal) => Some(proposal),
-            Stage::Asking { .. } | Stage::Free => None,
+            Stage::Proposing(proposal) => Some(proposal),
+            Stage::Preparing { .. } | Stage::Free => None,
         }
     }
 
-    /// Whether the promise of `node` is still needed and missing.
+    /// Whether phase 1 is incomplete and `node` has not promised yet.
     #[must_use]
     pub fn awaits(&self, node: NodeId) -> bool {
         match &self.stage {
-            Stage::Asking { promised, .. } => promised.binary_search(&node).is_err(),
-            Stage::Free | Stage::Offering(_) => false,
+            Stage::Preparing { promised, .. } => promised.binary_search(&node).is_err(),
+            Stage::Free | Stage::Proposing(_) => false,
         }
     }
 }

@@ -1,22 +1,22 @@
-//! Records: the state that survives a crash, and the recovery of a node from it.
+//! Stable storage: the records of the write-ahead log, and recovery from them.
 //!
 //! # Order of records
 //!
-//! | record | written as | position |
+//! | record | kind | constraint |
 //! |---|---|---|
-//! | `Promised` | a plain record | anywhere; above every promise before it |
-//! | `Accepted` | a plain record | anywhere; not below the promise, above every ballot accepted before it |
-//! | `State` | a checkpoint, in place of a plain record | first among the records that survive a crash |
-//! | `Decided` | a checkpoint | the only record that survives a crash |
+//! | `Promised` | ordinary | higher than every earlier promise |
+//! | `Accepted` | ordinary | at least the promise, and higher than every earlier accepted ballot |
+//! | `State` | checkpoint | the first record at recovery |
+//! | `Decided` | checkpoint | the only record at recovery |
 //!
-//! A node that knows the decision is no longer an acceptor: it answers every question with the decision. So `Decided`
-//! replaces the promise and the accepted proposal.
+//! A node that has learned the decision responds to every request with it, and stops acting as an
+//! acceptor. `Decided` therefore replaces the promise and the accepted proposal.
 
 use transport::{NodeId, Stored, weakness};
 
 use crate::{Acceptor, Ballot, Change, Config, Denial, Learner, Outbid, Proposal, Value};
 
-/// One record of a node's durable log.
+/// A record of a node's write-ahead log.
 ///
 /// ```
 /// use paxos_core::{Ballot, Config, Paxos, Proposal, Record};
@@ -37,19 +37,20 @@ pub enum Record<V> {
     Promised(Ballot),
     /// The acceptor accepted a proposal, and promised its ballot.
     Accepted(Proposal<V>),
-    /// The whole state of the acceptor.
+    /// A checkpoint of the whole acceptor state.
     State {
-        /// The promise.
+        /// The promised ballot.
         promised: Ballot,
         /// The last accepted proposal.
         accepted: Option<Proposal<V>>,
     },
-    /// The node knows the decision.
+    /// The node has learned the decision.
     Decided(V),
 }
 
-/// The reason why a node cannot be recovered. Recovery never guesses: the disk, or the program that wrote the records,
-/// must be examined.
+/// The reason why a node cannot recover from its records.
+///
+/// Recovery does not attempt repairs. Inspect the storage, or the code that wrote the records.
 ///
 /// ```
 /// use paxos_core::{Ballot, Config, Paxos, Record, RecoverError};
@@ -72,19 +73,19 @@ pub enum RecoverError {
         /// The previous promise.
         promised: Ballot,
     },
-    /// A proposal was accepted in a ballot in which one had been accepted before.
+    /// Two proposals were accepted in the same ballot.
     #[error("a second proposal was accepted in {ballot}")]
     AcceptedTwice {
         /// The ballot.
         ballot: Ballot,
     },
-    /// A ballot belongs to no member, so the log is that of another cluster.
+    /// A ballot belongs to a non-member, so the log is from another cluster.
     #[error("{ballot} belongs to no member")]
     Stranger {
         /// The ballot.
         ballot: Ballot,
     },
-    /// A ballot is of a round that no node uses.
+    /// A ballot's round exceeds [`Ballot::ROUND_MAX`].
     #[error("{ballot} is beyond the last round")]
     BeyondLastRound {
         /// The ballot.
@@ -102,8 +103,8 @@ pub enum RecoverError {
         /// Its index; the first record has index 0.
         place: usize,
     },
-    /// There are no records, the configuration says that they are lost, and the node is a write quorum by itself. It may
-    /// have been the only one that knew the decision, so no safe way back exists.
+    /// The node has lost its storage and is a write quorum by itself. It may have held the only
+    /// copy of the decision, so it cannot rejoin safely.
     #[error(
         "{node} is a write quorum alone, so its lost disk may have held the only copy of the decision"
     )]
@@ -120,7 +121,7 @@ pub(crate) struct Durable<V> {
 }
 
 impl<V: Value> Durable<V> {
-    /// Combines the records, oldest first.
+    /// Replays the records, oldest first.
     pub(crate) fn fold(
         config: &Config,
         records: impl IntoIterator<Item = Stored<Record<V>>>,
@@ -138,7 +139,7 @@ impl<V: Value> Durable<V> {
             if let Some(ballot) = stored.record.ballots().find(|ballot| !is_member(ballot.node)) {
                 return Err(RecoverError::Stranger { ballot });
             }
-            if let Some(ballot) = stored.record.ballots().find(|ballot| !ballot.is_believable()) {
+            if let Some(ballot) = stored.record.ballots().find(|ballot| !ballot.is_in_range()) {
                 return Err(RecoverError::BeyondLastRound { ballot });
             }
             state.apply(stored.record)?;
@@ -192,7 +193,7 @@ impl<V: Value> Durable<V> {
 }
 
 impl<V> Record<V> {
-    /// The ballots it names.
+    /// All ballots in the record.
     fn ballots(&self) -> impl Iterator<Item = Ballot> {
         let (first, second) = match self {
             Self::Promised(ballot) => (Some(*ballot), None),

@@ -1,39 +1,41 @@
-//! Rejoining: the way back of a node that lost its disk.
+//! The rejoin protocol: safe recovery of an acceptor that has lost its stable storage.
 //!
-//! A promise from before the loss may still be on its way. Its receiver would count it, and the node would break it,
-//! because it has forgotten it. Catching up from a read quorum does not prevent that: the receiver may be outside the
-//! quorum.
+//! A promise sent before the loss may still be in flight. Its proposer would count it, and the
+//! acceptor, having forgotten it, could break it. Copying the state of a read quorum does not
+//! prevent this, because that proposer may be outside the quorum.
 //!
 //! # Rules
 //!
-//! 1. Until it has rejoined, the node promises, accepts and proposes nothing, and answers no question.
-//! 2. It asks *every* other member. Each start draws a new number for the question, so an answer to an earlier one does not
-//!    count. A member that has not rejoined itself does not answer.
-//! 3. A member first gives up its own ballot, and promises a later one. Then it answers with this promise and its accepted
-//!    proposal, once both are durable.
-//! 4. The node takes over the accepted proposal of the greatest ballot, and promises a ballot of its own that is 2²⁰ rounds
-//!    above the greatest promise. One record makes both durable before the node reports any state. After a crash before
-//!    that record the return begins again.
-//! 5. A node begins no ballot while it may be far ahead: after its return, until another member is known to have promised
-//!    as much, and after 2¹⁹ ballots of which no other member has heard.
+//! 1. Until it has rejoined, the node does not promise, accept, propose or respond to requests.
+//! 2. It requests the state of *every* other member. The request has a new nonce after each start,
+//!    so stale responses do not count.
+//! 3. A member first abandons its own ballot and promises a higher one. Then it responds with that
+//!    promise and its accepted proposal, once both are durable.
+//! 4. The node adopts the highest-numbered proposal, and promises a ballot of its own that is 2²⁰
+//!    rounds above the highest promise. One record makes both durable before the node reports any
+//!    state. After a crash before that record, the protocol restarts.
+//! 5. A node starts no ballot while it may be far ahead of its peers: after it has rejoined, or
+//!    after 2¹⁹ unconfirmed ballots. It waits until a peer reports an equally high promise.
 //!
-//! # Why it is safe
+//! # Safety
 //!
-//! A member counts promises and acceptances only for its own ballot. So after rule 3 none that the node sent before the
-//! loss counts any more. Only those that a member had counted before remain, and the node keeps them:
+//! A proposer counts promises and acceptances only for its own ballot. After rule 3, no message
+//! that the node sent before the loss can be counted. The node honours those that were already
+//! counted:
 //!
-//! - *Promises.* The member may have offered a proposal in its ballot. Its answer names a greater promise, so the node
-//!   accepts nothing below that ballot.
-//! - *Acceptances.* The member may have found a decision. It accepts its proposal itself, durably, before it offers it. So
-//!   its answer contains the proposal, or one of a greater ballot. If it has lost its own disk and rejoined since, it has
-//!   the proposal from another acceptor. A node that is a write quorum alone has no other acceptor: its disk may have
-//!   held the only copy of a decision, so it cannot rejoin.
-//! - *Ballots of the node.* Messages about them may still be on their way, but none is used twice. By rule 5 each was less
-//!   than 2²⁰ rounds above the promise of some other member, so it is below the promise of rule 4. A member that has lost
-//!   its disk since has learned the promises of all others, and promises no less than before.
+//! - *Promises.* The member may have sent accept requests in its ballot. Its response reports a
+//!   higher promise, so the node accepts nothing below that ballot.
+//! - *Acceptances.* The member may have learned a decision. A proposer durably accepts its own
+//!   proposal before sending it, so its response contains that proposal or a higher one. If it has
+//!   itself rejoined since, it has the proposal from another acceptor. A node that is a write
+//!   quorum by itself may have held the only copy of a decision, so it cannot rejoin.
+//! - *The node's own ballots.* Messages with them may still be in flight, but no ballot is reused.
+//!   By rule 5 each was less than 2²⁰ rounds above some peer's promise, so it is lower than the
+//!   promise of rule 4. A peer that has itself rejoined since has collected all other promises, so
+//!   its promise has not decreased.
 //!
-//! Two nodes that lost their disks at the same time wait for each other for ever, because neither knows the promises of
-//! the other.
+//! Two nodes that lose their storage at the same time wait for each other forever, because neither
+//! knows what the other promised.
 
 use alloc::vec::Vec;
 
@@ -42,10 +44,12 @@ use transport::NodeId;
 
 use crate::{Acceptor, Ballot, Proposal};
 
-/// The question of a node that lost its disk, and the answers, as a plain value.
+/// Collects the state of every other acceptor, for a node that has lost its stable storage.
 ///
-/// It is safe only among nodes that answer as those of [`Paxos`](crate::Paxos) do, and for an acceptor that then promises a
-/// far greater ballot, so that it uses none of its own again: see the rules at the top of `src/rejoin.rs`.
+/// This is safe only if peers respond as [`Paxos`](crate::Paxos) does: each first abandons its
+/// ballot and durably promises a higher one. The recovered acceptor must then promise a much higher
+/// ballot, so that it reuses none of its own. `src/rejoin.rs` has the rules and the safety
+/// argument.
 ///
 /// ```
 /// use paxos_core::{Ballot, Proposal, Rejoin};
@@ -66,28 +70,28 @@ use crate::{Acceptor, Ballot, Proposal};
 pub struct Rejoin<V> {
     id: NodeId,
     number: u64,
-    /// The nodes that have answered, sorted.
+    /// The members that have responded, sorted.
     answered: Vec<NodeId>,
-    /// The greatest promise among the answers.
+    /// The highest promise reported.
     promised: Option<Ballot>,
-    /// The proposal of the greatest ballot among the answers.
+    /// The highest-numbered proposal reported.
     accepted: Option<Proposal<V>>,
 }
 
 impl<V> Rejoin<V> {
-    /// Creates the question of the node `id`. No earlier question of that node had the same `number`.
+    /// Starts a rejoin of node `id`. `number` is a nonce that the node has never used before.
     #[must_use]
     pub const fn new(id: NodeId, number: u64) -> Self {
         Self { id, number, answered: Vec::new(), promised: None, accepted: None }
     }
 
-    /// The number of the question.
+    /// The nonce of the request.
     #[must_use]
     pub const fn number(&self) -> u64 {
         self.number
     }
 
-    /// Whether the answer of `node` is missing.
+    /// Whether `node` still has to respond.
     #[must_use]
     pub fn awaits(&self, node: NodeId, quorums: &QuorumSystem<NodeId>) -> bool {
         node != self.id && quorums.contains(&node) && self.answered.binary_search(&node).is_err()
@@ -95,11 +99,11 @@ impl<V> Rejoin<V> {
 }
 
 impl<V: PartialEq> Rejoin<V> {
-    /// Records the answer of `from`: its promise and its accepted proposal. The last missing answer returns the state in
-    /// which the node rejoins. It must be durable before the node uses it.
+    /// Records the promise and accepted proposal of `from`. The last missing response returns the
+    /// recovered acceptor, which must be durable before the node uses it.
     ///
-    /// An answer to another question is ignored, and so is a second one of the same node, one of an unknown node, and one
-    /// that no acceptor can give. O(nodes · log nodes).
+    /// Ignores responses with another nonce, duplicates, responses from non-members, and states
+    /// that no acceptor can have. O(nodes · log nodes).
     pub fn on_state(
         &mut self,
         from: NodeId,
@@ -125,7 +129,7 @@ impl<V: PartialEq> Rejoin<V> {
             return None;
         }
         let mut acceptor = Acceptor::new();
-        // An empty acceptor takes any proposal, and any promise that is not below it.
+        // An empty acceptor accepts any proposal, and then any promise that is not lower.
         if let Some(accepted) = self.accepted.take() {
             let _ = acceptor.accept(accepted);
         }

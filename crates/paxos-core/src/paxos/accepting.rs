@@ -1,4 +1,4 @@
-//! Accepting: the questions of peers.
+//! The node as an acceptor: handling of prepare and accept requests (phases 1b and 2b).
 
 use transport::{Context, NodeId, weakness};
 

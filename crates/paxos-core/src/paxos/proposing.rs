@@ -1,4 +1,4 @@
-//! Proposing: ballots from the first question to the decision, and the waits between them.
+//! The node as a proposer: phases 1a and 2a, backoff and retransmission.
 
 use core::mem;
 
@@ -9,12 +9,13 @@ use crate::{
     Acceptor, Ballot, Change, Mandate, Message, Proposal, Proposer, Record, Refusal, Value,
 };
 
-/// The most rounds by which one refusal can advance this node. A peer that has really promised a later one refuses
-/// again. A malicious one cannot use up the rounds with a few messages.
+/// The maximum number of rounds by which one nack advances this node, so that a faulty peer cannot
+/// exhaust the rounds with a few messages. An acceptor with a higher promise simply nacks again.
 const ROUNDS_PER_REFUSAL_MAX: u64 = 1 << 20;
 
 impl<V: Value> Paxos<V> {
-    /// Phase 1a: begins a ballot above all known ones. The node first persists its own promise.
+    /// Phase 1a: starts a ballot higher than all known ones. The node first persists its own
+    /// promise.
     pub(super) fn begin_ballot(&mut self, cx: &mut Context<'_, Self>) {
         let Some(ballot) = self.next_ballot() else {
             return self.stop_proposing(cx);
@@ -23,7 +24,7 @@ impl<V: Value> Paxos<V> {
             self.broadcast(&Message::Prepare { ballot }, cx);
             return self.back_off(cx);
         }
-        self.unheard = self.unheard.saturating_add(1);
+        self.unconfirmed = self.unconfirmed.saturating_add(1);
         if self.acceptor.prepare(ballot) != Ok(Change::New) {
             debug_assert!(false, "a ballot above the promise is promised");
             return;
@@ -51,7 +52,7 @@ impl<V: Value> Paxos<V> {
         Ballot::above(highest, self.config.id())
     }
 
-    /// The last round is used, so no request can succeed.
+    /// Fails all pending requests, because the rounds are exhausted.
     fn stop_proposing(&mut self, cx: &mut Context<'_, Self>) {
         self.rest(cx);
         self.give_up_all(Refusal::NoBallotLeft, cx);
@@ -76,8 +77,8 @@ impl<V: Value> Paxos<V> {
         }
     }
 
-    /// A read quorum has accepted nothing. This answers the requests to learn, and the oldest waiting proposal is
-    /// offered.
+    /// A read quorum has accepted nothing: completes `Learn` requests, and proposes the oldest
+    /// pending value.
     fn on_free(&mut self, cx: &mut Context<'_, Self>) {
         let Activity::Attempting(attempt) = &self.activity else {
             return;
@@ -88,7 +89,7 @@ impl<V: Value> Paxos<V> {
             return;
         };
         let ballot = attempt.proposer.ballot();
-        // The node's own acceptor will not accept, so asking others is pointless.
+        // The local acceptor would reject this ballot, so it has been preempted.
         if self.acceptor.promised() != Some(ballot) {
             return self.back_off(cx);
         }
@@ -102,7 +103,7 @@ impl<V: Value> Paxos<V> {
         }
     }
 
-    /// Phase 2a. The node first persists its own acceptance.
+    /// Phase 2a: sends the proposal. The node first persists its own acceptance.
     fn offer(&mut self, cx: &mut Context<'_, Self>) {
         let Activity::Attempting(attempt) = &mut self.activity else {
             return;
@@ -128,10 +129,10 @@ impl<V: Value> Paxos<V> {
         let (value, quorums) = (&offer.proposal.value, self.config.quorums());
         if self.learner.on_accepted(from, ballot, value, quorums) {
             let value = value.clone();
-            let news = Message::Decided { value: value.clone() };
+            let decided = Message::Decided { value: value.clone() };
             for &node in self.config.quorums().members() {
                 if node != self.config.id() {
-                    cx.send_early(node, news.clone());
+                    cx.send_early(node, decided.clone());
                 }
             }
             self.close(value, cx);
@@ -164,7 +165,8 @@ impl<V: Value> Paxos<V> {
         }
     }
 
-    /// The decision is known. The node persists it and informs its clients, and the other roles end.
+    /// Persists the decision, completes the pending requests, and ends the proposer and acceptor
+    /// roles.
     fn close(&mut self, value: V, cx: &mut Context<'_, Self>) {
         let keep_from = cx.last_token().next();
         cx.checkpoint(Record::Decided(value.clone()), keep_from);
@@ -175,15 +177,15 @@ impl<V: Value> Paxos<V> {
         self.answer_decided(&value, cx);
     }
 
-    /// A greater ballot was promised here, so the node's own ballot is unlikely to succeed.
+    /// Backs off if the local acceptor has promised a ballot higher than this node's own.
     pub(super) fn yield_to(&mut self, promised: Ballot, cx: &mut Context<'_, Self>) {
         if self.ballot().is_some_and(|ballot| ballot < promised) {
             self.back_off(cx);
         }
     }
 
-    /// Gives up the present ballot, and draws the wait before the next one. Competing proposers draw too, so one of
-    /// them eventually has enough time alone.
+    /// Abandons the current ballot and waits for a random time. Randomization eventually lets one
+    /// of several duelling proposers finish both phases.
     pub(super) fn back_off(&mut self, cx: &mut Context<'_, Self>) {
         let (min_ns, max_ns) = (self.config.backoff_min_ns, self.config.backoff_max_ns);
         let window_ns = 1_u64
@@ -196,7 +198,7 @@ impl<V: Value> Paxos<V> {
         self.activity = Activity::BackingOff { due };
     }
 
-    /// Stops proposing until a request arrives or the ask timer expires.
+    /// Stops proposing until a request arrives or the poll timer expires.
     pub(super) fn rest(&mut self, cx: &mut Context<'_, Self>) {
         self.failures = 0;
         let interval_ns = self.config.ask_interval_ns;
@@ -209,9 +211,9 @@ impl<V: Value> Paxos<V> {
         self.activity = Activity::Quiet { ask_due };
     }
 
-    /// The ask timer expired. If this node has accepted a value, it finishes it, because the proposer may have crashed.
-    /// Otherwise it asks a peer.
-    pub(super) fn look_around(&mut self, cx: &mut Context<'_, Self>) {
+    /// Handles the poll timer. A node that has accepted a value completes that proposal, because
+    /// its proposer may have crashed. Any other node polls a random peer.
+    pub(super) fn on_poll_timeout(&mut self, cx: &mut Context<'_, Self>) {
         if self.acceptor.accepted().is_some() && self.next_ballot().is_some() {
             return self.begin_ballot(cx);
         }
@@ -226,7 +228,7 @@ impl<V: Value> Paxos<V> {
         self.rest(cx);
     }
 
-    /// Asks the nodes that have not answered again, at growing intervals.
+    /// Retransmits to the acceptors that have not responded, with exponential backoff.
     pub(super) fn resend(&mut self, cx: &mut Context<'_, Self>) {
         let longest_ns = self.longest_wait_ns();
         let Activity::Attempting(attempt) = &mut self.activity else {

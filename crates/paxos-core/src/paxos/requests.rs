@@ -1,19 +1,22 @@
-//! Requests, from their arrival to their one final event.
+//! Client requests, from their arrival to their final event.
 //!
-//! | request | end |
+//! | request | final event |
 //! |---|---|
-//! | any | decided, once the node knows the decision |
-//! | learn | undecided, when a question or a ballot that began after it found a read quorum that had accepted nothing |
-//! | any, at a node that lost its disk | refused at once, until the node has rejoined |
-//! | one of a name that another waiting request has | refused at once, and the other continues |
-//! | proposal not yet offered, learn | refused, when patience ends |
-//! | proposal whose value was offered | unknown, when patience ends |
+//! | any | `Decided`, once the node learns the decision |
+//! | `Learn` | `Undecided`, when a later query or ballot finds a read quorum that has accepted nothing |
+//! | any, on a rejoining node | `Refused` immediately |
+//! | any, with the ID of a pending request | `Refused` immediately; the pending request continues |
+//! | `Learn`, or a proposal not yet sent to acceptors | `Refused` on timeout |
+//! | a proposal sent to acceptors | `Unknown` on timeout |
 //!
-//! `Undecided` is true at some moment between call and answer. The header of `asking.rs` proves it for a question. For a
-//! ballot: if a value was chosen in a lower ballot, a node
-//! of the read quorum accepted it. The node did not accept it before its promise, because the promise would contain the
-//! value, and not afterwards, because the promise forbids it. If a value was chosen in a greater ballot, a node of the
-//! read quorum accepted it after its promise, and so after the call. So nothing was chosen when the ballot began.
+//! `Undecided` is linearizable. `query.rs` has the argument for a query. For a ballot, any chosen
+//! value was accepted by some member of the read quorum:
+//!
+//! - In a lower ballot, that is impossible. An acceptance before the promise would have been
+//!   reported in it, and the promise forbids one afterwards.
+//! - In a higher ballot, the acceptance follows the promise, and therefore the request.
+//!
+//! So no value was chosen when the ballot started.
 
 use alloc::collections::VecDeque;
 use core::mem;
@@ -26,7 +29,7 @@ use crate::{Event, Refusal, Request, Value};
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Waiting<V> {
     id: RequestId,
-    /// The time at which patience ends.
+    /// The request's deadline.
     due: Time,
     want: Want<V>,
 }
@@ -35,17 +38,18 @@ pub(super) struct Waiting<V> {
 enum Want<V> {
     Propose {
         value: V,
-        /// Whether the value may have been offered to an acceptor.
+        /// Whether the value may have been sent to an acceptor.
         is_offered: bool,
     },
     Learn {
-        /// The number of ballots and questions that had begun when the request arrived. They give no information for it.
+        /// The number of ballots and queries started before the request arrived. Only later ones
+        /// can complete it.
         after: u64,
     },
 }
 
 impl<V: Value> Waiting<V> {
-    /// The value of a proposal. From now on it counts as offered.
+    /// Returns the value of a proposal, and marks it as sent.
     pub(super) fn take_turn(&mut self) -> Option<V> {
         match &mut self.want {
             Want::Propose { value, is_offered } => {
@@ -83,7 +87,7 @@ impl<V: Value> Paxos<V> {
         }
     }
 
-    /// The waiting state of the request, or the event that ends it at once.
+    /// Returns the state of a new pending request, or the event that completes it immediately.
     fn admit(&self, request: Request<V>) -> Result<(RequestId, Want<V>), Event<V>> {
         let id = request.id();
         if let Some(decided) = self.decided() {
@@ -125,15 +129,15 @@ impl<V: Value> Paxos<V> {
         }
     }
 
-    /// The time at which the first request is given up. Patience is the same for all requests and time does not go
-    /// back, so they wait in the order in which they are due.
-    pub(super) fn patience_due(&self) -> Option<Time> {
+    /// The earliest request deadline. All requests have the same timeout and time is monotonic, so
+    /// the queue is sorted by deadline.
+    pub(super) fn request_deadline(&self) -> Option<Time> {
         self.waiting.front().map(|waiting| waiting.due)
     }
 
-    /// Gives up the requests whose patience is over.
+    /// Fails the requests that have timed out.
     pub(super) fn expire(&mut self, cx: &mut Context<'_, Self>) {
-        while self.patience_due().is_some_and(|due| due <= cx.now())
+        while self.request_deadline().is_some_and(|due| due <= cx.now())
             && let Some(waiting) = self.waiting.pop_front()
         {
             cx.emit_early(waiting.give_up(Refusal::GaveUp));
@@ -146,8 +150,8 @@ impl<V: Value> Paxos<V> {
         }
     }
 
-    /// A ballot or question found a read quorum that had accepted nothing. This answers every request to learn that
-    /// arrived before it began.
+    /// Completes as `Undecided` every `Learn` request that arrived before the ballot or query
+    /// `begun` started.
     pub(super) fn answer_undecided(&mut self, begun: u64, cx: &mut Context<'_, Self>) {
         self.waiting.retain(|waiting| {
             let is_answered = matches!(waiting.want, Want::Learn { after } if after < begun);
@@ -163,7 +167,7 @@ impl<V: Value> Paxos<V> {
         waiting.any(|waiting| matches!(waiting.want, Want::Learn { .. }))
     }
 
-    /// Sends the decision to the client, and answers every waiting request.
+    /// Emits `Learned`, and completes every pending request.
     pub(super) fn answer_decided(&mut self, decided: &V, cx: &mut Context<'_, Self>) {
         let value = decided.clone();
         cx.emit_early(Event::Learned { value });

@@ -1,5 +1,4 @@
-//! What a decision costs, counted: messages, records, allocations. Exact, so that no change of the
-//! cost goes unnoticed.
+//! The exact cost of a decision in messages, records and allocations.
 
 use std::collections::VecDeque;
 
@@ -80,8 +79,8 @@ impl Loop {
     }
 }
 
-/// Two round trips and the news: 5 (n - 1) messages; a promise, an acceptance and the decision on
-/// every disk.
+/// Two round trips and the announcement: 5 (n - 1) messages. Every disk gets a promise, an
+/// acceptance and the decision.
 #[test]
 fn a_decision_costs_five_messages_a_peer_and_three_records_a_node() {
     for n in [1, 3, 5] {
@@ -112,7 +111,7 @@ fn a_decision_costs_few_allocations() {
     }
 }
 
-/// Questions that were asked before allocate nothing, and neither do those with a new ballot.
+/// Duplicate requests allocate nothing, and neither do those with a new ballot.
 #[test]
 fn an_acceptor_allocates_nothing() {
     let mut net = Loop::new(3);

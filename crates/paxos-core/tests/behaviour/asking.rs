@@ -1,4 +1,4 @@
-//! Requests to learn: they hear the truth, and cost nobody anything.
+//! `Learn` requests: their results are linearizable, and they do not delay proposals.
 
 use std::collections::BTreeMap;
 
@@ -54,7 +54,7 @@ impl Timed {
         self.net.advance(duration);
     }
 
-    /// Clients at these nodes ask again as soon as they are answered. How long a proposal at node 0 takes beside them.
+    /// The latency of a proposal at node 0 while clients at these nodes send `Learn` in a loop.
     fn decide_beside(&mut self, askers: &[u32]) -> Option<u64> {
         let mut questions: Vec<_> = askers.iter().map(|&id| (id, self.net.learn(id))).collect();
         let start = self.net.now().plus_nanos(100_000_000);
@@ -135,7 +135,7 @@ fn learning_finishes_what_may_be_chosen_and_nothing_else() {
     }
 }
 
-/// A question that began before may have been answered before a value was chosen.
+/// An earlier query may have been answered before a value was chosen.
 #[test]
 fn learning_is_not_answered_by_a_question_that_began_before() {
     let mut net = Net::new(5);

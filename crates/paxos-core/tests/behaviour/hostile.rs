@@ -1,5 +1,5 @@
-//! Input that no correct peer, client or world would give. Forged messages can break agreement; they
-//! must never make a node panic, forget a request, or hold more than its limits allow.
+//! Input that no correct peer, client or environment produces. Forged messages can break agreement,
+//! but must never make a node panic, lose a request or exceed its limits.
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ fn any_proposal(random: &mut Seeded) -> Proposal<u64> {
     Proposal { ballot: any_ballot(random), value: random.choose(3) }
 }
 
-/// Half of the messages talk about the ballot under way, or the question.
+/// Half of the messages refer to the current ballot or query.
 fn message(random: &mut Seeded, paxos: &Paxos<u64>, from: u32, question: u64) -> Message<u64> {
     let current = paxos.ballot().filter(|_| random.choose(2) == 0);
     let ballot = current.unwrap_or_else(|| any_ballot(random));
@@ -67,7 +67,7 @@ fn message(random: &mut Seeded, paxos: &Paxos<u64>, from: u32, question: u64) ->
     }
 }
 
-/// One node in an environment that keeps no rule. Not a `Cluster`, which keeps them all.
+/// One node in an environment that violates the contract, unlike `Cluster`.
 struct Victim {
     paxos: Paxos<u64>,
     effects: Effects<Paxos<u64>>,
@@ -75,7 +75,7 @@ struct Victim {
     now: Time,
     open: Vec<RequestId>,
     asked: u64,
-    /// The number of its newest question.
+    /// The number of its latest query.
     question: u64,
 }
 
@@ -162,7 +162,7 @@ impl Victim {
     }
 }
 
-/// A million steps and more, in lives of a hundred.
+/// Over a million steps, in runs of a hundred.
 #[test]
 fn forged_input_in_any_order_never_panics() {
     let mut random = Seeded::new(0xBAD);
@@ -174,7 +174,7 @@ fn forged_input_in_any_order_never_panics() {
         let config = config(n).replaces_lost_disk(has_lost_disk);
         victim.paxos = Paxos::recover(&config, Vec::new()).unwrap();
         for step in 0..STEPS_PER_LIFE {
-            // Half of the lives begin as they should.
+            // Half of the runs start correctly.
             let input = if step == 0 && life % 2 == 0 {
                 Input::Start
             } else {
@@ -240,7 +240,7 @@ fn the_longest_waits_do_not_overflow() {
     assert_eq!(victim.paxos.deadline(), None);
 }
 
-/// A flipped bit or a lie in a round: if it were believed, nobody could propose any more.
+/// A corrupt round must be ignored, or no node could propose again.
 #[test]
 fn a_round_beyond_the_last_is_ignored_and_counted() {
     let (ours, beyond) = (ballot(1, 0), |node| ballot(Ballot::ROUND_MAX + 1, node));
@@ -271,8 +271,7 @@ fn a_round_beyond_the_last_is_ignored_and_counted() {
     assert_eq!(victim.paxos.acceptor(), before.acceptor());
 }
 
-/// A refusal can name any round up to the last. One of them does not end the node's proposing, however
-/// late the round.
+/// A nack can report any valid round. A single one must not exhaust the node's ballots.
 #[test]
 fn refusals_do_not_use_up_the_rounds() {
     for round in [u64::MAX, Ballot::ROUND_MAX, Ballot::ROUND_MAX - 1, 1 << 30] {

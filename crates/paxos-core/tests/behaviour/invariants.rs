@@ -1,8 +1,8 @@
-//! The judges of other tests, judged: states that no correct run reaches are noticed, and states that
-//! only look odd are not.
+//! Tests of the invariant checks: they report unreachable states, and accept unusual but reachable
+//! ones.
 
 use crate::common::{ballot, majority, proposal};
-use paxos_core::invariants::{Broken, Ledger, decided_is_durable};
+use paxos_core::invariants::{InvariantChecker, InvariantViolation, decided_is_durable};
 use paxos_core::{Config, Paxos, Proposer, Record};
 use transport::{NodeId, Recover, Stored, Token};
 
@@ -25,8 +25,8 @@ fn nothing(node: u32) -> Paxos<u64> {
     holding(node, None)
 }
 
-/// Two nodes hold 7, of the ballots 1 and 3, and one holds 8, of ballot 2. No ballot was chosen: a read
-/// quorum without ballot 3 must propose 8.
+/// Two nodes hold 7, of the ballots 1 and 3, and one holds 8, of ballot 2. No ballot was chosen: a
+/// read quorum without ballot 3 must propose 8.
 #[test]
 fn equal_values_around_another_are_not_durable() {
     let nodes = [accepted(0, 1, 7), accepted(1, 3, 7), accepted(2, 2, 8)];
@@ -39,10 +39,10 @@ fn equal_values_around_another_are_not_durable() {
     let bound = proposer.proposal().map(|proposal| proposal.value);
     assert_eq!(bound, Some(8));
     let broken = decided_is_durable(&7, &nodes).unwrap_err();
-    assert_eq!(broken, Broken::DecidedIsDurable { copies: 2 });
+    assert_eq!(broken, InvariantViolation::DecidedIsDurable { copies: 2 });
 }
 
-/// What a read quorum can be bound to, whichever of these it meets, tells whether 7 is safe.
+/// 7 is safe only if every read quorum would adopt it.
 #[test]
 fn a_decision_is_durable_where_no_later_ballot_can_choose_another_value() {
     let safe = [
@@ -69,7 +69,8 @@ fn a_decision_is_durable_where_no_later_ballot_can_choose_another_value() {
     assert!(decided_is_durable::<u64>(&7, []).is_err());
 }
 
-/// A node that waits for the state of all others can neither promise to a later ballot nor tell it the decision.
+/// A node that waits for the state of all others can neither promise to a later ballot nor tell it
+/// the decision.
 #[test]
 fn a_decision_is_durable_while_its_last_holders_can_tell_a_node_without_its_disk() {
     let rejoining = |node| {
@@ -82,33 +83,33 @@ fn a_decision_is_durable_while_its_last_holders_can_tell_a_node_without_its_disk
     assert!(decided_is_durable(&7, &outbid).is_err());
     let gone = [nothing(0), rejoining(1), rejoining(2)];
     let broken = decided_is_durable(&7, &gone).unwrap_err();
-    assert_eq!(broken, Broken::DecidedIsDurable { copies: 0 });
+    assert_eq!(broken, InvariantViolation::DecidedIsDurable { copies: 0 });
 }
 
 /// *Paxos Made Simple*, §2.2: a value is chosen when a quorum has accepted one ballot.
 #[test]
 fn a_decision_without_a_chosen_ballot_is_noticed() {
-    let mut ledger = Ledger::new();
-    ledger.propose(7);
+    let mut checker = InvariantChecker::new();
+    checker.propose(7);
     for node in [accepted(0, 1, 7), accepted(1, 3, 7)] {
-        ledger.observe(&node).unwrap();
+        checker.observe(&node).unwrap();
     }
-    let mut early = ledger.clone();
+    let mut early = checker.clone();
     let node = NodeId(1);
-    assert_eq!(early.observe(&knows(1, 7)), Err(Broken::NotChosen { node }));
-    // An acceptance that was pushed out, or whose node is down, has been all the same.
-    ledger.observe(&accepted(0, 3, 7)).unwrap();
-    ledger.forget(NodeId(0));
-    assert_eq!(ledger.observe(&knows(1, 7)), Ok(()));
+    assert_eq!(early.observe(&knows(1, 7)), Err(InvariantViolation::NotChosen { node }));
+    // An acceptance still counts after it is superseded, or its node crashes.
+    checker.observe(&accepted(0, 3, 7)).unwrap();
+    checker.forget(NodeId(0));
+    assert_eq!(checker.observe(&knows(1, 7)), Ok(()));
 }
 
 #[test]
 fn a_value_that_nobody_proposed_is_noticed() {
-    let mut ledger = Ledger::new();
-    ledger.propose(8);
+    let mut checker = InvariantChecker::new();
+    checker.propose(8);
     let node = NodeId(0);
-    let broken = ledger.observe(&accepted(0, 1, 7)).unwrap_err();
-    assert_eq!(broken, Broken::Validity { node });
-    ledger.propose(7);
-    assert_eq!(ledger.observe(&accepted(0, 1, 7)), Ok(()));
+    let broken = checker.observe(&accepted(0, 1, 7)).unwrap_err();
+    assert_eq!(broken, InvariantViolation::Validity { node });
+    checker.propose(7);
+    assert_eq!(checker.observe(&accepted(0, 1, 7)), Ok(()));
 }

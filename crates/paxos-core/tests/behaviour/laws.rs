@@ -1,4 +1,4 @@
-//! Laws of the plain values, for inputs that quickcheck draws from a fixed seed.
+//! Property tests of the acceptor, proposer and learner, with quickcheck and a fixed seed.
 
 use paxos_core::{Acceptor, Ballot, Change, Learner, Mandate, Proposal, Proposer};
 use quickcheck::{Gen, QuickCheck, Testable};
@@ -35,7 +35,7 @@ fn the_next_ballot_is_the_least_above_and_belongs_to_its_node() {
 
 type Question = (bool, (u8, u8));
 
-/// The promise never falls, the accepted ballot never falls, and a repeated question changes nothing.
+/// The promise and the accepted ballot never decrease, and a duplicate request changes nothing.
 #[test]
 fn an_acceptor_only_rises() {
     fn property(questions: Vec<Question>) -> bool {

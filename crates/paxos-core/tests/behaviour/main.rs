@@ -1,4 +1,4 @@
-//! What the crate promises, a subject a module, in one program so that it is built and linked once.
+//! Behaviour tests, one module per subject, in one test binary so that they are linked once.
 
 mod allocations;
 mod asking;

@@ -1,4 +1,4 @@
-//! How requests end: each once, and each with the truth.
+//! Request outcomes: every request completes once, with a correct result.
 
 use std::time::Duration;
 
@@ -9,8 +9,8 @@ use quorum::QuorumSystem;
 use transport::cluster::Cluster;
 use transport::{Bytes, Ends, NodeId, RequestId};
 
-/// Three networks on which another implementation (haraldng/omnipaxos 0.2.4, one proposal at a node
-/// that does not lead) ended with the value, with the value twice, and with nothing and no word.
+/// Three networks on which another implementation (haraldng/omnipaxos 0.2.4, one proposal at a
+/// follower) decided the value once, decided it twice, and dropped it silently.
 mod one_proposal_at_one_node {
     use super::*;
 
@@ -79,7 +79,7 @@ fn clusters_of_every_size_decide() {
     }
 }
 
-/// Flexible Paxos: only a read quorum and a write quorum have to meet.
+/// Flexible Paxos: only phase 1 and phase 2 quorums have to intersect.
 #[test]
 fn two_acceptances_decide_where_four_promises_are_asked_for() {
     let quorums = QuorumSystem::flexible((0..5).map(NodeId), 4, 2).unwrap();
@@ -205,7 +205,7 @@ fn without_a_ballot_left_requests_are_refused() {
     assert_eq!(net.node(2).ballot(), Some(crate::common::ballot(Ballot::ROUND_MAX, 2)));
 }
 
-/// An attempt in phase 1 is for the clients who wait, or for what is accepted here.
+/// Phase 1 continues only for pending requests, or for a locally accepted value.
 #[test]
 fn an_attempt_that_nobody_waits_for_rests() {
     let mut net = Net::new(3);
@@ -215,7 +215,7 @@ fn an_attempt_that_nobody_waits_for_rests() {
     assert_eq!(net.ending(request), Some(Ending::Refused(Refusal::GaveUp)), "nobody answered");
     assert_eq!(net.node(0).phase(), Phase::Quiet);
     assert_eq!(net.node(0).attempts(), 1);
-    // It goes on looking around, and takes the next request.
+    // It keeps polling, and accepts the next request.
     net.heal();
     let request = net.propose(0);
     net.run_ms(1_000);

@@ -1,4 +1,4 @@
-//! Recovery: a node is what its records say, and records that no node writes are refused.
+//! Recovery: records restore the durable state, and impossible records are rejected.
 
 use crate::common::{Net, ballot, majority, proposal};
 use paxos_core::{Ballot, Config, Paxos, Phase, Record, RecoverError};
@@ -79,8 +79,8 @@ fn records_that_no_node_writes_are_refused() {
     }
 }
 
-/// A crash keeps some first part of what was not yet safe: each of them is a node. (The cluster
-/// compares what recovers with its own reading of the disk.)
+/// A crash keeps a prefix of the unsynced records, and every prefix must recover. The cluster
+/// compares the result with its own reading of the disk.
 #[test]
 fn every_crash_point_recovers_what_was_durable() {
     for records_max in [1, 2, 3, 64] {
@@ -88,7 +88,7 @@ fn every_crash_point_recovers_what_was_durable() {
             let change = |config: Config| config.records_max(records_max).unwrap();
             let mut net = Net::seeded(majority(3), 1, change);
             net.sync_at_once(false);
-            net.monitor.ledger.propose(7);
+            net.monitor.checker.propose(7);
             for round in 1..=3 {
                 let (prepare, accept) = (ballot(round, 1), proposal(round, 1, 7));
                 net.hear(0, 1, paxos_core::Message::Prepare { ballot: prepare });

@@ -1,5 +1,5 @@
-//! Lost disks: a node that returns keeps the promises and acceptances that it has forgotten, and one that does not know
-//! of its loss stops.
+//! Storage loss: a rejoined node honours its forgotten promises and acceptances, and a node with an
+//! undeclared loss stops.
 
 use crate::common::clients::Ending;
 use crate::common::{Net, ballot, majority, proposal};
@@ -13,7 +13,8 @@ const SKIPPED: u64 = 1 << 20;
 const EARLY: u64 = 1 << 30;
 const LATE: u64 = EARLY + 4 * SKIPPED;
 
-/// Three nodes that may lose their disks. Node 1 has begun greater ballots than the others, and they heard of none.
+/// Three nodes that may lose their disks. Node 1 has begun higher ballots than the others, and they
+/// heard of none.
 fn three() -> Net {
     let first = |id| ballot(if id == 1 { LATE } else { EARLY }, id);
     Net::replaceable(majority(3), 1, |config| config, first)
@@ -33,8 +34,8 @@ fn replace(net: &mut Net, id: u32) {
     assert_eq!(net.node(id).phase(), Phase::Quiet);
 }
 
-/// A node that is far ahead of the others, and one that has returned, begin no ballot before another member has promised
-/// as much.
+/// A node that is far ahead of the others, and one that has returned, begin no ballot before
+/// another member has promised as much.
 fn propose_once_heard(net: &mut Net, id: u32, peer: u32) -> RequestId {
     let request = net.propose(id);
     assert_eq!(net.node(id).phase(), Phase::BackingOff);
@@ -45,7 +46,7 @@ fn propose_once_heard(net: &mut Net, id: u32, peer: u32) -> RequestId {
     request
 }
 
-/// Node 1 asks for a promise, and node 2 gives it. The promise is still under way.
+/// Node 1 asks for a promise, and node 2 gives it. The promise is still in flight.
 fn delayed_promise(net: &mut Net) -> (RequestId, Message<u64>) {
     let request = propose_once_heard(net, 1, 2);
     net.pass(1, 2);
@@ -77,7 +78,8 @@ fn a_promise_delayed_across_the_loss_is_kept() {
     net.check_end();
 }
 
-/// A member that has answered gives up its ballot, and with it every promise that it has counted or will receive.
+/// A member that has answered gives up its ballot, and with it every promise that it has counted or
+/// will receive.
 #[test]
 fn a_promise_from_before_the_loss_does_not_count_after_the_return() {
     let mut net = three();
@@ -88,7 +90,8 @@ fn a_promise_from_before_the_loss_does_not_count_after_the_return() {
     assert_eq!(net.node(1).phase(), Phase::BackingOff);
 }
 
-/// Node 1 offers a value, and node 2 accepts it. The acceptance is still under way, so no node knows the decision.
+/// Node 1 offers a value, and node 2 accepts it. The acceptance is still in flight, so no node
+/// knows the decision.
 fn delayed_acceptance(net: &mut Net) -> (RequestId, Message<u64>) {
     let request = propose_once_heard(net, 1, 2);
     net.pass(1, 2);
@@ -190,7 +193,7 @@ fn a_returning_node_answers_and_promises_nothing() {
     assert_eq!(net.node(2).acceptor().promised(), None);
 }
 
-/// After a second loss the answers to the first return say too little.
+/// After a second loss, the responses to the first rejoin are stale.
 #[test]
 fn an_answer_to_an_earlier_return_does_not_count() {
     let mut net = three();
@@ -214,7 +217,7 @@ fn an_answer_to_an_earlier_return_does_not_count() {
     assert!(net.node(2).awaited().eq([NodeId(0), NodeId(1)]));
 }
 
-/// A repeated or late question changes nothing at the member that answers it.
+/// A duplicate or delayed request changes nothing at the responder.
 #[test]
 fn a_late_question_does_no_harm() {
     let mut net = three();
@@ -277,7 +280,8 @@ fn a_decision_ends_a_return_at_once() {
     net.check_end();
 }
 
-/// With read quorums of one node a proposal needs no promise, so no other member may know its ballot.
+/// With read quorums of one node a proposal needs no promise, so no other member may know its
+/// ballot.
 #[test]
 fn a_ballot_from_before_the_loss_is_not_used_again() {
     let quorums = QuorumSystem::flexible((0..3).map(NodeId), 1, 3).unwrap();
@@ -320,8 +324,8 @@ fn a_second_loss_uses_no_ballot_of_the_first_return_again() {
     assert_eq!(net.ending(request), Some(Ending::Decided(request.0, true)));
 }
 
-/// Found by the simulator, on two nodes that lost one disk after the other. Each question of an earlier return made the
-/// member skip rounds, so that the others knew nothing near its next ballot.
+/// Found by the simulator, on two nodes that lost their disks in turn. Each request of an earlier
+/// rejoin made the member skip rounds, until its next ballot was far above every peer's promise.
 #[test]
 fn late_questions_take_no_member_out_of_reach() {
     let mut net = three();
@@ -345,8 +349,8 @@ fn late_questions_take_no_member_out_of_reach() {
     net.check_end();
 }
 
-/// Alone for long, a node repeats its last ballot instead of beginning ever later ones, which it might use again after a
-/// loss of its disk.
+/// Alone for long, a node repeats its last ballot instead of beginning ever later ones, which it
+/// might use again after a loss of its disk.
 #[test]
 fn a_node_that_nobody_hears_begins_a_bounded_number_of_ballots() {
     let first = |id| ballot(if id == 1 { SKIPPED } else { 1 }, id);
@@ -386,7 +390,8 @@ fn a_node_that_decides_alone_does_not_return() {
     }
 }
 
-/// A disk was replaced without the setting. Each of these messages names a ballot that the node has used before.
+/// A disk was replaced without the setting. Each of these messages names a ballot that the node has
+/// used before.
 #[test]
 fn a_node_that_meets_unknown_ballots_of_its_own_stops() {
     let (own, ours, theirs) = (ballot(7, 0), ballot(1, 0), ballot(8, 1));
@@ -421,7 +426,7 @@ fn a_node_that_meets_unknown_ballots_of_its_own_stops() {
     }
 }
 
-/// The same as a story: the node proposes again, and the member that knows its former ballot refuses.
+/// The same, end to end: the node proposes again, and a member that knows its former ballot nacks.
 #[test]
 fn a_lost_disk_is_noticed_by_a_refusal() {
     let mut net = Net::new(3);
@@ -439,7 +444,7 @@ fn a_lost_disk_is_noticed_by_a_refusal() {
     net.pass(1, 0);
     let refusal = Refusal::RecordsLost;
     assert_eq!(net.ending(request), Some(Ending::Refused(refusal)));
-    // A decision is true for everybody.
+    // It can still learn the decision.
     let decided = net.propose(1);
     net.run_ms(1_000);
     let value = decided.0;

@@ -1,4 +1,4 @@
-//! Everything that travels or is stored survives serde.
+//! Serde round trips of messages, records, requests and events.
 #![cfg(feature = "serde")]
 
 use crate::common::{ballot, majority, proposal};
@@ -104,7 +104,8 @@ fn the_largest_value_fits_the_frame_and_the_record_that_the_configuration_names(
     }
 }
 
-/// Records and messages of an earlier version, byte by byte. New variants stand at the end, so these never change.
+/// Records and messages of an earlier version, byte by byte. New variants stand at the end, so
+/// these never change.
 #[test]
 fn records_and_messages_of_earlier_versions_are_read() {
     let (b, accepted) = (ballot(4, 2), Some(proposal(3, 1, 7)));

@@ -1,5 +1,5 @@
-//! The sentences of the papers, and the bugs that happened to somebody, each with its source. Issue
-//! numbers are of the repositories named.
+//! Statements of the papers, and regression tests for bugs of other implementations, each with its
+//! source.
 
 use crate::common::clients::Ending;
 use crate::common::{Net, ballot, majority, proposal};
@@ -31,8 +31,8 @@ fn next_ballot(net: &mut Net, id: u32) -> Ballot {
     panic!("node {id} begins no ballot");
 }
 
-/// luohaha/MyPaxos#18: a promise of an older ballot was added to the new quorum, and two values were
-/// chosen.
+/// luohaha/MyPaxos#18: a promise of an older ballot was added to the new quorum, and two values
+/// were chosen.
 #[test]
 fn a_stale_promise_is_never_counted() {
     let mut proposer = Proposer::<u64>::new(ballot(2, 0));
@@ -66,7 +66,7 @@ fn promises_to_the_ballot_before_do_not_let_a_node_offer() {
     assert_eq!(net.node(0).phase(), Phase::Preparing);
 }
 
-/// A duplicate is no second voice. (Networks repeat messages; *The Part-Time Parliament* §2.1.)
+/// A duplicate response counts once (*The Part-Time Parliament*, §2.1).
 #[test]
 fn a_repeated_answer_counts_once() {
     let quorums = majority(5);
@@ -120,7 +120,7 @@ fn an_acceptor_accepts_nothing_below_its_promise() {
     assert_eq!(acceptor.accepted(), None);
 }
 
-/// luohaha/MyPaxos#19: an accept of a greater ballot than the promised one was refused. And
+/// luohaha/MyPaxos#19: an accept of a higher ballot than the promised one was rejected. And
 /// apache/cassandra#1327: does accepting have to raise the promise? It does here: a lower accept
 /// would otherwise replace the proposal.
 #[test]
@@ -158,8 +158,8 @@ fn a_decision_is_never_overwritten() {
     assert_eq!(learner.decided(), Some(&7));
 }
 
-/// Tencent/phxpaxos#145: may a proposer use a ballot again after a restart? Not here: its own promise
-/// is durable before the ballot is told.
+/// Tencent/phxpaxos#145: a proposer must not reuse a ballot after a restart. Its own promise is
+/// durable before the ballot is sent.
 #[test]
 fn a_ballot_is_not_used_again_after_a_restart() {
     let mut net = Net::new(3);
@@ -213,7 +213,7 @@ fn a_promise_is_not_told_before_it_is_durable() {
 #[test]
 fn an_acceptance_is_not_told_before_it_is_durable_and_survives_a_crash() {
     let mut net = Net::new(3);
-    net.monitor.ledger.propose(7);
+    net.monitor.checker.propose(7);
     net.sync_at_once(false);
     let accept = || Message::Accept(proposal(1, 1, 7));
     assert_eq!(net.hear(0, 1, accept()), []);
@@ -265,8 +265,8 @@ fn answers_from_before_a_restart_change_nothing() {
     assert_eq!(*net.node(0), before);
 }
 
-/// Tencent/phxpaxos#158: a mode that ignored messages did not ignore timeouts. Here whoever knows the
-/// decision has no timer left, and answers every question with it.
+/// Tencent/phxpaxos#158: a mode that ignored messages did not ignore timeouts. Here whoever knows
+/// the decision has no timer left, and answers every question with it.
 #[test]
 fn who_knows_the_decision_is_done_with_everything_else() {
     let mut net = Net::new(3);
@@ -309,7 +309,8 @@ fn a_question_about_somebody_elses_ballot_is_ignored() {
     assert_eq!(net.node(0).acceptor().promised(), None);
 }
 
-/// *Paxos Made Simple* §2.4: two proposers can outbid each other for ever. A drawn wait ends that.
+/// *Paxos Made Simple* §2.4: duelling proposers can preempt each other forever. Random backoff ends
+/// that.
 #[test]
 fn duelling_proposers_make_progress() {
     for n in [2, 3, 5] {
@@ -327,7 +328,7 @@ fn duelling_proposers_make_progress() {
     }
 }
 
-/// The refusal names the greater ballot, so the next attempt is above it at once.
+/// The rejection names the higher ballot, so the next attempt is above it at once.
 #[test]
 fn a_refused_proposer_goes_above_the_ballot_that_outbid_it() {
     let mut net = Net::new(3);
@@ -339,7 +340,7 @@ fn a_refused_proposer_goes_above_the_ballot_that_outbid_it() {
     assert_eq!(next_ballot(&mut net, 0), ballot(42, 0));
 }
 
-/// The wait is bounded however often a node is outbid.
+/// The wait is bounded however often a node is preempted.
 #[test]
 fn back_off_grows_to_its_bound_and_no_further() {
     let mut net = Net::new(3);
@@ -355,7 +356,7 @@ fn back_off_grows_to_its_bound_and_no_further() {
         assert!(wait.as_millis() <= 1_010, "{wait:?} in round {round}");
         net.time_out(0);
         if net.node(0).phase() == Phase::BackingOff {
-            // It was patience that ended.
+            // The request timed out.
             net.propose(0);
             net.time_out(0);
         }
@@ -376,7 +377,7 @@ impl Choose for Extreme {
     }
 }
 
-/// The waits of a node that is outbid in every ballot, in milliseconds, rounded up.
+/// The waits of a node that is preempted in every ballot, in milliseconds, rounded up.
 fn waits_when_outbid(is_last: bool) -> Vec<u128> {
     let millis = Duration::from_millis;
     let config = Config::new(NodeId(0), majority(3)).unwrap();
@@ -469,7 +470,7 @@ fn what_a_lost_proposer_left_behind_is_finished_by_others() {
 #[test]
 fn checkpoints_bound_the_log_of_endless_ballots() {
     let mut net = Net::seeded(majority(3), 1, |config| config.records_max(8).unwrap());
-    net.monitor.ledger.propose(7);
+    net.monitor.checker.propose(7);
     net.hear(0, 1, Message::Accept(proposal(1, 1, 7)));
     for round in 2..500 {
         let ballot = ballot(round, 1);

@@ -1,6 +1,5 @@
-//! Every interleaving of small cases, with the roles as nodes of their own: messages may be lost, repeated
-//! and overtaken, and no two values are ever chosen. The exact number of states is asserted, so that
-//! no change of the roles goes unnoticed.
+//! Model checking of the three roles with message loss, duplication and reordering: at most one
+//! value is chosen. The exact state counts are asserted, to detect any change of the protocol.
 
 use core::convert::Infallible;
 use std::cell::RefCell;
@@ -22,7 +21,7 @@ enum Letter {
     Accepted(Ballot, u8),
 }
 
-/// Acceptors have the names of the members. Each ballot has a proposer of its own, and proposes its place.
+/// Acceptors have the members' IDs. Each ballot has its own proposer, which proposes its index.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 enum Role {
     Acceptor(Acceptor<u8>),
@@ -113,7 +112,7 @@ fn chosen(view: &View<'_, Role, ()>, quorums: &QuorumSystem<NodeId>) -> BTreeSet
     chosen.map(|(value, _)| value).collect()
 }
 
-/// The decisions of a learner that hears the letters in this order, and in the opposite one.
+/// The decisions of a learner that receives the messages in this order, and in reverse.
 fn learned(view: &View<'_, Role, ()>, quorums: &QuorumSystem<NodeId>) -> [Option<u8>; 2] {
     let mut letters: Vec<_> = view.messages().collect();
     [(); 2].map(|()| {
@@ -128,7 +127,7 @@ fn learned(view: &View<'_, Role, ()>, quorums: &QuorumSystem<NodeId>) -> [Option
     })
 }
 
-/// Visits everything that can be reached; every state keeps the promises.
+/// Checks the invariants in every reachable state.
 fn explore(quorums: QuorumSystem<NodeId>, ballots: &[Ballot]) -> Found {
     let (quorums, found) = (Rc::new(quorums), Rc::new(RefCell::new((BTreeSet::new(), 0))));
     let mut roles: BTreeMap<NodeId, Role> = BTreeMap::new();

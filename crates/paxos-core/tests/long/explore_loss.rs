@@ -1,9 +1,9 @@
-//! Every interleaving of small cases in which nodes lose their disks and rejoin, with the roles as plain values. The
-//! network is that of `explore.rs`: a message can arrive at any later time, before and after the loss, again and again.
+//! Model checking of storage loss and the rejoin protocol. As in `explore.rs`, a message can be
+//! delivered at any later time and any number of times, before and after the loss.
 //!
-//! Two shortcuts lose no case. A proposer takes the promises that it counts in one step, because it does nothing before
-//! the last one. An answer to the returning node arrives as soon as it is given, because that node does nothing before
-//! the last one either.
+//! Two reductions preserve all behaviours. A proposer receives its quorum of promises in one step,
+//! because it does nothing before the last one. For the same reason, a response to a rejoining node
+//! is delivered immediately.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
 
@@ -38,7 +38,8 @@ struct World {
 
 struct Case {
     quorums: QuorumSystem<NodeId>,
-    /// In each of them the place in this list is proposed. A node begins a ballot on its old or its new disk.
+    /// Each ballot proposes its index in this list. A node starts a ballot on its old or its new
+    /// disk.
     ballots: Vec<(Ballot, Disk)>,
     /// The nodes that can lose their disks, each once.
     losers: Vec<NodeId>,
@@ -80,7 +81,7 @@ impl Case {
         Some(world)
     }
 
-    /// The world after this letter changed this acceptor, or got a new answer from it.
+    /// The state after this message changed the acceptor, or produced a new response.
     fn to_acceptor(&self, world: &World, letter: &Letter, node: NodeId) -> Option<World> {
         if matches!(world.disks[node.0 as usize], Disk::Lost(_)) {
             return None;
@@ -145,7 +146,7 @@ impl Case {
         pairs.filter_map(|pair| self.offer(world, place, pair)).collect()
     }
 
-    /// Letters without any further effect would only distinguish equal worlds.
+    /// Messages without further effect would only distinguish equivalent states.
     fn tidy(&self, world: &mut World) {
         for place in 0..self.ballots.len() {
             let ballot = self.ballots[place].0;

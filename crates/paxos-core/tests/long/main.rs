@@ -1,4 +1,4 @@
-//! Clusters under random schedules, and every order of the messages of small ones.
+//! Long tests: random schedules, and model checking of small clusters.
 
 #[path = "../behaviour/common/mod.rs"]
 mod common;

@@ -1,5 +1,5 @@
-//! Seeded schedules: faults of every kind, then a healed phase in which the cluster must make
-//! progress. Schedules are numbered; a failure names its number. `PAXOS_SEED=17` adds to them all.
+//! Random schedules with fault injection, followed by a fault-free phase in which the cluster must
+//! make progress. A failure prints the schedule's number. `PAXOS_SEED=17` offsets all seeds.
 
 use std::time::Duration;
 
@@ -70,8 +70,8 @@ fn play(net: &mut Net, random: &mut Seeded, trouble: u64) {
     }
 }
 
-/// A node loses its disk, unless another node has no records either: then neither could rejoin. The messages under way
-/// arrive once more at any later time.
+/// A node loses its disk, unless another node has no records either: then neither could rejoin. The
+/// messages in flight arrive once more at any later time.
 fn lose_disk(net: &mut Net, random: &mut Seeded, late: &mut Vec<Envelope<Message<u64>>>) -> bool {
     let id = random.choose(u64::from(net.ids().end)) as u32;
     let mut others = net.nodes().iter().filter(|(node, _)| node.0 != id);
@@ -120,8 +120,8 @@ fn survive(quorums: &QuorumSystem<NodeId>, seed: u64, may_lose_disks: bool, reac
     recover(&mut net);
 }
 
-/// Faults stop. Within bounded time every request has ended; what anybody had accepted is decided and
-/// everybody knows; and a new proposal is answered.
+/// Faults stop. Within bounded time every request has ended; what anybody had accepted is decided
+/// and everybody knows; and a new proposal is answered.
 fn recover(net: &mut Net) {
     net.heal();
     net.sync_at_once(true);

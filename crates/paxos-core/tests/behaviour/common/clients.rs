@@ -1,4 +1,4 @@
-//! What clients asked and heard, and the promises made to them.
+//! Test clients: their requests, their responses, and the checks of these.
 
 use std::collections::BTreeMap;
 
@@ -66,7 +66,7 @@ impl Clients {
         open
     }
 
-    /// Judges one event of a node, by the value that has been chosen if one has.
+    /// Checks one event of a node against the chosen value, if there is one.
     pub(crate) fn hear(&mut self, node: NodeId, event: &Event<u64>, chosen: Option<u64>) {
         match event {
             Event::Learned { value } => assert_eq!(Some(*value), chosen),
@@ -97,7 +97,7 @@ impl Clients {
         }
     }
 
-    /// The values of proposals that were refused.
+    /// The values of proposals that were rejected.
     pub(crate) fn refused(&self) -> impl Iterator<Item = u64> + '_ {
         let refused = |ending: &Ending| matches!(ending, Ending::Refused(_));
         let ended = self.ended.iter();

@@ -1,5 +1,5 @@
-//! A cluster for tests that read like stories: [`Cluster`] of the crate `transport` with nodes 0 to
-//! n - 1 and verbs of Paxos. [`Observer`] checks every step.
+//! The test cluster: `transport`'s [`Cluster`] with nodes 0 to n - 1 and helpers for Paxos.
+//! [`Observer`] checks every step.
 #![allow(dead_code, reason = "each test program uses its own part")]
 
 pub(crate) mod clients;
@@ -70,7 +70,8 @@ impl Net {
 
 // Losing disks.
 impl Net {
-    /// Nodes that may lose their disks and rejoin. Each begins with a promise in its log, because an empty one is lost.
+    /// Nodes that may lose their disks and rejoin. Each begins with a promise in its log, because
+    /// an empty one is lost.
     pub(crate) fn replaceable(
         quorums: QuorumSystem<NodeId>,
         seed: u64,
@@ -125,7 +126,7 @@ impl Net {
         self.monitor.chosen
     }
 
-    /// Everything that must hold at the end of a story.
+    /// The checks at the end of a test.
     pub(crate) fn check_end(&self) {
         let offered = self.monitor.offered();
         for value in self.monitor.clients.refused() {
@@ -136,7 +137,7 @@ impl Net {
             Paxos::recover(node.config(), records).unwrap()
         });
         let recovered: Vec<Node> = recovered.collect();
-        if let Some(value) = self.monitor.ledger.decided() {
+        if let Some(value) = self.monitor.checker.decided() {
             assert_eq!(Some(*value), self.chosen());
             decided_is_durable(value, &recovered).unwrap();
         }
@@ -163,12 +164,12 @@ impl Net {
 
 // The network.
 impl Net {
-    /// Delivers the message at this place of the wire, unless its link is cut.
+    /// Delivers the in-flight message with this index, unless its link is cut.
     pub(crate) fn deliver(&mut self, place: usize) {
         self.0.deliver(place).unwrap();
     }
 
-    /// Delivers, in order, until nothing is under way. No node wakes up.
+    /// Delivers, in order, until nothing is in flight. No node wakes up.
     pub(crate) fn deliver_all(&mut self) {
         self.0.deliver_all().unwrap();
     }
@@ -186,7 +187,7 @@ impl Net {
         self.0.take(NodeId(from), NodeId(to))
     }
 
-    /// A node hears a message that need not have been sent; the answers to its sender.
+    /// Injects a message, and returns the responses to its sender.
     pub(crate) fn hear(&mut self, to: u32, from: u32, message: Message<u64>) -> Vec<Message<u64>> {
         self.0.hear(NodeId(to), NodeId(from), message).unwrap()
     }
@@ -230,7 +231,7 @@ impl Net {
     pub(crate) fn propose(&mut self, id: u32) -> RequestId {
         let request = self.ask(id, false);
         let value = request.0;
-        self.monitor.ledger.propose(value);
+        self.monitor.checker.propose(value);
         let propose = Request::Propose { id: request, value };
         self.0.request(NodeId(id), propose).unwrap();
         request

@@ -1,8 +1,8 @@
-//! The checks of every step, whatever a test tells.
+//! The invariant checks that run after every step of every test.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use paxos_core::invariants::{Ledger, agreement, one_value_a_ballot};
+use paxos_core::invariants::{InvariantChecker, agreement, one_value_a_ballot};
 use paxos_core::{Ballot, Event, Message, Proposal, Record};
 use quorum::QuorumSystem;
 use transport::cluster::{self, Monitor, Nodes};
@@ -12,10 +12,10 @@ use super::Node;
 use super::clients::Clients;
 
 /// Checks the exported invariants; that no message leaves a node before its disk holds the reported
-/// state; that every request ends once, with a true result. It reads from the disks alone which value
-/// is chosen.
+/// state; that every request ends once, with a true result. It reads from the disks alone which
+/// value is chosen.
 pub(crate) struct Observer {
-    pub(crate) ledger: Ledger<u64>,
+    pub(crate) checker: InvariantChecker<u64>,
     pub(crate) clients: Clients,
     /// The value that a write quorum of disks has accepted in one ballot.
     pub(crate) chosen: Option<u64>,
@@ -24,7 +24,8 @@ pub(crate) struct Observer {
     quorums: QuorumSystem<NodeId>,
     /// The value of each ballot, and the nodes that ever had accepted it durably.
     acceptances: BTreeMap<Ballot, (u64, BTreeSet<NodeId>)>,
-    /// The ballots whose owner lost its disk before they were chosen. Their acceptances are not counted any more.
+    /// The ballots whose owner lost its disk before they were chosen. Their acceptances are not
+    /// counted any more.
     orphans: BTreeSet<Ballot>,
     durable: BTreeMap<NodeId, Durable>,
 }
@@ -40,7 +41,7 @@ struct Durable {
 impl Observer {
     pub(crate) fn new(quorums: QuorumSystem<NodeId>) -> Self {
         Self {
-            ledger: Ledger::new(),
+            checker: InvariantChecker::new(),
             clients: Clients::default(),
             chosen: None,
             longest_log: 0,
@@ -84,7 +85,7 @@ impl Monitor<Node> for Observer {
     fn stepped(&mut self, id: NodeId, nodes: &Nodes<Node>) {
         let node = &nodes[&id];
         let paxos = node.process().expect("it just stepped");
-        self.ledger.observe(paxos).unwrap();
+        self.checker.observe(paxos).unwrap();
         let live = || nodes.values().filter_map(cluster::Node::process);
         agreement(live()).unwrap();
         one_value_a_ballot(live()).unwrap();
@@ -148,7 +149,7 @@ impl Monitor<Node> for Observer {
     }
 
     fn crashed(&mut self, id: NodeId, _: &Nodes<Node>) {
-        self.ledger.forget(id);
+        self.checker.forget(id);
         self.clients.crashed(id);
     }
 

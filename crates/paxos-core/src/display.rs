@@ -1,14 +1,14 @@
-//! Paxos in words: the lines of traces and diagrams.
+//! Text descriptions of Paxos messages, events and states, for traces and diagrams.
 
 use alloc::format;
 use alloc::string::{String, ToString};
 use core::fmt::Debug;
 
-use transport::{Summary, Words};
+use transport::{Describe, Summary};
 
 use crate::{Event, Message, Paxos, Phase, Proposal, Request, Value};
 
-impl<V: Value + Debug> Words for Paxos<V> {
+impl<V: Value + Debug> Describe for Paxos<V> {
     fn message(message: &Message<V>) -> String {
         match message {
             Message::Prepare { ballot } => format!("prepare   {ballot}"),

@@ -1,22 +1,25 @@
-//! Asking: a request to learn costs neither a ballot nor a record while nothing is decided.
+//! Quorum reads: serve `Learn` requests without a ballot or a disk write.
 //!
-//! | question | event | reaction |
-//! |---|---|---|
-//! | none | a request to learn arrives | asks every node whether it has accepted a value |
-//! | open | a read quorum had accepted nothing | the requests that are older than the question end as undecided |
-//! | open | a node had accepted a value | the question gives its proposer one to two resend intervals to finish it |
-//! | open | that time is over | a ballot of this node finishes the value, because it may be chosen |
-//! | open | its timer expires, and no node had accepted a value | asks the nodes that have not answered again |
+//! A *query* sends `Question` to every acceptor, to ask whether it has accepted a value.
 //!
-//! A proposal in progress ends within that time, so a question does not compete with it. If each request to learn were a
-//! ballot, a client that asks in a loop would stop every proposal (palantir/atlasdb#5816).
+//! | event | action |
+//! |---|---|
+//! | a `Learn` request arrives, and no query is open | starts a query |
+//! | a read quorum has accepted nothing | requests older than the query complete as `Undecided` |
+//! | an acceptor has accepted a value | waits one to two retransmission intervals for its proposer to finish |
+//! | that wait expires | starts a ballot to complete the proposal, which may be chosen |
+//! | timeout, and no acceptor has reported a value | retransmits to the acceptors that have not responded |
+//!
+//! A proposal in progress normally finishes within the wait, so queries do not preempt it. If every
+//! read ran a ballot, a polling client could starve all proposals (palantir/atlasdb#5816).
 //!
 //! # Invariants
 //!
-//! - *A true `Undecided`.* If a value was chosen when the question began, a write quorum had accepted it durably. One of
-//!   its members is in every read quorum, and it answers that it has accepted a value, or with the decision.
-//! - *An answer counts for its question.* Each incarnation draws the number of its first question, so an answer to a
-//!   former incarnation does not count either.
+//! - `Undecided` is correct. If a value was chosen before the query started, a write quorum had
+//!   accepted it durably. Every read quorum includes one of those acceptors, which reports an
+//!   accepted value or the decision.
+//! - A response counts only for its own query. Query numbers have a new random base after each
+//!   restart, so this also holds across restarts.
 
 use alloc::vec::Vec;
 
@@ -28,9 +31,9 @@ use crate::{Message, Value};
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Question {
     number: u64,
-    /// Its place among the ballots and questions of this incarnation.
+    /// Its sequence number among ballots and queries.
     begun: u64,
-    /// The nodes that had accepted nothing, sorted.
+    /// The acceptors that reported no accepted value, sorted.
     empty: Vec<NodeId>,
     has_found: bool,
     pub(super) due: Time,
@@ -38,7 +41,7 @@ pub(super) struct Question {
 }
 
 impl<V: Value> Paxos<V> {
-    /// Asks whether a value was accepted, unless a question is open.
+    /// Starts a query, unless one is open.
     pub(super) fn ask(&mut self, cx: &mut Context<'_, Self>) {
         if self.question.is_some() {
             return;
@@ -61,13 +64,14 @@ impl<V: Value> Paxos<V> {
         self.on_answer(self.config.id(), number, has_accepted, cx);
     }
 
-    /// A number that no former incarnation has drawn.
+    /// A random number that is very unlikely to repeat across restarts.
     pub(super) fn draw_number(cx: &mut Context<'_, Self>) -> u64 {
         let drawn = cx.choose(u64::MAX);
         drawn.wrapping_add(cx.now().as_nanos())
     }
 
-    /// Sends the question to the nodes that have not answered. It reports no state, so it does not wait for the disk.
+    /// Sends the query to the acceptors that have not responded. It reports no state, so it does
+    /// not wait for the disk.
     fn send_question(&self, cx: &mut Context<'_, Self>) {
         let Some(question) = &self.question else {
             return;
@@ -84,7 +88,7 @@ impl<V: Value> Paxos<V> {
         if self.tell_decision(from, cx) {
             return;
         }
-        // Early: a node that has accepted nothing has nothing on its disk, and the other answer is only a hint.
+        // No need to wait for the disk: `false` reports no state, and `true` is only a hint.
         let has_accepted = self.acceptor.accepted().is_some();
         let answer = Message::Answer { number, has_accepted };
         cx.send_early(from, answer);
@@ -122,14 +126,15 @@ impl<V: Value> Paxos<V> {
         }
     }
 
-    /// Requests to learn that arrived after the last question or ballot had begun need another question.
+    /// Starts another query for `Learn` requests that arrived after the last query or ballot
+    /// started.
     pub(super) fn ask_for_others(&mut self, cx: &mut Context<'_, Self>) {
         if self.has_learners() {
             self.ask(cx);
         }
     }
 
-    /// The timer of the question expired.
+    /// Handles the query's timeout.
     pub(super) fn continue_question(&mut self, cx: &mut Context<'_, Self>) {
         let longest_ns = self.longest_wait_ns();
         let has_learners = self.has_learners();

@@ -1,0 +1,10 @@
+//! Guides, included from the crate's `docs` directory.
+
+#[doc = include_str!("../docs/glossary.md")]
+pub mod glossary {}
+
+#[doc = include_str!("../docs/guarantees.md")]
+pub mod guarantees {}
+
+#[doc = include_str!("../docs/guide.md")]
+pub mod guide {}
