@@ -1,9 +1,11 @@
-//! Conflict-free replicated data types (CRDTs): values that replicas update independently and merge without coordination.
+//! Conflict-free replicated data types (CRDTs): values that replicas update independently and merge
+//! without coordination.
 //!
-//! The types are state-based (Shapiro, Preguiça, Baquero and Zawirski, "Conflict-free replicated data types", SSS 2011). A
-//! replica sends its whole state, and the receiver calls [`Merge::merge`]. States may be lost, duplicated and reordered:
-//! replicas that have received the same updates are equal. The types need no store and no network. To have them
-//! stored and replicated, use `eventual::typed::CrdtStore`.
+//! The types are state-based (Shapiro, Preguiça, Baquero and Zawirski, "Conflict-free replicated
+//! data types", SSS 2011). A replica sends its whole state, and the receiver calls
+//! [`Merge::merge`]. States may be lost, duplicated and reordered: replicas that have received the
+//! same updates are equal. The types need no store and no network. To have them stored and
+//! replicated, use `eventual::typed::CrdtStore`.
 //!
 //! | type | concurrent updates | size |
 //! |---|---|---|
@@ -29,10 +31,11 @@
 //!
 //! # Actors
 //!
-//! Every update names its *actor*, of any ordered type. **An actor updates one replica only, and that replica never loses
-//! state.** Otherwise two updates get the same sequence number, and a merge discards one of them. A replica that restarts
-//! empty or from a backup must continue as a new actor; [`clocks::Actor`] adds an incarnation number to a name for this
-//! purpose. Use one actor per replica, not per client: an actor's entry is never removed.
+//! Every update names its *actor*, of any ordered type. **An actor updates one replica only, and
+//! that replica never loses state.** Otherwise two updates get the same sequence number, and a
+//! merge discards one of them. A replica that restarts empty or from a backup must continue as a
+//! new actor; [`clocks::Actor`] adds an incarnation number to a name for this purpose. Use one
+//! actor per replica, not per client: an actor's entry is never removed.
 
 #[doc(no_inline)]
 pub use clocks::{ClockError, DriftPolicy, Hlc, HlcStamp};

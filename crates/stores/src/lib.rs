@@ -1,3 +1,5 @@
+//! [guarantees]: crate::docs::guarantees
+//!
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
@@ -9,6 +11,9 @@ extern crate std;
 
 #[doc(no_inline)]
 pub use quorum::QuorumSystem;
+
+#[cfg(any(doc, doctest))]
+pub mod docs;
 
 mod pages;
 

@@ -1,9 +1,9 @@
-//! Checkpoints of several records.
+//! Paged (fuzzy) checkpoints, for a state that does not fit into one record.
 //!
-//! A state that fits one record is written as one. A larger one is written in pages, one at a time, each after the last one is
-//! durable; then a closing record follows. Changes go on between the pages. Each key is in the pages, or in a later record, or
-//! was dropped. So the records from the first page on contain the whole state when the closing record makes the older ones
-//! unnecessary.
+//! Each page is written after the previous one is durable, and a closing record follows the last.
+//! Writes continue in between. Every key is in a page or a later record, or was dropped, so the
+//! records from the first page on contain the whole state. The closing record allows older ones to
+//! be deleted.
 
 use transport::{Bytes, Token};
 

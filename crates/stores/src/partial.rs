@@ -1,53 +1,60 @@
-//! The partial store: registers on quorums that need not intersect. Its reads are fast and may be stale.
+//! A Dynamo-style store with partial quorums: reads are fast, and may be stale.
 //!
-//! N nodes hold every key. The node that receives a client's request is its *coordinator*. It sends a write to all N
-//! and answers after W of them have stored it. For a read it asks all N, or R of them, and answers with the newest
-//! version of the first R answers (DeCandia and others, "Dynamo: Amazon's highly available key-value store", SOSP 2007,
-//! section 4.5). A quorum system may replace R and W.
+//! All N nodes replicate every key. The node that receives a request is its *coordinator*. It sends
+//! a write to all replicas and responds after W have stored it. It sends a read to all replicas, or
+//! to R, and returns the newest version among the first R responses (DeCandia et al., SOSP 2007,
+//! §4.5). A quorum system can replace R and W. This is the system modelled by probabilistically
+//! bounded staleness (Bailis et al., VLDB 2012).
 //!
-//! Of two versions the one with the greater *timestamp* (counter, node) stays: the last writer wins. The counter is a
-//! hybrid logical clock: it exceeds the writer's wall clock, in steps of 25 µs, and every counter that the writer has received.
-//! [`Store`] implements the algorithm as a [`transport::Process`]. It has no clock, thread, socket or file. It is the
-//! store that the staleness model of Bailis and others (VLDB 2012) describes.
+//! Conflicts are resolved by last-writer-wins on (counter, node) timestamps. The counter is a
+//! hybrid logical clock: it exceeds both the coordinator's wall clock, in ticks of 25 µs, and every
+//! counter that it has received.
 //!
-//! It deliberately has no ring, no sloppy quorum, no hints for another node and no siblings. It does not reclaim
-//! deleted keys (a delete is a write without a value), and it does not compare whole replicas in the background.
+//! [`Store`] is a sans-IO [`transport::Process`]. It has no partitioning, sloppy quorums, hinted
+//! handoff, siblings or anti-entropy. A delete writes a tombstone, which is never removed.
 //!
 //! # Guarantees
 //!
 //! | quorums | writers of a key | a read |
 //! |---|---|---|
-//! | any | any | returns a version that some node wrote, or that there is none |
-//! | that intersect (R + W > N) | one node, one write after the other | is *regular* (Lamport 1986): it returns the last write that ended before it began, or one that overlaps it |
-//! | that intersect | several nodes | may miss a write that ended, if an earlier write that its node had not received has the greater timestamp. That needs a wall clock that is ahead by the time between the two writes (less one step), or more than 40,000 writes a second, or [`Config::wall_clock`] off |
-//! | that do not | any | may miss a write that ended, for as long as messages take |
+//! | any | any | returns a version that was written, or none |
+//! | R + W > N | one node, sequentially | is *regular* (Lamport 1986): it returns the last completed write or a concurrent one |
+//! | R + W > N | several nodes | may miss a completed write that lost to an earlier one: see below |
+//! | R + W ≤ N | any | may miss a completed write until replication catches up |
 //!
-//! It is **never linearizable**, because a read writes nothing back before it ends. Of two consecutive reads beside one
-//! write, the first may return the write and the second may miss it. For linearizable registers use
-//! [`strong`](crate::strong), which asks before it writes and writes back before it answers.
+//! A write can lose to an *earlier* write that its coordinator has not received. This requires a
+//! wall clock that is ahead by the time between the writes (less one tick), or more than 40,000
+//! writes per second, or [`Config::wall_clock`] off.
 //!
-//! *Convergence*: a write is sent again to the replicas that have not stored it until its patience is over, even after
-//! its client was answered. If every message that is sent repeatedly arrives within the patience, all replicas become
-//! equal. If a partition lasts longer, only *read repair* brings the missed writes to a replica: a read sends the
-//! newest version to the replicas that answered with an older one. It does so when all replicas that it asked have
-//! answered, or at its first resend. Repair is off by default.
+//! The store is **never linearizable**, because reads do not write back before they complete. Of
+//! two consecutive reads concurrent with a write, the first may see it and the second may not. For
+//! linearizable registers, use [`strong`](crate::strong).
+//!
+//! # Convergence
+//!
+//! A write is retransmitted to the replicas that have not stored it until `patience` expires, even
+//! after the client has its response. If every write is delivered within that time, the replicas
+//! converge. After a longer partition only *read repair* helps, which is off by default. A read
+//! then sends the newest version to the replicas that returned an older one, when all have
+//! responded or at its first retransmission timeout.
 //!
 //! # Rules
 //!
-//! Those of every [register store](crate::registers#rules), and:
+//! In addition to those of every [register store](crate::registers#rules):
 //!
-//! 1. *A timestamp is used once.* The counter is above every counter that the node has received, for any key. The
-//!    writer stores the version in the same step, and sends it when that record is durable. So no other node has seen a
-//!    timestamp that a crash erases.
-//! 2. *Only answers of members that were asked count.*
-//! 3. *A write always has an effect.* A read that is given up is refused, and a write is unknown.
-//! 4. *Repair has the lowest priority.* Operations whose client was answered continue in unused places. New requests
-//!    displace them, the oldest first.
+//! 1. *Timestamps are unique.* The counter exceeds every counter that the node has received, for
+//!    any key. The coordinator stores the version in the same step and sends it once it is durable,
+//!    so no peer sees a timestamp that a crash erases.
+//! 2. *Only replicas that were asked count.*
+//! 3. *A write that has started is never rejected.* On timeout its outcome is unknown, whereas a
+//!    read is rejected.
+//! 4. *Repair has the lowest priority.* Operations whose client has a response use spare capacity.
+//!    New requests evict them, oldest first.
 //!
 //! ```
 //! use stores::partial::{Config, Store};
 //! use transport::{NodeId, Recover};
-//! // Three replicas, of which one answer is enough.
+//! // Three replicas, with R = W = 1.
 //! let nodes = [1, 2, 3].map(NodeId);
 //! let config = Config::new(NodeId(1), nodes, 1, 1)?.read_repair(true);
 //! assert!(!config.is_regular());

@@ -1,30 +1,31 @@
-//! Purges: the common part of the stores that drop deleted keys.
+//! Tombstone garbage collection: the protocol shared by the strong and the eventual store.
 //!
-//! The first member leads the purges, which are numbered. A purge ends only when every member has taken part, so a replica
-//! that was away for years still learns each deletion.
+//! The member with the lowest ID leads numbered *purges*. A purge completes only when every member
+//! has taken part, so even a long-absent replica learns of each delete.
 //!
-//! | step | the leader | every other member |
+//! | step | leader | other members |
 //! |---|---|---|
-//! | 1 | enters the next purge, and sends its deleted keys with their states | enters that purge, and reports which of them it holds in the same state |
-//! | 2 | drops the keys that all hold, when all have answered, and names them | drops those that are still in that state |
+//! | 1 | enters the next purge, and sends its tombstones | enter the purge, and report which of those tombstones they hold |
+//! | 2 | when all have responded, drops the tombstones that all hold, and announces them | drop those that are unchanged |
 //!
-//! A member reports once for each purge, in the step in which it enters it. Each store numbers the messages that could bring a
-//! value back by the purge that the sender had entered. A replica that has dropped keys in a purge refuses those from before.
-//! The module of each store states why no value returns.
+//! A member determines its report once per purge, when it enters. Messages that could resurrect a
+//! value carry the sender's latest purge number, and a replica that has dropped keys in a purge
+//! rejects messages from before it. Each store's `purge` module has the safety argument.
 
 use alloc::vec::Vec;
 use core::mem;
 
 use transport::{Bytes, NodeId, Time, Token};
 
-/// The most keys of one purge, which bounds the work of a step.
+/// The maximum number of keys per purge, which bounds the work of a step.
 pub(crate) const KEYS_MAX: usize = 4_096;
-/// The last purge. A greater number comes from a faulty sender.
+/// The highest purge number. A higher one indicates a faulty sender.
 pub(crate) const NUMBER_MAX: u64 = 1 << 48;
-/// A question is repeated after one interval, then after twice as long each time, up to this many intervals.
+/// The cap on the exponential backoff of retransmissions, in purge intervals.
 const WAIT_INTERVALS_MAX: u64 = 64;
 
-/// The durable state of a replica about purges of deleted keys. `N` numbers the writes of the store.
+/// A replica's durable state for tombstone garbage collection. `N` is the type that orders the
+/// store's writes.
 ///
 /// ```
 /// use stores::eventual::Purges;
@@ -35,26 +36,27 @@ const WAIT_INTERVALS_MAX: u64 = 64;
 pub struct Purges<N> {
     /// The last purge that the node entered.
     pub entered: u64,
-    /// The last purge in which it dropped keys. It refuses versions from before.
+    /// The last purge in which it dropped keys. It rejects versions sent before that purge.
     pub dropped: u64,
-    /// Later writes have greater numbers: it is that of the last write to a dropped key, or above it.
+    /// An upper bound on the writes of purged keys. Later writes are numbered above it.
     pub floor: N,
 }
 
-/// The purge that a replica entered last, with deleted keys of type `T`. Nothing of it is durable: a node that restarts
+/// The volatile state of the latest purge, with tombstones of type `T`. After a restart, a node
 /// reports no keys for it.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Purge<T> {
     candidates: Vec<T>,
-    /// The indices of the candidates that this replica held, and at the leader those that all have held so far.
+    /// The indices of the candidates that this replica held, and at the leader those that all have
+    /// held so far.
     held: Vec<u32>,
-    /// Members whose answer the leader expects.
+    /// Members whose response the leader expects.
     missing: Vec<NodeId>,
     /// The leader's record of its purge, until the purge ends.
     begun: Option<Token>,
     /// The last candidate of the leader, if further deleted keys follow it.
     pub(crate) last: Option<Bytes>,
-    /// The time of the leader's next purge, or of the next repetition of its question.
+    /// The time of the leader's next purge, or of the next repetition of its request.
     pub(crate) due: Option<Time>,
     wait_intervals: u64,
 }
@@ -100,19 +102,19 @@ impl<T: Clone> Purge<T> {
         self.begun.is_some()
     }
 
-    /// The members that have not answered, each with the question.
+    /// The members that have not responded, each with the request.
     pub(crate) fn questions(&self) -> impl Iterator<Item = (NodeId, Vec<T>)> {
         let missing = self.missing.iter();
         missing.map(|&member| (member, self.candidates.clone()))
     }
 
-    /// The wait until the question is repeated again, in intervals.
+    /// The wait until the request is repeated again, in intervals.
     pub(crate) fn wait_longer(&mut self) -> u64 {
         self.wait_intervals = (self.wait_intervals * 2).min(WAIT_INTERVALS_MAX);
         self.wait_intervals
     }
 
-    /// Counts the answer of a member: it held these candidates, whose indices ascend.
+    /// Counts the response of a member: it held these candidates, whose indices ascend.
     pub(crate) fn hear(&mut self, from: NodeId, places: &[u32]) {
         if let Some(place) = self.missing.iter().position(|&member| member == from) {
             self.missing.swap_remove(place);
@@ -120,7 +122,8 @@ impl<T: Clone> Purge<T> {
         }
     }
 
-    /// The candidates that every member holds, once all have answered and the leader's own disk holds them.
+    /// The candidates that every member holds, once all have responded and the leader's own disk
+    /// holds them.
     pub(crate) fn end(&mut self, durable: Token) -> Option<Vec<u32>> {
         let is_durable = self.begun.is_some_and(|begun| begun <= durable);
         if !is_durable || !self.missing.is_empty() {
@@ -130,7 +133,7 @@ impl<T: Clone> Purge<T> {
         Some(self.held())
     }
 
-    /// Takes the candidates at these places out, to be dropped.
+    /// Removes and returns the candidates with these indexes.
     pub(crate) fn take(&mut self, places: &[u32]) -> Vec<T> {
         let candidates = mem::take(&mut self.candidates);
         self.held.clear();

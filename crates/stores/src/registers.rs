@@ -1,30 +1,28 @@
-//! Registers on quorums: the common part of the strong and the partial store.
+//! Quorum-replicated registers: the parts shared by the strong and the partial store.
 //!
-//! Two stores use it: [`strong`](crate::strong), whose quorums intersect, and [`partial`](crate::partial), whose
-//! quorums need not. This module contains the parts that are the same in both: requests and events, versions and their
-//! timestamps, the records of a replica and its recovery from them, limits and patience, and the table of open
-//! operations. Each store adds its messages, and the condition under which their answers suffice.
+//! [`strong`](crate::strong) and [`partial`](crate::partial) have the same requests, events,
+//! timestamps, log records, limits and timeouts. Each adds its own messages and quorum conditions.
 //!
 //! # Rules
 //!
-//! 1. *Versions rise.* A replica replaces a version only by one with a greater timestamp. It answers *stored* to any
-//!    version that is not greater than its own.
-//! 2. *An answer reports only durable state.* Replies wait for every earlier record. The node's own replica answers
-//!    through a queue that the disk releases, and counts like any other.
-//! 3. *An answer counts for the operation that it names, once for each member.* The name is a number and the
-//!    incarnation of the node, which is a record.
-//! 4. *Every request ends once*, at the latest when its patience is over.
-//! 5. *Bounded.* Operations, keys, and the lengths of keys and values have limits. Beyond them a request is refused
-//!    before anything is stored.
-//! 6. *No absurd numbers.* No member uses or accepts a counter or an incarnation beyond 2⁴⁸. Otherwise one flipped bit
-//!    could leave no timestamp for later writes of a key.
+//! 1. *Versions only increase.* A replica replaces a version only with one that has a higher
+//!    timestamp. It acknowledges an older version without storing it.
+//! 2. *Responses report only durable state.* They wait for every earlier record. The local
+//!    replica's responses wait likewise, and count like any other.
+//! 3. *A response counts once, and only for its own operation.* An operation's ID includes the
+//!    node's durable incarnation number.
+//! 4. *Every request completes once*, at the latest when `patience` expires.
+//! 5. *Resources are bounded.* A request that exceeds a limit on operations, keys or sizes is
+//!    rejected before anything is stored.
+//! 6. *Counters and incarnation numbers are at most 2⁴⁸.* Otherwise one flipped bit could exhaust a
+//!    key's timestamps.
 //!
-//! # The log
+//! # Write-ahead log
 //!
-//! There is one record for each incarnation and for each version stored, and both count towards the size of the log.
-//! When the records since the last checkpoint outweigh the state (and `checkpoint_bytes_min`), one checkpoint replaces
-//! them all. So each byte stored is written at most about twice, and the log is at most about twice the state. A state that
-//! is larger than a message is written in several records.
+//! Each incarnation and each stored version is one record. A checkpoint replaces the records when
+//! they exceed both the size of the state and `checkpoint_bytes_min`. Write amplification is
+//! therefore at most about two, and so is the ratio of log to state. A state larger than one
+//! message is checkpointed in several records.
 //!
 //! Each store can read the log of the other:
 //!

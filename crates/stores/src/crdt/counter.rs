@@ -6,9 +6,11 @@ use clocks::{ClockError, Dot, VersionVector};
 
 use super::{ActorId, Merge};
 
-/// A counter that goes up and down (PN-counter). Its value is the sum of all updates that it has received.
+/// A counter that goes up and down (PN-counter). Its value is the sum of all updates that it has
+/// received.
 ///
-/// It cannot enforce a bound such as "never below zero": two replicas may each subtract the last unit.
+/// It cannot enforce a bound such as "never below zero": two replicas may each subtract the last
+/// unit.
 ///
 /// ```
 /// use stores::crdt::{Counter, Merge};
@@ -48,8 +50,8 @@ impl<A: Ord + Clone> Counter<A> {
     ///
     /// # Errors
     ///
-    /// [`ClockError::CounterExhausted`] if the actor's increments, or its decrements, would sum to more than [`u64::MAX`].
-    /// The counter is then unchanged.
+    /// [`ClockError::CounterExhausted`] if the actor's increments, or its decrements, would sum to
+    /// more than [`u64::MAX`]. The counter is then unchanged.
     #[doc(alias = "increment", alias = "decrement")]
     pub fn add(&mut self, actor: &A, amount: i64) -> Result<(), ClockError> {
         let sums = if amount < 0 { &mut self.decrements } else { &mut self.increments };

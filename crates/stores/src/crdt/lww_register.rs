@@ -1,16 +1,17 @@
 //! The last-writer-wins register: the write with the greatest (hybrid timestamp, actor).
 //!
-//! Invariant: the pair never decreases. A local write is stamped above the value that it replaces, so one actor never
-//! uses a stamp twice in one register.
+//! Invariant: the pair never decreases. A local write is stamped above the value that it replaces,
+//! so one actor never uses a stamp twice in one register.
 
 use clocks::{ClockError, Hlc, HlcStamp};
 
 use super::{ActorId, Merge};
 
-/// A register in which the latest write wins, by hybrid logical clock ([`Hlc`]). The greater actor wins a tie.
+/// A register in which the latest write wins, by hybrid logical clock ([`Hlc`]). The greater actor
+/// wins a tie.
 ///
-/// A write always wins over the writes that its replica has seen, even if its wall clock is behind. Of concurrent writes
-/// all but one are discarded; [`MvRegister`](super::MvRegister) keeps them.
+/// A write always wins over the writes that its replica has seen, even if its wall clock is behind.
+/// Of concurrent writes all but one are discarded; [`MvRegister`](super::MvRegister) keeps them.
 ///
 /// ```
 /// use stores::crdt::{DriftPolicy, Hlc, LwwRegister, Merge};
@@ -61,12 +62,14 @@ impl<T, A> LwwRegister<T, A> {
 }
 
 impl<T, A: Ord + Clone> LwwRegister<T, A> {
-    /// Writes a value, and returns its timestamp. `now_ms` is the wall clock in milliseconds since the Unix epoch.
+    /// Writes a value, and returns its timestamp. `now_ms` is the wall clock in milliseconds since
+    /// the Unix epoch.
     ///
     /// # Errors
     ///
-    /// Those of [`Hlc::receive`] for the timestamp of the present value. [`ClockError::TooFarAhead`] also if the clock's
-    /// policy clamps that timestamp, because the write would lose. The register is then unchanged.
+    /// Those of [`Hlc::receive`] for the timestamp of the present value.
+    /// [`ClockError::TooFarAhead`] also if the clock's policy clamps that timestamp, because the
+    /// write would lose. The register is then unchanged.
     pub fn set(
         &mut self,
         actor: &A,
@@ -85,8 +88,8 @@ impl<T, A: Ord + Clone> LwwRegister<T, A> {
         Ok(stamp)
     }
 
-    /// Writes a value under a timestamp that the caller chose, and returns whether it won. An actor must not use one
-    /// timestamp for two values.
+    /// Writes a value under a timestamp that the caller chose, and returns whether it won. An actor
+    /// must not use one timestamp for two values.
     pub fn set_at(&mut self, actor: &A, value: T, stamp: HlcStamp) -> bool {
         let wins = self.loses_to(stamp, actor);
         if wins {

@@ -7,8 +7,8 @@ use clocks::VersionVector;
 
 /// A state that can absorb the state of another replica: a join-semilattice.
 ///
-/// An implementation must be commutative, associative and idempotent, and each update of the type must be inflationary:
-/// merging the old state into the new one changes nothing.
+/// An implementation must be commutative, associative and idempotent, and each update of the type
+/// must be inflationary: merging the old state into the new one changes nothing.
 ///
 /// ```
 /// use std::collections::BTreeMap;
@@ -33,10 +33,11 @@ pub trait Merge {
 
 /// The union of the keys, with the values of common keys merged. O(keys of both maps).
 ///
-/// Call it as `Merge::merge(&mut ours, &theirs)`: the standard library has an unstable method of the same name.
+/// Call it as `Merge::merge(&mut ours, &theirs)`: the standard library has an unstable method of
+/// the same name.
 ///
-/// A key cannot be removed: the next merge would restore it. Keep the live keys in an [`OrSet`](super::OrSet) beside the
-/// map, or use one key of a store for each entry.
+/// A key cannot be removed: the next merge would restore it. Keep the live keys in an
+/// [`OrSet`](super::OrSet) beside the map, or use one key of a store for each entry.
 impl<K: Ord + Clone, V: Merge + Clone> Merge for BTreeMap<K, V> {
     fn merge(&mut self, other: &Self) -> bool {
         let (mut has_changed, mut missing) = (false, Vec::new());
@@ -54,7 +55,8 @@ impl<K: Ord + Clone, V: Merge + Clone> Merge for BTreeMap<K, V> {
     }
 }
 
-/// Inserts entries with ascending keys: one by one if they are few, else by rebuilding the tree in linear time.
+/// Inserts entries with ascending keys: one by one if they are few, else by rebuilding the tree in
+/// linear time.
 pub(super) fn insert_sorted<K: Ord, V>(map: &mut BTreeMap<K, V>, entries: Vec<(K, V)>) {
     if entries.len() <= map.len() / 8 {
         map.extend(entries);

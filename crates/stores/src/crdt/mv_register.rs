@@ -10,7 +10,8 @@ use clocks::{ClockError, Dot, VersionVector};
 use super::or_set::merge_dotted;
 use super::{ActorId, Merge};
 
-/// A register that keeps concurrent writes, for the application to resolve. It holds at most one value per actor.
+/// A register that keeps concurrent writes, for the application to resolve. It holds at most one
+/// value per actor.
 ///
 /// ```
 /// use stores::crdt::{Merge, MvRegister};
@@ -51,7 +52,8 @@ impl<T, A: Ord + Clone> MvRegister<T, A> {
     ///
     /// # Errors
     ///
-    /// [`ClockError::CounterExhausted`] after [`u64::MAX`] writes by this actor. The register is then unchanged.
+    /// [`ClockError::CounterExhausted`] after [`u64::MAX`] writes by this actor. The register is
+    /// then unchanged.
     pub fn set(&mut self, actor: &A, value: T) -> Result<(), ClockError> {
         let dot = self.seen.tick(actor)?;
         self.values.clear();

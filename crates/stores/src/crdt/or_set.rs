@@ -1,7 +1,9 @@
-//! The observed-remove set without tombstones (Bieniusa and others, "An optimized conflict-free replicated set", 2012).
+//! The observed-remove set without tombstones (Bieniusa and others, "An optimized conflict-free
+//! replicated set", 2012).
 //!
-//! Each insert gets a *dot*: its actor and a sequence number. The state is a version vector of all dots seen, and for each
-//! element the dots that keep it in the set. A dot that the vector covers and no element holds was removed.
+//! Each insert gets a *dot*: its actor and a sequence number. The state is a version vector of all
+//! dots seen, and for each element the dots that keep it in the set. A dot that the vector covers
+//! and no element holds was removed.
 //!
 //! | operation | dots of the element | version vector |
 //! |---|---|---|
@@ -21,9 +23,11 @@ use clocks::{ClockError, Dot, VersionVector};
 use super::merge::insert_sorted;
 use super::{ActorId, Merge};
 
-/// An observed-remove set: a remove cancels only the inserts that its replica has seen, so a concurrent insert wins.
+/// An observed-remove set: a remove cancels only the inserts that its replica has seen, so a
+/// concurrent insert wins.
 ///
-/// A removed element leaves no metadata behind. The size is O(actors + present elements × their concurrent inserts).
+/// A removed element leaves no metadata behind. The size is O(actors + present elements × their
+/// concurrent inserts).
 ///
 /// ```
 /// use stores::crdt::{Merge, OrSet};
@@ -77,12 +81,13 @@ impl<T, A> OrSet<T, A> {
 }
 
 impl<T: Ord, A: Ord + Clone> OrSet<T, A> {
-    /// Inserts an element, and returns whether it was absent. Inserting a present element also counts as an update: it wins
-    /// over concurrent removes. O(log elements).
+    /// Inserts an element, and returns whether it was absent. Inserting a present element also
+    /// counts as an update: it wins over concurrent removes. O(log elements).
     ///
     /// # Errors
     ///
-    /// [`ClockError::CounterExhausted`] after [`u64::MAX`] inserts by this actor. The set is then unchanged.
+    /// [`ClockError::CounterExhausted`] after [`u64::MAX`] inserts by this actor. The set is then
+    /// unchanged.
     #[doc(alias = "add")]
     pub fn insert(&mut self, actor: &A, element: T) -> Result<bool, ClockError> {
         let dot = self.seen.tick(actor)?;
@@ -137,7 +142,8 @@ impl<T: Ord + Clone, A: Ord + Clone> Merge for OrSet<T, A> {
     }
 }
 
-/// Merges two lists that ascend by dot, each with the dots that its replica has seen. Returns whether `ours` changed.
+/// Merges two lists that ascend by dot, each with the dots that its replica has seen. Returns
+/// whether `ours` changed.
 pub(super) fn merge_dotted<E: Clone, A: Ord + Clone>(
     (ours, we_saw): (&mut Vec<E>, &VersionVector<A>),
     (theirs, they_saw): (&[E], &VersionVector<A>),

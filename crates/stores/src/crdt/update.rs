@@ -67,7 +67,8 @@ pub trait Crdt: Merge + Default {
     /// One update.
     type Update;
 
-    /// Whether every update replaces the whole visible value. The result then has no causal dependency on the old value.
+    /// Whether every update replaces the whole visible value. The result then has no causal
+    /// dependency on the old value.
     const OVERWRITES: bool = false;
 
     /// Applies an update.

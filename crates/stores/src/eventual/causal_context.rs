@@ -6,14 +6,14 @@ use transport::Bytes;
 use super::KeyVersions;
 use super::versions::fits;
 
-/// The versions of a key that a client has seen. An answer contains it, and the client returns it with a write that is
-/// based on that answer.
+/// The versions of a key that a client has seen. The client takes it from a response, and passes it
+/// with its next write of that key.
 ///
-/// It belongs to its key and is refused with another. The counters of two keys are unrelated, so with another key it
-/// would claim future writes, and they would be dropped on arrival. Otherwise the store trusts a context. A forged one
-/// drops writes of its key, including future ones. No forgery keeps replicas apart or exhausts a node's counter.
+/// A context is rejected for any other key, because counters of different keys are unrelated, and
+/// it could cover future writes. Otherwise contexts are trusted. A forged one can discard writes of
+/// its key, including future ones, but cannot prevent convergence or exhaust a counter.
 ///
-/// The [`Default`] has seen nothing, of any key. A write with it replaces nothing.
+/// The [`Default`] context is empty and valid for every key. A write with it replaces nothing.
 ///
 /// ```
 /// use stores::eventual::{CausalContext, KeyVersions, Versions};
@@ -32,8 +32,8 @@ pub struct CausalContext {
 }
 
 impl CausalContext {
-    /// Builds a context from its parts, for programs that send contexts to clients in a format of their own. Clients
-    /// take theirs from [`Reply::context`](super::Reply::context).
+    /// Builds a context from its parts, for programs that encode contexts in their own format.
+    /// Clients normally get theirs from [`Reply::context`](super::Reply::context).
     #[must_use]
     pub const fn new(key: Bytes, clock: VectorClock) -> Self {
         Self { key, clock }

@@ -1,35 +1,36 @@
-//! Configuration: the members, the interval of comparisons, and the limits.
+//! Configuration of the eventual store: members, anti-entropy interval and limits.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use transport::NodeId;
 
-/// The most members. Every key has a clock with a counter for each.
+/// The maximum cluster size. Every key has a counter for each member.
 const MEMBERS_MAX: usize = 1_024;
 
-/// The most bytes of an encoded number, of a sibling besides its value, and of a message besides its keys.
+/// Upper bounds on an encoded integer, a sibling's overhead, and a message's overhead.
 const NUMBER_BYTES_MAX: usize = 9;
 const DOT_BYTES_MAX: usize = 3 * NUMBER_BYTES_MAX;
 const OVERHEAD_BYTES: usize = 64;
 
-/// A checked configuration of one node.
+/// The validated configuration of one node.
 ///
-/// [`Config::new`] sets usable defaults, and the methods with the names of the fields change them.
+/// [`Config::new`] sets the defaults below. Each setting has a builder method of the same name. The
+/// limits on keys, siblings and values must be the same on all nodes.
 ///
-/// | field | default | change it when |
+/// | setting | default | when to change it |
 /// |---|---|---|
-/// | `exchange_interval` | 1 s | replicas must find lost messages sooner, or idle traffic matters. Each wait is drawn between this and half as much again |
-/// | `keys_max` | 65,536 | a node writes more keys. Deleted ones count until a purge drops them. A replica holds up to twice members × this, because a dropped one may return once. Equal on all nodes |
-/// | `siblings_max` | 64 | more concurrent writers use one key. A replica holds up to members × this. Equal on all nodes |
-/// | `key_bytes_max` | 1 KiB | keys are longer. Equal on all nodes |
-/// | `value_bytes_max` | 1 MiB | values are longer. Equal on all nodes |
-/// | `page_keys_max` | 64 | repair messages must be smaller, or replicas lag far |
-/// | `page_bytes_max` | 1 MiB | the codec's frame limit is lower. A single key still travels whole |
-/// | `requests_max` | 65,536 | memory for answers that wait for the disk must be smaller |
-/// | `checkpoint_changes` | 1,024 | the log must be shorter. The next checkpoint waits for this many changed keys, or as many as there are keys |
-/// | `purge_interval` | never | keys are deleted and new ones follow. Set it on every node or on none |
-/// | `allow_empty_deletes` | no | clients expect `Deleted` for a delete with an empty context, which removes nothing |
+/// | `exchange_interval` | 1 s | To repair lost messages sooner, or to reduce idle traffic. Each wait is randomized up to 1.5 times this value. |
+/// | `keys_max` | 65,536 | A node writes more keys, counting unpurged tombstones. A replica holds up to 2 × members × this, because a purged key may reappear once. |
+/// | `siblings_max` | 64 | A key has more concurrent writers. A replica holds up to members × this. |
+/// | `key_bytes_max` | 1 KiB | Keys are longer. |
+/// | `value_bytes_max` | 1 MiB | Values are longer. |
+/// | `page_keys_max` | 64 | To make repair messages smaller, or to speed up lagging replicas. |
+/// | `page_bytes_max` | 1 MiB | The codec has a lower frame limit. A single key is never split. |
+/// | `requests_max` | 65,536 | To limit the memory of responses that wait for the disk. |
+/// | `checkpoint_changes` | 1,024 | To keep the log shorter. |
+/// | `purge_interval` | never | Keys are short-lived. Set it on all nodes or on none. |
+/// | `allow_empty_deletes` | off | Clients expect `Deleted` for a delete with an empty context. |
 ///
 /// ```
 /// use core::time::Duration;
@@ -60,7 +61,7 @@ pub struct Config {
     pub(super) allows_empty_deletes: bool,
 }
 
-/// The reason why a configuration is not usable.
+/// An invalid [`Config`].
 ///
 /// ```
 /// use stores::eventual::ConfigError;
@@ -76,8 +77,8 @@ pub enum ConfigError {
         /// The node.
         id: NodeId,
     },
-    /// A member is named twice.
-    #[error("{id} is named twice")]
+    /// A member is listed twice.
+    #[error("member {id} is listed twice")]
     RepeatedMember {
         /// The member.
         id: NodeId,
@@ -97,13 +98,12 @@ pub enum ConfigError {
 }
 
 impl Config {
-    /// A configuration with the defaults of the table above.
-    ///
-    /// The members of a cluster are fixed, because each has a slot in every clock.
+    /// Creates a configuration with the defaults above. The membership is fixed, because each
+    /// member has a slot in every version vector.
     ///
     /// # Errors
     ///
-    /// `id` is not among `members`, one of them is named twice, or there are more than 1,024.
+    /// `members` does not contain `id`, contains a duplicate, or has more than 1,024 nodes.
     pub fn new(id: NodeId, members: impl IntoIterator<Item = NodeId>) -> Result<Self, ConfigError> {
         let mut members: Vec<NodeId> = members.into_iter().collect();
         members.sort_unstable();
@@ -135,7 +135,7 @@ impl Config {
         })
     }
 
-    /// The interval at which this node compares its replica with that of a peer.
+    /// Sets the interval between anti-entropy exchanges with a random peer.
     ///
     /// # Errors
     ///
@@ -145,8 +145,8 @@ impl Config {
         Ok(self)
     }
 
-    /// The most keys that this node may have written. Deleted keys count until a [purge](Self::purge_interval) drops them.
-    /// Keys written by other nodes do not count, and a replica accepts all of them.
+    /// Sets the maximum number of keys written by this node. Deleted keys count until they are
+    /// [purged](Self::purge_interval). Keys written only by other nodes do not count.
     ///
     /// # Errors
     ///
@@ -156,7 +156,7 @@ impl Config {
         Ok(self)
     }
 
-    /// The most siblings that a local write may leave. Replication may add more, and they stay.
+    /// Sets the maximum number of siblings after a local write. Replication may add more.
     ///
     /// # Errors
     ///
@@ -166,7 +166,7 @@ impl Config {
         Ok(self)
     }
 
-    /// The longest key, in bytes.
+    /// Sets the maximum key length in bytes.
     ///
     /// # Errors
     ///
@@ -176,7 +176,8 @@ impl Config {
         Ok(self)
     }
 
-    /// The longest value, in bytes. A local write is refused if the key's siblings together would exceed it.
+    /// Sets the maximum value length in bytes. A local write is also rejected if the key's siblings
+    /// would exceed it in total.
     ///
     /// # Errors
     ///
@@ -186,7 +187,7 @@ impl Config {
         Ok(self)
     }
 
-    /// The most keys in one repair message.
+    /// Sets the maximum number of keys in one repair message.
     ///
     /// # Errors
     ///
@@ -196,7 +197,8 @@ impl Config {
         Ok(self)
     }
 
-    /// The most bytes of keys and values in one repair message. A single larger key is sent alone.
+    /// Sets the maximum size of the keys and values in one repair message. A single larger key is
+    /// sent alone.
     ///
     /// # Errors
     ///
@@ -206,8 +208,9 @@ impl Config {
         Ok(self)
     }
 
-    /// The most answers that may wait for the disk. Further requests are refused as overload. Messages that arrive
-    /// while as many records wait are dropped, and repair sends their content again.
+    /// Sets the maximum number of responses that wait for the disk. Further requests are rejected
+    /// as overload. While more records than this are pending, incoming messages are dropped, and
+    /// anti-entropy repairs them later.
     ///
     /// # Errors
     ///
@@ -217,8 +220,8 @@ impl Config {
         Ok(self)
     }
 
-    /// The number of changed keys after which a checkpoint replaces the log. If there are more keys than that, the
-    /// number of keys applies.
+    /// Sets the number of key changes that triggers a checkpoint. The number of keys applies
+    /// instead if it is larger.
     ///
     /// # Errors
     ///
@@ -228,8 +231,9 @@ impl Config {
         Ok(self)
     }
 
-    /// The interval at which deleted keys are dropped, after every member has seen their deletion. While a member is away
-    /// none is dropped. Without an interval, deleted keys are kept for ever.
+    /// Enables garbage collection of tombstones at this interval. A tombstone is purged after every
+    /// member has stored it, so none is purged while a member is down. By default tombstones are
+    /// kept forever.
     ///
     /// ```
     /// use core::time::Duration;
@@ -247,16 +251,18 @@ impl Config {
         Ok(self)
     }
 
-    /// Sets whether a delete with an empty context succeeds without effect when the key has a value. By default it is
-    /// refused with [`Refusal::EmptyContext`](super::Refusal::EmptyContext).
+    /// Sets whether a delete with an empty context succeeds without effect when the key has a
+    /// value. By default it is rejected with
+    /// [`Refusal::EmptyContext`](super::Refusal::EmptyContext).
     #[must_use]
     pub const fn allow_empty_deletes(mut self, allows: bool) -> Self {
         self.allows_empty_deletes = allows;
         self
     }
 
-    /// The most bytes of one message in the encoding of `transport::Bincode`: the least frame limit of the codec. A key travels
-    /// with all its siblings, and each member may have accepted `value_bytes_max` bytes of them.
+    /// The maximum size of a message in bytes of `transport::Bincode`. The codec's frame limit must
+    /// be at least this. A key is sent with all its siblings, which may be `value_bytes_max` bytes
+    /// per member.
     ///
     /// ```
     /// use stores::eventual::Config;
@@ -273,11 +279,12 @@ impl Config {
         let clock = members.saturating_mul(NUMBER_BYTES_MAX);
         let item = [values, siblings, clock, self.key_bytes_max, OVERHEAD_BYTES];
         let item = item.into_iter().fold(0, usize::saturating_add);
-        // A page is closed when its approximate weight reaches the limit. Small items weigh up to twice that.
+        // A page ends when its estimated size reaches the limit. Small items can encode to twice
+        // their estimate.
         item.max(self.page_bytes_max.saturating_mul(2)).saturating_add(OVERHEAD_BYTES)
     }
 
-    /// The most bytes of one record in the encoding of `transport::Bincode`.
+    /// The maximum size of a record in bytes of `transport::Bincode`.
     ///
     /// ```
     /// use stores::eventual::Config;
@@ -291,13 +298,13 @@ impl Config {
         self.frame_bytes_max().saturating_add(members)
     }
 
-    /// This node.
+    /// The ID of this node.
     #[must_use]
     pub const fn id(&self) -> NodeId {
         self.id
     }
 
-    /// All members, this node included, in order: the slots of every clock.
+    /// All members, sorted. Their indexes are the slots of every version vector.
     #[must_use]
     pub fn members(&self) -> &[NodeId] {
         &self.members

@@ -1,23 +1,23 @@
-//! Comparing two replicas: range-based set reconciliation (Meyer, "Range-based set reconciliation",
-//! 2023), over the keys in order.
+//! Anti-entropy by range-based set reconciliation (Meyer, 2023) over the sorted keys.
 //!
-//! Every message contains the whole question, so a lost or repeated one does no harm. `partner.rs` decides whether it is
-//! answered.
+//! Every message is self-contained, so loss and duplication are harmless. `partner.rs` decides
+//! whether to respond to it. The *sum* of a range is the sum of its keys' fingerprints.
 //!
-//! | received part | this replica holds | answer |
+//! | received part | local state | response |
 //! |---|---|---|
-//! | the sum of a range | the same sum | nothing |
-//! | the sum of a range | another sum, few keys | its keys there, with their fingerprints. More keys count as few if most ranges differ |
-//! | the sum of a range | another sum, many keys | up to [`SPLIT`] ranges of as many keys each, with their sums |
-//! | the keys of a range | the same | nothing |
-//! | the keys of a range | others, or in another state | its versions of those, and a request for the peer's |
+//! | the sum of a range | the same sum | none |
+//! | the sum of a range | a different sum, few keys | the keys with their fingerprints; the threshold is higher if most ranges differ |
+//! | the sum of a range | a different sum, many keys | the sums of up to [`SPLIT`] equally large subranges |
+//! | the keys of a range | the same | none |
+//! | the keys of a range | different keys or versions | the versions of those keys, and a request for the peer's |
 //!
-//! Bounds: an answer has at most [`PARTS_MAX`] + 1 parts, lists about [`KEYS_LISTED_MAX`] keys, and has at most
-//! [`PAGES_MAX`] pages of versions, with [`PAGES_BYTES_MAX`] times the bytes of a page. One last part covers the remaining
-//! range with its sum, and the answer to it requests the next pages. So no more than two answers are in transit. The
-//! first part always gets closer to its keys, so the exchange ends.
+//! A response has at most [`PARTS_MAX`] + 1 parts, about [`KEYS_LISTED_MAX`] listed keys, and
+//! [`PAGES_MAX`] pages of versions, with the bytes of [`PAGES_BYTES_MAX`] full pages. Its last part
+//! is the sum of the remaining range, and the reply to that requests the next pages. So at most two
+//! responses are in flight. The first part always makes progress, so the exchange terminates.
 //!
-//! Bytes: O(difference · log keys). Work: O(log keys) for each part of an answer, and for each key in it.
+//! Traffic is O(difference · log keys). Work is O(log keys) for each part and each key of a
+//! response.
 
 use alloc::vec::Vec;
 
@@ -29,22 +29,22 @@ use super::{Config, Content, KeyVersions, Part, Span, Versions};
 
 /// The number of parts into which a differing range is split.
 pub(super) const SPLIT: usize = 16;
-/// The most keys in a range that is sent key by key.
+/// The maximum number of keys in a range that is listed key by key.
 pub(super) const LEAF_KEYS_MAX: usize = 16;
-/// The same where most ranges differ.
+/// The same limit when most ranges differ.
 const DENSE_LEAF_KEYS_MAX: usize = 256;
-/// An answer lists no further range after so many keys, or after the bytes of a page.
+/// A response lists no further range after this many keys, or after the bytes of a page.
 const KEYS_LISTED_MAX: usize = 4_096;
 const FINGERPRINT_BYTES: usize = 10;
-/// The most parts of an answer, without the last one for the remaining range.
+/// The maximum number of parts in a response, excluding the remainder.
 pub(super) const PARTS_MAX: usize = 64;
 
-/// The most pages of versions of an answer. Each round trip of an exchange repairs so many.
+/// The maximum number of pages of versions per response, and so per round trip.
 const PAGES_MAX: usize = 32;
-/// The most bytes of these pages, in full pages.
+/// The maximum total size of these pages, in full pages.
 const PAGES_BYTES_MAX: usize = 4;
 
-/// The answer to a comparison.
+/// The response to a comparison.
 #[derive(Debug, Default)]
 pub(super) struct Answer {
     pub(super) parts: Vec<Part>,
@@ -58,8 +58,8 @@ pub(super) fn is_opening(parts: &[Part]) -> bool {
     matches!(parts, [Part { span, content: Content::Sum(_) }] if span.is_all())
 }
 
-/// Whether the parts are ordered and disjoint, and their keys ordered and inside. Then the table and the message bound
-/// the work.
+/// Whether the ranges are sorted and disjoint, and their keys sorted and within range. This bounds
+/// the work of a response.
 pub(super) fn is_sound(parts: &[Part]) -> bool {
     let apart = parts.windows(2).all(|pair| match pair {
         [a, b] => a.span.to.as_ref().is_some_and(|to| *to <= b.span.from),
@@ -76,7 +76,7 @@ pub(super) fn is_sound(parts: &[Part]) -> bool {
         })
 }
 
-/// The answer to a sound comparison.
+/// The response to a sound comparison.
 pub(super) fn answer(table: &Table, config: &Config, parts: &[Part]) -> Answer {
     let mut answer = Answer::default();
     let end = parts.last().and_then(|part| part.span.to.clone());
@@ -106,7 +106,8 @@ pub(super) fn answer(table: &Table, config: &Config, parts: &[Part]) -> Answer {
     answer
 }
 
-/// Whether most of many ranges differ. Then so do many keys, and listing them takes fewer round trips than finding them.
+/// Whether most of many ranges differ. Listing keys then takes fewer round trips than narrowing the
+/// ranges.
 fn is_dense(table: &Table, parts: &[Part]) -> bool {
     let differs = |part: &&Part| match &part.content {
         Content::Sum(sum) => table.sum(&part.span).fingerprint != *sum,
@@ -154,8 +155,8 @@ impl Answer {
         self.parts.push(Part { span, content });
     }
 
-    /// Sends this replica's versions of the differing keys. If the pages are full, it returns the key at which it
-    /// stopped.
+    /// Sends this replica's versions of the differing keys. If the pages are full, it returns the
+    /// key at which it stopped.
     fn repair(
         &mut self,
         table: &Table,

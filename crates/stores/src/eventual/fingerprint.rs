@@ -1,10 +1,10 @@
 //! Fingerprints: 64 bits that represent the state of a key.
 //!
-//! A tombstone has one like any other state, so a deleted key takes part in every comparison. (scylladb#3561 and topgun
-//! pull request 54 describe failures without that.)
+//! A tombstone has one like any other state, so a deleted key takes part in every comparison.
+//! (scylladb#3561 and topgun pull request 54 describe failures without that.)
 //!
-//! Two different states share a fingerprint by chance once in 2^64 comparisons, and the next change of the key makes
-//! them differ. Members do not forge fingerprints, so no stronger hash is needed.
+//! Two different states share a fingerprint by chance once in 2^64 comparisons, and the next change
+//! of the key makes them differ. Members do not forge fingerprints, so no stronger hash is needed.
 
 use super::{Content, Part, Versions};
 
@@ -96,7 +96,8 @@ mod tests {
             (b"k", state(&[(0, "b")])),
             (b"k", state(&[(0, "a"), (0, "b")])),
             (b"k", state(&[(0, "ab"), (0, "")])),
-            // The clocks are equal and the siblings differ, because a delete does not advance the clock.
+            // The clocks are equal and the siblings differ, because a delete does not advance the
+            // clock.
             (b"k", deleted),
         ];
         let mut seen: Vec<u64> = states.iter().map(|(key, state)| of(key, state)).collect();

@@ -1,18 +1,18 @@
-//! Invariants: the store's guarantees as functions over replicas, for simulators and tests.
+//! The invariants of the eventual store, as checks for simulation and tests.
 //!
-//! A [`Ledger`] records the requests and answers of clients, and checks a replica after each of its steps.
-//! [`converged`] checks one moment.
+//! An [`InvariantChecker`] records client requests and responses, and checks a replica after each
+//! step. [`converged`] checks a single global state.
 //!
 //! ```
-//! use stores::eventual::invariants::{Ledger, converged};
+//! use stores::eventual::invariants::{InvariantChecker, converged};
 //! use stores::eventual::{Config, EventualStore};
 //! use transport::{NodeId, Recover};
 //!
 //! let config = Config::new(NodeId(0), [NodeId(0)]).unwrap();
 //! let store = EventualStore::recover(&config, vec![]).unwrap();
-//! let mut ledger = Ledger::new();
-//! ledger.observe(&store).unwrap();
-//! ledger.acknowledged_is_durable([&store]).unwrap();
+//! let mut checker = InvariantChecker::new();
+//! checker.observe(&store).unwrap();
+//! checker.acknowledged_is_durable([&store]).unwrap();
 //! converged([&store]).unwrap();
 //! ```
 
@@ -25,10 +25,13 @@ use transport::{Bytes, NodeId};
 use super::versions::fits;
 use super::{Event, EventualStore, Reply, Request, Versions};
 
-/// A broken guarantee, and the node that broke it.
+#[doc(hidden)]
+pub use self::{InvariantChecker as Ledger, InvariantViolation as Broken};
+
+/// A violated invariant, with the replica and key involved.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
-pub enum Broken {
+pub enum InvariantViolation {
     /// A replica forgot a write that it had seen: its clock for a key decreased.
     #[error("monotone clock: the clock of {key:?} at {node} went back")]
     ClockWentBack {
@@ -37,14 +40,14 @@ pub enum Broken {
         /// The key.
         key: Bytes,
     },
-    /// Two writes have one name.
+    /// Two different values have the same dot.
     #[error("one value a dot: {dot} of {key:?} names another value at {node} than before")]
     DotNamesTwo {
         /// The replica that shows the second value.
         node: NodeId,
         /// The key.
         key: Bytes,
-        /// The name.
+        /// The dot.
         dot: Dot<usize>,
     },
     /// A value that was replaced or deleted at a replica is present again.
@@ -54,10 +57,10 @@ pub enum Broken {
         node: NodeId,
         /// The key.
         key: Bytes,
-        /// The write that returned.
+        /// The write that reappeared.
         dot: Dot<usize>,
     },
-    /// A replica has seen a write and no longer shows it, although no write or delete was based on it.
+    /// A replica removed a value that no put or delete had replaced.
     #[error(
         "nothing dropped: {node} has seen {dot} of {key:?} and lost it, and nobody replaced it"
     )]
@@ -83,7 +86,8 @@ pub enum Broken {
         /// The write that replaced it.
         by: Dot<usize>,
     },
-    /// A write that was acknowledged, or shown to a client, would be lost if every node crashed now.
+    /// A write that was acknowledged, or shown to a client, would be lost if every node crashed
+    /// now.
     #[error("acknowledged is durable: no disk knows {dot} of {key:?}")]
     WriteNotDurable {
         /// The key.
@@ -111,13 +115,13 @@ pub enum Broken {
     },
 }
 
-impl Broken {
-    /// The name of the guarantee, as tools print it.
+impl InvariantViolation {
+    /// The name of the invariant, as printed in reports.
     ///
     /// ```
-    /// use stores::eventual::invariants::Broken;
+    /// use stores::eventual::invariants::InvariantViolation;
     /// use transport::NodeId;
-    /// let broken = Broken::ClockWentBack { node: NodeId(1), key: "fruit".into() };
+    /// let broken = InvariantViolation::ClockWentBack { node: NodeId(1), key: "fruit".into() };
     /// assert_eq!(broken.rule(), "monotone-clock");
     /// ```
     #[must_use]
@@ -136,13 +140,16 @@ impl Broken {
     }
 }
 
-/// Checks that all replicas hold the same keys in the same state. A deleted key that a purge dropped at one of them first
-/// makes no difference. O(keys · replicas).
+/// Checks that all replicas have the same keys and versions, ignoring tombstones that only some
+/// have purged. O(keys · replicas).
 ///
 /// # Errors
 ///
-/// [`Broken::Diverged`], with the first key in which the first replica and another differ.
-pub fn converged<'a>(replicas: impl IntoIterator<Item = &'a EventualStore>) -> Result<(), Broken> {
+/// [`InvariantViolation::Diverged`], with the first key in which the first replica and another
+/// differ.
+pub fn converged<'a>(
+    replicas: impl IntoIterator<Item = &'a EventualStore>,
+) -> Result<(), InvariantViolation> {
     let mut replicas = replicas.into_iter();
     let Some(first) = replicas.next() else {
         return Ok(());
@@ -163,7 +170,7 @@ pub fn converged<'a>(replicas: impl IntoIterator<Item = &'a EventualStore>) -> R
                 (Some((a, _)), Some((b, _))) => a.min(b),
                 (Some((key, _)), None) | (None, Some((key, _))) => key,
             };
-            return Err(Broken::Diverged {
+            return Err(InvariantViolation::Diverged {
                 first: first.config().id(),
                 second: second.config().id(),
                 key: key.clone(),
@@ -173,12 +180,13 @@ pub fn converged<'a>(replicas: impl IntoIterator<Item = &'a EventualStore>) -> R
     Ok(())
 }
 
-/// The requests and answers of clients, every write that was ever visible, and each replica's last state.
+/// Checks the invariants over a whole execution. It records client requests and responses, every
+/// write that was ever visible, and the last observed state of each replica.
 ///
 /// Observing a replica costs O(keys), and more only for keys that changed.
 ///
 /// ```
-/// use stores::eventual::invariants::{Broken, Ledger};
+/// use stores::eventual::invariants::{InvariantViolation, InvariantChecker};
 /// use stores::eventual::{Config, EventualStore, KeyVersions, Record, Versions};
 /// use transport::{NodeId, Recover, Stored, Token};
 /// let config = Config::new(NodeId(0), [NodeId(0)]).unwrap();
@@ -186,16 +194,16 @@ pub fn converged<'a>(replicas: impl IntoIterator<Item = &'a EventualStore>) -> R
 /// versions.put(0, &Default::default(), "apple".into())?;
 /// let record = Record::Changed(vec![KeyVersions { key: "fruit".into(), versions }]);
 /// let store = EventualStore::recover(&config, vec![Stored { token: Token(1), record }]).unwrap();
-/// let mut ledger = Ledger::new();
-/// ledger.observe(&store).unwrap();
+/// let mut checker = InvariantChecker::new();
+/// checker.observe(&store).unwrap();
 /// // A replica that forgets, without a crash:
 /// let empty = EventualStore::recover(&config, vec![]).unwrap();
 /// let (node, key) = (NodeId(0), "fruit".into());
-/// assert_eq!(ledger.observe(&empty), Err(Broken::ClockWentBack { node, key }));
+/// assert_eq!(checker.observe(&empty), Err(InvariantViolation::ClockWentBack { node, key }));
 /// # Ok::<(), clocks::ClockError>(())
 /// ```
 #[derive(Clone, Debug, Default)]
-pub struct Ledger {
+pub struct InvariantChecker {
     keys: BTreeMap<Bytes, Known>,
     seen: BTreeMap<NodeId, Seen>,
     keys_dropped: u64,
@@ -208,13 +216,13 @@ struct Seen {
     keys: BTreeMap<Bytes, Versions>,
 }
 
-/// The data about a key over the whole run.
+/// The history of one key.
 #[derive(Clone, Debug, Default)]
 struct Known {
     /// Every write that was ever visible, with its value.
     writes: BTreeMap<Dot<usize>, Bytes>,
-    /// The contexts of all puts and deletes that were requested and not refused, whether executed or not, each with the
-    /// number of requests.
+    /// The contexts of all puts and deletes that were requested and not rejected, whether executed
+    /// or not, each with the number of requests.
     asked: Vec<(VectorClock, u64)>,
     /// For each acknowledged write the context that it replaced.
     replaced: BTreeMap<Dot<usize>, VectorClock>,
@@ -222,7 +230,8 @@ struct Known {
     shown: BTreeSet<Dot<usize>>,
     /// The contexts of the deletes that were acknowledged.
     deleted: Vec<VectorClock>,
-    /// The states in which replicas dropped the key: no write that they cover may be seen again.
+    /// The merged versions with which replicas purged the key. No write that they cover may
+    /// reappear.
     purged: Option<VectorClock>,
     /// Writes that a request may have replaced, so they may be gone.
     excused: BTreeSet<Dot<usize>>,
@@ -264,7 +273,8 @@ impl Known {
         }
     }
 
-    /// Records that a request was refused. It was certainly not executed, so it explains no missing write.
+    /// Records that a request was rejected. It was certainly not executed, so it explains no
+    /// missing write.
     fn refused(&mut self, context: &VectorClock) {
         if let Some(place) = self.asked.iter().position(|(known, _)| known == context) {
             if let Some((_, count)) = self.asked.get_mut(place) {
@@ -279,26 +289,27 @@ impl Known {
     }
 }
 
-impl Ledger {
-    /// A ledger for a new cluster.
+impl InvariantChecker {
+    /// Creates a checker for a new cluster.
     #[must_use]
     pub const fn new() -> Self {
         Self { keys: BTreeMap::new(), seen: BTreeMap::new(), keys_dropped: 0 }
     }
 
-    /// The number of deleted keys that replicas have dropped in purges.
+    /// The number of tombstones that replicas have purged.
     #[must_use]
     pub const fn keys_dropped(&self) -> u64 {
         self.keys_dropped
     }
 
-    /// The writes of a key that purges have dropped, so that a replica need not know them any more.
+    /// The writes of a key that have been purged, and that a replica may therefore have forgotten.
     #[must_use]
     pub fn purged(&self, key: &[u8]) -> Option<&VectorClock> {
         self.keys.get(key)?.purged.as_ref()
     }
 
-    /// Records that a client sends this request to a node. Call it before the node processes the request.
+    /// Records that a client sends this request to a node. Call it before the node processes the
+    /// request.
     pub fn asked(&mut self, request: &Request) {
         if let Some(context) = clock_of(request) {
             let known = self.keys.entry(request.key().clone()).or_default();
@@ -334,8 +345,9 @@ impl Ledger {
     ///
     /// # Errors
     ///
-    /// The first guarantee that the replica breaks, alone or together with earlier observations.
-    pub fn observe(&mut self, replica: &EventualStore) -> Result<(), Broken> {
+    /// The first invariant that the replica violates, by itself or together with earlier
+    /// observations.
+    pub fn observe(&mut self, replica: &EventualStore) -> Result<(), InvariantViolation> {
         let node = replica.config().id();
         let slot = replica.config().slot();
         let seen = self.seen.entry(node).or_insert_with(|| Seen { slot, keys: BTreeMap::new() });
@@ -348,7 +360,7 @@ impl Ledger {
                 .remove(&key)
                 .filter(|last| last.is_tombstone() && replica.purges().dropped > 0);
             let Some(last) = last else {
-                return Err(Broken::ClockWentBack { node, key });
+                return Err(InvariantViolation::ClockWentBack { node, key });
             };
             self.keys.entry(key).or_default().purge(&last);
             self.keys_dropped = self.keys_dropped.saturating_add(1);
@@ -362,14 +374,14 @@ impl Ledger {
             if let Some(last) = last {
                 went_back(node, key, last, now)?;
             }
-            judge(node, key, known, now)?;
+            check_versions(node, key, known, now)?;
             before.insert(key.clone(), now.clone());
         }
         Ok(())
     }
 
-    /// Records a crash of the node: its state may return to the durable one. If no other node saw a write and no client
-    /// was shown it, its name may be assigned again.
+    /// Records that the node crashed, so that its state may revert to what was durable. The dot of
+    /// a write that no peer or client saw may then be reused.
     pub fn forget(&mut self, node: NodeId) {
         let Some(Seen { slot, .. }) = self.seen.remove(&node) else {
             return;
@@ -386,27 +398,27 @@ impl Ledger {
         }
     }
 
-    /// Checks that each acknowledged write and delete, and each write that a client was shown, would still be known to
-    /// some replica if every node crashed now. `recovered` are the replicas as rebuilt from their durable records.
+    /// Checks that every acknowledged write and delete, and every write that a client has read,
+    /// would survive a crash of all nodes.
     ///
-    /// [`observe`](Self::observe) checks that a known write is shown or was replaced. This function checks it too, on
-    /// the recovered replicas.
+    /// `recovered` are the replicas as they would recover from their durable records. They are also
+    /// checked for lost and unreplaced values, as in [`observe`](Self::observe).
     ///
     /// # Errors
     ///
-    /// [`Broken::WriteNotDurable`], [`Broken::DeleteNotDurable`], or a guarantee that a recovered replica breaks by
-    /// itself.
+    /// [`InvariantViolation::WriteNotDurable`], [`InvariantViolation::DeleteNotDurable`], or an
+    /// invariant that a recovered replica violates.
     pub fn acknowledged_is_durable<'a>(
         &mut self,
         recovered: impl IntoIterator<Item = &'a EventualStore>,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), InvariantViolation> {
         let recovered: Vec<&EventualStore> = recovered.into_iter().collect();
         for (key, known) in &mut self.keys {
             let states =
                 recovered.iter().filter_map(|replica| Some((replica, replica.versions(key)?)));
             let states: Vec<_> = states.collect();
             for (replica, versions) in &states {
-                judge(replica.config().id(), key, known, versions)?;
+                check_versions(replica.config().id(), key, known, versions)?;
             }
             let is_known =
                 |dot: &Dot<usize>| states.iter().any(|(_, versions)| versions.has_seen(*dot));
@@ -416,7 +428,7 @@ impl Ledger {
             let mut lost = known.shown.iter().filter(|dot| !is_known(dot));
             if let Some(&dot) = lost.find(|dot| !is_purged(dot)) {
                 let key = key.clone();
-                return Err(Broken::WriteNotDurable { key, dot });
+                return Err(InvariantViolation::WriteNotDurable { key, dot });
             }
             let holds = |context: &VectorClock, versions: &Versions| {
                 context <= versions.context()
@@ -427,7 +439,7 @@ impl Ledger {
                     || states.iter().any(|(_, versions)| holds(context, versions))
             };
             if let Some(context) = known.deleted.iter().find(|context| !is_held(context)) {
-                return Err(Broken::DeleteNotDurable {
+                return Err(InvariantViolation::DeleteNotDurable {
                     key: key.clone(),
                     context: context.clone(),
                 });
@@ -437,53 +449,66 @@ impl Ledger {
     }
 }
 
-/// The clock on which a request is based. A context of another key gives no information about this one, and explains no
-/// missing write.
+/// The clock on which a request is based. A context of another key gives no information about this
+/// one, and explains no missing write.
 fn clock_of(request: &Request) -> Option<&VectorClock> {
     let context = request.context()?;
     context.is_of(request.key()).then(|| context.clock())
 }
 
-/// A replica only adds knowledge: its clock does not decrease, and a replaced value does not return.
-fn went_back(node: NodeId, key: &Bytes, last: &Versions, now: &Versions) -> Result<(), Broken> {
+/// A replica only adds knowledge: its clock does not decrease, and a replaced value does not
+/// return.
+fn went_back(
+    node: NodeId,
+    key: &Bytes,
+    last: &Versions,
+    now: &Versions,
+) -> Result<(), InvariantViolation> {
     let is_remembered = last.context() <= now.context();
     if !is_remembered {
         let key = key.clone();
-        return Err(Broken::ClockWentBack { node, key });
+        return Err(InvariantViolation::ClockWentBack { node, key });
     }
     let is_back = |dot: Dot<usize>| last.has_seen(dot) && last.sibling(dot).is_none();
     match now.siblings().iter().find(|sibling| is_back(sibling.dot)) {
         None => Ok(()),
-        Some(sibling) => Err(Broken::Resurrected { node, key: key.clone(), dot: sibling.dot }),
+        Some(sibling) => {
+            Err(InvariantViolation::Resurrected { node, key: key.clone(), dot: sibling.dot })
+        }
     }
 }
 
-/// Checks a state against all data about its key.
-fn judge(node: NodeId, key: &Bytes, known: &mut Known, now: &Versions) -> Result<(), Broken> {
+/// Checks a key's versions against its history.
+fn check_versions(
+    node: NodeId,
+    key: &Bytes,
+    known: &mut Known,
+    now: &Versions,
+) -> Result<(), InvariantViolation> {
     for sibling in now.siblings() {
         let dot = sibling.dot;
         if known.purged.as_ref().is_some_and(|purged| purged.contains(dot)) {
             let key = key.clone();
-            return Err(Broken::Resurrected { node, key, dot });
+            return Err(InvariantViolation::Resurrected { node, key, dot });
         }
         let first = known.writes.entry(dot).or_insert_with(|| sibling.value.clone());
         if *first != sibling.value {
             let key = key.clone();
-            return Err(Broken::DotNamesTwo { node, key, dot });
+            return Err(InvariantViolation::DotNamesTwo { node, key, dot });
         }
         let replaces = |(by, context): &(&Dot<usize>, &VectorClock)| {
             now.has_seen(**by) && context.contains(dot)
         };
         if let Some((&by, _)) = known.replaced.iter().find(replaces) {
             let key = key.clone();
-            return Err(Broken::NotReplaced { node, key, dot, by });
+            return Err(InvariantViolation::NotReplaced { node, key, dot, by });
         }
     }
     match known.dropped(now) {
         None => Ok(()),
         Some(dot) => {
             let key = key.clone();
-            Err(Broken::Dropped { node, key, dot })
+            Err(InvariantViolation::Dropped { node, key, dot })
         }
     }
 }

@@ -1,8 +1,8 @@
-//! The log of a replica, and the checkpoints that keep it short.
+//! The write-ahead log of a replica, and its checkpoints.
 //!
-//! A checkpoint replaces the log when the log has more changes than the table has keys. So the log stays within about twice
-//! the table, and checkpoints cost no more than the log itself.
-//! `src/pages.rs` describes those of several records.
+//! A checkpoint replaces the log when the log has more changes than the table has keys. The log
+//! thus stays within about twice the size of the table, and checkpoints cost no more than logging.
+//! `src/pages.rs` describes checkpoints that span several records.
 
 use alloc::vec::Vec;
 
@@ -57,7 +57,7 @@ impl EventualStore {
         self.write_page(cx.last_token().next(), keys, cx);
     }
 
-    /// Whether a record of the first kind of checkpoints holds the whole replica.
+    /// Whether a single `Record::Checkpoint` can hold the whole replica.
     fn fits_one_record(&self, keys: &Keys) -> bool {
         !keys.has_more && self.purges == Purges::default() && !self.is_disk_lost
     }

@@ -1,4 +1,4 @@
-//! Messages between replicas.
+//! Messages of the eventual store: replication, anti-entropy and tombstone purges.
 
 use alloc::vec::Vec;
 
@@ -21,39 +21,39 @@ pub enum Message {
     Versions {
         /// The keys. An entry without any write requests the receiver's versions.
         items: Vec<KeyVersions>,
-        /// Whether the receiver returns its merged versions if it knows more.
+        /// Whether the receiver should respond with its merged versions if they differ.
         is_answer_wanted: bool,
     },
-    /// A summary of the sender's state in some ranges. Repair uses it to find differences.
+    /// An anti-entropy message: a summary of the sender's state in some key ranges.
     Compare {
         /// The ranges, ordered and disjoint. The keys between them are known to be equal.
         parts: Vec<Part>,
     },
-    /// [`Versions`](Self::Versions) of a replica that has entered a purge. This and all further messages are sent only if
-    /// [`Config::purge_interval`](super::Config::purge_interval) is set.
+    /// [`Versions`](Self::Versions) from a replica that has entered a purge. This and the following
+    /// variants are sent only if [`Config::purge_interval`](super::Config::purge_interval) is set.
     VersionsSince {
         /// The last purge that the sender had entered.
         purge: u64,
         /// The keys. An entry without any write requests the receiver's versions.
         items: Vec<KeyVersions>,
-        /// Whether the receiver returns its merged versions if it knows more.
+        /// Whether the receiver should respond with its merged versions if they differ.
         is_answer_wanted: bool,
     },
-    /// Begins a purge: asks which of these deleted keys the receiver holds in the same state.
+    /// Starts a purge: asks which of these tombstones the receiver also holds.
     Purge {
         /// The number of the purge.
         purge: u64,
         /// The deleted keys.
         items: Vec<KeyVersions>,
     },
-    /// The answer to [`Purge`](Self::Purge).
+    /// The response to [`Purge`](Self::Purge).
     PurgeHeld {
         /// The last purge that the sender has entered.
         purge: u64,
         /// The indices of the keys that it held when it entered, ascending.
         places: Vec<u32>,
     },
-    /// Ends a purge: every member held these keys, and drops them.
+    /// Completes a purge: every member held these tombstones, and may drop them.
     PurgeEnd {
         /// The number of the purge.
         purge: u64,
@@ -62,7 +62,7 @@ pub enum Message {
     },
 }
 
-/// A range of keys, from `from` up to but without `to`.
+/// A half-open range of keys, `from..to`.
 ///
 /// ```
 /// use stores::eventual::Span;

@@ -1,25 +1,26 @@
-//! One exchange at a time.
+//! Anti-entropy scheduling: a replica reconciles with one peer at a time.
 //!
-//! If a replica lacks many keys, each of its peers could send them all, and again in each further exchange. So a replica
-//! has one *partner* at a time, the peer with which it last found a difference.
+//! Otherwise every peer could send a lagging replica all its missing keys, repeatedly. The
+//! *partner* is the peer with which the replica last found a difference.
 //!
-//! | partner | event | reaction |
+//! | partner | event | action |
 //! |---|---|---|
-//! | none | the exchange timer expires | opens an exchange with a drawn peer |
-//! | none | a comparison shows a difference | answers; its sender is the partner |
-//! | one | the exchange timer expires | none |
-//! | one | a comparison of the partner | answers, unless it is a repetition of the last one |
-//! | one | a comparison of another peer | none: one of the two opens another exchange later |
-//! | one | the partner is silent for an exchange interval | none is left |
+//! | none | the exchange timer expires | starts an exchange with a random peer |
+//! | none | a comparison shows a difference | responds; the sender becomes the partner |
+//! | set | the exchange timer expires | none |
+//! | set | a comparison from the partner | responds, unless it duplicates the last one |
+//! | set | a comparison from another peer | none; one of the two retries later |
+//! | set | the partner is silent for an exchange interval | clears the partner |
 //!
-//! Two replicas may open exchanges with each other at once. Then that of the lower node continues.
+//! If two replicas start exchanges with each other at once, that of the lower node ID continues.
 //!
-//! An interval may be shorter than a round trip. So a partner also has twice the time that its slowest answer took, up to
-//! eight intervals. A longer silence was a pause or a partition, and waiting as long again would delay the repair.
+//! A round trip may exceed the interval, so the partner's timeout is at least twice its slowest
+//! response. Responses slower than eight intervals are not counted: they indicate a pause or
+//! partition, and would delay the next repair.
 //!
-//! If a peer holds versions that exceed a limit of this replica, each exchange would send them again (freenet/river#485).
-//! After such an exchange the replica takes part in none for an interval, and after each further one for twice as long, up
-//! to 64 intervals.
+//! If a peer holds versions that exceed a local limit, every exchange would resend them
+//! (freenet/river#485). The replica then suspends anti-entropy with exponential backoff, from 1 to
+//! 64 intervals.
 
 use transport::{NodeId, Time};
 
@@ -31,13 +32,14 @@ pub(super) struct Partner {
     node: Option<NodeId>,
     /// The time of the last message from or to the partner.
     last: Time,
-    /// The longest time that a partner took for an answer.
+    /// The longest time that a partner took for a response.
     answer_ns: u64,
     /// The fingerprint of the last comparison that was answered.
     answered: u64,
     /// The last exchange that this replica opened, until it is answered.
     opened: Option<(NodeId, Time)>,
-    /// The exchanges in a row with versions that exceeded a limit, and the end of the pause after the last one.
+    /// The number of consecutive exchanges with oversized versions, and the end of the current
+    /// backoff.
     refusals: u32,
     pause_end: Time,
 }
@@ -47,7 +49,7 @@ pub(super) struct Partner {
 pub(super) struct Comparison {
     pub(super) from: NodeId,
     pub(super) fingerprint: u64,
-    /// It is about all keys, as the first one of an exchange.
+    /// It covers all keys, like the first comparison of an exchange.
     pub(super) is_opening: bool,
 }
 
@@ -57,7 +59,8 @@ impl Partner {
         now < self.pause_end || self.is_set(now, interval_ns)
     }
 
-    /// Versions of a peer exceed a limit. Returns whether that is new since the last pause.
+    /// Backs off because a peer's versions exceed a limit. Returns `false` if a backoff is already
+    /// running.
     pub(super) fn refuse(&mut self, now: Time, interval_ns: u64) -> bool {
         if now < self.pause_end {
             return false;
@@ -86,7 +89,7 @@ impl Partner {
         self.opened = Some((peer, now));
     }
 
-    /// Whether this replica should answer the comparison if it shows a difference.
+    /// Whether this replica should respond to the comparison if it shows a difference.
     pub(super) fn takes(
         &self,
         heard: Comparison,
@@ -138,7 +141,8 @@ mod tests {
 
     const INTERVAL_NS: u64 = 100;
 
-    /// Whether a replica still has its partner so many intervals after an answer that took `taken`.
+    /// Whether a replica still has its partner so many intervals after a response that took
+    /// `taken`.
     fn is_busy_after(taken: u64, later: u64) -> bool {
         let at = |intervals: u64| Time::ZERO.plus_nanos(intervals * INTERVAL_NS);
         let heard = Comparison { from: NodeId(1), fingerprint: 7, is_opening: false };

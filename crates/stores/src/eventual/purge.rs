@@ -1,16 +1,17 @@
-//! Purges of this store. `src/purge.rs` has their steps.
+//! Tombstone garbage collection in the eventual store. `src/purge.rs` describes the protocol.
 //!
-//! # Why no value returns
+//! # No resurrection
 //!
-//! Let a purge drop a key in the state S, which has no siblings. Each member held S, durably, when it entered the purge. The
-//! knowledge of a replica only grows, so all versions of the key that it sends afterwards cover the writes that S covers, or
-//! follow from writes after the drop. All other versions are older than the purge. A replica that still holds S has seen their
-//! writes, and a replica that has dropped S refuses them.
+//! Suppose a purge drops a key with the tombstone S. Every member durably held S when it entered
+//! the purge. A replica's state only grows, so any version that it sends later either covers S or
+//! results from a write after the purge. All other versions predate the purge. A replica that still
+//! holds S has already seen them, and one that has dropped S rejects them.
 //!
-//! # Why no name is assigned twice
+//! # No reuse of dots
 //!
-//! A node records the greatest number that it had used for a dropped key, its *floor*. Its first write of any key is numbered
-//! above the floor. So a context that a client has kept since before the drop covers no later write of this node.
+//! A node persists its *floor*: the highest counter that it used for a purged key. Its first write
+//! of any key gets a higher counter. A context from before the purge therefore covers no later
+//! write of this node.
 
 use alloc::vec::Vec;
 
@@ -118,14 +119,15 @@ impl EventualStore {
         if purge > self.purges.entered {
             self.enter(purge, items, cx);
         }
-        // A repeated question gets the first answer: this replica has sent versions since then.
+        // A duplicate request gets the original response, because this replica has sent versions
+        // since.
         let is_this = purge == self.purges.entered;
         let places = if is_this { self.purge.held() } else { Vec::new() };
         let purge = self.purges.entered;
         cx.send_after(from, Message::PurgeHeld { purge, places }, self.newest);
     }
 
-    /// Counts the answer of a member.
+    /// Counts the response of a member.
     pub(super) fn on_purge_held(
         &mut self,
         from: NodeId,
@@ -144,7 +146,8 @@ impl EventualStore {
         }
     }
 
-    /// Ends the leader's purge when all others have answered, and its own disk holds the deletions.
+    /// Completes the leader's purge when all peers have responded and its own tombstones are
+    /// durable.
     pub(super) fn end_if_all_hold(&mut self, cx: &mut Context<'_, Self>) {
         let Some(places) = self.purge.end(self.durable) else {
             return;
@@ -176,7 +179,7 @@ impl EventualStore {
         }
     }
 
-    /// Drops the candidates at these places, except those that were written again.
+    /// Drops the candidates with these indexes, unless they were written again.
     fn drop_candidates(&mut self, places: &[u32], cx: &mut Context<'_, Self>) {
         let mut keys = Vec::new();
         for KeyVersions { key, versions } in self.purge.take(places) {

@@ -1,4 +1,4 @@
-//! Records: the state that survives a crash, and the recovery of a replica from it.
+//! The write-ahead log records of the eventual store, and recovery from them.
 
 use alloc::vec::Vec;
 
@@ -7,7 +7,7 @@ use transport::{Bytes, NodeId, Stored};
 use super::table::Table;
 use super::{Config, ConfigError, KeyVersions, Purges, Versions};
 
-/// One record of a replica's durable log.
+/// A record of a replica's write-ahead log.
 ///
 /// ```
 /// use stores::eventual::{Config, EventualStore, KeyVersions, Record, Versions};
@@ -23,12 +23,12 @@ use super::{Config, ConfigError, KeyVersions, Purges, Versions};
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Record {
-    /// These keys now have these versions.
+    /// New versions of these keys.
     Changed(Vec<KeyVersions>),
-    /// This key now has these versions, and this node has assigned one of their dots. So the key counts among those it
-    /// has written.
+    /// New versions of a key, including a dot that this node assigned. The key counts towards this
+    /// node's `keys_max`.
     Written(KeyVersions),
-    /// The replica holds exactly these keys. It replaces all earlier records, and a replica's log begins with one.
+    /// A checkpoint of the whole replica in one record. It replaces all earlier records.
     Checkpoint {
         /// The members of the cluster, in order. They define the slots of the clocks.
         members: Vec<NodeId>,
@@ -37,35 +37,36 @@ pub enum Record {
         /// The keys that it knows only from other nodes.
         learned: Vec<KeyVersions>,
     },
-    /// These keys are written anew, as a part of a checkpoint that is too large for one record.
+    /// One page of a checkpoint that is too large for one record.
     Page {
         /// Keys for which this node has assigned a dot.
         written: Vec<KeyVersions>,
         /// Keys that it knows only from other nodes.
         learned: Vec<KeyVersions>,
     },
-    /// Closes the pages of a checkpoint: the records from the first page on contain the whole replica.
+    /// Completes a paged checkpoint: the records from the first page on contain the whole replica.
     Closing {
         /// The members of the cluster, in order.
         members: Vec<NodeId>,
-        /// The state of the replica about purges.
+        /// The replica's purge state.
         purges: Purges<u64>,
-        /// Whether the node met a write of its own that it did not know.
+        /// Whether the node has detected that it lost its storage.
         is_disk_lost: bool,
     },
-    /// The replica entered a purge, or ended one.
+    /// The replica entered or completed a purge.
     Purged {
-        /// Its state about purges after that.
+        /// The new purge state.
         purges: Purges<u64>,
         /// The keys that it dropped.
         keys: Vec<Bytes>,
     },
-    /// The node met a write of its own that it did not know, and accepts no writes from now on.
+    /// The node has detected that it lost its storage, and rejects writes from now on.
     DiskLost,
 }
 
-/// The reason why a replica cannot be recovered. Recovery never guesses: the disk, or the program that wrote the
-/// records, must be examined.
+/// The reason why a replica cannot recover from its records.
+///
+/// Recovery does not attempt repairs. Inspect the storage, or the code that wrote the records.
 ///
 /// ```
 /// use stores::eventual::{Config, EventualStore, Record, RecoverError};
@@ -80,17 +81,17 @@ pub enum Record {
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RecoverError {
-    /// The configuration is not usable.
+    /// The configuration is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// The log belongs to a cluster with other members, so the slots of its clocks have another meaning.
-    #[error("the log is of a cluster of {} other members", members.len())]
+    /// The log is from a cluster with different members, so its version vectors do not apply.
+    #[error("the log belongs to a different cluster, which has {} members", members.len())]
     OtherMembers {
         /// The members that the log names.
         members: Vec<NodeId>,
     },
     /// A checkpoint follows other records.
-    #[error("a checkpoint stands after other records")]
+    #[error("a checkpoint follows other records")]
     LateCheckpoint,
     /// A key appears twice in a checkpoint.
     #[error("the key {key:?} appears twice in a checkpoint")]
@@ -98,7 +99,7 @@ pub enum RecoverError {
         /// The key.
         key: Bytes,
     },
-    /// The versions exceed a limit of the configuration, which was greater when they were stored.
+    /// The versions exceed a limit that was higher when they were stored.
     #[error("the versions of {key:?} exceed {limit}: it was greater when they were stored")]
     AboveLimit {
         /// The key.
@@ -106,15 +107,15 @@ pub enum RecoverError {
         /// The name of the limit.
         limit: &'static str,
     },
-    /// No replica of this cluster holds such versions: siblings out of order or not covered by the clock, a clock whose
-    /// width is not that of the cluster, or no write at all.
+    /// The versions are malformed: siblings are unsorted or not covered by the version vector, the
+    /// vector has the wrong width, or there is no write.
     #[error("the versions of {key:?} are not those of a replica of this cluster")]
     Unsound {
         /// The key.
         key: Bytes,
     },
-    /// The versions of a key lack something that an earlier record contained.
-    #[error("the versions of {key:?} went back")]
+    /// The versions of a key regressed from an earlier record.
+    #[error("the versions of {key:?} regressed")]
     WentBack {
         /// The key.
         key: Bytes,
@@ -148,13 +149,13 @@ impl Config {
         }
     }
 
-    /// The most keys of a replica.
+    /// The maximum number of keys on a replica.
     pub(super) fn all_keys_max(&self) -> usize {
         self.places_of_a_member().saturating_mul(self.members().len())
     }
 
-    /// Each member writes at most `keys_max` keys. As many deleted ones, whose places it has used again, can come back to it
-    /// after a purge, from a member that had not yet heard of the end of the purge.
+    /// Each member writes at most `keys_max` keys. As many purged tombstones can reappear, from a
+    /// peer that has not yet completed the purge.
     pub(super) const fn places_of_a_member(&self) -> usize {
         self.keys_max.saturating_mul(2)
     }

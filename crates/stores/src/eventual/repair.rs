@@ -60,7 +60,7 @@ impl EventualStore {
             self.messages_refused = self.messages_refused.saturating_add(1);
             return;
         }
-        // Records and waiting answers must stay bounded when the disk hangs.
+        // Records and waiting responses must stay bounded when the disk hangs.
         let behind = self.newest.0.saturating_sub(self.durable.0);
         if behind > self.config.requests_max as u64 {
             self.messages_shed = self.messages_shed.saturating_add(1);
@@ -121,7 +121,7 @@ impl EventualStore {
         self.send_versions(from, answer, false, cx);
     }
 
-    /// A value that this node wrote and does not know was on a disk that is gone.
+    /// Detects storage loss: a peer has a write of this node that the node does not know.
     fn notice_lost_disk(&mut self, peer: NodeId, item: &KeyVersions, cx: &mut Context<'_, Self>) {
         let held = self.table.get(&item.key);
         let is_unknown = |dot: Dot<usize>| {
@@ -171,7 +171,7 @@ impl EventualStore {
         Some(Merged { versions, has_changed })
     }
 
-    /// Whether the table accepts a key that it does not hold. The places for this node's own keys stay free.
+    /// Whether the table has room for a new key, excluding the capacity reserved for local writes.
     fn has_room(&self) -> bool {
         let all_keys_max = self.config.all_keys_max();
         let others_max = all_keys_max.saturating_sub(self.config.places_of_a_member());

@@ -1,14 +1,14 @@
-//! Requests of clients, and the events that end them.
+//! The client interface of the eventual store: requests, responses and rejections.
 
 use clocks::Dot;
 use transport::{Bytes, Ends, NodeId, RequestId};
 
 use super::{CausalContext, KeyVersions, Versions};
 
-/// A request of a client. Its result contains the same name.
+/// A client request.
 ///
-/// A *context* contains the versions that the client has seen. It is the [`Reply::context`] of an earlier answer, from
-/// any node, for the same key. The [`Default`] has seen nothing.
+/// A write's *context* holds the versions that the client has seen. It is the [`Reply::context`] of
+/// an earlier response for the same key, from any node, or the empty [`Default`].
 ///
 /// ```
 /// use stores::eventual::Request;
@@ -21,14 +21,14 @@ use super::{CausalContext, KeyVersions, Versions};
 pub enum Request {
     /// Reads a key.
     Get {
-        /// Unique among the requests this node holds.
+        /// The request ID, unique among the node's pending requests.
         id: RequestId,
         /// The key.
         key: Bytes,
     },
     /// Stores a value and replaces the siblings that the context covers. The others stay.
     Put {
-        /// Unique among the requests this node holds.
+        /// The request ID, unique among the node's pending requests.
         id: RequestId,
         /// The key.
         key: Bytes,
@@ -37,10 +37,10 @@ pub enum Request {
         /// The versions of this key that the client has seen.
         context: CausalContext,
     },
-    /// Removes the siblings that the context covers. The others stay. An empty context would remove nothing, so
-    /// it is refused if the key has a value: see [`Refusal::EmptyContext`].
+    /// Removes the siblings that the context covers. The others stay. An empty context would remove
+    /// nothing, so it is rejected if the key has a value: see [`Refusal::EmptyContext`].
     Delete {
-        /// Unique among the requests this node holds.
+        /// The request ID, unique among the node's pending requests.
         id: RequestId,
         /// The key.
         key: Bytes,
@@ -50,7 +50,7 @@ pub enum Request {
 }
 
 impl Request {
-    /// The name of the request.
+    /// The request ID.
     #[must_use]
     pub const fn id(&self) -> RequestId {
         match self {
@@ -66,7 +66,7 @@ impl Request {
         }
     }
 
-    /// The context on which it is based; `None` for a read.
+    /// The causal context of a write; `None` for a read.
     #[must_use]
     pub const fn context(&self) -> Option<&CausalContext> {
         match self {
@@ -76,8 +76,10 @@ impl Request {
     }
 }
 
-/// The result of a request. Each request gets exactly one event, unless its node crashes first. Then the request may
-/// have been executed or not.
+/// The result of a request, or a warning.
+///
+/// Each request gets exactly one event, unless its node crashes first. Then it may or may not have
+/// been executed.
 ///
 /// ```
 /// use stores::eventual::{Event, KeyVersions, Reply, Versions};
@@ -90,31 +92,32 @@ impl Request {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Event {
-    /// It was executed at this node, durably.
+    /// The request was executed, and its result is durable on this node.
     Done {
         /// The request.
         id: RequestId,
         /// Its result.
         reply: Reply,
     },
-    /// It was not executed and never will be. The event returns it.
+    /// The request was rejected. It was not executed and never will be.
     Refused {
-        /// The request, whole.
+        /// The original request.
         request: Request,
         /// The reason.
         refusal: Refusal,
     },
-    /// Ends no request. This node refuses versions that a peer holds, because they exceed a limit of its configuration.
-    /// The replicas stay different until the limits are equal on all nodes. Reported at most once in an exchange
-    /// interval, and more and more seldom.
+    /// A warning: a peer's versions exceed a limit of this node. The replicas cannot converge until
+    /// the limits are the same on all nodes. Repeated with exponential backoff, at most once per
+    /// exchange interval.
     LimitsDiffer {
         /// The peer.
         peer: NodeId,
         /// One of the keys.
         key: Bytes,
     },
-    /// Ends no request. A peer holds a write of this node that this node does not know, so its disk was lost or replaced by an
-    /// older copy. From now on it refuses writes, because it could give the names of lost writes to new ones. Reported once.
+    /// A warning, emitted once: a peer has a write of this node that the node does not know, so its
+    /// storage was lost or rolled back. The node rejects writes from now on, because it could reuse
+    /// dots.
     DiskLost {
         /// The peer.
         peer: NodeId,
@@ -133,8 +136,8 @@ impl Ends for Event {
     }
 }
 
-/// A request's result. It always contains the resulting versions of the key at this node: the siblings, and a context
-/// for the next write.
+/// A request's result. It always contains the resulting versions of the key at this node: the
+/// siblings, and a context for the next write.
 ///
 /// ```
 /// use stores::eventual::{KeyVersions, Reply, Versions};
@@ -148,19 +151,19 @@ impl Ends for Event {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Reply {
-    /// The answer to a get.
+    /// The response to a get.
     Found {
         /// The key at this node.
         item: KeyVersions,
     },
-    /// The answer to a put.
+    /// The response to a put.
     Written {
-        /// The name of the write.
+        /// The dot of the write.
         dot: Dot<usize>,
         /// The key at this node.
         item: KeyVersions,
     },
-    /// The answer to a delete.
+    /// The response to a delete.
     Deleted {
         /// The key at this node. Siblings that the context did not cover remain.
         item: KeyVersions,
@@ -189,7 +192,7 @@ impl Reply {
     }
 }
 
-/// The reason why a request was refused.
+/// The reason why a request was rejected.
 ///
 /// ```
 /// use stores::eventual::Refusal;
@@ -220,7 +223,7 @@ pub enum Refusal {
         /// The width of the cluster.
         members: usize,
     },
-    /// The context has another epoch than the store, which uses epoch 0.
+    /// The context has an epoch other than 0.
     #[error("the context is of epoch {epoch}, and the store counts in epoch 0")]
     ContextOfAnotherEpoch {
         /// The epoch of the context.
@@ -229,8 +232,8 @@ pub enum Refusal {
     /// The context belongs to another key.
     #[error("the context is that of another key")]
     ContextOfAnotherKey,
-    /// The context claims writes that cannot exist: of this node, beyond the last one it accepted; or of another node,
-    /// beyond 2^62 and the known ones.
+    /// The context covers writes that cannot exist: beyond this node's last write, or beyond both
+    /// 2⁶² and the known writes of another node.
     #[error("the context claims {claimed} writes of slot {slot}, and {known} are known here")]
     ContextUnknown {
         /// The slot.
@@ -240,7 +243,8 @@ pub enum Refusal {
         /// This node's counter.
         known: u64,
     },
-    /// The write would leave the key with more siblings than the limit. Siblings are never dropped to make room.
+    /// The write would leave the key with more siblings than the limit. Siblings are never dropped
+    /// to make room.
     #[error(
         "the key would have more than {siblings_max} siblings: read, and write with the context"
     )]
@@ -248,7 +252,7 @@ pub enum Refusal {
         /// The limit.
         siblings_max: usize,
     },
-    /// The siblings of the key would together exceed the limit of a value, and no message could carry them.
+    /// The siblings of the key would exceed `value_bytes_max` in total.
     #[error(
         "the siblings of the key would exceed {bytes_max} bytes: read, and write with the context"
     )]
@@ -271,11 +275,11 @@ pub enum Refusal {
         /// The limit.
         requests_max: usize,
     },
-    /// This node has lost its disk, and would give the names of lost writes to new ones. See [`Event::DiskLost`].
+    /// This node has lost its storage, and could reuse dots: see [`Event::DiskLost`].
     #[error("this node has lost its disk and accepts no writes")]
     DiskLost,
-    /// The node already holds a request with this name. The earlier request continues and gets its own event.
-    #[error("this node already holds a request of this name")]
+    /// A pending request has the same ID. That request is unaffected.
+    #[error("a pending request has the same ID")]
     RepeatedId,
     /// A delete has an empty context while the key has a value, so it would remove nothing.
     /// [`Config::allow_empty_deletes`](super::Config::allow_empty_deletes) turns this check off.

@@ -1,4 +1,4 @@
-//! The store as a process: it turns requests, messages, durable records and time into answers.
+//! The process of the eventual store: input dispatch and client requests.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec;
@@ -18,9 +18,11 @@ use super::{
 use crate::pages::Pages;
 use crate::purge::Purge;
 
-/// One replica of the eventually consistent store. The [module](super) describes its rules, with an example.
+/// One replica of the eventually consistent store. The [module](super) describes its rules, with an
+/// example.
 ///
-/// It holds all keys in memory; a request costs O(log keys + members + bytes of the key's siblings).
+/// It holds all keys in memory; a request costs O(log keys + members + bytes of the key's
+/// siblings).
 ///
 /// ```
 /// use stores::eventual::{Config, EventualStore};
@@ -38,18 +40,19 @@ pub struct EventualStore {
     pub(super) partner: Partner,
     pub(super) purges: Purges<u64>,
     pub(super) purge: Purge<KeyVersions>,
-    /// This node met a write of its own that it did not know.
+    /// This node has detected that it lost its storage.
     pub(super) is_disk_lost: bool,
     /// Keys changed since the last checkpoint.
     pub(super) changes: usize,
     pub(super) pages: Option<Pages>,
-    /// The newest record of this replica, for which answers and messages wait. Records of a wrapper do not count.
+    /// The newest record of this replica, for which responses and messages wait. Records of a
+    /// wrapper do not count.
     pub(super) newest: Token,
     /// Every record up to here is durable.
     pub(super) durable: Token,
-    /// Requests whose answers wait for the disk, in the order of their tokens.
+    /// Requests whose responses wait for the disk, in the order of their tokens.
     waiting: VecDeque<(Token, RequestId)>,
-    /// The names of the same requests.
+    /// The IDs of the same requests.
     waiting_ids: BTreeSet<RequestId>,
     pub(super) messages_refused: u64,
     pub(super) messages_shed: u64,
@@ -57,8 +60,8 @@ pub struct EventualStore {
 }
 
 impl EventualStore {
-    /// The versions of a key at this replica, including those that are not durable yet; `None` if the replica knows no
-    /// write of it. O(log keys).
+    /// The versions of a key at this replica, including those that are not durable yet; `None` if
+    /// the replica knows no write of it. O(log keys).
     #[must_use]
     pub fn versions(&self, key: &[u8]) -> Option<&Versions> {
         self.table.get(key)
@@ -69,7 +72,8 @@ impl EventualStore {
         self.table.iter()
     }
 
-    /// The number of keys of this replica, including deleted ones. It never exceeds members × `keys_max`.
+    /// The number of keys on this replica, including tombstones. It never exceeds 2 × members ×
+    /// `keys_max`.
     #[must_use]
     pub fn keys_len(&self) -> usize {
         self.table.len()
@@ -81,13 +85,14 @@ impl EventualStore {
         self.table.written_len()
     }
 
-    /// The number of answers that wait for the disk. It never exceeds `requests_max`.
+    /// The number of responses that wait for the disk. It never exceeds `requests_max`.
     #[must_use]
     pub fn waiting_len(&self) -> usize {
         self.waiting.len()
     }
 
-    /// The number of messages, or keys in them, that were refused because no member could have sent them.
+    /// The number of messages, or keys in them, that were rejected because no member could have
+    /// sent them.
     #[must_use]
     pub const fn messages_refused(&self) -> u64 {
         self.messages_refused
@@ -99,19 +104,20 @@ impl EventualStore {
         self.messages_shed
     }
 
-    /// The number of messages that were dropped because they are older than a purge. Repair sends their content again.
+    /// The number of messages that were dropped because they are older than a purge. Repair sends
+    /// their content again.
     #[must_use]
     pub const fn messages_outdated(&self) -> u64 {
         self.messages_outdated
     }
 
-    /// The number of deleted keys that no purge has dropped yet.
+    /// The number of tombstones that have not been purged.
     #[must_use]
     pub fn keys_deleted(&self) -> usize {
         self.table.deleted_len()
     }
 
-    /// The purges in which this replica took part.
+    /// The replica's purge state.
     #[must_use]
     pub const fn purges(&self) -> Purges<u64> {
         self.purges
@@ -242,7 +248,7 @@ impl EventualStore {
         }
     }
 
-    /// The reason to refuse a request without trying it.
+    /// The reason to reject a request without trying it.
     pub(super) fn check(&self, request: &Request) -> Result<(), Refusal> {
         let config = &self.config;
         if self.waiting_ids.contains(&request.id()) {
@@ -275,8 +281,7 @@ impl EventualStore {
         request.context().map_or(Ok(()), |context| self.check_context(request.key(), context))
     }
 
-    /// A context from another replica may be ahead of this one, except in this node's own writes. Such a number was
-    /// never assigned.
+    /// Validates a context. It may be ahead of this replica, except in this node's own counter.
     fn check_context(&self, key: &[u8], context: &CausalContext) -> Result<(), Refusal> {
         if !context.is_of(key) {
             return Err(Refusal::ContextOfAnotherKey);
@@ -325,7 +330,7 @@ impl EventualStore {
         self.check_keys(key)
     }
 
-    /// A node's first write of a key uses one of its places for keys.
+    /// A node's first write of a key counts towards its `keys_max`.
     fn check_keys(&self, key: &[u8]) -> Result<(), Refusal> {
         let keys_max = self.config.keys_max;
         let is_first = !self.table.is_written(key);
@@ -337,7 +342,7 @@ impl EventualStore {
         Ok(())
     }
 
-    /// Records that the answer just emitted may have to wait.
+    /// Records that the response just emitted may have to wait.
     pub(super) fn await_disk(&mut self, id: RequestId) {
         if self.newest > self.durable {
             self.waiting.push_back((self.newest, id));

@@ -1,8 +1,8 @@
-//! Sums over ranges of keys: the number of keys and the sum of their fingerprints, in O(log keys).
+//! Range fingerprints: the key count and fingerprint sum of any key range, in O(log keys).
 //!
-//! The keys are cut into blocks of at most [`BLOCK_MAX`], the blocks into blocks of blocks, and so on. Each level is a
-//! map from the first key of a block to its sum. So a prefix of the keys consists of at most `BLOCK_MAX` parts of each
-//! level.
+//! Keys are grouped into blocks of at most [`BLOCK_MAX`], and blocks recursively into larger
+//! blocks, as in a B-tree. Each level maps the first key of a block to its sum. Any prefix of the
+//! keys therefore consists of at most `BLOCK_MAX` parts from each level.
 //!
 //! # Invariants
 //!
@@ -10,8 +10,9 @@
 //! - The first key of a block is that of a block, or of a key, of the level below.
 //! - The top level has at most `BLOCK_MAX` blocks.
 //!
-//! A block whose keys were removed stays, because another block of its level would otherwise receive keys that belong to it
-//! in the level above. When more keys were removed than are left, all levels are built again.
+//! A block whose keys were removed stays, because another block of its level would otherwise
+//! receive keys that belong to it in the level above. When more keys were removed than are left,
+//! all levels are built again.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -58,7 +59,8 @@ struct Block {
     parts: usize,
 }
 
-/// The levels above the keys, lowest first. They follow from the keys, so they take no part in comparisons.
+/// The index levels above the keys, lowest first. They are derived data, so `Eq` and `Hash` ignore
+/// them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sums {
     levels: Vec<BTreeMap<Bytes, Block>>,
@@ -188,7 +190,8 @@ impl Sums {
     }
 }
 
-/// Adds the parts before the one that contains the key at `place`, and returns where that one begins.
+/// Adds the parts before the one that contains the key at `place`, and returns where that one
+/// begins.
 fn pass<'a>(
     mut parts: impl Iterator<Item = (&'a Bytes, Sum)>,
     place: usize,

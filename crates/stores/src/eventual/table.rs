@@ -1,7 +1,8 @@
-//! The table of a replica: keys in order, each with its versions and its fingerprint.
+//! The key table of a replica: sorted keys, each with its versions and fingerprint.
 //!
-//! The fingerprint of a range of keys is the sum of theirs. That of the whole table is kept up to date, so an idle
-//! comparison costs O(1). `sums.rs` has that of any other range in O(log keys).
+//! The fingerprint of a range is the sum of its keys' fingerprints. The total is maintained
+//! incrementally, so comparing equal replicas costs O(1). `sums.rs` computes any other range in
+//! O(log keys).
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::ops::Bound;
@@ -33,7 +34,8 @@ impl Level for BTreeMap<Bytes, Entry> {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Entry {
     versions: Versions,
-    /// Whether this node has assigned a dot for the key. The clock does not show it, because clients can claim a dot.
+    /// Whether this node has assigned a dot for the key. The clock does not show it, because
+    /// clients can claim a dot.
     is_written: bool,
     fingerprint: u64,
 }
@@ -53,7 +55,8 @@ impl Table {
         self.written
     }
 
-    /// Sets the versions of a key. `has_own_dot` states whether they have a new dot of this node. O(log keys + bytes).
+    /// Sets the versions of a key. `has_own_dot` states whether they have a new dot of this node.
+    /// O(log keys + bytes).
     pub(super) fn set(&mut self, key: Bytes, versions: Versions, has_own_dot: bool) {
         let fingerprint = fingerprint::of(&key, &versions);
         if versions.is_tombstone() {

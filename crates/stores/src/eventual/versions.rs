@@ -1,12 +1,13 @@
-//! The versions of one key: a clock, and the siblings that no later write has replaced.
+//! The versions of one key: a version vector (`clock`), and the siblings that no write has
+//! replaced.
 //!
-//! A dotted version vector set (Preguiça, Baquero, Almeida, Fonte and Gonçalves, "Brief announcement:
-//! efficient causality tracking in distributed storage systems with dotted version vectors", PODC
-//! 2012). Every write is named by its *dot*: the slot of the node that accepted it, and a counter of that
-//! node for this key.
+//! This is a dotted version vector set (Preguiça, Baquero, Almeida, Fonte and Gonçalves, "Brief
+//! announcement: efficient causality tracking in distributed storage systems with dotted version
+//! vectors", PODC 2012). Every write is identified by its *dot*: the slot of the node that accepted
+//! it, and that node's counter for the key.
 //!
-//! The state is a pair (clock, siblings). A dot that the clock covers was seen here. If it is not among the siblings,
-//! it was replaced or deleted. So:
+//! A dot that the clock covers has been seen here. If it is not among the siblings, it was replaced
+//! or deleted.
 //!
 //! | operation | siblings | clock |
 //! |---|---|---|
@@ -14,23 +15,23 @@
 //! | delete(context) | those not covered by the context | joined with the context |
 //! | merge(other) | those on both sides, and those on one side that the clock of the other does not cover | joined |
 //!
-//! Invariants: siblings are in the order of their dots, without repeats; the clock covers every sibling; the clock
-//! never decreases; a dot that was seen and is gone never returns. Merge is commutative, associative, idempotent and
-//! inflationary.
+//! Invariants: siblings are in the order of their dots, without repeats; the clock covers every
+//! sibling; the clock never decreases; a dot that was seen and is gone never returns. Merge is
+//! commutative, associative, idempotent and inflationary.
 //!
-//! A delete need not advance the clock, so two states with equal clocks may differ. Only the whole pair identifies a
-//! state.
+//! A delete need not advance the clock, so two states with equal clocks may differ. Only the whole
+//! pair identifies a state.
 
 use alloc::vec::Vec;
 
 use clocks::{ClockError, Dot, VectorClock};
 use transport::Bytes;
 
-/// The greatest counter that a node uses for its writes of a key, and accepts from others. It is the same on all nodes,
-/// so every replica merges what another one holds.
+/// The maximum counter that a node assigns or accepts. It is the same on all nodes, so every
+/// replica can merge any other.
 pub(super) const COUNTER_MAX: u64 = 1 << 63;
-/// The most writes of another node that a client may claim beyond the known ones. The distance to the end of the
-/// counters exceeds the number of writes that a node can make, so claims never exhaust a counter.
+/// The maximum counter for another node that a client's context may claim beyond the known writes.
+/// It leaves enough room that no context can exhaust a counter.
 pub(super) const CLAIM_MAX: u64 = 1 << 62;
 
 /// A value that no later write or delete has replaced.
@@ -46,19 +47,20 @@ pub(super) const CLAIM_MAX: u64 = 1 << 62;
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Sibling {
-    /// The write that stored it: the index, among the sorted members, of the node that accepted it, and that node's
-    /// number for it. Unique for the key, in the whole cluster, for ever.
+    /// The dot of the write: the index of the accepting node among the sorted members, and that
+    /// node's counter. It is unique for the key, across the cluster.
     pub dot: Dot<usize>,
     /// The stored value.
     pub value: Bytes,
 }
 
-/// The state of one key: its clock and its siblings. A clock above zero without siblings means deleted.
+/// The state of one key: a version vector and its siblings. A non-zero vector without siblings is a
+/// tombstone.
 ///
 /// ```
 /// use stores::eventual::Versions;
 ///
-/// // Two nodes take a write each, knowing nothing of the other.
+/// // Two nodes accept concurrent writes.
 /// let (mut here, mut there) = (Versions::new(2)?, Versions::new(2)?);
 /// here.put(0, &Default::default(), "apple".into())?;
 /// there.put(1, &Default::default(), "pear".into())?;
@@ -91,8 +93,8 @@ impl Versions {
         Ok(Self { clock: VectorClock::new(slots)?, siblings: Vec::new() })
     }
 
-    /// Everything that was seen of this key. It is the clock of the [context](super::KeyVersions::context) for a write
-    /// that is based on these versions.
+    /// The version vector of all writes seen for this key. It is the [causal
+    /// context](super::KeyVersions::context) for a write based on these versions.
     #[must_use]
     pub const fn context(&self) -> &VectorClock {
         &self.clock
@@ -144,10 +146,11 @@ impl Versions {
         self.siblings.get(place)
     }
 
-    /// Stores `value` as a write of the node in `slot`, and replaces the siblings that `context` covers.
+    /// Stores `value` as a write of the node in `slot`, and replaces the siblings that `context`
+    /// covers.
     ///
-    /// An empty context replaces nothing. A context may be ahead of these versions. Writes that it covers and that were
-    /// not seen here are replaced before they arrive. O(slots + siblings).
+    /// An empty context replaces nothing. A context may be ahead of these versions. Writes that it
+    /// covers and that were not seen here are replaced before they arrive. O(slots + siblings).
     ///
     /// # Errors
     ///
@@ -166,19 +169,20 @@ impl Versions {
         Ok(dot)
     }
 
-    /// Drops the siblings that `context` covers, and records that in the clock. Returns whether the state changed.
-    /// O(slots + siblings).
+    /// Drops the siblings that `context` covers, and records that in the clock. Returns whether the
+    /// state changed. O(slots + siblings).
     ///
     /// # Errors
     ///
-    /// [`ClockError::UnknownSlot`] if an event of `context` lies beyond the width. Nothing is changed
-    /// then.
+    /// [`ClockError::UnknownSlot`] if an event of `context` lies beyond the width. Nothing is
+    /// changed then.
     pub fn delete(&mut self, context: &VectorClock) -> Result<bool, ClockError> {
         let has_advanced = self.clock.merge(context)?;
         Ok(self.drop_covered(context) || has_advanced)
     }
 
-    /// Makes the next write of the node in `slot` have a number above `floor`. All writes up to it are known to be gone.
+    /// Makes the next write of the node in `slot` have a number above `floor`. All writes up to it
+    /// are known to be gone.
     pub(super) fn begin_above(&mut self, slot: usize, floor: u64) -> Result<(), ClockError> {
         let mut counters = self.clock.as_slice().to_vec();
         if let Some(counter) = counters.get_mut(slot).filter(|counter| **counter < floor) {
@@ -188,7 +192,8 @@ impl Versions {
         Ok(())
     }
 
-    /// A delete that counts as a write of the node in `slot`, so that the clock shows this node's write of the key.
+    /// A delete that counts as a write of the node in `slot`, so that the clock shows this node's
+    /// write of the key.
     pub(super) fn delete_with_dot(
         &mut self,
         slot: usize,
@@ -207,13 +212,13 @@ impl Versions {
 
     /// Merges the state of another replica for this key. Returns whether the state changed.
     ///
-    /// O(slots + siblings · log siblings). If two replicas hold different values under one dot, which only a node that
-    /// lost its disk can cause, both keep the greater value.
+    /// O(slots + siblings · log siblings). If two replicas hold different values under one dot,
+    /// which only a node that lost its disk can cause, both keep the greater value.
     ///
     /// # Errors
     ///
-    /// [`ClockError::UnknownSlot`] if `other` has seen an event beyond the width. Nothing is changed
-    /// then.
+    /// [`ClockError::UnknownSlot`] if `other` has seen an event beyond the width. Nothing is
+    /// changed then.
     pub fn merge(&mut self, other: &Self) -> Result<bool, ClockError> {
         let seen_before = self.clock.clone();
         let mut has_changed = self.clock.merge(&other.clock)?;
@@ -247,8 +252,8 @@ impl Versions {
         siblings.filter(|sibling| !context.contains(sibling.dot))
     }
 
-    /// Whether a node could have written this state: the width of the cluster, counters within their limit, and
-    /// siblings in order, without repeats, and covered.
+    /// Whether this state is well-formed: the right width, counters within range, and siblings
+    /// sorted, distinct and covered.
     pub(super) fn is_sound(&self, slots: usize) -> bool {
         let in_order = self.siblings.windows(2).all(|pair| matches!(pair, [a, b] if a.dot < b.dot));
         let covered = self.siblings.iter().all(|sibling| self.has_seen(sibling.dot));

@@ -1,4 +1,4 @@
-//! Configuration: the replicas, the ones that a read asks, and the answers that suffice.
+//! Configuration of the partial store: N, R and W, read fan-out and read repair.
 
 use alloc::vec::Vec;
 
@@ -7,30 +7,29 @@ use transport::NodeId;
 
 use crate::registers::{self, ConfigError, Members};
 
-/// The replicas that a read asks. Writes go to all replicas in either case.
+/// The replicas to which a read is sent. Writes always go to all replicas.
 ///
 /// ```
 /// assert_eq!(stores::partial::Asks::default(), stores::partial::Asks::All);
 /// ```
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub enum Asks {
-    /// All N; the first R answers count, as in Dynamo.
+    /// All N replicas. The first R responses count, as in Dynamo.
     #[default]
     All,
-    /// Randomly chosen replicas, added one by one with equal probability until they suffice. Any R are equally likely.
-    /// At the first resend the read asks all others too.
+    /// A random read quorum, built by adding uniformly chosen replicas. A retransmission goes to
+    /// all replicas.
     Quorum,
 }
 
-/// A checked configuration of one node of the store: the [limits and waits](registers::Config) of every
-/// register store, and
+/// The validated configuration of one node: the [common settings](registers::Config), and these.
 ///
-/// | field | default | change it when |
+/// | setting | default | when to change it |
 /// |---|---|---|
-/// | `asks` | all | a read should cost R messages, and may take longer |
-/// | `read_repair` | no | replicas should catch up after a partition when their keys are read |
-/// | `wall_clock` | yes | the nodes have no usable wall clock, and each key has one writing node |
-/// | `patience` | 10 s | also: writes should outlast longer cuts, for they are sent again so long |
+/// | `asks` | all | Reads should cost only R messages, at higher latency. |
+/// | `read_repair` | off | Reads should repair replicas after a partition. |
+/// | `wall_clock` | on | There is no usable wall clock, and each key is written by one node. |
+/// | `patience` | 10 s | Writes should be retransmitted through longer partitions. |
 ///
 /// ```
 /// use stores::partial::{Config, ConfigError};
@@ -45,7 +44,7 @@ pub enum Asks {
 /// ```
 pub type Config = registers::Config<OneRound>;
 
-/// The condition that ends an operation after its one round trip.
+/// The quorum settings of the partial store, whose operations take one round trip.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct OneRound {
     enough: Enough,
@@ -54,12 +53,12 @@ pub struct OneRound {
     pub(super) wall_clock: bool,
 }
 
-/// The answers that suffice.
+/// The condition that completes an operation.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 enum Enough {
-    /// A number of answers from any replicas: R and W.
+    /// A number of responses from any replicas: R and W.
     Counts { read: usize, write: usize },
-    /// The answers of a quorum.
+    /// The responses of a quorum.
     Quorums(QuorumSystem<NodeId>),
 }
 
@@ -70,13 +69,13 @@ impl OneRound {
 }
 
 impl Config {
-    /// A configuration with the defaults of the tables. `read` of these replicas answer a read, and `write` of them
-    /// store a write before it ends. A repeated member counts once.
+    /// Creates a configuration with R = `read`, W = `write` and the default settings. Duplicate
+    /// members count once.
     ///
     /// # Errors
     ///
-    /// `id` is not a member, there are more than [`MEMBERS_MAX`](super::MEMBERS_MAX), or R or W is not
-    /// from 1 to N.
+    /// `id` is not a member, there are more than [`MEMBERS_MAX`](super::MEMBERS_MAX), or R or W is
+    /// not from 1 to N.
     pub fn new(
         id: NodeId,
         members: impl IntoIterator<Item = NodeId>,
@@ -97,8 +96,8 @@ impl Config {
         Ok(config)
     }
 
-    /// A configuration on intersecting quorums, with the same defaults. A read ends when a read quorum has answered, a
-    /// write when a write quorum has stored it.
+    /// Creates a configuration with the read and write quorums of a quorum system, and the default
+    /// settings.
     ///
     /// # Errors
     ///
@@ -119,29 +118,30 @@ impl Config {
         Self::with(id, members, OneRound::of(Enough::Quorums(quorums)))
     }
 
-    /// Sets the replicas that a read asks.
+    /// Sets the replicas to which a read is sent.
     #[must_use]
     pub const fn asks(mut self, asks: Asks) -> Self {
         self.quorums.asks = asks;
         self
     }
 
-    /// Sets whether a read sends the newest version to the replicas that answered with an older one.
+    /// Sets whether a read sends the newest version to the replicas that responded with an older
+    /// one.
     #[must_use]
     pub const fn read_repair(mut self, repairs: bool) -> Self {
         self.quorums.read_repair = repairs;
         self
     }
 
-    /// Sets whether timestamps follow the wall clock. Without it they are Lamport clocks, and a node that missed earlier
-    /// writes acknowledges a write that loses to them, however much later it is.
+    /// Sets whether timestamps follow the wall clock. Otherwise they are Lamport clocks, and a
+    /// write on a node that missed earlier writes can lose to them, however much later it is.
     #[must_use]
     pub const fn wall_clock(mut self, follows: bool) -> Self {
         self.quorums.wall_clock = follows;
         self
     }
 
-    /// Whether every read sees every write that ended: the quorums intersect, or R + W > N.
+    /// Whether read and write quorums intersect (R + W > N).
     #[must_use]
     pub fn is_regular(&self) -> bool {
         match &self.quorums.enough {
@@ -151,7 +151,7 @@ impl Config {
         }
     }
 
-    /// Whether the answers of these members end an operation of this side.
+    /// Whether the responses of these members end an operation of this side.
     pub(super) fn is_enough(&self, answered: Members, side: Side) -> bool {
         match (&self.quorums.enough, side) {
             (Enough::Counts { read, .. }, Side::Read) => answered.len() >= *read,

@@ -1,4 +1,4 @@
-//! Messages: the questions of a coordinator to replicas, and their answers.
+//! Messages of the partial store: a coordinator's requests, and the replicas' responses.
 
 use transport::Bytes;
 
@@ -17,31 +17,32 @@ use super::{OperationName, Timestamp, Version};
 pub enum Message {
     /// Asks for the version that the replica holds.
     Read {
-        /// The operation that asks.
+        /// The operation's ID.
         operation: OperationName,
         /// The key.
         key: Bytes,
     },
-    /// Asks the replica to store this version, unless it holds a greater one. Writes and repairs send it.
+    /// Asks the replica to store this version, unless it holds a greater one. Writes and repairs
+    /// send it.
     Write {
-        /// The operation that asks.
+        /// The operation's ID.
         operation: OperationName,
         /// The key.
         key: Bytes,
         /// The version to store.
         version: Version,
     },
-    /// The answer to either.
+    /// The response to either request.
     Reply {
-        /// The operation that asked.
+        /// The operation's ID.
         operation: OperationName,
-        /// The answer of the replica.
+        /// The response of the replica.
         answer: Answer,
     },
 }
 
 impl Message {
-    /// The operation it belongs to.
+    /// The ID of the message's operation.
     #[must_use]
     pub const fn operation(&self) -> OperationName {
         match self {
@@ -51,8 +52,8 @@ impl Message {
         }
     }
 
-    /// Whether a member may have reached these numbers.
-    pub(super) const fn is_believable(&self) -> bool {
+    /// Whether the counter and incarnation are within the valid range.
+    pub(super) const fn is_in_range(&self) -> bool {
         let counter = match self {
             Self::Write { version, .. } | Self::Reply { answer: Answer::Version(version), .. } => {
                 version.timestamp.counter
@@ -64,7 +65,7 @@ impl Message {
     }
 }
 
-/// The answer of a replica. Each kind answers one kind of question.
+/// A replica's response. Each variant belongs to one kind of request.
 ///
 /// ```
 /// use stores::partial::{Answer, Version};
@@ -74,10 +75,10 @@ impl Message {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Answer {
-    /// To a read: the greatest version it holds.
+    /// To a read: the replica's newest version.
     Version(Version),
-    /// To a write: it holds that version or a greater one, durably.
+    /// To a write: the replica durably holds that version or a newer one.
     Stored,
-    /// To a write: it does not hold the key and has no room for it.
+    /// To a write: the key is new, and the replica is full.
     Full,
 }

@@ -1,5 +1,5 @@
-//! An operation of this store asks once, all replicas or some of them. It may continue as a repair after its client was
-//! answered.
+//! The state of a partial-store operation: one round trip, which may continue as repair after the
+//! client has its response.
 
 use super::Request;
 use crate::registers::{self, Members};
@@ -9,7 +9,7 @@ pub(super) type Operation = registers::Operation<Progress>;
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Progress {
     pub(super) asked: Members,
-    /// Whether its client was answered. The rest of the operation is repair.
+    /// Whether its client has its response. The rest of the operation is repair.
     pub(super) is_told: bool,
 }
 
@@ -22,7 +22,7 @@ impl Operation {
         self.answered.contains(place) || self.full.contains(place)
     }
 
-    /// Whether all members that were asked have answered.
+    /// Whether all members that were asked have responded.
     pub(super) fn is_complete(&self) -> bool {
         self.answered.len().saturating_add(self.full.len()) >= self.state.asked.len()
     }

@@ -1,16 +1,16 @@
-//! The store as a process: requests become operations, operations ask replicas, answers end them.
+//! The process of the partial store: the coordinator and replica roles.
 //!
 //! # Inputs
 //!
-//! | input | does |
+//! | input | action |
 //! |---|---|
-//! | start | writes a new incarnation, which must be durable before the node asks others |
-//! | write | is refused, or stored here and sent to all when it is durable |
-//! | read | is refused, or asks all, or R of them |
-//! | read or write from a member | the replica answers once its whole state is durable |
-//! | answer | counts for its operation: the R-th or W-th ends it for its client, the last ends it completely |
-//! | durable | releases the own replica's answers up to that point |
-//! | wake | operations ask again, or are given up |
+//! | start | persists a new incarnation number, for which all requests to peers wait |
+//! | client write | rejects it, or stores it locally and sends it to all replicas once durable |
+//! | client read | rejects it, or sends it to all replicas or to a read quorum |
+//! | read or write from a peer | responds once the replica's state is durable |
+//! | response | counts it: the R-th or W-th completes the request, and the last ends the operation |
+//! | durable | releases the local replica's responses |
+//! | wake | retransmits, or times operations out |
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -25,21 +25,21 @@ use super::{
 };
 use crate::registers::{Kept, Members, Operations, Replica};
 
-/// The wall time of one counter step. The counters last until the year 2192, and keep pace with the wall clock up to 40,000
-/// writes a second.
+/// The wall time of one counter step. The counters last until the year 2192, and keep pace with the
+/// wall clock up to 40,000 writes a second.
 const TICK_NS: u64 = 25_000;
 
-/// One node of the partial store: a replica, and the operations of its own clients.
+/// One node of the partial store: a replica, and the coordinator of its clients' operations.
 ///
-/// A step costs O(log keys + members · log members), plus the cost of a checkpoint and of the alarms that are due. See
-/// the [module](super) for the rules and guarantees.
+/// A step costs O(log keys + members · log members), plus any checkpoint and expired timers. The
+/// [module](super) has the rules and guarantees.
 ///
 /// ```
 /// use stores::partial::{Config, Event, Request, Store};
 /// use transport::cluster::Cluster;
 /// use transport::{NodeId, RequestId};
 ///
-/// // Three replicas, one of which is enough: the node that is asked is one, and answers alone.
+/// // With R = W = 1, the coordinator's own replica is enough.
 /// let ids = [1, 2, 3].map(NodeId);
 /// let config = |id| Config::new(id, ids, 1, 1).unwrap();
 /// let mut cluster = Cluster::<Store>::new(ids, config).start()?;
@@ -56,7 +56,7 @@ pub struct Store {
     /// The greatest counter that this node has received, for any key.
     counter: u64,
     operations: Operations<Progress, Answer>,
-    /// The operations whose client was answered.
+    /// The operations whose client has its response.
     told: BTreeSet<u64>,
     ignored: u64,
 }
@@ -79,13 +79,14 @@ impl Store {
         self.replica.versions.iter()
     }
 
-    /// The number of operations, including those whose client was answered. It never exceeds `operations_max`.
+    /// The number of operations, including those whose client has its response. It never exceeds
+    /// `operations_max`.
     #[must_use]
     pub fn operations_len(&self) -> usize {
         self.operations.len()
     }
 
-    /// The number of ignored messages that no member of a store with this configuration can have sent.
+    /// The number of messages ignored because no correct member could have sent them.
     #[must_use]
     pub const fn ignored(&self) -> u64 {
         self.ignored
@@ -130,8 +131,8 @@ impl Store {
         let Some(place) = place.filter(|_| from != self.config.id()) else {
             return self.ignore();
         };
-        // A single absurd counter would leave no timestamp for any writer.
-        if !message.is_believable() {
+        // One huge counter would otherwise exhaust the timestamps of every writer.
+        if !message.is_in_range() {
             return self.ignore();
         }
         let (operation, answer) = match message {
@@ -226,7 +227,8 @@ impl Store {
         self.ask(number, cx);
     }
 
-    /// The wall clock as a counter. A clock beyond the last counter is broken, and must not use up the timestamps.
+    /// The wall clock in ticks. An out-of-range clock is ignored, so that it cannot exhaust the
+    /// timestamps.
     fn wall_ticks(&self, wall: Time) -> u64 {
         let ticks = wall.as_nanos() / TICK_NS;
         if self.config.quorums.wall_clock && ticks < Timestamp::COUNTER_MAX { ticks } else { 0 }
@@ -252,7 +254,7 @@ impl Store {
         asked
     }
 
-    /// Counts the first answer of each member that was asked, if it matches the question.
+    /// Counts the first response of each member that was asked, if it matches the request.
     fn on_answer(&mut self, place: usize, number: u64, answer: Answer, cx: &mut Context<'_, Self>) {
         let Some(operation) = self.operations.get_mut(number) else {
             return;
@@ -271,13 +273,13 @@ impl Store {
             }
             Answer::Stored if operation.is_write() => operation.answered.insert(place),
             Answer::Full if operation.is_write() => operation.full.insert(place),
-            // The answer does not match the question.
+            // The response does not match the request.
             _ => return,
         }
         self.advance(number, cx);
     }
 
-    /// Ends an operation if its answers suffice, for its client or completely.
+    /// Ends an operation if its responses suffice, for its client or completely.
     fn advance(&mut self, number: u64, cx: &mut Context<'_, Self>) {
         let Some(operation) = self.operations.get_mut(number) else {
             return;
@@ -303,8 +305,8 @@ impl Store {
         }
     }
 
-    /// The end of an operation whose client was answered. A read may send its result to the replicas that lack it. No
-    /// operation waits for their answers.
+    /// The end of an operation whose client has its response. A read may send its result to the
+    /// replicas that lack it. No operation waits for their responses.
     fn repair_and_end(&mut self, number: u64, cx: &mut Context<'_, Self>) {
         let Some(operation) = self.take(number) else {
             return;
@@ -328,7 +330,7 @@ impl Store {
         }
     }
 
-    /// Asks every other chosen member that has not answered.
+    /// Sends the request to every chosen peer that has not responded.
     fn ask(&self, number: u64, cx: &mut Context<'_, Self>) {
         let Some(operation) = self.operations.get(number) else {
             return;
@@ -345,7 +347,8 @@ impl Store {
                     Message::Write { operation: name, key, version: operation.best.clone() }
                 }
             };
-            // The message does not depend on later records of this node, so it need not wait for them.
+            // The message does not depend on later records of this node, so it need not wait for
+            // them.
             cx.send_after(to, message, operation.gate);
         }
     }

@@ -1,4 +1,4 @@
-//! Configuration: the members, the waiting times and the limits.
+//! Configuration shared by the register stores: members, timeouts and limits.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -7,25 +7,27 @@ use transport::{Bytes, NodeId};
 
 use super::{Members, Timestamp, Version};
 
-/// The most bytes of a message besides key and value: a name, a timestamp, tags and lengths.
+/// Upper bound on a message's overhead: an operation ID, a timestamp, tags and lengths.
 const OVERHEAD_BYTES: usize = 64;
 
-/// The most members of a store. One machine word counts their answers.
+/// The maximum cluster size: a set of members is a 64-bit mask.
 pub const MEMBERS_MAX: usize = 64;
 
-/// A checked configuration of one node of a store. `Q` holds the part specific to the store's protocol: its quorums and
-/// how it uses them.
+/// The validated configuration of one node of a register store. `Q` holds the store's quorum
+/// settings.
 ///
-/// | field | default | change it when |
+/// The limits on keys and values must be the same on all nodes.
+///
+/// | setting | default | when to change it |
 /// |---|---|---|
-/// | `resend_after` | 50 ms | a round trip and a disk sync take longer. Doubled with every attempt |
-/// | `resend_interval_max` | 1 s | the longest of these waits |
-/// | `patience` | 10 s | clients give up earlier |
-/// | `operations_max` | 1,024 | more clients are active at once |
-/// | `keys_max` | 65,536 | there are more keys, deleted ones included. A replica holds up to members × this. It must be equal on all nodes |
-/// | `key_bytes_max` | 1 KiB | keys are longer. It must be equal on all nodes |
-/// | `value_bytes_max` | 1 MiB with key and frame | values are longer. It must be equal on all nodes |
-/// | `checkpoint_bytes_min` | 1 MiB | a small state should be written anew less or more often |
+/// | `resend_after` | 50 ms | A round trip plus an fsync takes longer. |
+/// | `resend_interval_max` | 1 s | To change the cap on the retransmission backoff. |
+/// | `patience` | 10 s | Requests should time out sooner. |
+/// | `operations_max` | 1,024 | More clients are active at once. |
+/// | `keys_max` | 65,536 | There are more keys, including tombstones. A replica holds up to members × this. |
+/// | `key_bytes_max` | 1 KiB | Keys are longer. |
+/// | `value_bytes_max` | 1 MiB, less key and overhead | Values are longer. |
+/// | `checkpoint_bytes_min` | 1 MiB | To checkpoint a small state more or less often. |
 ///
 /// ```
 /// use stores::partial::{Config, ConfigError};
@@ -60,7 +62,7 @@ pub(crate) struct Limits {
     pub(crate) value_bytes_max: usize,
 }
 
-/// The reason why a configuration is not usable.
+/// An invalid [`Config`].
 ///
 /// ```
 /// let error = stores::registers::ConfigError::ZeroLimit { field: "keys_max" };
@@ -76,7 +78,7 @@ pub enum ConfigError {
         id: NodeId,
     },
     /// There are more members than a store supports.
-    #[error("{count} members are more than the {MEMBERS_MAX} that can be counted")]
+    #[error("{count} members exceed the limit of {MEMBERS_MAX}")]
     TooManyMembers {
         /// The number of members.
         count: usize,
@@ -127,7 +129,7 @@ impl<Q> Config<Q> {
         })
     }
 
-    /// The first wait of an operation for answers before it asks again. Each further wait is twice as long.
+    /// Sets the initial retransmission timeout, which doubles with each attempt.
     ///
     /// # Errors
     ///
@@ -137,7 +139,7 @@ impl<Q> Config<Q> {
         Ok(self)
     }
 
-    /// The longest wait between two attempts. If it is shorter than `resend_after`, `resend_after` applies.
+    /// Sets the maximum retransmission timeout. It is never less than `resend_after`.
     ///
     /// # Errors
     ///
@@ -147,7 +149,7 @@ impl<Q> Config<Q> {
         Ok(self)
     }
 
-    /// The most time for an operation before it is given up.
+    /// Sets the timeout of an operation.
     ///
     /// # Errors
     ///
@@ -157,7 +159,8 @@ impl<Q> Config<Q> {
         Ok(self)
     }
 
-    /// The most concurrent operations of this node's clients. Further ones are refused.
+    /// Sets the maximum number of concurrent client operations on this node. Further requests are
+    /// rejected.
     ///
     /// # Errors
     ///
@@ -167,8 +170,8 @@ impl<Q> Config<Q> {
         Ok(self)
     }
 
-    /// The keys, deleted ones included, beyond which a replica accepts no write of a new one. It still stores the keys that
-    /// other members accepted while it could not be reached, up to members × this.
+    /// Sets the number of keys, including tombstones, at which a replica stops admitting new ones.
+    /// It still stores keys that other members admitted, up to members × this.
     ///
     /// # Errors
     ///
@@ -178,7 +181,7 @@ impl<Q> Config<Q> {
         Ok(self)
     }
 
-    /// The longest key, in bytes.
+    /// Sets the maximum key length in bytes.
     ///
     /// # Errors
     ///
@@ -188,7 +191,7 @@ impl<Q> Config<Q> {
         Ok(self)
     }
 
-    /// The longest value, in bytes.
+    /// Sets the maximum value length in bytes.
     ///
     /// # Errors
     ///
@@ -198,7 +201,8 @@ impl<Q> Config<Q> {
         Ok(self)
     }
 
-    /// The most bytes of one message in the encoding of `transport::Bincode`: the least frame limit of the codec.
+    /// The maximum size of a message in bytes of `transport::Bincode`. The codec's frame limit must
+    /// be at least this.
     ///
     /// ```
     /// use stores::partial::Config;
@@ -213,7 +217,7 @@ impl<Q> Config<Q> {
         content.saturating_add(OVERHEAD_BYTES)
     }
 
-    /// The most bytes of one record in the encoding of `transport::Bincode`.
+    /// The maximum size of a record in bytes of `transport::Bincode`.
     ///
     /// ```
     /// use stores::partial::Config;
@@ -227,15 +231,15 @@ impl<Q> Config<Q> {
         self.frame_bytes_max().saturating_mul(2)
     }
 
-    /// The fewest bytes of records that a checkpoint replaces. A larger state is written again when the records
-    /// outweigh it.
+    /// Sets the minimum size of the log that triggers a checkpoint. The size of the state applies
+    /// instead if it is larger.
     #[must_use]
     pub const fn checkpoint_bytes_min(mut self, bytes_min: u64) -> Self {
         self.checkpoint_bytes_min = bytes_min;
         self
     }
 
-    /// This node.
+    /// The ID of this node.
     #[must_use]
     pub const fn id(&self) -> NodeId {
         self.id

@@ -1,4 +1,4 @@
-//! Open operations: the members that have answered, the time to ask again and the time to give up.
+//! Pending operations: their responses, retransmission timers and deadlines.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -9,7 +9,7 @@ use transport::{Bytes, RequestId, Time, Token};
 use super::versions::Versions;
 use super::{Config, Refusal, Request, Version};
 
-/// The name of an operation, unique among all operations of its node.
+/// The ID of an operation, unique among all operations of its node, across restarts.
 ///
 /// ```
 /// use stores::registers::OperationName;
@@ -18,7 +18,8 @@ use super::{Config, Refusal, Request, Version};
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct OperationName {
-    /// The number of times the node had started; at most [`INCARNATION_MAX`](Self::INCARNATION_MAX).
+    /// The number of times the node had started; at most
+    /// [`INCARNATION_MAX`](Self::INCARNATION_MAX).
     pub incarnation: u64,
     /// The operation's number within that incarnation.
     pub number: u64,
@@ -40,19 +41,19 @@ impl fmt::Display for OperationName {
 pub(crate) struct Operation<S> {
     pub(crate) request: Request,
     pub(crate) state: S,
-    /// The members that have given the requested answer.
+    /// The members that have given the requested response.
     pub(crate) answered: Members,
     /// The members that have no room for the key.
     pub(crate) full: Members,
     /// The version to store, or the greatest one received.
     pub(crate) best: Version,
-    /// The members that have answered with `best`.
+    /// The members that have responded with `best`.
     pub(crate) holders: Members,
     /// The record that must be durable before its messages leave.
     pub(crate) gate: Token,
     /// The next wait between two attempts.
     wait_ns: u64,
-    /// The time to ask again, or to give up.
+    /// The time of the next retransmission, or of the timeout.
     alarm: Time,
     give_up: Time,
 }
@@ -73,7 +74,7 @@ impl<S> Operation<S> {
         }
     }
 
-    /// Records a member's answer to a read. Only its first answer counts.
+    /// Records a member's response to a read. Only its first response counts.
     pub(crate) fn hear_version(&mut self, place: usize, version: Version) {
         if self.answered.contains(place) {
             return;
@@ -89,7 +90,8 @@ impl<S> Operation<S> {
     }
 }
 
-/// The operations of a node's clients, by number, with an alarm for each. `A` is the type of a replica's answer.
+/// The operations of a node's clients, by number, with a timer for each. `A` is the type of a
+/// replica's response.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Operations<S, A> {
     under_way: BTreeMap<u64, Operation<S>>,
@@ -97,7 +99,8 @@ pub(crate) struct Operations<S, A> {
     /// The operation of each waiting client.
     waiting: BTreeMap<RequestId, u64>,
     alarms: BTreeSet<(Time, u64)>,
-    /// Answers of the node's own replica, released when their tokens are durable. The tokens are ascending.
+    /// Responses of the node's own replica, released when their tokens are durable. The tokens are
+    /// ascending.
     own_answers: VecDeque<(Token, u64, A)>,
 }
 
@@ -112,7 +115,7 @@ impl<S, A> Operations<S, A> {
         }
     }
 
-    /// The reason to refuse a request before any work is done for it.
+    /// The reason to reject a request before any work is done for it.
     pub(crate) fn refusal<Q>(
         &self,
         request: &Request,
@@ -124,7 +127,7 @@ impl<S, A> Operations<S, A> {
             Request::Read { .. } => (false, None),
             Request::Write { value, .. } => (true, value.as_ref()),
         };
-        // A disk that hangs holds answers of operations that were given up long ago.
+        // A disk that hangs holds responses of operations that timed out long ago.
         let held = self.waiting.len().max(self.own_answers.len());
         if self.waiting.contains_key(&request.id()) {
             Some(Refusal::RepeatedId)
@@ -144,7 +147,7 @@ impl<S, A> Operations<S, A> {
         }
     }
 
-    /// Begins an operation, and its patience.
+    /// Starts an operation and its timeout.
     pub(crate) fn begin<Q>(
         &mut self,
         mut operation: Operation<S>,
@@ -160,7 +163,7 @@ impl<S, A> Operations<S, A> {
         number
     }
 
-    /// Restarts the waits between attempts with the shortest one.
+    /// Resets the retransmission backoff.
     pub(crate) fn wait_anew<Q>(&mut self, number: u64, now: Time, config: &Config<Q>) {
         if let Some(operation) = self.under_way.get_mut(&number) {
             operation.wait_ns = config.resend_after_ns;
@@ -179,8 +182,8 @@ impl<S, A> Operations<S, A> {
         }
     }
 
-    /// An operation whose alarm is due, and whether its patience is over. If it is over, the caller removes the
-    /// operation. Otherwise the operation must ask again, and its next alarm is set.
+    /// The next operation whose timer has expired, and whether it has timed out. If so, the caller
+    /// removes it. Otherwise the caller retransmits, and the next timer is already set.
     pub(crate) fn next_due<Q>(&mut self, now: Time, config: &Config<Q>) -> Option<(u64, bool)> {
         let &(_, number) = self.alarms.first().filter(|&&(alarm, _)| alarm <= now)?;
         let is_over = self.under_way.get(&number)?.give_up <= now;
@@ -190,7 +193,7 @@ impl<S, A> Operations<S, A> {
         Some((number, is_over))
     }
 
-    /// Records that the client was answered and may use the name again. The operation continues.
+    /// Frees the request ID after the client has its response. The operation continues.
     pub(crate) fn release_client(&mut self, number: u64) {
         if let Some(operation) = self.under_way.get(&number) {
             let id = operation.request.id();
@@ -208,12 +211,13 @@ impl<S, A> Operations<S, A> {
         Some(operation)
     }
 
-    /// Queues an answer of the node's own replica until everything that the replica held then is durable.
+    /// Queues a response of the node's own replica until everything that the replica held then is
+    /// durable.
     pub(crate) fn answer_when_durable(&mut self, last: Token, number: u64, answer: A) {
         self.own_answers.push_back((last, number, answer));
     }
 
-    /// The next answer of the node's own replica that is durable.
+    /// The next response of the node's own replica that is durable.
     pub(crate) fn own_answer(&mut self, durable: Token) -> Option<(u64, A)> {
         if self.own_answers.front()?.0 > durable {
             return None;
@@ -230,8 +234,8 @@ impl<S, A> Operations<S, A> {
         self.under_way.get_mut(&number)
     }
 
-    /// Drops the answers of a member that has lost its disk. All operations get new numbers, so those that are still
-    /// under way name none of them, and the member can answer again when it has returned.
+    /// Discards the responses of a member that lost its storage. All operations are renumbered, so
+    /// that its in-flight responses match none of them, and it can respond again after rejoining.
     pub(crate) fn distrust(&mut self, place: usize) {
         let mut distrusted = Members::NONE;
         distrusted.insert(place);

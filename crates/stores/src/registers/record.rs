@@ -1,4 +1,4 @@
-//! Records: the state that survives a crash, and the recovery of a node from it.
+//! The write-ahead log records of the register stores, and recovery from them.
 
 use alloc::vec::Vec;
 
@@ -7,7 +7,8 @@ use transport::{Bytes, Stored, Token};
 use super::versions::{Kept, OVERHEAD_BYTES, Versions, weight_bytes};
 use super::{Config, OperationName, Purges, Replica, Timestamp, Version};
 
-/// One record of a node's durable log. Written in order, and read back in the same order.
+/// A record of a node's write-ahead log. Recovery reads the records in the order in which they were
+/// written.
 ///
 /// ```
 /// use stores::strong::{Config, Record, Store, Timestamp, Version};
@@ -27,7 +28,7 @@ use super::{Config, OperationName, Purges, Replica, Timestamp, Version};
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Record {
-    /// The node started, and uses this number in the names of its operations.
+    /// The node started. Its operation IDs include this number.
     Incarnation {
         /// The number of times it has started.
         number: u64,
@@ -39,39 +40,39 @@ pub enum Record {
         /// Its version.
         version: Version,
     },
-    /// Everything before this record.
+    /// A checkpoint of the whole state in one record. It replaces all earlier records.
     Checkpoint {
         /// The incarnation that wrote it.
         incarnation: u64,
         /// Every key held, in order, with its version.
         registers: Vec<(Bytes, Version)>,
     },
-    /// These keys are written anew, as a part of a checkpoint that is too large for one record.
+    /// One page of a checkpoint that is too large for one record.
     Page {
         /// The incarnation that wrote it.
         incarnation: u64,
         /// Keys in order, with their versions.
         registers: Vec<(Bytes, Version)>,
     },
-    /// Closes the pages of a checkpoint: the records from the first page on contain the whole state.
+    /// Completes a paged checkpoint: the records from the first page on contain the whole state.
     Closing {
-        /// The state of the node about purges.
+        /// The node's purge state.
         purges: Purges<Timestamp>,
-        /// Its standing.
+        /// The node's participation status.
         standing: Standing,
     },
-    /// The node entered a purge, or ended one.
+    /// The node entered or completed a purge.
     Purged {
-        /// Its state about purges after that.
+        /// The new purge state.
         purges: Purges<Timestamp>,
         /// The keys that it dropped.
         keys: Vec<Bytes>,
     },
-    /// The node has another standing from now on.
+    /// The node's participation status changed.
     Standing(Standing),
 }
 
-/// Whether a node of the strong store takes part.
+/// The participation status of a node of the strong store.
 ///
 /// ```
 /// use stores::strong::Standing;
@@ -80,17 +81,19 @@ pub enum Record {
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Standing {
-    /// It does.
+    /// It participates normally.
     #[default]
     Member,
-    /// It has lost its disk, and copies the versions of the others.
+    /// It has lost its storage, and is copying the versions of the other members.
     Rejoining,
-    /// It met a version of its own that it does not hold.
+    /// It has detected an undeclared loss of storage, and does not participate.
     DiskLost,
 }
 
-/// The reason why a node cannot be recovered. Recovery never guesses: the disk, the configuration, or the program that
-/// wrote the records must be examined.
+/// The reason why a node cannot recover from its records.
+///
+/// Recovery does not attempt repairs. Inspect the storage, the configuration, or the code that
+/// wrote the records.
 ///
 /// ```
 /// use stores::strong::{Config, Record, RecoverError, Store};
@@ -139,7 +142,7 @@ pub enum RecoverError {
         timestamp: Timestamp,
     },
     /// A checkpoint follows other records.
-    #[error("a checkpoint stands behind other records")]
+    #[error("a checkpoint follows other records")]
     MisplacedCheckpoint,
     /// The keys of a checkpoint are not in order.
     #[error("key {key:?} is out of order in the checkpoint")]
@@ -147,7 +150,8 @@ pub enum RecoverError {
         /// The key.
         key: Bytes,
     },
-    /// The node has lost its disk, and is a write quorum by itself. The disk may have held the only copy of a version.
+    /// The node has lost its disk, and is a write quorum by itself. The disk may have held the only
+    /// copy of a version.
     #[error("the lost disk may have held the only copy of a version")]
     OnlyCopy,
     /// A key, a value or the number of keys is above the limit of the configuration.

@@ -1,4 +1,4 @@
-//! The replica of a node: its versions, and their log.
+//! The replica of a register store: its versions, write-ahead log and checkpoints.
 
 use alloc::vec::Vec;
 
@@ -25,7 +25,7 @@ pub(crate) struct Replica {
 }
 
 impl Replica {
-    /// The first step of an incarnation writes its record, on which the names of its operations depend.
+    /// Persists the incarnation number in the first step. Operation IDs depend on it.
     pub(crate) fn start<P: Process<Record = Record>>(&mut self, cx: &mut Context<'_, P>) {
         if self.born == Token::NONE {
             let number = self.incarnation;
@@ -86,7 +86,7 @@ impl Replica {
         config: &Config<Q>,
     ) -> (Vec<(Bytes, Version)>, bool) {
         let bytes_max = u64::try_from(config.frame_bytes_max()).unwrap_or(u64::MAX);
-        // A message says more than its registers.
+        // Reserve room for the message's other fields.
         let (mut registers, mut bytes) = (Vec::new(), 2 * OVERHEAD_BYTES);
         for (key, version) in self.versions.after(last) {
             bytes = bytes.saturating_add(weight_bytes(key, version));
@@ -116,7 +116,7 @@ impl Replica {
         };
     }
 
-    /// Takes another standing.
+    /// Changes and persists the participation status.
     pub(crate) fn stand<P: Process<Record = Record>>(
         &mut self,
         standing: Standing,
@@ -172,7 +172,7 @@ impl Replica {
         version.map_or(self.purges.floor, |version| version.timestamp)
     }
 
-    /// The name of an operation of this incarnation.
+    /// The ID of an operation of this incarnation.
     pub(crate) const fn name(&self, number: u64) -> OperationName {
         OperationName { incarnation: self.incarnation, number }
     }

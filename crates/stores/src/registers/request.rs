@@ -1,4 +1,4 @@
-//! Requests of clients, and the events that end them.
+//! The client interface of the register stores: requests, events and rejections.
 
 use transport::{Bytes, Ends, NodeId, RequestId};
 
@@ -18,14 +18,14 @@ use super::{Timestamp, Version};
 pub enum Request {
     /// Reads a key.
     Read {
-        /// Unique among the requests this node holds.
+        /// The request ID, unique among the node's pending requests.
         id: RequestId,
         /// The key.
         key: Bytes,
     },
     /// Sets a key, or deletes it.
     Write {
-        /// Unique among the requests this node holds.
+        /// The request ID, unique among the node's pending requests.
         id: RequestId,
         /// The key.
         key: Bytes,
@@ -35,7 +35,7 @@ pub enum Request {
 }
 
 impl Request {
-    /// The name of the request.
+    /// The request ID.
     #[must_use]
     pub const fn id(&self) -> RequestId {
         match self {
@@ -62,39 +62,39 @@ impl Request {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Event {
-    /// It was read.
+    /// A read completed.
     Read {
         /// The request.
         id: RequestId,
         /// The key.
         key: Bytes,
-        /// The version that it held.
+        /// The version read.
         version: Version,
     },
-    /// It was written, or deleted.
+    /// A write or delete completed.
     Written {
         /// The request.
         id: RequestId,
         /// The key.
         key: Bytes,
-        /// The position of the write among those of the key.
+        /// The timestamp of the write.
         timestamp: Timestamp,
     },
-    /// It had no effect and never will. The event returns it.
+    /// The request was rejected. It had no effect and never will.
     Refused {
-        /// The request, whole.
+        /// The original request.
         request: Request,
         /// The reason.
         refusal: Refusal,
     },
-    /// The write was stored by some replicas, but too few have confirmed it. It may take effect at any later time, or
-    /// never.
+    /// The write was stored by some replicas, but too few have confirmed it. It may take effect at
+    /// any later time, or never.
     Unknown {
         /// The request.
         id: RequestId,
     },
-    /// Ends no request. A peer holds a version that this node wrote and does not hold, so its disk was lost or replaced by an
-    /// older copy. From now on it refuses requests. Reported once, by the strong store.
+    /// A warning, emitted once by the strong store: a peer has a version of this node that the node
+    /// lacks, so its storage was lost or rolled back. The node rejects requests from now on.
     DiskLost {
         /// The peer.
         peer: NodeId,
@@ -115,7 +115,7 @@ impl Event {
     }
 }
 
-/// After [`Refusal::RepeatedId`] the earlier request of that name continues.
+/// After [`Refusal::RepeatedId`], the earlier request with that ID is still pending.
 impl Ends for Event {
     fn ends(&self) -> Option<RequestId> {
         Some(match self {
@@ -126,7 +126,7 @@ impl Ends for Event {
     }
 }
 
-/// The reason why a request was refused.
+/// The reason why a request was rejected.
 ///
 /// ```
 /// use stores::registers::Refusal;
@@ -136,10 +136,10 @@ impl Ends for Event {
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[non_exhaustive]
 pub enum Refusal {
-    /// The node already holds a request with this name. The earlier request continues and gets its own event.
-    #[error("this node already holds a request of this name")]
+    /// A pending request has the same ID. That request is unaffected.
+    #[error("a pending request has the same ID")]
     RepeatedId,
-    /// The node holds the maximum number of operations.
+    /// The node has reached its limit of concurrent operations.
     #[error("this node already holds {operations_max} operations")]
     Overloaded {
         /// The limit.
@@ -157,19 +157,19 @@ pub enum Refusal {
         /// The limit.
         bytes_max: usize,
     },
-    /// Too many replicas hold the maximum number of keys, and this key is not among theirs.
+    /// The key is new, and too many replicas have reached `keys_max`.
     #[error("too many replicas have no room for another key")]
     Full,
-    /// Too few replicas answered within the patience.
-    #[error("too few replicas answered in time")]
+    /// No quorum responded before the timeout.
+    #[error("too few replicas responded in time")]
     NoQuorum,
-    /// This node has lost its disk, and copies the versions of the others.
-    #[error("this node has lost its disk and is not a member again yet")]
+    /// This node has lost its storage, and is copying the versions of the other members.
+    #[error("this node has lost its disk and is still rejoining")]
     Rejoining,
-    /// This node has lost its disk, and was started as if it had it. See [`Event::DiskLost`].
-    #[error("this node has lost its disk and takes no part")]
+    /// This node has detected an undeclared loss of storage: see [`Event::DiskLost`].
+    #[error("this node has lost its disk and does not participate")]
     DiskLost,
-    /// No timestamp is left above those of the key.
-    #[error("the timestamps of the key are used up")]
+    /// The key's timestamps are exhausted.
+    #[error("the timestamps of the key are exhausted")]
     TimestampsUsedUp,
 }

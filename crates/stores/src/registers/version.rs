@@ -1,11 +1,11 @@
-//! Versions: a value under the timestamp that orders it.
+//! Register versions, and the timestamps that order them.
 
 use core::fmt;
 
 use transport::{Bytes, NodeId};
 
-/// The position of a write in the order of all writes of its key: by counter, and by node if the counters are equal
-/// (Lynch and Shvartsman 1997: *tags*).
+/// The timestamp of a write, ordered by counter and then by node. Lynch and Shvartsman (1997) call
+/// it a *tag*.
 ///
 /// ```
 /// use stores::registers::Timestamp;
@@ -18,7 +18,8 @@ use transport::{Bytes, NodeId};
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Timestamp {
-    /// Greater than every counter that the writer knew, and at most [`COUNTER_MAX`](Self::COUNTER_MAX).
+    /// Greater than every counter that the writer knew, and at most
+    /// [`COUNTER_MAX`](Self::COUNTER_MAX).
     pub counter: u64,
     /// The writer.
     pub node: NodeId,
@@ -28,11 +29,11 @@ impl Timestamp {
     /// Precedes every write.
     pub const ZERO: Self = Self { counter: 0, node: NodeId(0) };
 
-    /// The last counter that a member assigns or accepts, 2⁴⁸. At a thousand writes of one key a second it is some nine
-    /// thousand years away. A greater one comes from a faulty or malicious sender.
+    /// The highest counter that a member assigns or accepts, 2⁴⁸. At a thousand writes per second
+    /// it lasts about nine thousand years, so a higher one indicates a faulty sender.
     pub const COUNTER_MAX: u64 = 1 << 48;
 
-    /// The timestamp of `node` directly above this one; `None` at the end of the counters.
+    /// The next timestamp for `node`, or `None` if the counter is exhausted.
     ///
     /// ```
     /// use stores::registers::Timestamp;

@@ -1,4 +1,4 @@
-//! The state of a replica: the greatest version that it received for each key.
+//! The register table of a replica: the newest version of each key.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::ops::Bound;
@@ -7,14 +7,15 @@ use transport::{Bytes, weakness};
 
 use super::{Timestamp, Version};
 
-/// The approximate size of a record or a register besides key and value: tags, lengths and the timestamp.
+/// The approximate size of a record or a register besides key and value: tags, lengths and the
+/// timestamp.
 pub(super) const OVERHEAD_BYTES: u64 = 32;
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Versions {
-    /// The keys beyond which this node begins no further one.
+    /// The number of keys at which this node stops admitting new ones.
     keys_max: usize,
-    /// The keys that the members can begin together. A version that one of them accepted always finds a place.
+    /// The number of keys that all members together can admit, so that any admitted version fits.
     all_keys_max: usize,
     registers: BTreeMap<Bytes, Version>,
     /// The keys among them that are deleted.

@@ -1,4 +1,4 @@
-//! Configuration: the quorums, and whether every read writes back.
+//! Configuration of the strong store: quorums, write-back, purges and storage loss.
 
 use core::time::Duration;
 
@@ -7,14 +7,13 @@ use transport::{NodeId, weakness};
 
 use crate::registers::{self, ConfigError, Members, positive_ns};
 
-/// A checked configuration of one node of the store: the [limits and waits](registers::Config) of every
-/// register store, and
+/// The validated configuration of one node: the [common settings](registers::Config), and these.
 ///
-/// | field | default | change it when |
+/// | setting | default | when to change it |
 /// |---|---|---|
-/// | `always_write_back` | no | every read should have two rounds, as in the paper |
-/// | `replaces_lost_disk` | no | this node has lost its disk |
-/// | `purge_interval` | never | keys are deleted and new ones follow. Set it on every node or on none |
+/// | `always_write_back` | off | Every read should have two phases, as in the paper. |
+/// | `replaces_lost_disk` | off | This node has lost its storage. |
+/// | `purge_interval` | never | Keys are short-lived. Set it on all nodes or on none. |
 ///
 /// ```
 /// use stores::strong::Config;
@@ -27,7 +26,7 @@ use crate::registers::{self, ConfigError, Members, positive_ns};
 /// ```
 pub type Config = registers::Config<Intersecting>;
 
-/// Intersecting read and write quorums.
+/// The settings of the strong store, whose read and write quorums intersect.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Intersecting {
     system: QuorumSystem<NodeId>,
@@ -37,11 +36,12 @@ pub struct Intersecting {
 }
 
 impl Config {
-    /// A configuration with the defaults of the tables.
+    /// Creates a configuration with the default settings.
     ///
     /// # Errors
     ///
-    /// `id` is not a member of `quorums`, or there are more than [`MEMBERS_MAX`](super::MEMBERS_MAX).
+    /// `id` is not a member of `quorums`, or there are more than
+    /// [`MEMBERS_MAX`](super::MEMBERS_MAX).
     pub fn new(id: NodeId, quorums: QuorumSystem<NodeId>) -> Result<Self, ConfigError> {
         let members = quorums.members().copied().collect();
         let quorums = Intersecting {
@@ -60,8 +60,9 @@ impl Config {
         self
     }
 
-    /// The interval at which deleted keys are dropped, after every member has stored their delete. While a member is away none
-    /// is dropped. Without an interval, deleted keys are kept for ever.
+    /// Enables garbage collection of tombstones at this interval. A tombstone is purged after every
+    /// member has stored it, so none is purged while a member is down. By default tombstones are
+    /// kept forever.
     ///
     /// # Errors
     ///
@@ -71,12 +72,13 @@ impl Config {
         Ok(self)
     }
 
-    /// States that an empty log of this node is a lost one, and not that of a new node.
+    /// Declares that an empty log means lost storage, not a new node.
     ///
-    /// A node with this setting and without records takes no part until every other member has sent its versions, and refuses
-    /// requests with [`Refusal::Rejoining`](super::Refusal::Rejoining). Then it is a member like any other. With records the
-    /// setting has no effect, so it may stay, unless the node has noticed itself that its disk is another one. Do not set it on
-    /// the nodes of a new cluster: they would wait for each other.
+    /// With this setting, a node without records does not participate until every other member has
+    /// sent its versions. Until then it rejects requests with
+    /// [`Refusal::Rejoining`](super::Refusal::Rejoining). A node with records rejoins only if it
+    /// has detected a loss itself, so the setting can stay on. Do not set it in a new cluster,
+    /// where the nodes would wait for each other forever.
     ///
     /// ```
     /// use stores::strong::{Config, Event, Request, Store};
@@ -108,7 +110,7 @@ impl Config {
 }
 
 impl Members {
-    /// The first member that is missing joins: one short of a quorum is then enough.
+    /// Adds one member, for the injected bugs that accept an incomplete quorum.
     fn and_one_more(mut self) -> Self {
         let missing = (0..64).find(|&place| !self.contains(place));
         missing.into_iter().for_each(|place| self.insert(place));

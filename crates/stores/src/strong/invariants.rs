@@ -1,21 +1,21 @@
-//! Invariants: the store's guarantees as functions over the nodes' states, for simulators and tests.
+//! The invariants of the strong store, as checks for simulation and tests.
 //!
-//! [`one_value_per_timestamp`] checks one moment. A [`Ledger`] records the versions of the replicas and the
-//! acknowledged operations. The caller passes it each node after each of its steps, and every event. It then checks
-//! which versions would survive a crash of all nodes.
+//! [`one_value_per_timestamp`] checks a single global state. An [`InvariantChecker`] observes each
+//! node after each step, and every event. It can then also check that acknowledged versions would
+//! survive a crash of all nodes.
 //!
 //! ```
-//! use stores::strong::invariants::{Ledger, one_value_per_timestamp};
+//! use stores::strong::invariants::{InvariantChecker, one_value_per_timestamp};
 //! use stores::strong::{Config, Store};
 //! use quorum::QuorumSystem;
 //! use transport::{NodeId, Recover};
 //!
 //! let quorums = QuorumSystem::majority([NodeId(1)])?;
 //! let store = Store::recover(&Config::new(NodeId(1), quorums)?, vec![])?;
-//! let mut ledger = Ledger::new();
-//! ledger.observe(&store)?;
+//! let mut checker = InvariantChecker::new();
+//! checker.observe(&store)?;
 //! one_value_per_timestamp([&store])?;
-//! ledger.acknowledged_is_durable([&store])?;
+//! checker.acknowledged_is_durable([&store])?;
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
@@ -25,10 +25,13 @@ use transport::{Bytes, NodeId};
 
 use super::{Event, Standing, Store, Timestamp, Version};
 
-/// A broken guarantee, and the node that broke it.
+#[doc(hidden)]
+pub use self::{InvariantChecker as Ledger, InvariantViolation as Broken};
+
+/// A violated invariant, with the replica and key involved.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
-pub enum Broken {
+pub enum InvariantViolation {
     /// A replica replaced a version by a lower one, or forgot it.
     #[error("versions rise: {node} went back from {held} to {timestamp} on key {key:?}")]
     WentBack {
@@ -69,13 +72,13 @@ pub enum Broken {
     },
 }
 
-impl Broken {
-    /// The name of the guarantee, as tools print it.
+impl InvariantViolation {
+    /// The name of the invariant, as printed in reports.
     ///
     /// ```
     /// use stores::strong::Timestamp;
-    /// use stores::strong::invariants::Broken;
-    /// let broken = Broken::NotDurable { key: "x".into(), timestamp: Timestamp::ZERO };
+    /// use stores::strong::invariants::InvariantViolation;
+    /// let broken = InvariantViolation::NotDurable { key: "x".into(), timestamp: Timestamp::ZERO };
     /// assert_eq!(broken.rule(), "acknowledged-is-durable");
     /// ```
     #[must_use]
@@ -89,21 +92,21 @@ impl Broken {
     }
 }
 
-/// Checks that no two of these replicas hold different values under the same timestamp of a key. O(keys · nodes · log
-/// keys).
+/// Checks that no two of these replicas hold different values under the same timestamp of a key.
+/// O(keys · nodes · log keys).
 ///
 /// # Errors
 ///
-/// [`Broken::TwoValues`].
+/// [`InvariantViolation::TwoValues`].
 pub fn one_value_per_timestamp<'a>(
     stores: impl IntoIterator<Item = &'a Store>,
-) -> Result<(), Broken> {
+) -> Result<(), InvariantViolation> {
     let mut values: BTreeMap<(&Bytes, Timestamp), &Version> = BTreeMap::new();
     for store in stores {
         for (key, version) in store.versions() {
             let timestamp = version.timestamp;
             if *values.entry((key, timestamp)).or_insert(version) != version {
-                return Err(Broken::TwoValues {
+                return Err(InvariantViolation::TwoValues {
                     key: key.clone(),
                     timestamp,
                     node: store.config().id(),
@@ -114,27 +117,28 @@ pub fn one_value_per_timestamp<'a>(
     Ok(())
 }
 
-/// The versions that replicas held and the events that clients received.
+/// Checks the invariants over a whole execution. It records the versions that replicas held and the
+/// events that clients received.
 ///
 /// Observing a node whose replica did not change costs O(log nodes); otherwise O(keys).
 ///
 /// ```
-/// use stores::strong::invariants::{Broken, Ledger};
+/// use stores::strong::invariants::{InvariantViolation, InvariantChecker};
 /// use stores::strong::{Config, Event, Store, Timestamp};
 /// use quorum::QuorumSystem;
 /// use transport::{NodeId, Recover, RequestId};
 /// let quorums = QuorumSystem::majority([NodeId(1)])?;
 /// let store = Store::recover(&Config::new(NodeId(1), quorums)?, vec![])?;
 /// let timestamp = Timestamp { counter: 1, node: NodeId(1) };
-/// let mut ledger = Ledger::new();
-/// ledger.acknowledge(&Event::Written { id: RequestId(1), key: "x".into(), timestamp })?;
+/// let mut checker = InvariantChecker::new();
+/// checker.acknowledge(&Event::Written { id: RequestId(1), key: "x".into(), timestamp })?;
 /// // The replica does not hold the acknowledged version.
-/// let lost = Broken::NotDurable { key: "x".into(), timestamp };
-/// assert_eq!(ledger.acknowledged_is_durable([&store]), Err(lost));
+/// let lost = InvariantViolation::NotDurable { key: "x".into(), timestamp };
+/// assert_eq!(checker.acknowledged_is_durable([&store]), Err(lost));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Debug, Default)]
-pub struct Ledger {
+pub struct InvariantChecker {
     replicas: BTreeMap<NodeId, Seen>,
     /// Versions that left their writer, which sends them only when they are durable.
     settled: BTreeMap<(Bytes, Timestamp), Option<Bytes>>,
@@ -152,8 +156,8 @@ struct Seen {
     versions: BTreeMap<Bytes, (Timestamp, bool)>,
 }
 
-impl Ledger {
-    /// A ledger for a new store.
+impl InvariantChecker {
+    /// Creates a checker for a new store.
     #[must_use]
     pub const fn new() -> Self {
         Self {
@@ -166,7 +170,7 @@ impl Ledger {
         }
     }
 
-    /// The number of deleted keys that replicas have dropped in purges.
+    /// The number of tombstones that replicas have purged.
     #[must_use]
     pub const fn keys_dropped(&self) -> u64 {
         self.keys_dropped
@@ -176,8 +180,8 @@ impl Ledger {
     ///
     /// # Errors
     ///
-    /// [`Broken::WentBack`] or [`Broken::TwoValues`].
-    pub fn observe(&mut self, store: &Store) -> Result<(), Broken> {
+    /// [`InvariantViolation::WentBack`] or [`InvariantViolation::TwoValues`].
+    pub fn observe(&mut self, store: &Store) -> Result<(), InvariantViolation> {
         let node = store.config().id();
         let before = self.replicas.get(&node);
         if before.is_some_and(|seen| seen.changes == store.changes()) {
@@ -195,7 +199,7 @@ impl Ledger {
                 let timestamp = now.map_or(Timestamp::ZERO, |version| version.timestamp);
                 if timestamp < held {
                     let key = key.clone();
-                    return Err(Broken::WentBack { node, key, held, timestamp });
+                    return Err(InvariantViolation::WentBack { node, key, held, timestamp });
                 }
             }
         }
@@ -203,7 +207,7 @@ impl Ledger {
             self.settle(node, key, version)?;
             let purged = self.purged.get(key).copied().unwrap_or_default();
             if version.value.is_some() && version.timestamp <= purged {
-                return Err(Broken::WentBack {
+                return Err(InvariantViolation::WentBack {
                     node,
                     key: key.clone(),
                     held: purged,
@@ -220,7 +224,12 @@ impl Ledger {
         Ok(())
     }
 
-    fn settle(&mut self, node: NodeId, key: &Bytes, version: &Version) -> Result<(), Broken> {
+    fn settle(
+        &mut self,
+        node: NodeId,
+        key: &Bytes,
+        version: &Version,
+    ) -> Result<(), InvariantViolation> {
         let timestamp = version.timestamp;
         let name = (key.clone(), timestamp);
         let is_same = match self.settled.get(&name) {
@@ -236,7 +245,7 @@ impl Ledger {
             return Ok(());
         }
         let key = key.clone();
-        Err(Broken::TwoValues { key, timestamp, node })
+        Err(InvariantViolation::TwoValues { key, timestamp, node })
     }
 
     /// Records a crash of the node: its replica may return to its durable state.
@@ -248,15 +257,15 @@ impl Ledger {
     ///
     /// # Errors
     ///
-    /// [`Broken::WrittenTwice`].
-    pub fn acknowledge(&mut self, event: &Event) -> Result<(), Broken> {
+    /// [`InvariantViolation::WrittenTwice`].
+    pub fn acknowledge(&mut self, event: &Event) -> Result<(), InvariantViolation> {
         let (key, timestamp) = match event {
             Event::Read { key, version, .. } => (key, version.timestamp),
             Event::Written { key, timestamp, .. } => {
                 let name = (key.clone(), *timestamp);
                 if self.written.insert(name, ()).is_some() {
                     let (key, timestamp) = (key.clone(), *timestamp);
-                    return Err(Broken::WrittenTwice { key, timestamp });
+                    return Err(InvariantViolation::WrittenTwice { key, timestamp });
                 }
                 (key, *timestamp)
             }
@@ -267,19 +276,20 @@ impl Ledger {
         Ok(())
     }
 
-    /// Checks that a write quorum would still hold all acknowledged versions, or greater ones, if every node crashed
-    /// now. `recovered` are all members as rebuilt from their durable records. O(keys · nodes · log keys).
+    /// Checks that every acknowledged version, or a newer one, is durable on a write quorum. O(keys
+    /// · nodes · log keys).
     ///
-    /// A member that has lost its disk answers nothing until it has copied the versions of all others. So it counts as a
-    /// holder, as long as another member holds the version.
+    /// `recovered` are all members as they would recover from their durable records. A rejoining
+    /// member copies all versions before it responds, so it counts as long as another member has
+    /// the version.
     ///
     /// # Errors
     ///
-    /// [`Broken::NotDurable`].
+    /// [`InvariantViolation::NotDurable`].
     pub fn acknowledged_is_durable<'a>(
         &self,
         recovered: impl IntoIterator<Item = &'a Store>,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), InvariantViolation> {
         let stores = recovered.into_iter();
         let stores: BTreeMap<NodeId, &Store> =
             stores.map(|store| (store.config().id(), store)).collect();
@@ -301,7 +311,7 @@ impl Ledger {
             let is_purged = self.purged.get(key).is_some_and(|purged| timestamp <= *purged);
             if timestamp > Timestamp::ZERO && !is_purged && !is_held {
                 let key = key.clone();
-                return Err(Broken::NotDurable { key, timestamp });
+                return Err(InvariantViolation::NotDurable { key, timestamp });
             }
         }
         Ok(())

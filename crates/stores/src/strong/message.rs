@@ -1,4 +1,4 @@
-//! Messages between the nodes of the store.
+//! Messages of the strong store: the two ABD phases, tombstone purges and rejoining.
 
 use alloc::vec::Vec;
 
@@ -20,97 +20,99 @@ use super::{OperationName, Purges, Timestamp, Version};
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Message {
-    /// Step 1: asks for the version that the replica holds.
+    /// Phase 1: requests the replica's timestamp or version.
     Query {
-        /// The operation that asks.
+        /// The operation's ID.
         operation: OperationName,
         /// The key.
         key: Bytes,
         /// The requested information.
         wanted: Wanted,
     },
-    /// Step 2: asks the replica to store this version, unless it holds a greater one.
+    /// Phase 2: asks the replica to store this version, unless it has a newer one.
     Update {
-        /// The operation that asks.
+        /// The operation's ID.
         operation: OperationName,
         /// The key.
         key: Bytes,
         /// The version to store.
         version: Version,
     },
-    /// The answer to either.
+    /// The response to either request.
     Reply {
-        /// The operation that asked.
+        /// The operation's ID.
         operation: OperationName,
-        /// The answer of the replica.
+        /// The response of the replica.
         answer: Answer,
     },
-    /// [`Update`](Self::Update) of a node that has entered a purge. This and all further messages are sent only if
-    /// [`Config::purge_interval`](super::Config::purge_interval) is set.
+    /// [`Update`](Self::Update) from a node that has entered a purge. This and the `Purge` variants
+    /// are sent only if [`Config::purge_interval`](super::Config::purge_interval) is set.
     UpdateSince {
         /// The last purge that the sender had entered.
         purge: u64,
-        /// The operation that asks.
+        /// The operation's ID.
         operation: OperationName,
         /// The key.
         key: Bytes,
         /// The version to store.
         version: Version,
     },
-    /// Begins a purge: asks which of these deleted keys the receiver holds with the same timestamp.
+    /// Starts a purge: asks which of these tombstones the receiver also holds.
     Purge {
         /// The number of the purge.
         purge: u64,
         /// The deleted keys, with the timestamps of their deletes.
         items: Vec<(Bytes, Timestamp)>,
     },
-    /// The answer to [`Purge`](Self::Purge).
+    /// The response to [`Purge`](Self::Purge).
     PurgeHeld {
         /// The last purge that the sender has entered.
         purge: u64,
         /// The indices of the keys that it held when it entered, ascending.
         places: Vec<u32>,
     },
-    /// Ends a purge: every member held these keys, and drops them.
+    /// Completes a purge: every member held these tombstones, and may drop them.
     PurgeEnd {
         /// The number of the purge.
         purge: u64,
         /// The indices of the keys, ascending.
         places: Vec<u32>,
     },
-    /// The sender has lost its disk, and returns. This and all further messages are sent only if
-    /// [`Config::replaces_lost_disk`](super::Config::replaces_lost_disk) is set on a node.
+    /// Announces that the sender lost its storage and is rejoining. This and the following variants
+    /// are sent only if a node has
+    /// [`Config::replaces_lost_disk`](super::Config::replaces_lost_disk).
     DiskLost {
-        /// A drawn name of the return.
+        /// A random nonce that identifies this attempt to rejoin.
         number: u64,
     },
-    /// The answer to [`DiskLost`](Self::DiskLost): the sender counts no answer of the former life.
+    /// The response to [`DiskLost`](Self::DiskLost): the sender has discarded all responses from
+    /// before the loss.
     DiskLostHeard {
-        /// The name of the return.
+        /// The nonce of the rejoin.
         number: u64,
     },
-    /// Asks for the versions of the receiver.
+    /// Requests the next page of the receiver's versions.
     Copy {
-        /// The name of the return.
+        /// The nonce of the rejoin.
         number: u64,
-        /// The last key that is known; `None` at the beginning.
+        /// The last key received; `None` for the first page.
         after: Option<Bytes>,
     },
-    /// The answer to [`Copy`](Self::Copy).
+    /// The response to [`Copy`](Self::Copy).
     Versions {
-        /// The name of the return.
+        /// The nonce of the rejoin.
         number: u64,
         /// The next keys, in order, with their versions.
         registers: Vec<(Bytes, Version)>,
         /// Whether more follow.
         has_more: bool,
-        /// The sender's state about purges.
+        /// The sender's purge state.
         purges: Purges<Timestamp>,
     },
 }
 
 impl Message {
-    /// The operation it belongs to. Those of purges and returns belong to none, and give the first name.
+    /// The ID of the message's operation, or the zero ID for purge and rejoin messages.
     #[must_use]
     pub const fn operation(&self) -> OperationName {
         match self {
@@ -122,8 +124,8 @@ impl Message {
         }
     }
 
-    /// Whether a member may have reached these numbers.
-    pub(super) fn is_believable(&self) -> bool {
+    /// Whether the counter and incarnation are within the valid range.
+    pub(super) fn is_in_range(&self) -> bool {
         let timestamp = match self {
             Self::Update { version, .. }
             | Self::UpdateSince { version, .. }
@@ -151,8 +153,8 @@ pub enum Wanted {
     Version,
 }
 
-/// The answer of a replica. Each kind answers one kind of question, so an answer to an earlier phase cannot count for a
-/// later one.
+/// A replica's response. Each variant belongs to one kind of request, so a response from phase 1
+/// cannot count in phase 2.
 ///
 /// ```
 /// use stores::strong::{Answer, Timestamp};
@@ -171,8 +173,8 @@ pub enum Answer {
     },
     /// To a query of a read: the greatest version it holds.
     Version(Version),
-    /// To an update: it holds that version or a greater one, durably.
+    /// To an update: the replica durably holds that version or a newer one.
     Stored,
-    /// To an update: it does not hold the key and has no room for it.
+    /// To an update: the key is new, and the replica is full.
     Full,
 }

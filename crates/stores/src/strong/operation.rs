@@ -1,10 +1,10 @@
-//! An operation of this store has two phases.
+//! The two phases of an ABD operation.
 //!
-//! | phase | answer that counts | condition to end it |
+//! | phase | response | transition |
 //! |---|---|---|
-//! | query of a write | timestamp | a read quorum answered, a write quorum has room → update |
-//! | query of a read | version | a read quorum answered → update, or read when a write quorum holds the greatest |
-//! | update | stored | a write quorum stored → written, or read |
+//! | query of a write | timestamp | a read quorum has responded, and a write quorum has room → update |
+//! | query of a read | version | a read quorum has responded → update, or done if a write quorum has the newest version |
+//! | update | stored | a write quorum has stored it → done |
 
 use transport::Token;
 
@@ -30,7 +30,7 @@ impl Operation {
         self.gate = gate;
     }
 
-    /// Records a member's answer to the query of a write.
+    /// Records a member's response to the query of a write.
     pub(super) fn hear_timestamp(&mut self, place: usize, timestamp: Timestamp, has_room: bool) {
         if self.answered.contains(place) {
             return;

@@ -1,20 +1,24 @@
-//! Purges of this store. `src/purge.rs` has their steps.
+//! Tombstone garbage collection in the strong store. `src/purge.rs` describes the protocol.
 //!
-//! A member reports a deleted key as held only if no operation of its own clients on that key is under way, and drops it only
-//! then. Updates carry the purge that their sender had entered.
+//! A member reports or drops a tombstone only if it coordinates no pending operation on that key.
+//! Updates carry their sender's latest purge number.
 //!
-//! # Why no value returns
+//! # No resurrection
 //!
-//! Let a purge drop a key whose delete has the timestamp T. Each member held T, durably, when it entered the purge.
+//! Suppose a purge drops a tombstone with timestamp T. Every member durably held T when it entered
+//! the purge.
 //!
-//! - An update from before that is refused by every replica that has dropped the key. One that still holds T ignores it.
-//! - An operation that began later takes no version below its own replica's, which is T. If its replica has dropped the key,
-//!   every member had entered the purge before, so all answers to it report T, a later version, or no version.
+//! - An update from before the purge is rejected by a replica that has dropped the key, and ignored
+//!   by one that still holds T.
+//! - A later operation never uses a version older than that of its own replica, which is at least
+//!   T. If that replica has dropped the key, every member had already entered the purge, so all
+//!   responses report T, a newer version, or none.
 //!
-//! # Why later writes win
+//! # Later writes win
 //!
-//! A replica records the greatest timestamp that it has dropped, its *floor*, and reports it to a write of a key that it does
-//! not hold. Each member of a read quorum holds T or has dropped it, so a later write of the key gets a timestamp above T.
+//! A replica persists its *floor*, the highest timestamp that it has purged, and reports it for
+//! keys that it does not hold. Each member of a read quorum holds T or has purged it, so a later
+//! write gets a timestamp above T.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -122,14 +126,14 @@ impl Store {
         if purge > entered {
             self.enter(purge, items, cx);
         }
-        // A repeated question gets the first answer: this node has sent updates since then.
+        // A duplicate request gets the original response, because this node has sent updates since.
         let is_this = purge >= entered;
         let places = if is_this { self.purge.held() } else { Vec::new() };
         let purge = self.replica.purges.entered;
         cx.send(from, Message::PurgeHeld { purge, places });
     }
 
-    /// Counts the answer of a member.
+    /// Counts the response of a member.
     pub(super) fn on_purge_held(
         &mut self,
         from: NodeId,
@@ -149,7 +153,8 @@ impl Store {
         }
     }
 
-    /// Ends the leader's purge when all others have answered, and its own disk holds the deletes.
+    /// Completes the leader's purge when all peers have responded and its own tombstones are
+    /// durable.
     pub(super) fn end_if_all_hold(&mut self, cx: &mut Context<'_, Self>) {
         let Some(places) = self.purge.end(self.replica.durable) else {
             return;
@@ -181,7 +186,7 @@ impl Store {
         }
     }
 
-    /// Drops the candidates at these places, except those that were written again or are in use.
+    /// Drops the candidates with these indexes, unless they were written again or are in use.
     fn drop_candidates(&mut self, places: &[u32], cx: &mut Context<'_, Self>) {
         let busy: BTreeSet<Bytes> = self.operations.keys();
         let mut candidates = self.purge.take(places);

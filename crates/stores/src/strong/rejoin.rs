@@ -1,25 +1,26 @@
-//! The way back of a node that has lost its disk.
+//! The rejoin protocol: safe recovery of a replica that has lost its storage.
 //!
-//! | standing | the node |
+//! | status | behaviour |
 //! |---|---|
-//! | member | answers, and serves clients |
-//! | rejoining | tells every other member of the loss; when all know it, asks each for its versions. It answers nothing and refuses requests. With all versions it is a member again |
-//! | disk lost | was started as if it had its disk, and met a version of its own that it does not hold. It answers nothing and refuses requests, until it is started with [`Config::replaces_lost_disk`](super::Config::replaces_lost_disk) |
+//! | `Member` | serves peers and clients |
+//! | `Rejoining` | announces the loss to every other member, then copies the versions of each; serves nobody until it has them all |
+//! | `DiskLost` | has detected an undeclared loss; serves nobody until it is restarted with [`Config::replaces_lost_disk`](super::Config::replaces_lost_disk) |
 //!
-//! # Why it is safe
+//! # Safety
 //!
-//! - Answers of the former life may still be under way. A member that hears of the loss drops those that its operations have
-//!   counted, and gives the operations new names. So no answer of the former life names an operation any more.
-//! - So when all others know of the loss, no operation relies on the lost disk any more, except those that had ended. A quorum
-//!   of each of these held its version, and another member was in it. The node copies the versions of all others after that,
-//!   so it holds each again before it answers. A node that is a write quorum by itself may have had the only copy: it cannot
-//!   return.
-//! - Its next writes differ from those of all former lives, which may still be under way. Before a member sends its versions, it
-//!   raises its floor far above all timestamps that it knows, durably. The node takes over the greatest floor, and writes above
-//!   it. The next loss raises the floors again. The names of its operations are far from the former ones too.
-//! - It refuses updates from before the last purge, as the others do. No purge ends without it.
+//! - Responses from before the loss may still be in flight. A member that learns of the loss
+//!   discards those already counted, and renumbers its operations so that no other matches.
+//! - Once all members know of the loss, only completed operations depend on the lost storage. Each
+//!   left its version on a quorum that includes another member. The node then copies all versions,
+//!   so it has them again before it responds. A node that is a write quorum by itself may have held
+//!   the only copy, and cannot rejoin.
+//! - Its new timestamps differ from all that it used before the loss. Before sending its versions,
+//!   each member durably raises its floor far above every timestamp that it knows. The node adopts
+//!   the highest floor and writes above it. Its operation IDs start at a random incarnation number.
+//! - Like every member, it rejects updates from before the last purge. No purge completes without
+//!   it.
 //!
-//! Two nodes that lost their disks at the same time wait for each other for ever.
+//! Two nodes that lose their storage at the same time wait for each other forever.
 
 use alloc::vec::Vec;
 
@@ -28,37 +29,40 @@ use transport::{Bytes, Context, NodeId, Time};
 use super::{Event, Message, Store, Timestamp, Version};
 use crate::registers::{Kept, Purges, Standing};
 
-/// The distance between the timestamps of a former life and those of the next: more writes than the former life can have
-/// made without another member that knows them.
+/// The gap between the timestamps before and after a loss: more writes than a node can have made
+/// without a peer seeing them.
 const WRITES_UNKNOWN_MAX: u64 = 1 << 32;
-/// Names of operations begin at a drawn incarnation, above those of a node that never lost its disk.
+/// After a loss, the incarnation number is random and above that of any node that never lost its
+/// storage.
 const INCARNATION_MIN: u64 = 1 << 20;
 const INCARNATIONS: u64 = 1 << 47;
 
-/// A return that is under way.
+/// The state of a rejoin in progress.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Rejoin {
-    /// A drawn name, so that answers to an earlier return do not count.
+    /// A random nonce, so that responses to an earlier rejoin do not count.
     number: u64,
     /// Every other member knows of the loss.
     is_known: bool,
-    /// The members that have not answered, or whose versions are not complete, with the last key of each.
+    /// The members that have not responded, or whose versions are not complete, with the last key
+    /// of each.
     missing: Vec<(NodeId, Option<Bytes>)>,
-    /// The greatest state of the others about purges, and the greatest timestamp.
+    /// The maximum of the peers' purge states and timestamps.
     purges: Purges<Timestamp>,
     wait_ns: u64,
     due: Time,
 }
 
-/// A number below `n` that differs from that of an earlier life, also when a replay draws zero each time.
+/// A number below `n` that differs across restarts, even if a replay always draws zero.
 fn draw(n: u64, cx: &mut Context<'_, Store>) -> u64 {
     cx.choose(n).wrapping_add(cx.now().as_nanos()) % n
 }
 
 impl Store {
-    /// The first step of a return, before anything else is written.
+    /// Starts a rejoin, before any other record is written.
     pub(super) fn begin_rejoin(&mut self, cx: &mut Context<'_, Self>) {
-        // This record is the first: without it, a crash would leave a log that looks like that of a member.
+        // This record is the first: without it, a crash would leave a log that looks like that of a
+        // member.
         self.replica.stand(Standing::Rejoining, cx);
         self.replica.incarnation = INCARNATION_MIN + draw(INCARNATIONS, cx);
     }
@@ -104,14 +108,14 @@ impl Store {
         }
     }
 
-    /// A member hears that another one has lost its disk.
+    /// Handles a peer's announcement that it lost its storage.
     pub(super) fn on_disk_lost(
         &mut self,
         (place, from): (usize, NodeId),
         number: u64,
         cx: &mut Context<'_, Self>,
     ) {
-        // A repetition would drop answers of the new life.
+        // A duplicate must not discard responses sent after the rejoin.
         if self.losses.insert(from, number) != Some(number) {
             self.operations.distrust(place);
             for operation in self.operations.numbers() {
@@ -121,7 +125,7 @@ impl Store {
         cx.send(from, Message::DiskLostHeard { number });
     }
 
-    /// The node that has lost its disk counts the members that know it.
+    /// Counts a peer's acknowledgement of the loss.
     pub(super) fn on_disk_lost_heard(
         &mut self,
         from: NodeId,
@@ -143,7 +147,7 @@ impl Store {
         }
     }
 
-    /// A member sends its versions after a key.
+    /// Sends the page of versions that follows `after`.
     pub(super) fn on_copy(
         &mut self,
         from: NodeId,
@@ -151,7 +155,7 @@ impl Store {
         after: Option<&Bytes>,
         cx: &mut Context<'_, Self>,
     ) {
-        // Once for each return: the counters would end after 65,536 times.
+        // Only once per rejoin, because 65,536 raises would exhaust the counters.
         if self.returns.insert(from, number) != Some(number) {
             self.replica.raise_floor(WRITES_UNKNOWN_MAX, cx);
         }
@@ -161,7 +165,7 @@ impl Store {
         cx.send(from, message);
     }
 
-    /// The versions of a member arrive at the node that has lost its disk.
+    /// Stores a page of versions on the rejoining node.
     pub(super) fn on_versions(
         &mut self,
         from: NodeId,
@@ -215,7 +219,7 @@ impl Store {
         self.changes = self.changes.saturating_add(1);
     }
 
-    /// A version that this node wrote and does not hold was on a disk that is gone.
+    /// Detects storage loss: a peer has a version of this node that the node lacks.
     pub(super) fn notice_lost_disk(
         &mut self,
         peer: NodeId,

@@ -1,15 +1,15 @@
-//! The store as a process: requests become operations, operations ask replicas, answers end them.
+//! The process of the strong store: the coordinator and replica roles.
 //!
 //! # Inputs
 //!
-//! | input | does |
+//! | input | action |
 //! |---|---|
-//! | start | writes a new incarnation, which must be durable before the node asks others |
-//! | request | is refused, or begins an operation, which queries all members |
-//! | query, update | the replica answers once its whole state is durable |
-//! | answer | counts for its operation, which may enter its second phase or end |
-//! | durable | releases the own replica's answers up to that point |
-//! | wake | operations ask again, or are given up |
+//! | start | persists a new incarnation number, for which all requests to peers wait |
+//! | client request | rejects it, or starts an operation that queries all members |
+//! | query or update from a peer | responds once the replica's state is durable |
+//! | response | counts it; the operation may enter phase 2 or complete |
+//! | durable | releases the local replica's responses |
+//! | wake | retransmits, or times operations out |
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -27,10 +27,10 @@ use super::{
 use crate::purge::Purge;
 use crate::registers::{Kept, Members, Operations, Purges, Replica, Standing};
 
-/// One node of the strong store: a replica, and the operations of its own clients.
+/// One node of the strong store: a replica, and the coordinator of its clients' operations.
 ///
-/// A step costs O(log keys + members · log members), plus the cost of a checkpoint and of the alarms that are due. See
-/// the [module](super) for the rules.
+/// A step costs O(log keys + members · log members), plus any checkpoint and expired timers. The
+/// [module](super) describes the algorithm.
 ///
 /// ```
 /// use stores::strong::{Config, Event, Request, Store};
@@ -55,12 +55,12 @@ pub struct Store {
     pub(super) replica: Replica,
     pub(super) operations: Operations<Phase, Answer>,
     pub(super) purge: Purge<Deleted>,
-    /// The disk was lost, and the first step begins the return.
+    /// The storage was lost, and the first step starts the rejoin.
     is_returning: bool,
     pub(super) rejoin: Option<Rejoin>,
-    /// The returns of other members that this node has heard of.
+    /// The nonce of each peer's latest announced rejoin.
     pub(super) losses: BTreeMap<NodeId, u64>,
-    /// Those to which it has sent versions.
+    /// The nonce of each peer's latest rejoin for which this node has sent versions.
     pub(super) returns: BTreeMap<NodeId, u64>,
     pub(super) changes: u64,
     ignored: u64,
@@ -73,8 +73,8 @@ impl Store {
         &self.config
     }
 
-    /// The version that this node's replica holds. It may not be durable yet, and others may hold greater ones. Clients
-    /// read with a [`Request`].
+    /// The version that this node's replica holds. It may not be durable yet, and others may hold
+    /// greater ones. Clients read with a [`Request`].
     #[must_use]
     pub fn version(&self, key: &[u8]) -> Option<&Version> {
         self.replica.versions.get(key)
@@ -85,7 +85,7 @@ impl Store {
         self.replica.versions.iter()
     }
 
-    /// The number of operations that wait for answers. It never exceeds `operations_max`.
+    /// The number of operations that wait for responses. It never exceeds `operations_max`.
     #[must_use]
     pub fn operations_len(&self) -> usize {
         self.operations.len()
@@ -97,19 +97,19 @@ impl Store {
         self.changes
     }
 
-    /// Whether the node takes part.
+    /// The node's participation status.
     #[must_use]
     pub const fn standing(&self) -> Standing {
         self.replica.standing
     }
 
-    /// The purges in which this replica took part.
+    /// The replica's purge state.
     #[must_use]
     pub const fn purges(&self) -> Purges<Timestamp> {
         self.replica.purges
     }
 
-    /// The number of ignored messages that no member of a store with this configuration can have sent.
+    /// The number of messages ignored because no correct member could have sent them.
     #[must_use]
     pub const fn ignored(&self) -> u64 {
         self.ignored
@@ -165,7 +165,7 @@ impl Process for Store {
 
 /// The replica.
 impl Store {
-    /// A step of a node that takes no part.
+    /// Handles an input while the node does not participate.
     fn step_apart(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
             Input::Request(request) => {
@@ -196,8 +196,8 @@ impl Store {
         let Some(place) = place.filter(|_| from != self.config.id()) else {
             return self.ignore();
         };
-        // A single absurd counter would leave no timestamp for any writer of the key.
-        if !message.is_believable() {
+        // One huge counter would otherwise exhaust the key's timestamps.
+        if !message.is_in_range() {
             return self.ignore();
         }
         let (operation, answer) = match message {
@@ -248,7 +248,7 @@ impl Store {
             Message::Copy { number, after } => {
                 return self.on_copy(from, number, after.as_ref(), cx);
             }
-            // An answer to a return that has ended.
+            // A late response to a completed rejoin.
             Message::DiskLostHeard { .. } | Message::Versions { .. } => return,
         };
         // The reply waits for the disk, so the state that it reports survives a crash.
@@ -328,7 +328,7 @@ impl Store {
         self.ask(number, cx);
     }
 
-    /// Counts an answer if it belongs to the present phase of its operation.
+    /// Counts a response if it belongs to the present phase of its operation.
     fn on_answer(&mut self, place: usize, number: u64, answer: Answer, cx: &mut Context<'_, Self>) {
         let Some(operation) = self.operations.get_mut(number) else {
             return;
@@ -354,13 +354,13 @@ impl Store {
                 operation.answered.insert(place);
             }
             (Phase::Update, Answer::Full) => operation.full.insert(place),
-            // The answer belongs to the earlier phase, or does not match the question.
+            // The response belongs to the earlier phase, or does not match the request.
             _ => return,
         }
         self.advance(number, cx);
     }
 
-    /// Ends the phase of an operation if its answers suffice.
+    /// Ends the phase of an operation if its responses suffice.
     fn advance(&mut self, number: u64, cx: &mut Context<'_, Self>) {
         let (config, Some(operation)) = (&self.config, self.operations.get(number)) else {
             return;
@@ -406,14 +406,14 @@ impl Store {
             return;
         };
         let (key, value) = (key.clone(), value.clone());
-        // The timestamp must also be above this node's writes that no other node has received yet, and above those of a
-        // life whose disk is lost, which are below the floor.
+        // The timestamp must also exceed this node's unreplicated writes, and those from before a
+        // storage loss, which are below the floor.
         let own = self.replica.timestamp(&key).max(self.replica.purges.floor);
         let highest = operation.best.timestamp.max(own);
         let Some(timestamp) = highest.above(self.config.id()) else {
             return self.give_up(number, Refusal::TimestampsUsedUp, cx);
         };
-        // Another new key may have taken the last place since the query.
+        // Another new key may have taken the last free slot since the query.
         if !self.replica.versions.has_room(&key) {
             return self.give_up(number, Refusal::Full, cx);
         }
@@ -439,7 +439,7 @@ impl Store {
             if self.config.quorums.always_write_back { Members::NONE } else { operation.holders };
         // The version is durable at the replica that reported it, so it may be sent at once.
         let mut gate = self.replica.born;
-        // A purge relies on it that no message shows less than its sender's replica.
+        // Purges require that no message carries a version older than its sender's replica.
         if self.replica.purges.entered > 0
             && let Some(own) = self.replica.versions.get(&key)
             && own.timestamp > version.timestamp
@@ -469,7 +469,7 @@ impl Store {
         self.operations.wait_anew(number, cx.now(), &self.config);
     }
 
-    /// Asks every other member that has not answered this phase.
+    /// Sends the request to every peer that has not responded in this phase.
     pub(super) fn ask(&self, number: u64, cx: &mut Context<'_, Self>) {
         let Some(operation) = self.operations.get(number) else {
             return;
@@ -486,7 +486,8 @@ impl Store {
                 }
                 Phase::Update => self.update_message(name, key, operation.best.clone()),
             };
-            // The message does not depend on later records of this node, so it need not wait for them.
+            // The message does not depend on later records of this node, so it need not wait for
+            // them.
             cx.send_after(to, message, operation.gate);
         }
     }
@@ -537,7 +538,7 @@ impl Recover for Store {
         let has_records = !records.is_empty();
         let mut replica = Replica::recover(config, records)?;
         let is_lost = !has_records || replica.standing == Standing::DiskLost;
-        // A crash may have left the first record of a return alone.
+        // A crash may have kept only the first record of a rejoin.
         let is_begun = replica.standing == Standing::Rejoining && replica.incarnation == 1;
         let is_returning = config.quorums.replaces_lost_disk && is_lost || is_begun;
         let mut alone = Members::NONE;

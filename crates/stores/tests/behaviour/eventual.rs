@@ -1,4 +1,4 @@
-//! The eventual store: laws, named traps, scripts, random schedules, hostile input, recovery, cost.
+//! The eventual store: merge laws, regressions, random schedules, invalid input, recovery and cost.
 
 mod allocations;
 mod compare;

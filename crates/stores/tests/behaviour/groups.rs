@@ -9,7 +9,8 @@ use transport::{NodeId, Recover, RequestId};
 
 const MEMBERS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 
-/// Reads from a store that has no records, while one node cannot be reached and another store of each node has written.
+/// Reads from a store that has no records, while one node cannot be reached and another store of
+/// each node has written.
 fn read<P>(config: impl Fn(NodeId) -> P::Config) -> Option<Event>
 where
     P: Recover<Request = Request, Event = Event, Error: 'static, Record: Clone>,

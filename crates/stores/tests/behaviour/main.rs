@@ -1,4 +1,4 @@
-//! One test program for the stores and the CRDTs.
+//! Behaviour tests of the stores and CRDTs, in one test binary.
 
 mod crdt;
 mod eventual;

@@ -1,4 +1,4 @@
-//! The partial store, from single sentences to random schedules.
+//! The partial store: rules, random schedules, invalid input and serialization.
 
 mod world;
 

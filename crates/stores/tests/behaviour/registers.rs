@@ -1,7 +1,7 @@
-//! The world of any store of registers: a [`Cluster`] whose clients' history is recorded.
+//! The test cluster of the register stores: a [`Cluster`] that records its clients' history.
 //!
-//! It checks that every request ends once, where it was asked. What else a store promises is judged by a
-//! monitor of its own.
+//! It checks that every request completes once, on the node that received it. Each store's monitor
+//! checks its other guarantees.
 #![allow(dead_code, reason = "each test program uses its own part")]
 
 use std::collections::BTreeMap;
@@ -43,7 +43,7 @@ pub(crate) trait Draw: Choose {
 
 impl Draw for Seeded {}
 
-/// The clients, and the monitor of the store's own promises.
+/// The clients, and the store's monitor.
 pub(crate) struct Clients<P> {
     /// The requests whose clients wait, and whom they asked.
     pub(crate) open: BTreeMap<RequestId, (NodeId, OperationId)>,

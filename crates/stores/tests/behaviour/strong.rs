@@ -1,4 +1,4 @@
-//! The strong store, from single sentences to random schedules.
+//! The strong store: the papers' rules, regressions, limits, recovery, purges and storage loss.
 
 mod world;
 

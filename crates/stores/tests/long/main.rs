@@ -1,4 +1,4 @@
-//! The stores under random schedules, and every order of the messages of small clusters.
+//! Long tests: random schedules, and model checking of small clusters.
 
 #[path = "../behaviour/registers.rs"]
 mod registers;

@@ -1,7 +1,7 @@
-//! Keys that are written, deleted and never used again: a store of any number of them takes the memory of a few.
+//! Short-lived keys: with purges, memory does not grow with the number of keys written and deleted.
 //!
-//! The long runs print the resident memory. `cargo test --release -p stores --all-features --test long -- --ignored
-//! --nocapture ten_million`
+//! The long runs print the resident memory. `cargo test --release -p stores --all-features --test
+//! long -- --ignored --nocapture ten_million`
 
 use std::time::{Duration, Instant};
 
@@ -27,7 +27,8 @@ fn resident_mib() -> Option<u64> {
     Some(kib / 1024)
 }
 
-/// Lets `live` write and delete the keys from a number on, and checks what is left after each round.
+/// Lets `live` write and delete the keys from a number on, and checks what is left after each
+/// round.
 fn run<P: Recover<Record: Clone>>(
     mut cluster: Cluster<P>,
     keys: u64,

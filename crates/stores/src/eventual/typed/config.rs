@@ -1,4 +1,4 @@
-//! Configuration: that of the eventual store, and the limits of sessions.
+//! Configuration of the CRDT store: that of the eventual store, plus session limits.
 
 use core::time::Duration;
 
@@ -6,13 +6,14 @@ use transport::NodeId;
 
 use crate::eventual::{self, ConfigError};
 
-/// The configuration of one [`CrdtStore`](super::CrdtStore): an [`eventual::Config`], and the limits of sessions.
+/// The configuration of one [`CrdtStore`](super::CrdtStore): an [`eventual::Config`], and the
+/// limits of sessions.
 ///
-/// | field | default | change it when |
+/// | setting | default | when to change it |
 /// |---|---|---|
-/// | `wait_max` | 2 s | a client should try another node sooner, or outwait longer partitions |
-/// | `waiting_max` | 1,024 | more requests wait for missing versions at one node |
-/// | `session_keys_max` | 256 | sessions touch more keys. A stored token counts towards `value_bytes_max`. Equal on all nodes |
+/// | `wait_max` | 2 s | Clients should fail over sooner, or wait through longer partitions. |
+/// | `waiting_max` | 1,024 | More requests wait for missing versions on one node. |
+/// | `session_keys_max` | 256 | Sessions touch more keys. A stored token counts towards `value_bytes_max`. Must be the same on all nodes. |
 ///
 /// ```
 /// use core::time::Duration;
@@ -49,7 +50,8 @@ impl Config {
         self
     }
 
-    /// Sets how many requests may wait for versions at once. With zero, a node that is behind rejects them immediately.
+    /// Sets how many requests may wait for versions at once. With zero, a node that is behind
+    /// rejects them immediately.
     #[must_use]
     pub const fn waiting_max(mut self, waiting_max: usize) -> Self {
         self.waiting_max = waiting_max;

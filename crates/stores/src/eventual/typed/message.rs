@@ -14,7 +14,8 @@ use crate::eventual;
 pub enum Message {
     /// Replication, repair and purges.
     Store(eventual::Message),
-    /// A request waits for these writes. A peer that has seen one of them responds with its versions of the key.
+    /// A request waits for these writes. A peer that has seen one of them responds with its
+    /// versions of the key.
     Fetch {
         /// The key.
         key: Bytes,

@@ -1,4 +1,4 @@
-//! Requests of clients, and the events of a replica.
+//! The client interface of the CRDT store: requests, events and rejections.
 
 use serde::{Deserialize, Serialize};
 use transport::{Bytes, Ends, NodeId, RequestId};
@@ -6,7 +6,8 @@ use transport::{Bytes, Ends, NodeId, RequestId};
 use super::Session;
 use crate::eventual;
 
-/// A request about one key. `U` is the [update type](crate::crdt::Crdt::Update) of the store's CRDT.
+/// A request about one key. `U` is the [update type](crate::crdt::Crdt::Update) of the store's
+/// CRDT.
 ///
 /// ```
 /// use stores::eventual::typed::{Action, Request, Session};
@@ -18,13 +19,14 @@ use crate::eventual;
 #[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Request<U> {
-    /// Unique among the requests that the node holds.
+    /// The request ID, unique among the node's pending requests.
     pub id: RequestId,
     /// The key.
     pub key: Bytes,
     /// The operation on the key.
     pub action: Action<U>,
-    /// The client's token. Without one the request never waits for another node, and may see stale values.
+    /// The client's token. Without one the request never waits for another node, and may see stale
+    /// values.
     pub session: Option<Session>,
 }
 
@@ -66,7 +68,8 @@ impl<U> Request<U> {
     }
 }
 
-/// An event of a store of `T` with updates `U`. Each request gets one `Done` or `Refused`, unless its node crashes first.
+/// An event of a store of `T` with updates `U`. Each request gets one `Done` or `Refused`, unless
+/// its node crashes first.
 #[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
 #[non_exhaustive]
 pub enum Event<T, U> {
@@ -86,8 +89,8 @@ pub enum Event<T, U> {
         /// The reason.
         refusal: Refusal,
     },
-    /// Updates or a delete from other nodes have reached this key, and are durable here. One event may stand for several
-    /// updates. Events are not replayed after a restart.
+    /// Updates or a delete from other nodes have reached this key, and are durable here. One event
+    /// may stand for several updates. Events are not replayed after a restart.
     Changed {
         /// The key.
         key: Bytes,
@@ -114,7 +117,8 @@ pub enum Refusal {
     /// The underlying store rejected it.
     #[error(transparent)]
     Store(#[from] eventual::Refusal),
-    /// The node did not receive the session's versions of the key in time, or too many requests were waiting.
+    /// The node did not receive the session's versions of the key in time, or too many requests
+    /// were waiting.
     #[error(
         "this node lacks a write of {origin} that the session depends on: retry, or ask that node"
     )]
@@ -130,7 +134,8 @@ pub enum Refusal {
         /// The limit.
         keys_max: usize,
     },
-    /// The token names a write of a node that is not a member, or one that this node never accepted.
+    /// The token names a write of a node that is not a member, or one that this node never
+    /// accepted.
     #[error("the session names an unknown write of {origin}: is the token from another cluster?")]
     UnknownWrite {
         /// The node that the token names.

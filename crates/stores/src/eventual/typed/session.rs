@@ -9,11 +9,13 @@ use transport::{Bytes, NodeId};
 
 use crate::crdt::Merge;
 
-/// A session token: for each key, the versions that a client has written or read, or that those depend on.
+/// A session token: for each key, the versions that a client has written or read, or that those
+/// depend on.
 ///
-/// Send it with each request, and replace it with the token of each response. It is valid at every node of the cluster that
-/// issued it, and survives restarts. Merge the tokens of concurrent requests, or those of two clients that communicate
-/// outside the store. See the [module](super#sessions) for the guarantees.
+/// Send it with each request, and replace it with the token of each response. It is valid at every
+/// node of the cluster that issued it, and survives restarts. Merge the tokens of concurrent
+/// requests, or those of two clients that communicate outside the store. See the
+/// [module](super#sessions) for the guarantees.
 ///
 /// ```
 /// use stores::crdt::Merge;

@@ -1,4 +1,4 @@
-//! The store of CRDTs as a process around the eventual store.
+//! The process of the CRDT store, which wraps the eventual store.
 //!
 //! | input | condition | effect |
 //! |---|---|---|
@@ -12,9 +12,10 @@
 //!
 //! Invariants:
 //! - A write replaces all siblings at its node, so a key has at most one sibling per member.
-//! - Every write, deletes included, has a dot. A node whose clock of a key covers a token's has therefore seen those writes.
-//! - A node's own writes are durable before a token names them. If the node does not find one, a purge dropped it, and every
-//!   member had seen its deletion.
+//! - Every write, deletes included, has a dot. A node whose clock of a key covers a token's has
+//!   therefore seen those writes.
+//! - A node's own writes are durable before a token names them. If the node does not find one, a
+//!   purge dropped it, and every member had seen its deletion.
 //! - The wrapper has no records of its own. A crash loses only the waiting requests.
 
 use alloc::vec;
@@ -36,10 +37,11 @@ use crate::eventual::{self, CausalContext, EventualStore, KeyVersions, Record, R
 /// How often a request fetches its missing writes within `wait_max`.
 const FETCHES: u32 = 8;
 
-/// One replica of an eventually consistent store whose values are CRDTs of type `T`. The [module](super) has the guarantees
-/// and an example.
+/// One replica of an eventually consistent store whose values are CRDTs of type `T`. The
+/// [module](super) has the guarantees and an example.
 ///
-/// Its log consists of the eventual store's [records](Record). A request costs O(log keys + bytes of the value and token).
+/// Its log consists of the eventual store's [records](Record). A request costs O(log keys + bytes
+/// of the value and token).
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct CrdtStore<T: Crdt> {
     config: Config,

@@ -1,13 +1,15 @@
 //! The stored form of a value: the CRDT, its causal dependencies, and the actor of each node.
 //!
-//! The bytes of a sibling are the byte [`FORMAT`], then [`Value`] in bincode's standard configuration.
+//! The bytes of a sibling are the byte [`FORMAT`], then [`Value`] in bincode's standard
+//! configuration.
 //!
 //! # Actors
 //!
-//! A CRDT requires that an actor's replica contains all earlier updates of that actor. A delete breaks this: the node
-//! forgets the state, while a concurrent sibling may still carry it. So a node keeps its actor only if the merged value
-//! descends from the node's latest write of the key. Otherwise it starts a new incarnation, named after the number of the
-//! new write, which the store never assigns twice.
+//! A CRDT requires that an actor's replica contains all earlier updates of that actor. A delete
+//! breaks this: the node forgets the state, while a concurrent sibling may still carry it. So a
+//! node keeps its actor only if the merged value descends from the node's latest write of the key.
+//! Otherwise it starts a new incarnation, named after the number of the new write, which the store
+//! never assigns twice.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
@@ -64,7 +66,8 @@ impl<T: Crdt + DeserializeOwned + Serialize> Value<T> {
         Ok(Some(merged))
     }
 
-    /// Records the write `number` of `node`, whose previous write of the key was `previous`, and returns its actor.
+    /// Records the write `number` of `node`, whose previous write of the key was `previous`, and
+    /// returns its actor.
     pub(super) fn actor(&mut self, node: NodeId, previous: u64, number: u64) -> ActorId {
         let continued = self.authors.get(&node).filter(|author| author.number == previous);
         let incarnation = continued.map_or(number, |author| author.incarnation);
@@ -75,7 +78,8 @@ impl<T: Crdt + DeserializeOwned + Serialize> Value<T> {
     pub(super) fn encode(&self, bytes_max: usize) -> Result<Bytes, Refusal> {
         let mut bytes = vec![FORMAT];
         match Bincode.encode(self, &mut bytes, bytes_max) {
-            // Some serde attributes encode without an error and then fail to decode, which would make the key unreadable.
+            // Some serde attributes encode without an error and then fail to decode, which would
+            // make the key unreadable.
             Ok(()) if Self::decode(&bytes).is_ok() => Ok(bytes.into()),
             Err(FrameError::Oversized { .. }) => {
                 Err(eventual::Refusal::ValueTooLong { bytes_max }.into())

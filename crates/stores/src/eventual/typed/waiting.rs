@@ -38,7 +38,8 @@ impl<U> Waiting<U> {
         debug_assert_eq!(self.waiters.len(), self.alarms.len(), "one alarm each");
     }
 
-    /// Marks the writes of a key that `has_arrived` accepts, and removes the requests that then miss none.
+    /// Marks the writes of a key that `has_arrived` accepts, and removes the requests that then
+    /// miss none.
     pub(super) fn release(
         &mut self,
         key: &Bytes,

@@ -1,4 +1,4 @@
-//! A payload exists once, whoever holds it, and an idle replica allocates next to nothing.
+//! Allocation counts: values are never copied, and an idle replica barely allocates.
 
 use allocation_counter::measure;
 use stores::eventual::{

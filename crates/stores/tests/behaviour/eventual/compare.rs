@@ -1,4 +1,4 @@
-//! Repair: finds what differs, both ways, for the price of the difference, and then falls silent.
+//! Anti-entropy: repairs both replicas, at a cost proportional to their difference, and then stops.
 
 use std::time::Duration;
 

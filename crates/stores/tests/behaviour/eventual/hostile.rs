@@ -182,8 +182,8 @@ fn a_client_cannot_end_the_counter_of_another_node() {
     assert_eq!(values(&world.get(0, "fruit")), ["apple", "pear"]);
 }
 
-// Each claim was once measured against what the node knew, and raised it; a peer that had not heard of
-// the first then refused the key for ever.
+// Each claim was once measured against what the node knew, and raised it; a peer that had not heard
+// of the first then rejected the key forever.
 #[test]
 fn replicas_converge_whatever_clients_claim_one_claim_upon_the_other() {
     for claims in [[1 << 48, 1 << 49], [1 << 61, 1 << 62]] {
@@ -249,7 +249,7 @@ fn written(slot: usize, count: usize) -> Versions {
     versions
 }
 
-// Each of the two fits, and both together would make a log that recovery refuses.
+// Each of the two fits, and both together would make a log that recovery rejects.
 #[test]
 fn versions_that_would_overfill_a_key_are_refused_and_the_log_stays_readable() {
     let mut world = told(vec![("a", written(1, 4)), ("a", written(0, 4))]);
@@ -293,8 +293,9 @@ fn keys_that_no_member_may_write_leave_room_for_own_ones() {
     assert_eq!(world.shown(0, "y"), ["mine"]);
 }
 
-/// Found by the simulator on two nodes. A purge frees the place of a deleted key, and its node writes another one. Then the
-/// deletion comes back to it, from a member that had not yet heard of the end of the purge.
+/// Found by the simulator on two nodes. A purge frees the place of a deleted key, and its node
+/// writes another one. Then the deletion comes back to it, from a member that had not yet heard of
+/// the end of the purge.
 #[test]
 fn a_deletion_that_returns_after_its_purge_finds_a_place_everywhere() {
     let mut gone = written(1, 1);

@@ -1,6 +1,6 @@
-//! The ledger itself: what it excuses and what it does not.
+//! Tests of the invariant checker: which missing writes it accepts, and which it reports.
 
-use stores::eventual::invariants::{Broken, Ledger};
+use stores::eventual::invariants::{InvariantChecker, InvariantViolation};
 use stores::eventual::{
     CausalContext, Config, Event, EventualStore, KeyVersions, Refusal, Reply, Request, Versions,
 };
@@ -8,8 +8,8 @@ use transport::{NodeId, Recover, RequestId, Stored, Token};
 
 use super::world::{checkpoint, context, empty, of, put};
 
-/// A ledger that knows of one acknowledged write, and the replica with it and without.
-fn acknowledged() -> (Ledger, EventualStore) {
+/// A checker that knows of one acknowledged write, and the replica with and without it.
+fn acknowledged() -> (InvariantChecker, EventualStore) {
     let config = Config::new(NodeId(1), (0..2).map(NodeId)).unwrap();
     let mut with = Versions::new(2).unwrap();
     let dot = with.put(1, &empty(), "pear".into()).unwrap();
@@ -22,7 +22,7 @@ fn acknowledged() -> (Ledger, EventualStore) {
         let token = Token(1);
         EventualStore::recover(&config, vec![Stored { token, record }]).unwrap()
     };
-    let mut ledger = Ledger::new();
+    let mut ledger = InvariantChecker::new();
     let id = RequestId(1);
     let asked = put("fruit", "pear", &empty())(id);
     ledger.asked(&asked);
@@ -37,7 +37,7 @@ fn delete(id: u64, context: CausalContext) -> Request {
     Request::Delete { id: RequestId(id), key: "fruit".into(), context }
 }
 
-fn refuse(ledger: &mut Ledger, request: &Request) {
+fn refuse(ledger: &mut InvariantChecker, request: &Request) {
     let refusal = Refusal::Overloaded { requests_max: 1 };
     let request = request.clone();
     let event = Event::Refused { request, refusal };
@@ -53,7 +53,7 @@ fn a_request_that_was_refused_excuses_no_loss() {
     ledger.asked(&asked);
     refuse(&mut ledger, &asked);
     let dropped = ledger.observe(&without);
-    assert!(matches!(dropped, Err(Broken::Dropped { .. })), "{dropped:?}");
+    assert!(matches!(dropped, Err(InvariantViolation::Dropped { .. })), "{dropped:?}");
 }
 
 #[test]
@@ -64,7 +64,7 @@ fn another_request_of_the_same_context_still_excuses_it() {
     asked.iter().for_each(|request| ledger.asked(request));
     refuse(&mut ledger, &asked[0]);
     ledger.observe(&without).unwrap();
-    // Until that one is refused too.
+    // Until that one is rejected too.
     refuse(&mut ledger, &asked[1]);
     assert!(ledger.acknowledged_is_durable([&without]).is_err());
 }
@@ -74,5 +74,5 @@ fn a_context_of_another_key_excuses_no_loss() {
     let (mut ledger, without) = acknowledged();
     ledger.asked(&delete(2, of("herbs", &context(&[0, 1]))));
     let dropped = ledger.observe(&without);
-    assert!(matches!(dropped, Err(Broken::Dropped { .. })), "{dropped:?}");
+    assert!(matches!(dropped, Err(InvariantViolation::Dropped { .. })), "{dropped:?}");
 }

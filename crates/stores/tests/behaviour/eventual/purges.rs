@@ -1,4 +1,4 @@
-//! Purges: deleted keys go away, and with them nothing else.
+//! Tombstone garbage collection: it removes deleted keys and nothing else.
 
 use std::mem;
 use std::time::Duration;
@@ -54,7 +54,8 @@ fn no_key_is_dropped_while_a_member_has_not_seen_the_deletion() {
     world.run_until(|world| len(world) == 0);
 }
 
-/// scylladb#23712 and riak_kv#1094 describe values that a late write brought back after the tombstone was dropped.
+/// scylladb#23712 and riak_kv#1094 describe values that a late write brought back after the
+/// tombstone was dropped.
 #[test]
 fn a_write_that_was_under_way_since_before_the_purge_brings_nothing_back() {
     let mut world = world(2);
@@ -118,7 +119,8 @@ fn heard(from: u32, message: Message) -> Input<EventualStore> {
     Input::Message { from, message }
 }
 
-/// Otherwise versions that a member sent between the two questions would still show the deleted value.
+/// Otherwise versions that a member sent between the two questions would still show the deleted
+/// value.
 #[test]
 fn a_repeated_question_gets_the_first_answer() {
     let mut other = World::new(2, 1);

@@ -1,4 +1,4 @@
-//! Recovery: a replica is what its records say, and records that no replica writes are refused.
+//! Recovery: records restore the durable state, and impossible records are rejected.
 
 use std::time::Duration;
 
@@ -227,7 +227,8 @@ fn answers_wait_for_the_records_of_the_store_and_not_for_those_of_a_wrapper() {
     assert_eq!((at_once, gated, refused), (50, 2, 48));
 }
 
-/// The records of a store with a large table: none exceeds the limit, and the last checkpoint needs no older record.
+/// The records of a store with a large table: none exceeds the limit, and the last checkpoint needs
+/// no older record.
 #[test]
 fn a_large_checkpoint_is_written_in_pages_and_opens_whole() {
     const PAGE: usize = 2_000;

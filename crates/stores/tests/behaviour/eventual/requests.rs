@@ -1,4 +1,4 @@
-//! Requests: always answered by the node alone, each once, refused with its reason.
+//! Client requests: each completes once and locally, or is rejected with a reason.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What the store sends, stores and answers, through the project's own codec and back.
+//! Codec round trips of messages, records and events.
 
 use std::fmt::Debug;
 
@@ -94,7 +94,7 @@ fn requests_and_events_round_trip() {
     }
 }
 
-// Bytes may hold versions that no replica builds: they are read, and then refused.
+// Bytes may hold versions that no replica builds: they are read, and then rejected.
 #[test]
 fn versions_out_of_order_are_refused_when_they_arrive() {
     use transport::{Input, NodeId};

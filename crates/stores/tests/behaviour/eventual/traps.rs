@@ -1,4 +1,4 @@
-//! Bugs that happened to somebody, each with its source.
+//! Regression tests for bugs of other implementations, each with its source.
 
 use std::time::Duration;
 
@@ -195,7 +195,8 @@ fn a_dot_is_never_given_twice_over_a_crash() {
     assert_eq!(world.shown(1, "fruit"), ["apple", "pear"]);
 }
 
-// The dot of a write that a crash took is given again. Nobody saw it: everything waits for the disk.
+// The dot of a write that a crash took is given again. Nobody saw it: everything waits for the
+// disk.
 #[test]
 fn a_dot_that_a_crash_took_was_seen_by_nobody() {
     let mut world = World::new(2, 1);

@@ -1,7 +1,7 @@
-//! A world for the store: a [`Cluster`] whose messages take time, get lost and are repeated, and whose disks sync late.
+//! The test cluster: a [`Cluster`] with delayed, lost and duplicated messages, and slow disks.
 //!
-//! After every step it checks what must always hold: the ledger's promises, that no request ends
-//! twice, and after every crash that what was acknowledged is still on some disk.
+//! After every step it checks the store's invariants, and that no request completes twice. After
+//! every crash it checks that acknowledged writes are durable.
 #![allow(dead_code, reason = "each test program uses its own part")]
 
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 
 use clocks::VectorClock;
-use stores::eventual::invariants::{Ledger, converged};
+use stores::eventual::invariants::{InvariantChecker, converged};
 use stores::eventual::{
     CausalContext, Config, Event, EventualStore, KeyVersions, Message, Record, Refusal, Request,
     Versions,
@@ -26,7 +26,7 @@ pub(crate) struct Watch {
     answers: BTreeMap<RequestId, Event>,
     /// The events that end no request.
     pub(crate) reports: Vec<(NodeId, Event)>,
-    ledger: Ledger,
+    ledger: InvariantChecker,
     /// Every message ever released, by kind.
     pub(crate) versions_sent: u64,
     pub(crate) compares_sent: u64,
@@ -93,10 +93,10 @@ impl Monitor<EventualStore> for Watch {
 
 pub(crate) struct World {
     cluster: Cluster<EventualStore, Watch>,
-    /// The messages under way, by arrival and number.
+    /// The messages in flight, by arrival and number.
     pub(crate) network: BTreeMap<(Time, u64), Envelope<Message>>,
     messages_sent: u64,
-    /// When the syncs under way end.
+    /// When the syncs in flight end.
     syncs: BTreeMap<NodeId, Time>,
     requests: u64,
     pub(crate) random: Seeded,

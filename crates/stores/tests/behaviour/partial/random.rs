@@ -1,5 +1,5 @@
-//! Random schedules: loss, reordering, crashes, syncs at any time. What the head of the module promises
-//! is checked on each.
+//! Random schedules with loss, reordering, crashes and slow disks, checked against the guarantees
+//! of the `partial` module.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,8 @@ use transport::{Bytes, NodeId, RequestId, Seeded};
 
 use super::world::{Draw, World};
 
-/// What happened, by time of happening: a write of the number began or ended, a read began or found one.
+/// What happened, by time of happening: a write of the number began or ended, a read began or found
+/// one.
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Write(RequestId),
@@ -27,8 +28,8 @@ fn uneven() -> QuorumSystem<NodeId> {
     QuorumSystem::from_reads(Expression::any([pair, third]).unwrap()).unwrap()
 }
 
-/// One writer, any readers, quorums that meet: each read finds the last write that ended before it began,
-/// or a later one that had begun when it ended.
+/// One writer, any readers, quorums that meet: each read finds the last write that ended before it
+/// began, or a later one that had begun when it ended.
 #[test]
 fn with_one_writer_and_quorums_that_meet_reads_are_regular() {
     let mut checked = 0;

@@ -1,4 +1,4 @@
-//! The rules and the promises, one sentence each; and for what is not promised, the history that shows it.
+//! One test for each rule and guarantee, and a counterexample for each non-guarantee.
 
 use std::time::Duration;
 
@@ -161,7 +161,8 @@ fn read_repair_brings_what_a_cut_withheld() {
         world.write(0, "x", "a");
         world.pass_ms(10_001);
         world.wire.clear();
-        // Its own replica answers first, with nothing; the others are heard when the client has gone.
+        // Its own replica answers first, with nothing; the others are heard when the client has
+        // gone.
         let read = world.read(1, "x");
         assert_eq!(world.found(read).value, None);
         world.settle();
@@ -312,7 +313,7 @@ fn a_repeated_name_and_what_is_too_long_are_refused() {
     let again =
         |refusal| Event::Refused { request: Request::Read { id: open, key: "y".into() }, refusal };
     let request = Request::Read { id: open, key: "y".into() };
-    // The world would take the refusal for the end of the first.
+    // The test cluster would mistake the rejection for the end of the first request.
     let mut store = world.store(0).clone();
     let (mut effects, mut choices) = (transport::Effects::new(), transport::Scripted::default());
     let mut cx = transport::Context::new(world.now(), world.now(), &mut choices, &mut effects);

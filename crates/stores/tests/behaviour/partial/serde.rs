@@ -1,5 +1,4 @@
-//! What the store sends, through the project's own codec and back. Records and events are the strong
-//! store's, and are tested there.
+//! Codec round trips of messages. Records and events are tested with the strong store.
 
 use stores::partial::{Answer, Message, OperationName, Timestamp, Version};
 use transport::{Bincode, Codec, NodeId};

@@ -1,5 +1,5 @@
-//! The world of the partial store: after every step it checks that versions rise, and that a timestamp has
-//! one value.
+//! The test cluster of the partial store. After every step it checks that versions only increase,
+//! and that a timestamp has one value.
 
 use std::collections::BTreeMap;
 

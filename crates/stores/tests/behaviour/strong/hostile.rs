@@ -1,13 +1,13 @@
-//! Messages that no member sends: a wiped disk, a newer version or a bug gives the same as an enemy
-//! would. No panic, and no request is lost or ends twice.
+//! Messages that no correct member sends, as from a wiped disk or a bug. Nothing panics, and no
+//! request is lost or completes twice.
 
 use stores::strong::{Answer, Event, Message, OperationName, Refusal, Timestamp, Wanted};
 
 use super::world::World;
 use crate::registers::version;
 
-/// Strangers, the node itself, timestamps nobody gives out, keys and values that are too long, a second
-/// value for a timestamp: nothing of it is stored or answered.
+/// Strangers, the node itself, timestamps nobody gives out, keys and values that are too long, a
+/// second value for a timestamp: nothing of it is stored or answered.
 #[test]
 fn what_no_member_sends_is_ignored_and_counted() {
     let operation = OperationName { incarnation: 1, number: 0 };

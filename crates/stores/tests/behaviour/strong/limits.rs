@@ -1,4 +1,4 @@
-//! Limits: what is too much is refused before anything is stored.
+//! Limits: an oversized request is rejected before anything is stored.
 
 use std::time::Duration;
 
@@ -84,7 +84,7 @@ fn a_name_in_use_is_refused_and_its_first_holder_goes_on() {
     let mut world = World::new(3);
     let write = world.write(0, "x", "a");
     let read = Request::Read { id: write, key: "x".into() };
-    // The world would take the refusal for the answer: ask the store alone.
+    // Call the store directly: the test cluster would mistake the rejection for the response.
     let mut store = world.store(0).clone();
     let (mut effects, mut choices) = (transport::Effects::new(), transport::Scripted::default());
     let mut cx = transport::Context::new(world.now(), world.now(), &mut choices, &mut effects);
@@ -155,7 +155,8 @@ fn a_place_that_is_taken_between_the_phases_is_found_anyway() {
         world.settle();
         assert_eq!(world.found(read).value, value("1"));
     }
-    // Two writes of one node are in phase 1 when the last place is free. The second one finds it taken.
+    // Two writes of one node are in phase 1 when the last place is free. The second one finds it
+    // taken.
     let mut world = World::with(&majority(3), 0, small);
     world.write(0, "a", "1");
     world.settle();
@@ -167,7 +168,8 @@ fn a_place_that_is_taken_between_the_phases_is_found_anyway() {
     world.judge();
 }
 
-/// scylladb#28125: a read failed because a replica without room refused the value that the read wrote back.
+/// scylladb#28125: a read failed because a replica without room rejected the value that the read
+/// wrote back.
 #[test]
 fn a_value_that_was_acknowledged_can_be_read_beside_full_replicas() {
     let mut world = World::with(&majority(3), 0, small);

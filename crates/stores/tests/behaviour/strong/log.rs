@@ -1,4 +1,4 @@
-//! The log: bounded by checkpoints, and wrong records are errors.
+//! The write-ahead log: checkpoints bound it, and invalid records are errors.
 
 use stores::strong::{
     Config, OperationName, Record, RecoverError, Request, Store, Timestamp, Version,
@@ -122,8 +122,8 @@ fn random_records_do_not_panic() {
     assert!(recovered > 1_000, "{recovered}");
 }
 
-/// Thousands of keys, each written again and again: what is written to the log, by kind, and how long it
-/// gets, all in versions.
+/// Thousands of keys, each written again and again: what is written to the log, by kind, and how
+/// long it gets, all in versions.
 #[test]
 fn the_log_is_not_longer_than_the_state_and_each_version_is_written_twice_at_most() {
     const KEYS: usize = 2_000;

@@ -1,4 +1,4 @@
-//! What the papers say, a sentence each.
+//! One test for each statement of the papers.
 //!
 //! ABD: Attiya, Bar-Noy and Dolev, *Sharing Memory Robustly in Message-Passing Systems*, 1995.
 //! LS: Lynch and Shvartsman, *Robust Emulation of Shared Memory Using Dynamic Quorum-Acknowledged
@@ -190,7 +190,7 @@ fn flexible_and_weighted_quorums_decide() {
     world.judge();
 }
 
-/// The four numbers that the module promises: two rounds of a write, one or two of a read.
+/// The documented message counts: two rounds for a write, one or two for a read.
 #[test]
 fn messages_of_each_operation() {
     for n in [3, 5] {
@@ -219,7 +219,8 @@ fn messages_of_each_operation() {
     }
 }
 
-/// Skipping the second round of a read is sound because what it returns already is at a write quorum.
+/// Skipping the second round of a read is sound because what it returns already is at a write
+/// quorum.
 #[test]
 fn a_read_of_one_round_returns_only_what_a_write_quorum_holds() {
     // With read quorums of one, everyone must hold it.
@@ -235,7 +236,7 @@ fn a_read_of_one_round_returns_only_what_a_write_quorum_holds() {
     world.judge();
 }
 
-/// Safety of time-outs: an operation that stored nothing is refused, one that stored is unknown.
+/// Safety of time-outs: an operation that stored nothing is rejected, one that stored is unknown.
 #[test]
 fn giving_up_is_definite_in_the_first_phase_and_unknown_in_the_second() {
     let mut world = World::new(3);
@@ -303,7 +304,7 @@ fn only_those_who_have_not_answered_are_asked_again() {
     world.judge();
 }
 
-/// The answer to an update repeats what was promised: the version, or a greater one.
+/// The response to an update means that the replica has that version or a newer one.
 #[test]
 fn stored_is_said_of_greater_versions_too() {
     let mut world = World::new(3);

@@ -1,4 +1,4 @@
-//! Purges: deleted keys go away, and nothing returns.
+//! Tombstone garbage collection: it removes deleted keys, and resurrects nothing.
 
 use std::time::Duration;
 

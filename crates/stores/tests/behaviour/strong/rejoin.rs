@@ -1,9 +1,9 @@
-//! A node that has lost its disk: it returns without harm, or refuses to take part.
+//! Storage loss: a node rejoins safely, or stops participating.
 
 use std::collections::VecDeque;
 
 use quorum::QuorumSystem;
-use stores::strong::invariants::Ledger;
+use stores::strong::invariants::InvariantChecker;
 use stores::strong::{Config, Event, Message, Record, RecoverError, Refusal, Standing, Store};
 use transport::{Envelope, NodeId, Recover, RequestId};
 
@@ -42,7 +42,8 @@ fn a_node_without_its_disk_copies_all_versions_before_it_answers() {
     world.judge();
 }
 
-/// The question arrives before the loss, and the answer never. No other member can complete the quorum.
+/// The question arrives before the loss, and the answer never. No other member can complete the
+/// quorum.
 #[test]
 fn an_operation_from_before_the_loss_ends_with_the_help_of_the_returned_node() {
     let mut world = world(2);
@@ -103,8 +104,8 @@ fn to(id: u32) -> impl Fn(&Envelope<Message>) -> bool {
     move |packet| packet.target == NodeId(id)
 }
 
-/// Node 2 writes a version that is still under way to node 1. Node 0 reads: its question to node 1 and the answer of node 2
-/// are under way too. Returns these three messages.
+/// Node 2 writes a version that is still in flight to node 1. Node 0 reads: its question to node 1
+/// and the answer of node 2 are in flight too. Returns these three messages.
 fn half_written_and_half_read(world: &mut World) -> [VecDeque<Envelope<Message>>; 3] {
     world.write(2, "x", "a");
     world.deliver_where(|packet| !packet.is_update());
@@ -144,7 +145,8 @@ fn an_answer_of_the_former_life_is_not_counted() {
     world.judge();
 }
 
-/// The read ends between the copies of two members. The version is at the member that was asked first, but not yet then.
+/// The read ends between the copies of two members. The version is at the member that was asked
+/// first, but not yet then.
 #[test]
 fn nothing_is_copied_before_every_member_knows_of_the_loss() {
     let mut world = world(3);
@@ -219,7 +221,7 @@ fn a_write_of_the_former_life_that_arrives_late_differs_from_all_later_ones() {
 
 fn a_late_write_differs(mut world: World) {
     let mut late = VecDeque::new();
-    // The others know no write of the second life either.
+    // The others know no write of the second incarnation either.
     for value in ["a1", "a2"] {
         world.write(2, "x", value);
         world.deliver_where(|packet| !packet.is_update());
@@ -292,7 +294,7 @@ fn a_version_is_durable_while_another_member_can_give_it_to_a_node_without_its_d
         };
         Store::recover(node.config(), records).unwrap()
     };
-    let mut ledger = Ledger::new();
+    let mut ledger = InvariantChecker::new();
     let (key, timestamp) = ("x".into(), world.store(0).version(b"x").unwrap().timestamp);
     let id = RequestId(1);
     ledger.acknowledge(&Event::Written { id, key, timestamp }).unwrap();

@@ -1,4 +1,4 @@
-//! What goes wrong in such stores, each as a script that would show it.
+//! Typical bugs of quorum registers, each as a scenario that would expose it.
 
 use stores::strong::{Event, Timestamp};
 use transport::{NodeId, RequestId};
@@ -12,8 +12,8 @@ fn timestamp(world: &World, request: RequestId) -> Timestamp {
     }
 }
 
-/// The new-old inversion, why a reader must write (ABD §1; Lamport 1986: regular, not atomic). A write
-/// has reached one replica. One reader sees it, and a later reader must not miss it.
+/// The new-old inversion, why a reader must write (ABD §1; Lamport 1986: regular, not atomic). A
+/// write has reached one replica. One reader sees it, and a later reader must not miss it.
 #[test]
 fn no_read_is_older_than_one_before_it() {
     let mut world = World::new(3);
@@ -111,7 +111,7 @@ fn a_writer_that_restarts_goes_on_above_what_it_stored() {
     world.judge();
 }
 
-/// An acknowledgement of a former life arrives in the next one, where an operation has the same number.
+/// An acknowledgement from before a restart arrives when a new operation has the same number.
 #[test]
 fn an_answer_to_a_former_life_is_not_counted() {
     let mut world = World::new(3);
@@ -123,7 +123,7 @@ fn an_answer_to_a_former_life_is_not_counted() {
     assert_eq!(stale.len(), 2);
     world.crash(0, 0);
     world.restart(0);
-    // Number 1 of this life is a write, too.
+    // Operation 1 of this incarnation is also a write.
     world.read(0, "x");
     let write = world.write(0, "x", "c");
     world.deliver_where(|packet| !packet.is_update());
@@ -143,7 +143,8 @@ fn an_answer_to_the_query_is_not_counted_as_an_acknowledgement() {
     let write = world.write(0, "x", "a");
     world.deliver_where(|packet| packet.is_query());
     world.deliver(0);
-    // The second phase has begun, and the answer of the third node to the first is still on the wire.
+    // The second phase has begun, and the answer of the third node to the first is still on the
+    // wire.
     world.deliver_where(|packet| !packet.is_update());
     assert!(world.is_open(write));
     assert_eq!(world.holders("a"), [0].into());
@@ -305,7 +306,7 @@ fn a_delete_is_a_write() {
     world.judge();
 }
 
-/// The judge of these tests can convict: a history with an inversion is violated.
+/// The checker can fail: it reports a history with a new-old inversion.
 #[test]
 fn the_checker_finds_an_inversion() {
     use consistency_linearizable::{KvInput, KvOutput, ProcessId};

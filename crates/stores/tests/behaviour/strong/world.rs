@@ -1,12 +1,12 @@
-//! The world of the strong store: after every step it checks the store's invariants, and
-//! [`World::judge`] gives the history to the checker.
+//! The test cluster of the strong store. It checks the invariants after every step, and
+//! [`World::judge`] checks the history for linearizability.
 #![allow(dead_code, reason = "each test program uses its own part")]
 
 use std::collections::{BTreeSet, VecDeque};
 
 use consistency_linearizable::{KeyValue, Limits, Value, Verdict, check_linearizable, replay};
 use quorum::QuorumSystem;
-use stores::strong::invariants::{Broken, Ledger, one_value_per_timestamp};
+use stores::strong::invariants::{InvariantChecker, InvariantViolation, one_value_per_timestamp};
 use stores::strong::{Answer, Config, Event, Message, Record, Store};
 use transport::cluster::{Monitor, Node, Nodes};
 use transport::{Envelope, NodeId, Recover};
@@ -18,13 +18,13 @@ pub(crate) type World = registers::World<Store, Promises>;
 
 #[derive(Default)]
 pub(crate) struct Promises {
-    ledger: Ledger,
+    ledger: InvariantChecker,
     /// The first that was broken.
-    broken: Option<Broken>,
+    broken: Option<InvariantViolation>,
 }
 
 impl Promises {
-    fn note(&mut self, verdict: Result<(), Broken>) {
+    fn note(&mut self, verdict: Result<(), InvariantViolation>) {
         self.broken = self.broken.take().or(verdict.err());
     }
 }
@@ -144,7 +144,7 @@ impl World {
         self.deliver_where(|packet| among(packet.source) && among(packet.target));
     }
 
-    /// Every promise was kept, and the history is linearizable.
+    /// Checks that every invariant held, and that the history is linearizable.
     pub(crate) fn judge(&self) {
         assert_eq!(self.monitor.promises.broken, None);
         let model = KeyValue::new(Value::Nil);
@@ -160,7 +160,7 @@ impl World {
         }
     }
 
-    /// Whether the history so far is one that no register gives.
+    /// Whether the history so far violates linearizability.
     pub(crate) fn is_violated(&self) -> bool {
         let model = KeyValue::new(Value::Nil);
         let operations = self.monitor.recorder.operations();

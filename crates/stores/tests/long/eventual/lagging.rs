@@ -1,4 +1,5 @@
-//! A replica that lacks much: each key is sent about once, by one peer at a time, and many pages in a round trip.
+//! Anti-entropy with a lagging replica: each key is sent about once, by one peer at a time, with
+//! many pages per round trip.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,8 +11,8 @@ use transport::{
 
 use super::world::{World, checkpoint, empty};
 
-/// Replicas whose messages all take the same time, and whose disks take none. Not a `World`, whose checks of every step
-/// would take longer than the stores.
+/// Replicas whose messages all take the same time, and whose disks take none. Not a `World`, whose
+/// checks of every step would take longer than the stores.
 struct Far {
     stores: Vec<EventualStore>,
     outboxes: Vec<Effects<EventualStore>>,
@@ -111,7 +112,8 @@ fn processor_ms() -> Option<u64> {
     Some(nanos / 1_000_000)
 }
 
-/// riak_kv#473: the same keys were repaired over and over. The figures are printed with `--nocapture`.
+/// riak_kv#473: the same keys were repaired over and over. The figures are printed with
+/// `--nocapture`.
 #[test]
 fn sixty_thousand_missing_keys_arrive_in_seconds_and_each_about_once() {
     // All of them, or every second one.
@@ -134,7 +136,8 @@ fn sixty_thousand_missing_keys_arrive_in_seconds_and_each_about_once() {
     }
 }
 
-/// The same with every check of every step, and with messages that take up to twice as long as an exchange interval.
+/// The same with every check of every step, and with messages that take up to twice as long as an
+/// exchange interval.
 #[test]
 fn a_replica_that_lacks_much_is_sent_each_key_about_once() {
     for (interval_ms, delay_ms) in [(1_000, 200), (100, 200)] {
@@ -157,7 +160,8 @@ fn a_replica_that_lacks_much_is_sent_each_key_about_once() {
     }
 }
 
-/// freenet/river#485: a peer with a lower limit was sent the same keys again and again, and nobody was told.
+/// freenet/river#485: a peer with a lower limit was sent the same keys again and again, and nobody
+/// was told.
 #[test]
 fn versions_beyond_the_limits_of_a_peer_are_reported_and_sent_seldom() {
     let change = |config: Config| match config.id() {

@@ -1,4 +1,4 @@
-//! Purges of many keys that live shortly.
+//! Tombstone garbage collection with many short-lived keys.
 
 use std::time::Duration;
 

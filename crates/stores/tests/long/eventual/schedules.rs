@@ -1,5 +1,5 @@
-//! Random schedules: clients that read and write with fresh, stale and foreign contexts, nodes that
-//! crash, links that lose, repeat and part; then everything heals, and replicas must be equal.
+//! Random schedules with fresh, stale and foreign contexts, crashes, loss, duplication and
+//! partitions. After the faults stop, replicas must converge.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

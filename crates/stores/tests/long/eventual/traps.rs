@@ -1,4 +1,4 @@
-//! A bug that happened to somebody, with its source.
+//! A regression test for a bug of another implementation, with its source.
 
 use transport::NodeId;
 

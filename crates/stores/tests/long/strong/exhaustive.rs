@@ -1,5 +1,5 @@
-//! Every order in which messages can arrive: one writer, then two readers one after the other, at three
-//! nodes. Messages that are late for ever are lost messages.
+//! Model checking of every message order on three nodes, with one writer and two sequential
+//! readers. A message that is delayed forever models loss.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,7 +23,8 @@ enum Moment {
     ReadEnds(u64, bool),
 }
 
-/// The client of node 0 writes. The client of node 1 reads at any time, and that of node 2 after it.
+/// The client of node 0 writes. The client of node 1 reads at any time, and that of node 2 after
+/// it.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 struct Story(Vec<Moment>);
 
@@ -89,7 +90,7 @@ fn is_linearizable(history: &[Moment]) -> bool {
     matches!(verdict, Verdict::Holds(_))
 }
 
-/// Visits every state; gives their number and the histories that clients can have seen.
+/// Explores the state space. Returns the number of states, and the possible client histories.
 fn explore(always_write_back: bool) -> (usize, BTreeSet<Vec<Moment>>) {
     let histories = Rc::new(RefCell::new(BTreeSet::new()));
     let seen = Rc::clone(&histories);

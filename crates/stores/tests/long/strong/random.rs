@@ -1,6 +1,6 @@
-//! Random schedules: loss, repetition, reordering, crashes that keep some first part of what was not
-//! durable, restarts, disks that sync late, time that passes; then everything heals, and every operation
-//! ends. Each history is judged by the crate's own checker.
+//! Random schedules with loss, duplication, reordering, slow disks, and crashes that keep a prefix
+//! of the unsynced records. After the faults stop, every operation must complete. Each history is
+//! checked for linearizability.
 
 use quorum::QuorumSystem;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Nodes lose their disks and return, one after the other, while clients go on.
+//! Nodes lose their storage and rejoin, one at a time, under client load.
 
 use std::time::Duration;
 

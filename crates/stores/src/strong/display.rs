@@ -1,19 +1,19 @@
-//! The strong store in words: the lines of traces and diagrams.
+//! Text descriptions of the strong store's messages, events and states, for traces and diagrams.
 //!
-//! `5@n1` is a timestamp. The name of an operation, as in `for 1.7`, tells its phase and its answers apart from others.
+//! `5@n1` is a timestamp, and `for 1.7` is the ID of an operation.
 
 use alloc::format;
 use alloc::string::{String, ToString};
 
-use transport::{Summary, Words};
+use transport::{Describe, Summary};
 
 use super::{Answer, Message, Standing, Store, Wanted};
 use crate::registers::{Event, Request, Version};
 
-/// So many registers are shown.
+/// The maximum number of registers shown.
 const KEYS_SHOWN: usize = 6;
 
-impl Words for Store {
+impl Describe for Store {
     fn message(message: &Message) -> String {
         match message {
             Message::Query { operation, key, wanted } => {

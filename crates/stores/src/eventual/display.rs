@@ -1,4 +1,4 @@
-//! The eventual store in words: the lines of traces and diagrams.
+//! Text descriptions of the eventual store's messages, events and states, for traces and diagrams.
 //!
 //! `x = a | b` is a key with two concurrent values.
 
@@ -6,14 +6,14 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use transport::{Bytes, Summary, Words};
+use transport::{Bytes, Describe, Summary};
 
 use super::{Event, EventualStore, KeyVersions, Message, Reply, Request, Versions};
 
-/// So many keys are shown.
+/// The maximum number of keys shown.
 const KEYS_SHOWN: usize = 6;
 
-impl Words for EventualStore {
+impl Describe for EventualStore {
     fn message(message: &Message) -> String {
         match message {
             Message::Versions { items, is_answer_wanted }

@@ -1,4 +1,4 @@
-//! The store of CRDTs as lines of traces and diagrams.
+//! Text descriptions of the CRDT store's messages, events and states, for traces and diagrams.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -7,7 +7,7 @@ use core::fmt::{Debug, Display};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use transport::{Summary, Words};
+use transport::{Describe, Summary};
 
 use super::value::Value;
 use super::{Action, CrdtStore, Event, Message, Request};
@@ -16,7 +16,7 @@ use crate::eventual::{self, EventualStore, Versions};
 
 const KEYS_SHOWN: usize = 6;
 
-impl<T> Words for CrdtStore<T>
+impl<T> Describe for CrdtStore<T>
 where
     T: Crdt<Update: Debug> + DeserializeOwned + Display + Serialize,
 {
