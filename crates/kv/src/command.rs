@@ -5,7 +5,7 @@ use transport::Bytes;
 
 use crate::{Applied, Reply, SessionId};
 
-/// A change of one key.
+/// A write operation on one key.
 ///
 /// ```
 /// use kv::Operation;
@@ -93,31 +93,31 @@ impl Operation {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Command {
-    /// Opens a session, named by this entry's index.
+    /// Opens a session, whose ID is this entry's index.
     Open,
     /// Executes an operation once, for any number of retries.
     Execute {
         /// The client's session.
         session: SessionId,
-        /// The operation's number in the session: 1, 2, 3, …
+        /// The operation's sequence number in the session: 1, 2, 3, …
         sequence: u64,
         /// The operation.
         operation: Operation,
     },
-    /// Part of a snapshot: a key with its value. The log never holds it.
+    /// A key and its value, in a snapshot. Never in the log.
     Load {
         /// The key.
         key: Bytes,
         /// Its value.
         value: Bytes,
     },
-    /// Part of a snapshot: an open session. The log never holds it.
+    /// An open session, in a snapshot. Never in the log.
     LoadSession {
         /// The session.
         session: SessionId,
-        /// The last operation of the session.
+        /// The session's last sequence number.
         sequence: u64,
-        /// The entry that used it last.
+        /// The index of the last entry that used the session.
         used: Index,
         /// The reply to the last operation.
         reply: Applied,

@@ -1,15 +1,17 @@
-//! Configuration: the Raft node, and the limits of the store.
+//! Configuration: the Raft node, size limits and snapshot thresholds.
 
-/// A checked configuration of one node of the store.
+/// The validated configuration of one node of the store.
 ///
-/// | field | default | change it when |
+/// The first three settings affect the results of commands, and **must be the same on all nodes**.
+///
+/// | setting | default | when to change it |
 /// |---|---|---|
-/// | `sessions_max` | 4,096 | more clients are active at once. It must be equal on all nodes |
-/// | `key_bytes_max` | 1 KiB | keys are longer. It must be equal on all nodes |
-/// | `value_bytes_max` | 1 MiB | values are longer. It must be equal on all nodes |
-/// | `snapshot_entries` | 65,536 | a restart should read less (lower), or snapshots cost too much (higher) |
-/// | `snapshot_bytes` | 64 MiB | the same |
-/// | `wait_for_initial_members` | no | all members are up at the first start: recommended |
+/// | `sessions_max` | 4,096 | More clients are active at once. |
+/// | `key_bytes_max` | 1 KiB | Keys are longer. |
+/// | `value_bytes_max` | 1 MiB | Values are longer. |
+/// | `snapshot_entries` | 65,536 | Lower it for faster restarts, or raise it for fewer snapshots. |
+/// | `snapshot_bytes` | 64 MiB | The same. |
+/// | `wait_for_initial_members` | off | Recommended if all members are up at the first start. |
 ///
 /// ```
 /// use kv::Config;
@@ -27,7 +29,7 @@ pub struct Config {
     pub(crate) waits_for_initial_members: bool,
 }
 
-/// How much of the log makes a new snapshot worth its cost.
+/// The growth of the log that triggers a snapshot.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Snapshots {
     pub(crate) entries: u64,
@@ -47,7 +49,7 @@ impl Limits {
         Self { sessions_max: 4_096, key_bytes_max: 1 << 10, value_bytes_max: 1 << 20 };
 }
 
-/// The reason why a configuration is not usable.
+/// An invalid [`Config`].
 ///
 /// ```
 /// let error = kv::ConfigError::ZeroLimit { field: "sessions_max" };
@@ -65,7 +67,7 @@ pub enum ConfigError {
 }
 
 impl Config {
-    /// A configuration with the defaults of the table above.
+    /// Creates a configuration with the defaults above.
     #[must_use]
     pub const fn new(raft: raft_core::Config) -> Self {
         Self {
@@ -84,8 +86,8 @@ impl Config {
         self
     }
 
-    /// How many entries the log may gain before a snapshot replaces them. It also waits until the log has gained as many
-    /// entries as the store has keys, so that snapshots cost no more than the log.
+    /// Sets the number of log entries that triggers a snapshot. The number of keys applies instead
+    /// if it is larger, so that snapshots cost no more than the log.
     ///
     /// # Errors
     ///
@@ -99,8 +101,8 @@ impl Config {
         Ok(self)
     }
 
-    /// How many bytes of commands the log may gain before a snapshot replaces them, or as many as the last snapshot had
-    /// if that is more.
+    /// Sets the bytes of commands that trigger a snapshot. The size of the last snapshot applies
+    /// instead if it is larger.
     ///
     /// # Errors
     ///
@@ -110,7 +112,7 @@ impl Config {
         Ok(self)
     }
 
-    /// The most open sessions. One more closes the least recently used one.
+    /// Sets the maximum number of open sessions. Opening another evicts the least recently used.
     ///
     /// # Errors
     ///
@@ -120,7 +122,7 @@ impl Config {
         Ok(self)
     }
 
-    /// The longest key, in bytes. A longer one is refused before it reaches the log.
+    /// Sets the maximum key length in bytes. A longer key is rejected before it reaches the log.
     ///
     /// # Errors
     ///
@@ -130,8 +132,8 @@ impl Config {
         Ok(self)
     }
 
-    /// The longest value, in bytes. A longer one is refused before it reaches the log. The machine rejects an append
-    /// whose result would be longer.
+    /// Sets the maximum value length in bytes. A longer value is rejected before it reaches the
+    /// log, and an append that would exceed the limit is rejected when it is applied.
     ///
     /// # Errors
     ///

@@ -1,10 +1,10 @@
-//! A map that can be read as it was at one moment, in parts, while it changes.
+//! A copy-on-write map for incremental snapshots: it can be read as of one moment while it changes.
 //!
-//! 1. `freeze` chooses the moment. It copies nothing.
-//! 2. Before an entry changes that was not read yet, its old value is kept beside the map.
-//! 3. Each part that is read frees the old values before its end.
+//! 1. `freeze` fixes the moment, and copies nothing.
+//! 2. Before an unread entry changes, its old value is saved.
+//! 3. Reading an entry frees its saved value.
 //!
-//! So a snapshot costs O(changed entries) memory, and no step takes longer than its part.
+//! A snapshot therefore needs O(changed entries) memory, and each step reads only one chunk.
 
 use alloc::collections::BTreeMap;
 use core::hash::{Hash, Hasher};
@@ -58,12 +58,12 @@ impl<K: Clone + Ord, V: Clone> Frozen<K, V> {
         }
     }
 
-    /// Chooses the present state to be read.
+    /// Starts a point-in-time view of the current state.
     pub(crate) fn freeze(&mut self) {
         self.view = Some(View { read_to: None, old: BTreeMap::new() });
     }
 
-    /// Forgets the frozen state.
+    /// Discards the view.
     pub(crate) fn thaw(&mut self) {
         self.view = None;
     }
@@ -76,7 +76,7 @@ impl<K: Clone + Ord, V: Clone> Frozen<K, V> {
         let entry = loop {
             let next = present.next();
             let old = view.old.first_key_value().map(|(key, _)| key);
-            // A key whose old value was kept counts as that, whether it is present or not.
+            // A saved value takes precedence, whether or not the key still exists.
             match (next, old) {
                 (Some((key, value)), old) if old.is_none_or(|old| key < old) => {
                     break Some((key.clone(), value.clone()));
@@ -110,7 +110,7 @@ impl<K, V> Deref for Frozen<K, V> {
     }
 }
 
-// Two maps are equal when they hold the same now, whoever reads an older state of them.
+// Equality compares the current contents, and ignores the view.
 impl<K: PartialEq, V: PartialEq> PartialEq for Frozen<K, V> {
     fn eq(&self, other: &Self) -> bool {
         self.map == other.map
@@ -132,7 +132,7 @@ mod tests {
     use std::vec::Vec;
 
     quickcheck! {
-        /// Whatever happens while it is read, the parts are the state at the moment of freezing.
+        /// Reads return the state at the time of freezing, whatever changes in between.
         fn the_frozen_state_is_that_of_its_moment(before: Vec<(u8, u8)>, after: Vec<(u8, Option<u8>)>) -> bool {
             let mut map = Frozen::new();
             for (key, value) in before {

@@ -1,3 +1,6 @@
+//! [guarantees]: crate::docs::guarantees
+//! [guide]: crate::docs::guide
+//!
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
@@ -12,6 +15,11 @@ pub use command::{Command, Operation};
 
 mod config;
 pub use config::{Config, ConfigError};
+
+mod display;
+
+#[cfg(any(doc, doctest))]
+pub mod docs;
 
 mod frozen;
 
@@ -29,5 +37,3 @@ pub use request::{Ask, Event, Refusal, Request};
 
 mod session;
 pub use session::SessionId;
-
-mod words;

@@ -1,34 +1,34 @@
-//! The state machine: it applies the commands of the log.
+//! The replicated state machine: a key-value map with client sessions.
 //!
-//! It is a pure function of the log, without clock, node or randomness. Two machines that applied the same commands are
+//! It is a deterministic function of the log: two machines that applied the same commands are
 //! equal.
 //!
 //! # Sessions (Raft §8, dissertation §6.3)
 //!
-//! A client numbers its operations 1, 2, 3, … and runs one at a time.
+//! A client gives its operations the sequence numbers 1, 2, 3, … and runs one at a time.
 //!
-//! | sequence, compared with the session's last | reaction of the machine |
+//! | sequence number | action |
 //! |---|---|
-//! | one more | executes the operation and stores the reply |
-//! | equal | repeats the stored reply |
-//! | lower | rejects it: it was answered, and the reply is forgotten |
-//! | more than one more | rejects it: an earlier one is missing |
-//! | zero | rejects it: the first operation has number 1 |
-//! | no such session | rejects it: the session was closed to make room, or never opened |
+//! | the session's last plus one | executes the operation and caches the reply |
+//! | equal to the last | returns the cached reply |
+//! | lower | rejects it, because the reply is no longer cached |
+//! | higher, with a gap | rejects it, because an earlier operation is missing |
+//! | zero | rejects it |
+//! | unknown session | rejects it: the session was evicted or never opened |
 //!
-//! An operation that breaks a size limit counts as executed: the rejection is its reply, and its number is used. Other
-//! rejections leave the session's number unchanged.
+//! An operation that exceeds a size limit consumes its sequence number, and the rejection is its
+//! cached reply. Other rejections consume none.
 //!
 //! # Snapshots
 //!
-//! `freeze` chooses the present state. `next_part` returns it in parts of a limited size, as commands that rebuild it
-//! in an empty machine, while further commands of the log change the machine.
+//! `freeze` fixes the current state. `next_part` returns it in bounded chunks, as commands that
+//! rebuild it in an empty machine. Meanwhile the machine continues to apply entries.
 //!
 //! # Invariants
 //!
-//! - *Applied rises*: an entry at or below the last one applied changes nothing.
-//! - *Bounded*: there are at most `sessions_max` sessions. The one whose last use is earliest in the log makes room.
-//!   Every attempt is a use, even a rejected one.
+//! - The applied index only increases: an entry at or below it has no effect.
+//! - There are at most `sessions_max` sessions. The least recently used is evicted, by log order.
+//!   Every attempt counts as a use, even a rejected one.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -40,7 +40,7 @@ use crate::config::Limits;
 use crate::frozen::Frozen;
 use crate::{Applied, Command, Config, Operation, Rejection, Reply, SessionId};
 
-/// A map with sessions.
+/// The state machine of the store: a key-value map with client sessions that deduplicate retries.
 ///
 /// ```
 /// use kv::{Command, Machine, Operation, Reply};
@@ -91,8 +91,8 @@ impl Machine {
         }
     }
 
-    /// Applies a batch of the log, and passes the result of each command to `results`, in index order. A blank entry
-    /// has no result. The effect equals that of [`apply`](Self::apply) on each command.
+    /// Applies a batch of log entries, and passes the result of each command to `results` in order.
+    /// A no-op entry has no result. Equivalent to [`apply`](Self::apply) on each command.
     ///
     /// ```
     /// use kv::{Command, Machine};
@@ -119,8 +119,8 @@ impl Machine {
     ///
     /// # Errors
     ///
-    /// The command was not executed: it was applied before, or a session or size rule forbids it. No value changes. The
-    /// header of this file describes the effect on the session.
+    /// The entry was already applied, or the command violates a session rule or a size limit. No
+    /// value changes. Only a size limit consumes the sequence number.
     pub fn apply(&mut self, index: Index, command: &Command) -> Applied {
         if index <= self.applied {
             let last = self.applied;
@@ -136,8 +136,8 @@ impl Machine {
         }
     }
 
-    /// Chooses the present state for the parts that follow. Changes of the machine cost a copy of each old entry that
-    /// was not read yet.
+    /// Starts a snapshot of the current state. Until [`next_part`](Self::next_part) has returned an
+    /// entry, changing it saves a copy of the old value.
     ///
     /// ```
     /// use kv::{Command, Machine};
@@ -160,14 +160,14 @@ impl Machine {
         self.sessions.freeze();
     }
 
-    /// Forgets the frozen state.
+    /// Abandons the snapshot in progress.
     pub fn thaw(&mut self) {
         self.map.thaw();
         self.sessions.thaw();
     }
 
-    /// The next commands that rebuild the frozen state, as many as both limits allow but at least one, and whether they
-    /// are the last ones.
+    /// Returns the next chunk of the snapshot, and whether it is the last. The chunk ends when it
+    /// reaches either limit.
     pub fn next_part(&mut self, commands_max: usize, bytes_max: usize) -> (Vec<Command>, bool) {
         let mut commands = Vec::new();
         let mut bytes = 0;
@@ -194,8 +194,8 @@ impl Machine {
         })
     }
 
-    /// Loads commands of a snapshot, after forgetting the present state if `is_first`. The machine is complete after
-    /// [`loaded`](Self::loaded).
+    /// Restores a chunk of a snapshot, first clearing the state if `is_first`. Call
+    /// [`loaded`](Self::loaded) after the last chunk.
     pub fn load(&mut self, commands: impl IntoIterator<Item = Command>, is_first: bool) {
         if is_first {
             self.map.clear();
@@ -217,7 +217,7 @@ impl Machine {
         }
     }
 
-    /// The machine now has the state after the entry at `index`.
+    /// Completes the restore of a snapshot whose last included index is `index`.
     pub const fn loaded(&mut self, index: Index) {
         self.applied = index;
     }

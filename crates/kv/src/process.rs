@@ -1,6 +1,7 @@
-//! The store as a process: the machine on Raft, by the crate `replica`.
+//! The store as a process: the state machine, replicated with Raft by the `replica` crate.
 //!
-//! The store adds no message and no record of its own. It refuses what is too long before it reaches the log.
+//! The store adds no messages or records of its own. It rejects oversized requests before they
+//! reach the log.
 
 use alloc::vec::Vec;
 
@@ -12,14 +13,14 @@ use transport::{
 
 use crate::{Applied, Ask, Command, Config, Event, Machine, Refusal, Reply, Request};
 
-/// The size of a part of a snapshot: the cost of one step.
+/// The limits of a snapshot chunk, which bound the work of one step.
 const PART_COMMANDS_MAX: usize = 1_024;
 const PART_BYTES_MAX: usize = 256 << 10;
 
-/// One node of the replicated store. The crate's page has an example.
+/// One node of the replicated store. The [crate documentation](crate) has an example.
 ///
-/// It holds the log, the machine and the waiting requests in memory. A step takes time in proportion to the size of its
-/// inputs, and applying a command O(log keys).
+/// It holds the log, the state machine and pending requests in memory. A step takes time
+/// proportional to its input, and applying a command takes O(log keys).
 ///
 /// ```
 /// use kv::{Config, Kv};
@@ -32,25 +33,25 @@ const PART_BYTES_MAX: usize = 256 << 10;
 pub struct Kv(Replica<Machine>);
 
 impl Kv {
-    /// The Raft node inside.
+    /// The underlying Raft node.
     #[must_use]
     pub const fn raft(&self) -> &Raft<Command> {
         self.0.raft()
     }
 
-    /// The state after the committed log.
+    /// The state machine.
     #[must_use]
     pub const fn machine(&self) -> &Machine {
         self.0.machine()
     }
 
-    /// How many snapshots it has taken, and how many it has loaded, in this life.
+    /// The number of snapshots taken, and the number restored, since the node started.
     #[must_use]
     pub const fn snapshots(&self) -> (u64, u64) {
         self.0.snapshots()
     }
 
-    /// The number of requests that wait for an answer. It never exceeds the Raft node's `requests_max`.
+    /// The number of pending requests. It never exceeds the Raft node's `requests_max`.
     #[must_use]
     pub fn pending_len(&self) -> usize {
         self.0.open_len()
@@ -60,8 +61,8 @@ impl Kv {
         &self.0
     }
 
-    /// The reason to refuse a request before it reaches Raft. Otherwise a request that must be rejected later would
-    /// first fill the logs of all nodes.
+    /// Checks the size limits before a request reaches Raft, so that an oversized one is not
+    /// replicated.
     fn refusal(&self, ask: &Ask) -> Option<Refusal> {
         let limits = self.machine().limits();
         let (key, value) = match ask {

@@ -20,7 +20,7 @@ pub type Applied = Result<Reply, Rejection>;
 pub enum Reply {
     /// The session is open.
     Opened {
-        /// The name of the session.
+        /// The session ID.
         session: SessionId,
     },
     /// The value was put, appended or swapped in.
@@ -40,9 +40,9 @@ pub enum Reply {
         /// The value; `None`: the key is absent.
         value: Option<Bytes>,
     },
-    /// The change of the members is decided.
+    /// The membership change is committed.
     Changed,
-    /// Another node leads, or is about to.
+    /// The leadership transfer succeeded.
     HandedOver,
 }
 
@@ -63,23 +63,23 @@ pub enum Reply {
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[non_exhaustive]
 pub enum Rejection {
-    /// The session is not open: it never was, or it was closed to make room. An earlier attempt of the operation may
-    /// have been executed.
+    /// The session was evicted or never opened. An earlier attempt of the operation may have been
+    /// executed.
     #[error("the session is not open")]
     SessionClosed,
-    /// The operation was answered before, and so was a later one. Its reply is forgotten.
-    #[error("the operation was answered before operation {last}, and its reply is forgotten")]
+    /// The sequence number is older than the session's last, so its reply is no longer cached.
+    #[error("the operation is older than operation {last}, and its reply is not cached")]
     AlreadyAnswered {
-        /// The session's last sequence.
+        /// The session's last sequence number.
         last: u64,
     },
     /// An earlier operation of the session is missing.
     #[error("an operation between {last} and this one is missing")]
     SequenceGap {
-        /// The session's last sequence.
+        /// The session's last sequence number.
         last: u64,
     },
-    /// The operation has number 0; a session's first operation has number 1.
+    /// The sequence number is 0, but a session starts at 1.
     #[error("a session's first operation has number 1, not 0")]
     SequenceZero,
     /// The entry, or one after it, was applied before.
@@ -100,7 +100,7 @@ pub enum Rejection {
         /// The limit.
         bytes_max: usize,
     },
-    /// The command rebuilds a state and has no place in the log.
-    #[error("the command belongs into a snapshot, not into the log")]
+    /// The command is valid only in a snapshot.
+    #[error("the command is valid only in a snapshot")]
     OnlyInSnapshots,
 }

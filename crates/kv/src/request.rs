@@ -1,4 +1,4 @@
-//! Requests of clients, and their events.
+//! The client interface: requests, events and rejections.
 
 use alloc::boxed::Box;
 
@@ -7,7 +7,7 @@ use transport::{Bytes, Ends, NodeId, RequestId};
 
 use crate::{Operation, Rejection, Reply, SessionId};
 
-/// A request, with the name that its answer contains.
+/// A client request: an ID, which its response repeats, and an [`Ask`].
 ///
 /// ```
 /// use kv::{Ask, Request};
@@ -17,7 +17,7 @@ use crate::{Operation, Rejection, Reply, SessionId};
 /// ```
 pub type Request = replica::Request<Ask>;
 
-/// The content of a request.
+/// The body of a request.
 ///
 /// ```
 /// use kv::{Ask, Operation, SessionId};
@@ -38,33 +38,33 @@ pub enum Ask {
     Execute {
         /// The session.
         session: SessionId,
-        /// The operation's number in it: 1, 2, 3, … A retry repeats the number.
+        /// The sequence number: 1, 2, 3, … A retry uses the same number.
         sequence: u64,
         /// The operation.
         operation: Operation,
     },
-    /// Reads a key, linearizably. A read needs no session, because repeating it does no harm.
+    /// A linearizable read. It needs no session, because it is idempotent.
     Get {
         /// The key.
         key: Bytes,
     },
-    /// Replaces the members of the cluster: see [`raft_core::Request::Change`].
+    /// Changes the cluster membership: see [`raft_core::Request::Change`].
     Change {
-        /// The new members.
+        /// The new membership.
         members: Box<Members>,
     },
-    /// Hands the leadership over: see [`raft_core::Request::Transfer`].
+    /// Transfers leadership: see [`raft_core::Request::Transfer`].
     Transfer {
-        /// The next leader; `None`: the voter with the longest log.
+        /// The target. `None` selects the voter with the highest match index.
         to: Option<NodeId>,
     },
 }
 
-/// An event for a client. The first five variants are final: each request gets exactly one of them, unless its node
-/// crashes first.
+/// An output of a node for its clients.
 ///
-/// They refer to one attempt. After a retry, *refused* and *lost* do not show the outcome of an earlier attempt.
-/// Another retry with the same number does.
+/// Each request completes with exactly one of the first five variants, unless its node crashes
+/// first. The outcome refers to that attempt only: after `Refused` or `Lost`, an earlier attempt
+/// may still have been executed. Retry with the same sequence number to find out.
 ///
 /// ```
 /// use kv::{Event, Reply};
@@ -75,23 +75,23 @@ pub enum Ask {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Event {
-    /// It was executed.
+    /// The request was executed.
     Done {
         /// The request.
         id: RequestId,
         /// Its result.
         reply: Reply,
     },
-    /// It reached the state machine, but this attempt changed no value.
+    /// The state machine rejected the request, and no value changed.
     Rejected {
         /// The request.
         id: RequestId,
         /// The reason.
         rejection: Rejection,
     },
-    /// It was not executed and never will be. The event returns it.
+    /// The request was rejected before it reached the log. It was not executed and never will be.
     Refused {
-        /// The request, whole.
+        /// The original request.
         request: Request,
         /// The leader, if this node knows it. Send the request there.
         leader: Option<NodeId>,
@@ -103,8 +103,8 @@ pub enum Event {
         /// The request.
         id: RequestId,
     },
-    /// The node was deposed and did not learn the outcome of the request, which may still be executed. Retrying it in
-    /// its session is safe.
+    /// The leader was deposed and did not learn the outcome. The request may be executed, and it is
+    /// safe to retry it in its session.
     Unknown {
         /// The request.
         id: RequestId,
@@ -116,16 +116,16 @@ pub enum Event {
         /// The leader of that term, if known.
         leader: Option<NodeId>,
     },
-    /// The members of the cluster have changed for good. While they are joint, another change follows.
+    /// A configuration entry is committed. If it is joint, a second one follows.
     Members {
-        /// The entry of the log that names them: a later one counts.
+        /// The index of the entry. A higher index supersedes a lower one.
         index: Index,
         /// The members.
         members: Box<Members>,
     },
 }
 
-/// After [`Refusal::RepeatedId`] the earlier request of that name continues.
+/// After [`Refusal::RepeatedId`], the earlier request with that ID is still pending.
 impl Ends for Event {
     fn ends(&self) -> Option<RequestId> {
         match self {
@@ -139,22 +139,22 @@ impl Ends for Event {
     }
 }
 
-/// The reason why a request was refused.
+/// The reason why a request was rejected before it reached the log.
 ///
 /// ```
 /// use kv::Refusal;
 /// let refusal = Refusal::Raft(raft_core::Refusal::NotLeader);
-/// assert_eq!(refusal.to_string(), "this node does not lead");
+/// assert_eq!(refusal.to_string(), "this node is not the leader");
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq, thiserror::Error)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[non_exhaustive]
 pub enum Refusal {
-    /// Raft refused it.
+    /// Raft rejected the request.
     #[error(transparent)]
     Raft(raft_core::Refusal),
-    /// The node already holds a request with this name. The earlier request continues and gets its own event.
-    #[error("this node already holds a request of this name")]
+    /// A pending request has the same ID. That request is unaffected.
+    #[error("a pending request has the same ID")]
     RepeatedId,
     /// The key is longer than the limit.
     #[error("the key is longer than {bytes_max} bytes")]

@@ -1,11 +1,11 @@
-//! The names of client sessions.
+//! Client session IDs.
 
 use core::fmt;
 
 use raft_core::Index;
 
-/// A client session, named by the log index of the command that opened it. The name is unique for the lifetime of the
-/// cluster and needs neither a clock nor randomness.
+/// The ID of a client session: the log index of the command that opened it. It is unique for the
+/// lifetime of the cluster, without a clock or randomness.
 ///
 /// ```
 /// use kv::SessionId;

@@ -1,4 +1,4 @@
-//! The store as a process: one to five nodes, leaders that change, crash and are cut off.
+//! Cluster scenarios: one to five nodes, with leader changes, crashes and partitions.
 //!
 //! The scenarios are those that broke other replicated stores; each names its source.
 
@@ -30,7 +30,7 @@ fn one_two_three_and_five_nodes_serve() {
     }
 }
 
-// DESIGN: "a refused request was definitely not executed", and it is handed back.
+// A rejected request was definitely not executed, and is returned.
 #[test]
 fn a_follower_hands_the_request_back_and_names_the_leader() {
     let mut world = World::new(3, 2);
@@ -72,7 +72,7 @@ fn a_retry_after_a_leader_change_is_applied_once() {
     }
 }
 
-// DESIGN: every request ends, "or a crash of the process that held it".
+// Every request completes, unless its node crashes.
 #[test]
 fn a_request_whose_leader_crashed_is_not_answered() {
     let mut world = World::new(3, 3);
@@ -128,7 +128,7 @@ fn a_deposed_leader_in_a_minority_never_serves_a_read() {
     }
 }
 
-// etcd#20418: a leader that stood still served a stale read when it went on.
+// etcd#20418: a paused leader served a stale read when it resumed.
 #[test]
 fn a_leader_that_stood_still_serves_no_stale_read() {
     for seed in 0..20 {
@@ -149,7 +149,7 @@ fn a_leader_that_stood_still_serves_no_stale_read() {
     }
 }
 
-// Persist before send: the store forwards what Raft sends with its gates as they are.
+// Persist before send: the store forwards Raft's messages with their durability barriers.
 #[test]
 fn a_vote_waits_for_its_record() {
     use transport::{Context, Effect, Effects, Recover as _, Scripted, Time};
@@ -222,7 +222,7 @@ fn a_restarted_cluster_never_serves_a_state_it_has_not_reapplied() {
     }
 }
 
-// redisraft#13: one write was executed for ever.
+// redisraft#13: one write was executed forever.
 #[test]
 fn a_write_is_executed_once_and_then_the_log_rests() {
     let mut world = World::new(3, 7);
@@ -236,7 +236,7 @@ fn a_write_is_executed_once_and_then_the_log_rests() {
     assert_eq!(world.get("x"), Some("1".into()));
 }
 
-// redisraft#21: a healthy cluster reported no leader for ever.
+// redisraft#21: a healthy cluster reported no leader forever.
 #[test]
 fn a_healed_cluster_agrees_on_a_leader() {
     for seed in 0..20 {
@@ -280,8 +280,8 @@ fn a_single_node_acknowledges_nothing_before_its_disk_has_it() {
     assert_eq!(world.get("x"), Some("1".into()));
 }
 
-// redisraft#23: an error reply for a write that committed. The fate of a write in the log of a
-// deposed leader is awaited: then it is done or lost, never refused.
+// redisraft#23: an error reply for a write that committed. A deposed leader waits for the outcome
+// of a write in its log, and never reports it as rejected.
 #[test]
 fn a_write_overwritten_by_a_newer_term_is_lost_and_its_retry_executes_once() {
     let mut world = World::new(3, 9);

@@ -1,4 +1,4 @@
-//! Many stores on the same nodes, with one log for each node.
+//! Multi-Raft: many stores on the same nodes, with one write-ahead log per node.
 
 use std::collections::BTreeMap;
 

@@ -279,7 +279,7 @@ fn limits_of_zero_are_refused() {
     assert_eq!(error.to_string(), "value_bytes_max must be at least 1");
 }
 
-/// A command from a small world, so that sessions, numbers and keys collide.
+/// A command from a small domain, so that sessions, numbers and keys collide.
 #[derive(Clone, Debug)]
 struct Any(Command);
 
@@ -399,7 +399,7 @@ quickcheck! {
         })
     }
 
-    /// However the log is cut into batches, and wherever blanks do not stand: one log, one machine.
+    /// The same log gives the same machine, however it is divided into batches.
     fn machines_fed_the_same_log_are_equal(commands: Vec<Any>, cuts: Vec<u8>) -> bool {
         let config = limits(2, 2, 4);
         let (mut one, mut other) = (Machine::new(&config), Machine::new(&config));
@@ -413,7 +413,7 @@ quickcheck! {
                 let blank = Batch::blank(Term(1), index);
                 other.apply_batch(&blank, |_, _| unreachable!());
                 index = index.next();
-                // Here a blank has no trace but the index.
+                // A no-op entry only advances the index.
                 one.apply_batch(&blank, |_, _| unreachable!());
             }
             let rest = left.split_off((cut + 1).min(left.len()));

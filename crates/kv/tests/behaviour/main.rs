@@ -1,4 +1,4 @@
-//! One test program for the whole crate: the store and its world are compiled once.
+//! Behaviour tests, in one test binary so that the test cluster is compiled once.
 
 mod cluster;
 mod groups;

@@ -1,4 +1,4 @@
-//! What the store sends and stores, through the project's own codec and back.
+//! Codec round trips of messages and records.
 
 use std::fmt::Debug;
 use std::time::Duration;

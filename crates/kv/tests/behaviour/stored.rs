@@ -1,4 +1,4 @@
-//! Messages and records of the first release, byte for byte.
+//! Format compatibility: messages and records of the first release, byte for byte.
 #![cfg(feature = "serde")]
 
 use std::fmt::Debug;
@@ -9,7 +9,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transport::{Bincode, Codec};
 
-/// Reads the lines of one kind: the value must be the one written down, and give the same bytes again.
+/// Reads the lines of one kind: the value must be the one written down, and give the same bytes
+/// again.
 fn opens<V: Debug + DeserializeOwned + Serialize>(kind: &str, lines: &str) {
     let lines = lines.lines().filter_map(|line| line.strip_prefix(kind)?.strip_prefix(' '));
     let mut count = 0;

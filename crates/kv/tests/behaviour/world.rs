@@ -1,7 +1,7 @@
-//! A world for the store: a [`Cluster`] whose messages take time, get lost and are repeated, and whose disks sync late.
+//! The test cluster: a [`Cluster`] with delayed, lost and duplicated messages, and slow disks.
 //!
-//! After every step it checks what must always hold: Raft's invariants, that machines with the same applied index are
-//! equal, and that no request ends twice.
+//! After every step it checks Raft's invariants, that machines with the same applied index are
+//! equal, and that no request completes twice.
 #![allow(dead_code, reason = "each test program uses its own part")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,7 +11,7 @@ use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 
 use kv::{Ask, Command, Config, Event, Kv, Operation, Reply, Request, SessionId};
-use raft_core::invariants::Ledger;
+use raft_core::invariants::InvariantChecker;
 use raft_core::{Index, Message, Role};
 use transport::cluster::{Cluster, ClusterError, Monitor, Node, Nodes};
 use transport::{Bytes, Choose, Ends, Envelope, NodeId, RequestId, Seeded, Time};
@@ -26,7 +26,7 @@ pub(crate) struct Watch {
     /// Requests whose node crashed.
     pub(crate) orphans: BTreeSet<RequestId>,
     answers: BTreeMap<RequestId, Event>,
-    ledger: Ledger<Command>,
+    ledger: InvariantChecker<Command>,
     machines: BTreeMap<Index, u64>,
 }
 
@@ -60,14 +60,14 @@ impl Monitor<Kv> for Watch {
 
 pub(crate) struct World {
     cluster: Cluster<Kv, Watch>,
-    /// The messages under way, by arrival and number.
+    /// The messages in flight, by arrival and number.
     network: BTreeMap<(Time, u64), Envelope<KvMessage>>,
     messages_sent: u64,
-    /// When the syncs under way end.
+    /// When the syncs in flight end.
     syncs: BTreeMap<NodeId, Time>,
     requests: u64,
     pub(crate) random: Seeded,
-    /// Nodes that stand still; what is sent to them waits.
+    /// Paused nodes. Messages to them are queued.
     pub(crate) paused: BTreeSet<NodeId>,
     pub(crate) delay_max_ns: u64,
     pub(crate) loss_per_mille: u64,

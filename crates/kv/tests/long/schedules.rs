@@ -1,5 +1,5 @@
-//! Random schedules: clients that retry, nodes that crash, links that lose, repeat and part; then
-//! everything heals, and the books must balance.
+//! Random schedules with retrying clients, crashes, loss, duplication and partitions. After the
+//! faults stop, the final state must match what the clients observed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use transport::{Bytes, Choose, Input, NodeId, RequestId};
 use crate::world::{KvMessage, World, append, get};
 use transport::testing::times;
 
-/// One disturbance, and how long the world runs after it.
+/// One fault, and how long the cluster runs after it.
 #[derive(Clone, Copy, Debug)]
 enum Disturbance {
     None,
@@ -43,7 +43,7 @@ impl Arbitrary for Disturbance {
     }
 }
 
-/// A client that has one operation under way: it appends numbers of its own to one key, and reads.
+/// A client with one pending operation. It appends its own numbers to one key, and reads.
 struct Client {
     name: usize,
     session: Option<SessionId>,
@@ -95,7 +95,7 @@ impl Client {
                 .map_or(Ask::Open, |session| append(session, self.sequence, "log", &self.token));
             self.request = Some(world.ask(node, ask));
         }
-        // An impatient client asks again elsewhere while the first attempt is still under way.
+        // An impatient client asks again elsewhere while the first attempt is still in flight.
         if self.session.is_some() && world.happens(100) {
             self.in_doubt = true;
             self.request = None;
@@ -179,8 +179,8 @@ fn disturb(world: &mut World, disturbance: Disturbance) {
 }
 
 /// Findings 6, 7, 9 and 10 of the Jepsen and robustness reports: aborted reads (redisraft#23), no
-/// leader for ever (#21), lost or repeated writes (#52), members that diverge (etcd#13766). The
-/// world itself checks that machines agree and that no request ends twice.
+/// leader (#21), lost or repeated writes (#52), diverging members (etcd#13766). The test cluster
+/// itself checks that machines agree and that no request completes twice.
 fn balances(seed: u64, size: u8, disturbances: Vec<Disturbance>) -> bool {
     let count = [1, 2, 3, 3, 5][usize::from(size) % 5];
     let mut world = World::with(count, seed, |config| {

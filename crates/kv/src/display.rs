@@ -1,14 +1,14 @@
-//! The store in words: the messages of Raft, and operations as their clients write them.
+//! Text descriptions of the store's requests and events, for traces and diagrams.
 
 use alloc::format;
 use alloc::string::String;
 
 use raft_core::Raft;
-use transport::{Bytes, Summary, Words};
+use transport::{Bytes, Describe, Summary};
 
 use crate::{Ask, Command, Event, Kv, Operation, Reply, Request};
 
-impl Words for Kv {
+impl Describe for Kv {
     fn message(message: &raft_core::Message<Command>) -> String {
         Raft::message(message)
     }

@@ -1,0 +1,7 @@
+//! Guides, included from the crate's `docs` directory.
+
+#[doc = include_str!("../docs/guarantees.md")]
+pub mod guarantees {}
+
+#[doc = include_str!("../docs/guide.md")]
+pub mod guide {}
