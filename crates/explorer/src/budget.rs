@@ -1,10 +1,10 @@
-//! How often each fault, timer and pause can still happen on one path.
+//! Budgets: how many more faults, timeouts and pauses can occur on a path.
 //!
-//! A state holds one number for all budgets together: few combinations of them ever occur.
+//! A state stores all budgets as one interned ID, because few combinations occur.
 
-use crate::numbered::Numbered;
+use crate::interner::Interner;
 
-/// A thing that happens a limited number of times on a path.
+/// An event that may occur a bounded number of times on a path.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Cost {
     Wake,
@@ -30,17 +30,17 @@ impl Left {
     }
 }
 
-/// Every combination of budgets, by number.
+/// The interned combinations of budgets.
 #[derive(Debug)]
 pub(crate) struct Budgets {
-    all: Numbered<Left>,
-    /// The numbers after each cost, as far as they are known.
+    all: Interner<Left>,
+    /// A cache of the ID after each kind of event.
     after: Vec<[Option<u32>; COSTS]>,
 }
 
 impl Budgets {
     pub(crate) fn new() -> Self {
-        Self { all: Numbered::new(), after: Vec::new() }
+        Self { all: Interner::new(), after: Vec::new() }
     }
 
     pub(crate) fn number(&mut self, left: Left) -> u32 {

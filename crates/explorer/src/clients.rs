@@ -1,24 +1,24 @@
-//! The clients of a cluster, as a part of its state.
+//! The client model: the part of the global state that issues requests.
 
 use std::hash::Hash;
 
 use transport::{NodeId, Process};
 
-/// All clients of a cluster together: which requests can come next, and what the answers change.
+/// A model of all clients of a cluster: which requests are enabled, and how events change that.
 ///
-/// They are a part of each state. What they remember tells states apart, so let them remember only what their next
-/// requests or your rules depend on.
+/// It is part of every global state, and each distinct value multiplies the state space. Store only
+/// what later requests or properties depend on.
 ///
-/// `()` asks nothing, and [`Requests`] asks a list in every order. A client that waits for an answer, or records a
-/// history for a checker, is an implementation of your own.
+/// `()` issues no requests, and [`Requests`] issues a list in every order. Implement the trait for
+/// clients that wait for responses or record a history.
 pub trait Clients<P: Process>: Clone + Eq + Hash {
-    /// The requests that can come next, each with the node that it goes to.
+    /// The enabled requests, each with its target node.
     fn offers(&self) -> Vec<(NodeId, P::Request)>;
 
-    /// The request at this place of the [`offers`](Self::offers) reaches its node.
+    /// Called when the request at this index of [`offers`](Self::offers) reaches its node.
     fn asked(&mut self, place: usize);
 
-    /// The client of a node receives an event.
+    /// Called when a node emits an event.
     fn heard(&mut self, node: NodeId, event: &P::Event);
 }
 
@@ -32,7 +32,7 @@ impl<P: Process> Clients<P> for () {
     fn heard(&mut self, _: NodeId, _: &P::Event) {}
 }
 
-/// Requests that come once each, at any time and in every order. The events are not remembered.
+/// Clients that issue each request once, at any time and in any order. They ignore events.
 ///
 /// ```
 /// use explorer::Requests;
@@ -46,12 +46,12 @@ pub struct Requests<R> {
 }
 
 impl<R> Requests<R> {
-    /// These requests, each with the node that it goes to.
+    /// Creates clients for these requests, each with its target node.
     pub fn new(requests: impl IntoIterator<Item = (NodeId, R)>) -> Self {
         Self { open: requests.into_iter().collect() }
     }
 
-    /// The requests that have not come yet.
+    /// The requests that have not been issued yet.
     #[must_use]
     pub fn open(&self) -> &[(NodeId, R)] {
         &self.open

@@ -1,4 +1,4 @@
-//! A run as a space-time diagram: the way to a broken rule, or the longest one.
+//! Space-time diagrams of a counterexample or a sample trace.
 
 use core::fmt::Debug;
 
@@ -12,11 +12,14 @@ impl<P> Explored<P>
 where
     P: Explorable + Words<Message: Debug, Request: Debug, Event: Debug>,
 {
-    /// Draws the way to the broken rule, or the [`longest`](Self::longest) run if none is broken. The page of the diagram is one
-    /// file, on which a reader goes from step to step, and sees each time what else could have happened. Its text is the same
-    /// run in lines.
+    /// Draws the counterexample as a space-time diagram, or the [`longest`](Self::longest) trace if
+    /// there is none.
     ///
-    /// The process says in [`Words`] what its messages and states mean; an empty implementation shows their fields.
+    /// Its HTML form is one file that steps through the trace and shows the alternatives at each
+    /// step. It also has a plain-text form.
+    ///
+    /// Labels come from the process's implementation of [`Describe`](transport::Describe). An empty
+    /// implementation shows the fields.
     ///
     /// ```
     /// use explorer::{Explorer, Requests};
@@ -81,7 +84,7 @@ where
         let mut run = drawing.end();
         if let Some(from) = self.violation.as_ref().and_then(|violation| violation.repeats_from) {
             let (from, to) = (from + 1, way.len());
-            run.about(format!("Steps {from} to {to} repeat for ever."));
+            run.about(format!("Steps {from} to {to} repeat forever."));
         }
         let (finding, headline) = self.verdict();
         run.end(finding, headline);
@@ -111,7 +114,7 @@ fn state(summary: Summary) -> NodeState {
     NodeState { role, rank, round, news, rest }
 }
 
-/// A message on its way: where it was sent, and whether it has arrived.
+/// A sent message: where it was sent, and whether it has arrived.
 struct Sent<M> {
     envelope: Envelope<M>,
     from: Point,
@@ -140,8 +143,8 @@ where
         (self.place(envelope.source), self.place(envelope.target))
     }
 
-    /// Where this message was sent. One from the first step of a node was sent before everything, and one that was repeated
-    /// has arrived before.
+    /// The point at which this message was sent. A message from a node's start precedes the trace,
+    /// and a duplicate has arrived before.
     fn sent(&mut self, envelope: &Envelope<P::Message>, stays: bool) -> Point {
         let mut equal = self.sent.iter_mut().filter(|sent| sent.envelope == *envelope);
         let first = equal.next();
@@ -185,7 +188,7 @@ where
                 self.run.condition(step, node, Condition::Up, format!("{name} recovers"));
             }
         }
-        // They belong to the whole step.
+        // The alternatives apply to the whole step.
         self.run.others(others);
         if !happening.choices.is_empty() {
             self.run.acts(step, node, format!("chooses {:?}", happening.choices));
@@ -203,7 +206,7 @@ where
         }
     }
 
-    /// Something that could have happened instead, with what had come of it at its node.
+    /// Describes an alternative step and its effect on its node.
     fn words(&self, other: &Happening<P>) -> String {
         let late = if other.is_late { "much later, " } else { "" };
         let message = |it: &Envelope<P::Message>, arrow: &str| {
@@ -228,7 +231,7 @@ where
         format!("{late}{cause}; then {} {}", other.cause.node(), news.join(", "))
     }
 
-    /// The run, with the messages that have not arrived.
+    /// Completes the diagram with the messages that are still in flight.
     fn end(mut self) -> SpaceTime {
         let step = self.step;
         for sent in self.sent.iter().filter(|sent| !sent.has_arrived) {

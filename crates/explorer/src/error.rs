@@ -1,29 +1,29 @@
-//! The errors of the explorer.
+//! Errors in the model or the process.
 
 use transport::{GateError, NodeId};
 
-/// Why a cluster could not be explored.
+/// The reason why a cluster cannot be model checked.
 ///
-/// A broken rule is not an error: it is a [`Violation`](crate::Violation).
+/// A violated property is not an error, but a [`Violation`](crate::Violation).
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ExploreError {
-    /// A cluster has at least one node.
+    /// The cluster has no nodes.
     #[error("a cluster needs at least one node")]
     NoNodes,
-    /// Two nodes have the same name.
+    /// Two nodes have the same ID.
     #[error("there are two nodes {node}")]
     SameName {
-        /// The name.
+        /// The ID.
         node: NodeId,
     },
-    /// A disk was prepared for a node that the cluster does not have.
-    #[error("there is no node {node} whose disk could have records")]
+    /// Initial records were given for a node that is not in the cluster.
+    #[error("initial records were given for {node}, which is not in the cluster")]
     Stranger {
-        /// The name.
+        /// The node's ID.
         node: NodeId,
     },
-    /// The process refuses its configuration, or its records after a crash.
+    /// The process rejected its configuration, or its records after a crash.
     #[error("{node} does not recover: {reason}")]
     NotRecovered {
         /// The node.
@@ -31,17 +31,17 @@ pub enum ExploreError {
         /// The error of the process.
         reason: String,
     },
-    /// The process breaks the contract.
+    /// The process violated the contract of [`Process`](transport::Process).
     #[error("{node} breaks the contract: {error}")]
     Contract {
         /// The node.
         node: NodeId,
-        /// Its fault.
+        /// The violation.
         #[source]
         error: GateError,
     },
-    /// The deadline of the process stays in the past, however often it wakes.
-    #[error("{node} wants to wake again at once, after {wakes} times")]
+    /// The process livelocks: its deadline stays in the past, however often it is woken.
+    #[error("{node} still requests an immediate wake-up after {wakes} wake-ups")]
     Restless {
         /// The node.
         node: NodeId,

@@ -1,13 +1,13 @@
-//! The bounds on a process whose states can be told apart.
+//! The trait bounds that model checking requires of a process.
 
 use core::hash::Hash;
 
 use transport::Recover;
 
-/// A process whose states can be copied, compared and hashed, with all that it sends, answers and writes. Every process
-/// of that kind implements it.
+/// A process that can be model checked: its state, messages, requests, events and records are
+/// `Clone`, `Eq` and `Hash`. It is implemented automatically.
 ///
-/// Use ordered collections: two equal states must have equal hashes, whatever led to them.
+/// Use ordered collections, so that equal states have equal hashes regardless of their history.
 pub trait Explorable:
     Recover<
         Message: Clone + Eq + Hash,

@@ -1,4 +1,4 @@
-//! The result of an exploration.
+//! Results of model checking: statistics, verdicts and counterexamples.
 
 use core::fmt::{self, Debug, Display};
 
@@ -6,27 +6,27 @@ use transport::NodeId;
 
 use crate::{Explorable, Happening};
 
-/// How far an exploration has come.
+/// The statistics of a search.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Counts {
-    /// Different states of the cluster.
+    /// The number of distinct global states.
     pub states: usize,
-    /// Steps from one state to another: several can lead to one state.
+    /// The number of transitions. Several can lead to the same state.
     pub steps: u64,
-    /// Steps on the longest of the shortest ways to a state.
+    /// The depth of the breadth-first search, in steps.
     pub depth: u32,
-    /// States that only a fault or a timer can change.
+    /// The number of quiescent states, which only a fault or a timer can change.
     pub at_rest: usize,
 }
 
-/// Why a search ended.
+/// The reason why a search ended.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum Ended {
-    /// Every state was visited.
+    /// The whole state space was explored.
     Complete,
-    /// A rule is broken.
+    /// A property is violated.
     Violation,
     /// There are more states than [`with_states_max`](crate::Explorer::with_states_max) allows.
     StatesMax,
@@ -34,64 +34,68 @@ pub enum Ended {
     Stopped,
 }
 
-/// A choice of which only the first possibility was tried, although another one shows in a message, an event or a record.
+/// A nondeterministic choice that was not enumerated, although it affects a message, event or
+/// record.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Untried {
     /// The node that chose.
     pub node: NodeId,
-    /// The number of possibilities.
+    /// The number of alternatives.
     pub choices: u64,
 }
 
-/// The result of an exploration.
+/// The result of model checking.
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct Explored<P: Explorable> {
-    /// The size of the explored part.
+    /// The statistics of the search.
     pub counts: Counts,
-    /// Whether there is no other state. `false` after a violation, at the limit of states, and when the caller stopped.
+    /// Whether the whole state space was explored. `false` after a violation, at the state limit,
+    /// or after a stop.
     pub is_complete: bool,
     /// Why the search ended.
     pub ended: Ended,
-    /// Every run with at most this many steps keeps every rule, also if the search was not complete.
+    /// The depth up to which every trace satisfies every property, even if the search is
+    /// incomplete.
     pub steps_held: u32,
-    /// The first broken rule.
+    /// The first violation found.
     pub violation: Option<Violation<P>>,
-    /// The nodes at the beginning of the run that `violation` or `longest` shows.
+    /// The initial state of the trace in `violation` or `longest`.
     pub start: Vec<(NodeId, P)>,
-    /// The shortest way to the state that was found last, which is as far from the start as any: a run to read when no rule is
-    /// broken. Empty after a violation.
+    /// A sample trace: the shortest path to a state of maximum depth. Empty after a violation.
     pub longest: Vec<Happening<P>>,
-    /// The names of all [`sometimes`](crate::Explorer::sometimes) that no visited state fulfils.
+    /// The names of the [`sometimes`](crate::Explorer::sometimes) properties that no explored state
+    /// satisfies.
     pub never: Vec<String>,
-    /// The names of all rules [`at_rest`](crate::Explorer::at_rest) that were never asked, because no visited state was at
-    /// rest.
+    /// The names of the [`at_rest`](crate::Explorer::at_rest) properties that were never checked,
+    /// because no explored state was quiescent.
     pub unasked: Vec<String>,
-    /// The choices of processes that were not tried.
+    /// The nondeterministic choices that were not enumerated.
     pub untried: Vec<Untried>,
 }
 
-/// A broken rule, and the shortest way to a state that breaks it.
+/// A violated property, with a shortest counterexample trace.
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct Violation<P: Explorable> {
-    /// The name of the rule.
+    /// The name of the property.
     pub rule: String,
-    /// The steps from the start on.
+    /// The counterexample trace, from the initial state.
     pub way: Vec<Happening<P>>,
-    /// The place in `way` from which on the steps repeat for ever, if the rule is about an end that never comes.
+    /// For a livelock, the index in `way` at which the cycle starts.
     pub repeats_from: Option<usize>,
 }
 
 impl<P: Explorable> Explored<P> {
-    /// Whether every state was visited, and every rule was put to the test and holds.
+    /// Whether the whole state space was explored, and every property was exercised and holds.
     #[must_use]
     pub fn holds(&self) -> bool {
         self.violation.is_none() && self.doubts().is_empty()
     }
 
-    /// Why the rules may be broken although no violation was found, in a sentence each. Empty if they hold.
+    /// The reasons why a search without a violation is inconclusive, one sentence each. Empty if
+    /// the properties hold.
     #[must_use]
     pub fn doubts(&self) -> Vec<String> {
         let mut doubts = Vec::new();
@@ -104,9 +108,11 @@ impl<P: Explorable> Explored<P> {
         doubts.extend(end.map(|end| {
             format!("the search ended at {end}: every run of up to {steps} steps holds")
         }));
-        doubts.extend(self.never.iter().map(|name| format!("it never happened: {name}")));
+        doubts.extend(self.never.iter().map(|name| format!("no state satisfies: {name}")));
         let unasked = self.unasked.iter();
-        doubts.extend(unasked.map(|name| format!("no state was at rest, to be asked: {name}")));
+        doubts.extend(
+            unasked.map(|name| format!("not checked, because no state was quiescent: {name}")),
+        );
         doubts.extend(self.untried.iter().map(|Untried { node, choices }| {
             format!("{node} chooses one of {choices} numbers, and only the first was tried")
         }));
@@ -124,7 +130,7 @@ where
             write!(f, "\n{number:>3}. {happening}")?;
         }
         match self.repeats_from {
-            Some(from) => write!(f, "\nand so on for ever, from step {} on", from + 1),
+            Some(from) => write!(f, "\nand so on forever, from step {} on", from + 1),
             None => Ok(()),
         }
     }

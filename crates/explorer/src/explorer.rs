@@ -1,4 +1,4 @@
-//! The settings of an exploration: the cluster, what can happen, and the rules.
+//! The model: its nodes, network, fault budgets and properties.
 
 use core::fmt;
 use std::cell::Cell;
@@ -7,25 +7,25 @@ use std::rc::Rc;
 use transport::NodeId;
 
 use crate::budget::{Budgets, Cost, Left};
+use crate::local::Disks;
 use crate::moves::Moves;
-use crate::rules::{Question, Rules};
+use crate::rules::{Predicate, Rules};
 use crate::search::Search;
-use crate::seat::Disks;
-use crate::steps::{Crew, Steps};
+use crate::steps::{Setup, Steps};
 use crate::{Clients, Counts, Explorable, ExploreError, Explored, Network, View};
 
-/// A cluster to explore: nodes, clients, the faults that can happen, and the rules.
+/// A model checker for one cluster, built from its nodes, clients, fault budgets and properties.
 ///
-/// The example of the [crate page](crate) shows all of it.
+/// The [crate documentation](crate) has a complete example.
 pub struct Explorer<P: Explorable, C = ()> {
     ids: Vec<NodeId>,
     configs: Vec<P::Config>,
-    /// What stands on the disks of some nodes.
+    /// The initial records of some nodes.
     records: Vec<(NodeId, Vec<P::Record>)>,
     clients: C,
     network: Network,
     left: Left,
-    /// The only nodes that can crash, and at which timers can run out; `None` for all.
+    /// The nodes that may crash, and those whose timers may fire; `None` for all.
     crashing: Option<Vec<NodeId>>,
     waking: Option<Vec<NodeId>>,
     has_slow_disks: bool,
@@ -35,11 +35,13 @@ pub struct Explorer<P: Explorable, C = ()> {
 
 /// The cluster.
 impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
-    /// The states of a search, unless [`with_states_max`](Self::with_states_max) sets another limit.
+    /// The default of [`with_states_max`](Self::with_states_max).
     pub const STATES_MAX: usize = 10_000_000;
 
-    /// A cluster of these nodes, each with its configuration, and its clients. Without further settings, no message is
-    /// lost, no timer runs out, no node crashes, and records are durable at once. One node can pause once.
+    /// Creates a model of these nodes, with their configurations and clients.
+    ///
+    /// By default no message is lost, no timer fires, no node crashes, and records are durable
+    /// immediately. One [pause](Self::with_pauses) is allowed.
     pub fn new(
         nodes: impl IntoIterator<Item = NodeId>,
         config: impl FnMut(NodeId) -> P::Config,
@@ -63,8 +65,8 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
         }
     }
 
-    /// Lets a node begin with these records on its disk, as if it had written them before. So a search can begin in the
-    /// middle of a long story: with the three logs of a figure in a paper, for example.
+    /// Starts a node with these records on its disk. Use it to begin the search in a deep state,
+    /// such as the logs of a figure in a paper.
     ///
     /// ```
     /// # use core::convert::Infallible;
@@ -96,75 +98,80 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
         self
     }
 
-    /// Sets how messages travel.
+    /// Sets the network model.
     #[must_use]
     pub const fn with_network(mut self, network: Network) -> Self {
         self.network = network;
         self
     }
 
-    /// Lets timers run out this many times on a way, on any node and in any order.
+    /// Allows this many timeouts per trace, on any nodes and in any order.
     #[must_use]
     pub const fn with_wakes(mut self, wakes: u8) -> Self {
         self.left.set(Cost::Wake, wakes);
         self
     }
 
-    /// Lets timers run out only at these nodes, which makes the search smaller.
+    /// Allows timeouts only on these nodes, which shrinks the state space.
     #[must_use]
     pub fn with_wakes_only_at(mut self, nodes: impl IntoIterator<Item = NodeId>) -> Self {
         self.waking = Some(nodes.into_iter().collect());
         self
     }
 
-    /// Lets much time pass at a node this many times on a way, to just before its next deadline, or a year if it has none.
-    /// Without such a pause, a clock moves only when a timer runs out, and a process that compares times sees no difference.
-    /// One pause unless set.
+    /// Allows this many pauses per trace. The default is one.
+    ///
+    /// A pause advances a node's clock to just before its next deadline, or by a year if it has
+    /// none. Without pauses a clock advances only on a timeout, which hides bugs in code that
+    /// compares times.
     #[must_use]
     pub const fn with_pauses(mut self, pauses: u8) -> Self {
         self.left.set(Cost::Pause, pauses);
         self
     }
 
-    /// Lets this many messages get lost on a way. On unordered links a message can always be late for ever, so this makes a
-    /// difference only to rules about ends, and to those that look at the messages.
+    /// Allows this many lost messages per trace.
+    ///
+    /// On an unordered network a message can always be delayed forever, so losses affect only
+    /// [`at_rest`](Self::at_rest) properties and those that inspect messages.
     #[must_use]
     pub const fn with_losses(mut self, losses: u8) -> Self {
         self.left.set(Cost::Loss, losses);
         self
     }
 
-    /// Lets this many messages arrive once more on a way. FIFO links repeat none.
+    /// Allows this many duplicated messages per trace. FIFO links do not duplicate.
     #[must_use]
     pub const fn with_repeats(mut self, repeats: u8) -> Self {
         self.left.set(Cost::Repeat, repeats);
         self
     }
 
-    /// Lets nodes crash this many times on a way. A node recovers at once.
+    /// Allows this many crashes per trace. A crashed node recovers immediately.
     #[must_use]
     pub const fn with_crashes(mut self, crashes: u8) -> Self {
         self.left.set(Cost::Crash, crashes);
         self
     }
 
-    /// Lets only these nodes crash, which makes the search much smaller. The disks of the others are fast: a slow one would
-    /// only delay their messages.
+    /// Allows crashes only on these nodes, which shrinks the state space. The other nodes get fast
+    /// disks, because a slow disk would only delay their messages.
     #[must_use]
     pub fn with_crashes_only_at(mut self, nodes: impl IntoIterator<Item = NodeId>) -> Self {
         self.crashing = Some(nodes.into_iter().collect());
         self
     }
 
-    /// Makes a sync something that happens at any later time. A crash before it loses the records, or the last of them.
+    /// Makes fsync a separate step that can happen at any later time. A crash before it loses any
+    /// suffix of the unsynced records.
     #[must_use]
     pub const fn with_slow_disks(mut self) -> Self {
         self.has_slow_disks = true;
         self
     }
 
-    /// Ends the search after this many states. A state takes some 60 bytes, and each different state of a node its own
-    /// size once.
+    /// Stops the search after this many states. A global state takes about 60 bytes, and each
+    /// distinct node state is stored once.
     #[must_use]
     pub const fn with_states_max(mut self, states_max: usize) -> Self {
         self.states_max = states_max;
@@ -172,50 +179,54 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
     }
 }
 
-/// The rules.
+/// Properties.
 impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
-    /// A rule that holds in every state.
+    /// Adds an invariant: a property of every reachable state.
     #[must_use]
     pub fn always(
         self,
         name: impl Into<String>,
         holds: impl Fn(&View<'_, P, C>) -> bool + 'static,
     ) -> Self {
-        self.rule(name.into(), Question::Always(Box::new(holds)))
+        self.rule(name.into(), Predicate::Always(Box::new(holds)))
     }
 
-    /// A rule that holds in every state that only a fault or a timer can change: every message has arrived, every request
-    /// has come, and every record is durable. A run that never ends breaks the rule as well, unless a timer could end it.
+    /// Adds a property of every quiescent state, in which all messages and requests have arrived
+    /// and all records are durable.
+    ///
+    /// A livelock, in which no quiescent state is reachable, also violates it, unless a timer could
+    /// end the livelock.
     #[must_use]
     pub fn at_rest(
         self,
         name: impl Into<String>,
         holds: impl Fn(&View<'_, P, C>) -> bool + 'static,
     ) -> Self {
-        self.rule(name.into(), Question::AtRest(Box::new(holds)))
+        self.rule(name.into(), Predicate::AtRest(Box::new(holds)))
     }
 
-    /// Something that happens in at least one state. It shows that the search reaches the interesting cases.
+    /// Adds a reachability property, which at least one state must satisfy. Use it to check that
+    /// the model covers the interesting cases.
     #[must_use]
     pub fn sometimes(
         self,
         name: impl Into<String>,
         holds: impl Fn(&View<'_, P, C>) -> bool + 'static,
     ) -> Self {
-        self.rule(name.into(), Question::Sometimes(Box::new(holds)))
+        self.rule(name.into(), Predicate::Sometimes(Box::new(holds)))
     }
 
-    /// A rule about each event at the moment when a client receives it. The view shows the state after the step.
+    /// Adds a property of every event that a client receives. The view is the state after the step.
     #[must_use]
     pub fn every_event(
         self,
         name: impl Into<String>,
         holds: impl Fn(&View<'_, P, C>, NodeId, &P::Event) -> bool + 'static,
     ) -> Self {
-        self.rule(name.into(), Question::Event(Box::new(holds)))
+        self.rule(name.into(), Predicate::Event(Box::new(holds)))
     }
 
-    fn rule(mut self, name: String, holds: Question<P, C>) -> Self {
+    fn rule(mut self, name: String, holds: Predicate<P, C>) -> Self {
         self.rules.add(name, holds);
         self
     }
@@ -223,17 +234,18 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
 
 /// The search.
 impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
-    /// Visits every state.
+    /// Explores the state space and checks the properties.
     ///
     /// # Errors
     ///
-    /// The cluster has no nodes or two of one name, or the process breaks the contract: see [`ExploreError`].
+    /// The cluster has no nodes or a duplicate ID, or the process violates its contract: see
+    /// [`ExploreError`].
     pub fn run(self) -> Result<Explored<P>, ExploreError> {
         self.run_while(|_| true)
     }
 
-    /// Visits every state while `goes_on` agrees. It is asked every few thousand states: to show the progress, or to keep a
-    /// time limit.
+    /// Like [`run`](Self::run), but calls `goes_on` every few thousand states and stops if it
+    /// returns `false`. Use it for progress reports or a time limit.
     ///
     /// # Errors
     ///
@@ -254,7 +266,7 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
             let can = |id: &NodeId| nodes.is_none_or(|nodes| nodes.contains(id));
             self.ids.iter().map(can).collect()
         };
-        let crew = Rc::new(Crew {
+        let setup = Rc::new(Setup {
             can_crash: among(self.crashing.as_ref()),
             can_wake: among(self.waking.as_ref()),
             ids: self.ids,
@@ -267,7 +279,7 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
         let mut is_exact = false;
         loop {
             let moves = Moves {
-                steps: Steps::new(Rc::clone(&crew)),
+                steps: Steps::new(Rc::clone(&setup)),
                 network: self.network,
                 budgets: Budgets::new(),
                 left: self.left,

@@ -1,12 +1,19 @@
+//! [guide]: crate::docs::guide
+//!
 #![doc = include_str!("../README.md")]
 
 mod budget;
+
+mod choices;
 
 mod clients;
 pub use clients::{Clients, Requests};
 
 #[cfg(feature = "checker")]
 mod diagram;
+
+#[cfg(any(doc, doctest))]
+pub mod docs;
 
 mod error;
 pub use error::ExploreError;
@@ -20,32 +27,30 @@ pub use explored::{Counts, Ended, Explored, Untried, Violation};
 mod explorer;
 pub use explorer::Explorer;
 
+mod interner;
+
+mod livelock;
+
+mod local;
+
 mod moves;
 
 mod network;
 pub use network::Network;
 
-mod numbered;
-
-mod progress;
-
 mod rules;
 
 mod search;
 
-mod seat;
-
-mod seen;
-
 mod steps;
 
-mod story;
-pub use story::{Cause, Happening};
-
-mod tape;
+mod trace;
+pub use trace::{Cause, Happening};
 
 mod view;
 pub use view::View;
+
+mod visited;
 
 mod weaken;
 pub use weaken::{Weakened, weaken};

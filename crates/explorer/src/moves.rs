@@ -1,20 +1,20 @@
-//! The moves of a cluster: what can happen next in a state, and the state after it.
+//! The transition relation: the enabled transitions of a global state, and their successors.
 //!
-//! A state is a list of numbers: the state of each node, that of the clients, the budgets that are left, and the messages
-//! under way. A move changes one node, the messages and the clients, and copies the rest.
+//! A state is a list of interned IDs: each node's state, the clients, the remaining budgets, and
+//! the in-flight messages. A transition changes one node, the messages and the clients.
 //!
-//! On an unordered link a message that its receiver ignores can wait as well as arrive: whatever follows without it also
-//! follows while it waits. So it stays under way, and a lost message is one that is late for ever. Neither is true for
-//! rules that look at the messages themselves.
+//! On an unordered network, two reductions apply. A message that its receiver would ignore stays in
+//! flight, because this removes no behaviour, and a lost message is modelled as delayed forever.
+//! Both are disabled if a property inspects the messages.
 
 use std::cell::Cell;
 
 use crate::budget::{Budgets, Cost, Left};
 use crate::network::Network;
-use crate::steps::{Cue, Outcome, Steps};
+use crate::steps::{Outcome, StepInput, Steps};
 use crate::{Clients, Explorable, ExploreError};
 
-/// One thing that can happen. `at` is the place of a message among those under way, `place` that of a node.
+/// An action. `at` is the index of an in-flight message, and `place` the index of a node.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Move {
     Ask { offer: usize },
@@ -26,7 +26,7 @@ pub(crate) enum Move {
     Crash { place: usize, lost: u32 },
 }
 
-/// A move, with one of the outcomes that it can have; `None` for a message that is lost.
+/// A transition: an action with one of its outcomes, or `None` for a lost message.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Turn {
     pub(crate) next: Move,
@@ -34,38 +34,38 @@ pub(crate) struct Turn {
 }
 
 impl Turn {
-    /// Whether it happens sooner or later, unlike a fault, a timer or a pause.
+    /// Whether it must happen eventually, unlike a fault, a timeout or a pause.
     pub(crate) fn is_progress(&self) -> bool {
         matches!(self.next, Move::Ask { .. } | Move::Deliver { .. } | Move::Sync { .. })
             && !self.outcome.is_some_and(|outcome| outcome.is_late)
     }
 
-    /// Whether it is something that a cluster cannot rely on: a lost or repeated message, or a crash.
+    /// Whether it is a fault: a lost or duplicated message, or a crash.
     pub(crate) const fn is_fault(&self) -> bool {
         matches!(self.next, Move::Lose { .. } | Move::Repeat { .. } | Move::Crash { .. })
     }
 }
 
-/// The rules of the game.
+/// The transition relation of a model.
 pub(crate) struct Moves<P: Explorable, C> {
     pub(crate) steps: Steps<P, C>,
     pub(crate) network: Network,
     pub(crate) budgets: Budgets,
     /// The budgets at the beginning.
     pub(crate) left: Left,
-    /// Whether a message that is ignored leaves the link, and one that is lost differs from one that is late.
+    /// Whether the reductions for ignored and lost messages are disabled.
     pub(crate) is_exact: bool,
-    /// Whether a message that never arrives can break a rule.
+    /// Whether a lost message can violate a property.
     pub(crate) needs_losses: bool,
-    /// Whether a rule has looked at the messages under way.
+    /// Whether a property has inspected the in-flight messages.
     pub(crate) is_read: Cell<bool>,
-    /// Whether only its budget kept a timer or a pause out of the last list.
+    /// Whether the last call of `list` omitted a timeout or pause only because of its budget.
     pub(crate) lacks_time: bool,
 }
 
 impl<P: Explorable, C: Clients<P>> Moves<P, C> {
     pub(crate) fn nodes(&self) -> usize {
-        self.steps.crew.ids.len()
+        self.steps.setup.ids.len()
     }
 
     pub(crate) fn clients(&self, state: &[u32]) -> u32 {
@@ -76,9 +76,9 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
         &state[self.nodes() + 2..]
     }
 
-    /// The states after all nodes have started: several, if a process chooses at once.
+    /// The initial states. There are several if a process makes a choice when it starts.
     pub(crate) fn first(&mut self, clients: C) -> Result<Vec<Vec<u32>>, ExploreError> {
-        /// More states at the beginning are not tried.
+        /// The maximum number of initial states.
         const STATES_MAX: usize = 4096;
         let clients = self.steps.clients.number(clients);
         // Nodes, clients, and what is sent.
@@ -90,13 +90,14 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
                 outcomes.end = outcomes.start + 1;
             }
             let before = std::mem::take(&mut starts);
-            for (seats, clients, sent) in before {
+            for (locals, clients, sent) in before {
                 for number in outcomes.clone() {
                     let outcome = self.steps.outcomes[number as usize];
-                    let (mut seats, mut sent): (Vec<u32>, Vec<u32>) = (seats.clone(), sent.clone());
-                    seats.push(outcome.seat);
+                    let (mut locals, mut sent): (Vec<u32>, Vec<u32>) =
+                        (locals.clone(), sent.clone());
+                    locals.push(outcome.local);
                     sent.extend_from_slice(self.steps.sent(outcome));
-                    starts.push((seats, self.steps.after_events(clients, outcome), sent));
+                    starts.push((locals, self.steps.after_events(clients, outcome), sent));
                 }
             }
         }
@@ -109,7 +110,7 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
         Ok(states.collect())
     }
 
-    /// Everything that can happen in this state.
+    /// Lists the enabled transitions of a state.
     pub(crate) fn list(
         &mut self,
         state: &[u32],
@@ -120,17 +121,17 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
         let left = self.budgets.left(state[self.nodes() + 1]);
         self.list_messages(state, left, turns)?;
         for place in 0..self.nodes() {
-            let seat = &self.steps.seats[state[place]];
-            let (unsynced, has_timer) = (seat.unsynced() as u32, seat.has_timer());
+            let local = &self.steps.locals[state[place]];
+            let (unsynced, has_timer) = (local.unsynced() as u32, local.has_timer());
             if unsynced > 0 {
                 self.add(state, left, Move::Sync { place }, turns)?;
             }
-            let can_wake = left.has(Cost::Wake) && self.steps.crew.can_wake[place];
+            let can_wake = left.has(Cost::Wake) && self.steps.setup.can_wake[place];
             if has_timer && can_wake {
                 self.add(state, left, Move::Wake { place }, turns)?;
             }
             self.lacks_time |= has_timer && !can_wake;
-            if left.has(Cost::Crash) && self.steps.crew.can_crash[place] {
+            if left.has(Cost::Crash) && self.steps.setup.can_crash[place] {
                 for lost in 0..=unsynced {
                     self.add(state, left, Move::Crash { place, lost }, turns)?;
                 }
@@ -138,7 +139,7 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
         }
         let clients = self.clients(state);
         for offer in 0..self.steps.offers(clients).len() {
-            // A request to a stranger is never taken.
+            // A request to an unknown node is never delivered.
             if self.steps.offers(clients)[offer].0 != u16::MAX {
                 self.add(state, left, Move::Ask { offer }, turns)?;
             }
@@ -194,33 +195,33 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
             let outcome = self.steps.outcomes[number as usize];
             if outcome.is_late && !left.has(Cost::Pause) {
                 self.lacks_time = true;
-            } else if !(can_stay && outcome.seat == state[place] && outcome.is_silent()) {
+            } else if !(can_stay && outcome.local == state[place] && outcome.is_silent()) {
                 turns.push(Turn { next, outcome: Some(outcome) });
             }
         }
         Ok(())
     }
 
-    /// Which node takes which step in this move; `None` for a message that is lost.
-    fn cue(&mut self, state: &[u32], next: Move) -> Option<(usize, Cue)> {
+    /// The node and input of an action; `None` for a lost message.
+    fn cue(&mut self, state: &[u32], next: Move) -> Option<(usize, StepInput)> {
         match next {
             Move::Ask { offer } => {
                 let clients = self.clients(state);
                 let (place, request) = self.steps.offers(clients)[offer];
-                Some((usize::from(place), Cue::Request(request)))
+                Some((usize::from(place), StepInput::Request(request)))
             }
             Move::Deliver { at } | Move::Repeat { at } => {
                 let message = self.wire(state)[at];
-                Some((usize::from(self.link(message).1), Cue::Message(message)))
+                Some((usize::from(self.link(message).1), StepInput::Message(message)))
             }
-            Move::Sync { place } => Some((place, Cue::Sync)),
-            Move::Wake { place } => Some((place, Cue::Wake)),
-            Move::Crash { place, lost } => Some((place, Cue::Reboot(lost))),
+            Move::Sync { place } => Some((place, StepInput::Sync)),
+            Move::Wake { place } => Some((place, StepInput::Wake)),
+            Move::Crash { place, lost } => Some((place, StepInput::Reboot(lost))),
             Move::Lose { .. } => None,
         }
     }
 
-    /// Writes the state after this turn into `after`.
+    /// Writes the successor state into `after`.
     pub(crate) fn make(&mut self, state: &[u32], turn: Turn, after: &mut Vec<u32>) {
         let nodes = self.nodes();
         after.clear();
@@ -250,7 +251,7 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
         if outcome.is_late {
             after[nodes + 1] = self.budgets.spend(after[nodes + 1], Cost::Pause);
         }
-        after[usize::from(outcome.place)] = outcome.seat;
+        after[usize::from(outcome.place)] = outcome.local;
         after[nodes] = self.steps.after_events(after[nodes], outcome);
         for at in 0..self.steps.sent(outcome).len() {
             let message = self.steps.sent(outcome)[at];
@@ -258,7 +259,7 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
         }
     }
 
-    /// Whether a turn changed nothing but the budgets: it leads to no new behaviour.
+    /// Whether a transition changed only the budgets, and so adds no behaviour.
     pub(crate) fn is_idle(&self, state: &[u32], after: &[u32]) -> bool {
         let left = self.nodes() + 1;
         state.len() == after.len()
@@ -266,8 +267,8 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
             && state[left + 1..] == after[left + 1..]
     }
 
-    /// Puts a message on its way. The order of the list is that of the numbers, so that equal states are equal lists; for
-    /// FIFO links it is that of the links, and then that of the messages.
+    /// Adds an in-flight message. The list is canonical, so that equal states are equal lists: it
+    /// is sorted by ID, or for FIFO links by link and then by send order.
     fn send(&self, state: &mut Vec<u32>, message: u32) {
         let start = self.nodes() + 2;
         let wire = &state[start..];

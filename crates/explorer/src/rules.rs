@@ -1,4 +1,4 @@
-//! The rules of an exploration, and which of them were put to the test.
+//! The properties of a model, and whether each was exercised.
 
 use transport::{NodeId, Process};
 
@@ -9,7 +9,7 @@ use crate::{Clients, Explorable, View};
 type OfState<P, C> = Box<dyn Fn(&View<'_, P, C>) -> bool>;
 type OfEvent<P, C> = Box<dyn Fn(&View<'_, P, C>, NodeId, &<P as Process>::Event) -> bool>;
 
-pub(crate) enum Question<P: Explorable, C> {
+pub(crate) enum Predicate<P: Explorable, C> {
     Always(OfState<P, C>),
     AtRest(OfState<P, C>),
     Sometimes(OfState<P, C>),
@@ -18,8 +18,8 @@ pub(crate) enum Question<P: Explorable, C> {
 
 struct Rule<P: Explorable, C> {
     name: String,
-    holds: Question<P, C>,
-    /// Whether a rule about ends was asked, or something that has to happen did.
+    holds: Predicate<P, C>,
+    /// Whether an `at_rest` property was checked, or a `sometimes` property was satisfied.
     is_met: bool,
 }
 
@@ -30,46 +30,47 @@ impl<P: Explorable, C> Rules<P, C> {
         Self(Vec::new())
     }
 
-    pub(crate) fn add(&mut self, name: String, holds: Question<P, C>) {
+    pub(crate) fn add(&mut self, name: String, holds: Predicate<P, C>) {
         self.0.push(Rule { name, holds, is_met: false });
     }
 
-    /// The first rule about the end of all runs.
+    /// The name of the first `at_rest` property.
     pub(crate) fn at_rest(&self) -> Option<&str> {
         let mut rules = self.0.iter();
-        let rule = rules.find(|rule| matches!(rule.holds, Question::AtRest(_)))?;
+        let rule = rules.find(|rule| matches!(rule.holds, Predicate::AtRest(_)))?;
         Some(&rule.name)
     }
 
-    /// Begins again.
+    /// Resets the coverage for a new search.
     pub(crate) fn reset(&mut self) {
         self.0.iter_mut().for_each(|rule| rule.is_met = false);
     }
 
-    /// The things that did not happen.
+    /// The `sometimes` properties that no state satisfied.
     pub(crate) fn never(&self) -> Vec<String> {
-        self.unmet(|rule| matches!(rule, Question::Sometimes(_)))
+        self.unmet(|rule| matches!(rule, Predicate::Sometimes(_)))
     }
 
-    /// The rules about ends that no state put to the test.
+    /// The `at_rest` properties that were never checked.
     pub(crate) fn unasked(&self) -> Vec<String> {
-        self.unmet(|rule| matches!(rule, Question::AtRest(_)))
+        self.unmet(|rule| matches!(rule, Predicate::AtRest(_)))
     }
 
-    fn unmet(&self, is_meant: impl Fn(&Question<P, C>) -> bool) -> Vec<String> {
+    fn unmet(&self, is_meant: impl Fn(&Predicate<P, C>) -> bool) -> Vec<String> {
         let unmet = self.0.iter().filter(|rule| !rule.is_met && is_meant(&rule.holds));
         unmet.map(|rule| rule.name.clone()).collect()
     }
 }
 
 impl<P: Explorable, C: Clients<P>> Rules<P, C> {
-    /// The first rule that this new state breaks. What has happened once is not asked about again.
+    /// The first invariant that a new state violates. Also updates the unsatisfied `sometimes`
+    /// properties.
     pub(crate) fn broken_by(&mut self, moves: &Moves<P, C>, state: &[u32]) -> Option<String> {
         let view = View { moves, state };
         for rule in &mut self.0 {
             match &rule.holds {
-                Question::Always(holds) if !holds(&view) => return Some(rule.name.clone()),
-                Question::Sometimes(holds) if !rule.is_met => rule.is_met = holds(&view),
+                Predicate::Always(holds) if !holds(&view) => return Some(rule.name.clone()),
+                Predicate::Sometimes(holds) if !rule.is_met => rule.is_met = holds(&view),
                 _ => {}
             }
         }
@@ -79,7 +80,7 @@ impl<P: Explorable, C: Clients<P>> Rules<P, C> {
     pub(crate) fn broken_at_rest(&mut self, moves: &Moves<P, C>, state: &[u32]) -> Option<String> {
         let view = View { moves, state };
         for rule in &mut self.0 {
-            if let Question::AtRest(holds) = &rule.holds {
+            if let Predicate::AtRest(holds) = &rule.holds {
                 rule.is_met = true;
                 if !holds(&view) {
                     return Some(rule.name.clone());
@@ -98,7 +99,7 @@ impl<P: Explorable, C: Clients<P>> Rules<P, C> {
         let view = View { moves, state };
         let events = moves.steps.heard(outcome).iter();
         events.map(|event| &moves.steps.events[*event]).find_map(|(node, event)| {
-            let is_broken = |rule: &&Rule<P, C>| matches!(&rule.holds, Question::Event(holds) if !holds(&view, *node, event));
+            let is_broken = |rule: &&Rule<P, C>| matches!(&rule.holds, Predicate::Event(holds) if !holds(&view, *node, event));
             self.0.iter().find(is_broken).map(|rule| rule.name.clone())
         })
     }

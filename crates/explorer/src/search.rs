@@ -1,17 +1,18 @@
-//! The search: breadth first, so that the first violation is a shortest one.
+//! Breadth-first search of the state space, so that the first counterexample is a shortest one.
 //!
-//! 1. Every state that the rules of the game allow is visited once, and every rule is asked in each of them.
-//! 2. The order of the states is fixed: two explorations of one cluster give the same result.
-//! 3. The search ends at a violation, at the limit of states, or when the caller says so. Only a search that ran to its end
-//!    says that a rule holds.
-//! 4. A rule that looks at the messages under way needs all states of the links. The search begins again when one does.
+//! 1. Each reachable state is visited once, and checked against every property.
+//! 2. The order is deterministic: two searches of one model give the same result.
+//! 3. The search ends at a violation, at the state limit, or on the caller's request. Only a
+//!    complete search shows that a property holds.
+//! 4. If a property inspects the in-flight messages, the search restarts without the message
+//!    reductions.
 
 use crate::explored::{Counts, Ended, Explored, Untried, Violation};
+use crate::livelock::find_livelock;
 use crate::moves::{Moves, Turn};
-use crate::progress::find_endless;
 use crate::rules::Rules;
-use crate::seen::Seen;
-use crate::story::{start, way, way_on};
+use crate::trace::{extend_to_cycle, start, way};
+use crate::visited::Visited;
 use crate::{Clients, Explorable, ExploreError, Network};
 
 pub(crate) struct Search<'a, P: Explorable, C> {
@@ -21,23 +22,23 @@ pub(crate) struct Search<'a, P: Explorable, C> {
     pub(crate) goes_on: &'a mut dyn FnMut(&Counts) -> bool,
 }
 
-/// A rule that a turn broke, or a state itself.
-struct Broken {
+/// A violation by a state, or by the transition `last` from it.
+struct Failure {
     rule: String,
     place: usize,
     last: Option<Turn>,
 }
 
 impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
-    /// `None` if a rule looks at the messages under way, and the search must not leave any out.
+    /// Returns `None` if the search must restart without the message reductions.
     pub(crate) fn run(mut self, clients: C) -> Result<Option<Explored<P>>, ExploreError> {
-        let (mut seen, mut counts) = (Seen::new(), Counts::default());
+        let (mut seen, mut counts) = (Visited::new(), Counts::default());
         let (mut ended, mut broken) = (Ended::Complete, None);
         for state in self.moves.first(clients)? {
             let place = seen.len();
             if seen.insert(&state, place) && broken.is_none() {
                 let rule = self.rules.broken_by(&self.moves, &state);
-                broken = rule.map(|rule| Broken { rule, place, last: None });
+                broken = rule.map(|rule| Failure { rule, place, last: None });
             }
         }
         if broken.is_none() {
@@ -52,14 +53,14 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
             Some(_) => Vec::new(),
             None => way(&mut self.moves, &seen, shown, None)?,
         };
-        // A state of the last level is asked about its end when its turn comes.
+        // A state of the last level is checked for quiescence only when it is expanded.
         let is_asked_late = ended != Ended::Complete && self.rules.at_rest().is_some();
         let steps_held = match &violation {
             Some(violation) => (violation.way.len() as u32).saturating_sub(1),
             None => counts.depth.saturating_sub(u32::from(is_asked_late)),
         };
         let untried = self.moves.steps.untried.iter();
-        let ids = &self.moves.steps.crew.ids;
+        let ids = &self.moves.steps.setup.ids;
         Ok(Some(Explored {
             counts,
             is_complete: ended == Ended::Complete,
@@ -76,17 +77,18 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
         }))
     }
 
-    /// The way to a broken rule, and the last state of it that the search has visited. Without one, the last of all states.
+    /// Builds the counterexample, and returns its last explored state. Without a violation, returns
+    /// the last state found.
     fn explain(
         &mut self,
-        seen: &Seen,
+        seen: &Visited,
         counts: &Counts,
-        broken: Option<Broken>,
+        broken: Option<Failure>,
         ended: &mut Ended,
     ) -> Result<(Option<Violation<P>>, usize), ExploreError> {
         let last = seen.len().saturating_sub(1);
         let moves = &mut self.moves;
-        if let Some(Broken { rule, place, last }) = broken {
+        if let Some(Failure { rule, place, last }) = broken {
             let way = way(moves, seen, place, last)?;
             *ended = Ended::Violation;
             return Ok((Some(Violation { rule, way, repeats_from: None }), place));
@@ -94,11 +96,11 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
         let Some(rule) = self.rules.at_rest().filter(|_| *ended == Ended::Complete) else {
             return Ok((None, last));
         };
-        match find_endless(moves, seen, &mut || (self.goes_on)(counts))? {
+        match find_livelock(moves, seen, &mut || (self.goes_on)(counts))? {
             Ok(None) => Ok((None, last)),
             Ok(Some(place)) => {
                 let mut way = way(moves, seen, place, None)?;
-                let repeats_from = way_on(moves, seen.state(place), &mut way)?;
+                let repeats_from = extend_to_cycle(moves, seen.state(place), &mut way)?;
                 *ended = Ended::Violation;
                 Ok((Some(Violation { rule: rule.to_owned(), way, repeats_from }), place))
             }
@@ -115,9 +117,9 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
 
     fn visit(
         &mut self,
-        seen: &mut Seen,
+        seen: &mut Visited,
         counts: &mut Counts,
-    ) -> Result<(Ended, Option<Broken>), ExploreError> {
+    ) -> Result<(Ended, Option<Failure>), ExploreError> {
         let (mut state, mut turns, mut after) = (Vec::new(), Vec::new(), Vec::new());
         let (mut place, mut level_end) = (0, seen.len());
         while place < seen.len() && !self.has_to_begin_again() {
@@ -152,13 +154,16 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
                     rule = self.rules.broken_by(&self.moves, &after);
                 }
                 if let Some(rule) = rule {
-                    return Ok((Ended::Violation, Some(Broken { rule, place, last: Some(*turn) })));
+                    return Ok((
+                        Ended::Violation,
+                        Some(Failure { rule, place, last: Some(*turn) }),
+                    ));
                 }
             }
             if is_at_rest {
                 counts.at_rest += 1;
                 if let Some(rule) = self.rules.broken_at_rest(&self.moves, &state) {
-                    return Ok((Ended::Violation, Some(Broken { rule, place, last: None })));
+                    return Ok((Ended::Violation, Some(Failure { rule, place, last: None })));
                 }
             }
             place += 1;

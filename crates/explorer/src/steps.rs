@@ -1,10 +1,10 @@
-//! The steps of single nodes. A process is deterministic, so each step is taken once, however many states of the cluster
-//! contain the node in that state.
+//! Memoized node steps. A process is deterministic, so each local step is executed once, however
+//! many global states contain it.
 //!
-//! 1. A process can choose. Each choice from a few numbers is tried; of one from many, the first stands for all. A timeout
-//!    needs no other, because it runs out at any time. If another number would show at once, in a message, an event or a
-//!    record, the choice is noted as untried.
-//! 2. A step can come after a long pause. If the pause makes no difference, there is no such outcome.
+//! 1. A nondeterministic choice among few values is enumerated. A choice among many is treated as a
+//!    timeout, which can fire at any time, so only its first value is tried. If its last value
+//!    would change a message, event or record, the choice is reported as untried.
+//! 2. A step can also follow a pause. That outcome is dropped if the pause has no effect.
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{BuildHasherDefault, Hasher};
@@ -13,31 +13,31 @@ use std::rc::Rc;
 
 use transport::{Envelope, Input, NodeId, Time};
 
-use crate::numbered::Numbered;
-use crate::seat::{Disks, Output, Seat};
-use crate::tape::Tape;
+use crate::choices::Tape;
+use crate::interner::Interner;
+use crate::local::{Disks, LocalState, Output};
 use crate::{Clients, Explorable, ExploreError};
 
-/// A choice from more numbers than these is taken for one of a time.
+/// A choice among more values than this is treated as a timeout.
 const CHOICES_MAX: u64 = 64;
 
-/// The outcomes of one step. The choices beyond them are untried.
+/// The maximum number of outcomes of one step. Further choices are reported as untried.
 const OUTCOMES_MAX: usize = 1024;
 
 /// The next input of a node.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Cue {
+pub(crate) enum StepInput {
     /// The message with this number.
     Message(u32),
     /// The request with this number.
     Request(u32),
     Wake,
     Sync,
-    /// A crash that takes this many records, and the recovery.
+    /// A crash that loses this many records, followed by recovery.
     Reboot(u32),
 }
 
-impl Cue {
+impl StepInput {
     const fn code(self) -> u32 {
         match self {
             Self::Message(number) => number << 2,
@@ -49,15 +49,15 @@ impl Cue {
     }
 }
 
-/// The result of a step, by numbers. Lists are parts of [`Steps::lists`].
+/// The result of a step, as interned IDs. Its lists are ranges of [`Steps::lists`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Outcome {
-    /// The place of the node.
+    /// The index of the node.
     pub(crate) place: u16,
-    pub(crate) seat: u32,
-    /// Whether much time passed before the step.
+    pub(crate) local: u32,
+    /// Whether a pause preceded the step.
     pub(crate) is_late: bool,
-    /// What the process chose: a place in [`Steps::scripts`].
+    /// The process's choices, as an ID in [`Steps::scripts`].
     script: u32,
     start: u32,
     middle: u32,
@@ -65,27 +65,27 @@ pub(crate) struct Outcome {
 }
 
 impl Outcome {
-    /// Whether the node sent nothing, and told its client nothing.
+    /// Whether the step sent no message and emitted no event.
     pub(crate) const fn is_silent(&self) -> bool {
         self.start == self.end
     }
 }
 
-/// The nodes of a cluster, as they begin.
-pub(crate) struct Crew<P: Explorable> {
+/// The initial setup of the cluster.
+pub(crate) struct Setup<P: Explorable> {
     pub(crate) ids: Vec<NodeId>,
     pub(crate) configs: Vec<P::Config>,
-    /// What stands on the disk of each node.
+    /// The initial records of each node.
     pub(crate) records: Vec<Vec<P::Record>>,
     pub(crate) disks: Disks,
-    /// Which nodes can crash, and at which ones timers can run out.
+    /// Which nodes may crash, and which may time out.
     pub(crate) can_crash: Vec<bool>,
     pub(crate) can_wake: Vec<bool>,
     /// Whether a node can pause.
     pub(crate) pauses: bool,
 }
 
-impl<P: Explorable> Crew<P> {
+impl<P: Explorable> Setup<P> {
     /// How the disk of this node works. Without a crash, a slow disk would only delay messages.
     fn disks_of(&self, place: usize) -> Disks {
         let Disks { sync_at_once, keep_records } = self.disks;
@@ -94,30 +94,30 @@ impl<P: Explorable> Crew<P> {
     }
 }
 
-/// Every step that a node has taken from some state, and every state of the clients.
+/// The memo tables of node steps and client transitions.
 pub(crate) struct Steps<P: Explorable, C> {
-    pub(crate) crew: Rc<Crew<P>>,
-    pub(crate) seats: Numbered<Seat<P>>,
-    pub(crate) messages: Numbered<Envelope<P::Message>>,
-    /// The places of source and target of each message.
+    pub(crate) setup: Rc<Setup<P>>,
+    pub(crate) locals: Interner<LocalState<P>>,
+    pub(crate) messages: Interner<Envelope<P::Message>>,
+    /// The source and target node index of each message.
     pub(crate) links: Vec<(u16, u16)>,
-    pub(crate) requests: Numbered<P::Request>,
-    pub(crate) events: Numbered<(NodeId, P::Event)>,
-    pub(crate) clients: Numbered<C>,
-    /// The offers of each state of the clients: places of nodes, and requests.
+    pub(crate) requests: Interner<P::Request>,
+    pub(crate) events: Interner<(NodeId, P::Event)>,
+    pub(crate) clients: Interner<C>,
+    /// The enabled requests of each client state: node index and request ID.
     offers: Vec<Option<Vec<(u16, u32)>>>,
     /// The clients after a request or an event.
     changes: Table<u32>,
     /// Where the outcomes of each step are.
     taken: Table<(u32, u32)>,
     pub(crate) outcomes: Vec<Outcome>,
-    scripts: Numbered<Vec<u64>>,
+    scripts: Interner<Vec<u64>>,
     lists: Vec<u32>,
-    /// Choices of which only the first was tried: the place of the node, and from how many numbers it chose.
+    /// Choices that were not enumerated: the node index, and the number of alternatives.
     pub(crate) untried: BTreeSet<(usize, u64)>,
 }
 
-/// Results by two numbers: of the state before, and of the change.
+/// A memo table, keyed by state ID and input ID.
 type Table<T> = HashMap<u64, T, BuildHasherDefault<Spread>>;
 
 const fn key(state: u32, change: u32) -> u64 {
@@ -140,17 +140,17 @@ impl Change {
 }
 
 impl<P: Explorable, C: Clients<P>> Steps<P, C> {
-    pub(crate) fn new(crew: Rc<Crew<P>>) -> Self {
-        let mut scripts = Numbered::new();
+    pub(crate) fn new(setup: Rc<Setup<P>>) -> Self {
+        let mut scripts = Interner::new();
         scripts.number(Vec::new());
         Self {
-            crew,
-            seats: Numbered::new(),
-            messages: Numbered::new(),
+            setup,
+            locals: Interner::new(),
+            messages: Interner::new(),
             links: Vec::new(),
-            requests: Numbered::new(),
-            events: Numbered::new(),
-            clients: Numbered::new(),
+            requests: Interner::new(),
+            events: Interner::new(),
+            clients: Interner::new(),
             offers: Vec::new(),
             changes: Table::default(),
             taken: Table::default(),
@@ -161,38 +161,38 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
         }
     }
 
-    /// What can come of the first step of the node at this place.
+    /// The outcomes of a node's first step.
     pub(crate) fn start(&mut self, place: usize) -> Result<Range<u32>, ExploreError> {
         let start = self.outcomes.len() as u32;
         self.branch(place, None, |steps, tape| {
-            let (Crew { ids, configs, records, .. }, disks) =
-                (&*steps.crew, steps.crew.disks_of(place));
-            let mut seat = Seat::new(ids[place], &configs[place], &records[place], disks)?;
-            let output = seat.step(Input::Start, disks, tape)?;
-            Ok((seat, output))
+            let (Setup { ids, configs, records, .. }, disks) =
+                (&*steps.setup, steps.setup.disks_of(place));
+            let mut local = LocalState::new(ids[place], &configs[place], &records[place], disks)?;
+            let output = local.step(Input::Start, disks, tape)?;
+            Ok((local, output))
         })?;
         Ok(start..self.outcomes.len() as u32)
     }
 
-    /// What can come of this step of the node at this place, in the state with the number `seat`.
+    /// The outcomes of an input to the node with index `place` in the local state `local`.
     pub(crate) fn take(
         &mut self,
         place: usize,
-        seat: u32,
-        cue: Cue,
+        local: u32,
+        cue: StepInput,
     ) -> Result<Range<u32>, ExploreError> {
-        let key = key(seat, cue.code());
+        let key = key(local, cue.code());
         if let Some((start, end)) = self.taken.get(&key) {
             return Ok(*start..*end);
         }
         let start = self.outcomes.len() as u32;
-        self.branch(place, None, |steps, tape| steps.step(place, seat, cue, None, tape))?;
-        // A timer that runs out has waited already.
-        let later = self.seats[seat].later();
-        if let Some(later) = later.filter(|_| self.crew.pauses && cue != Cue::Wake) {
+        self.branch(place, None, |steps, tape| steps.step(place, local, cue, None, tape))?;
+        // A timeout already advances the clock.
+        let later = self.locals[local].later();
+        if let Some(later) = later.filter(|_| self.setup.pauses && cue != StepInput::Wake) {
             let prompt = start as usize..self.outcomes.len();
             self.branch(place, Some(prompt), |steps, tape| {
-                steps.step(place, seat, cue, Some(later), tape)
+                steps.step(place, local, cue, Some(later), tape)
             })?;
         }
         let end = self.outcomes.len() as u32;
@@ -200,17 +200,18 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
         Ok(start..end)
     }
 
-    /// Takes a step once for each choice of the process. `prompt` has the outcomes without a pause, if this step is late.
+    /// Takes a step once for each choice of the process. `prompt` has the outcomes without a pause,
+    /// if this step is late.
     fn branch(
         &mut self,
         place: usize,
         prompt: Option<Range<usize>>,
-        take: impl Fn(&Self, &mut Tape) -> Result<(Seat<P>, Output<P>), ExploreError>,
+        take: impl Fn(&Self, &mut Tape) -> Result<(LocalState<P>, Output<P>), ExploreError>,
     ) -> Result<(), ExploreError> {
         let (mut scripts, mut tried) = (vec![Vec::new()], 0);
         while let Some(script) = scripts.pop() {
             let (known, mut tape) = (script.len(), Tape::new(script));
-            let (seat, output) = take(self, &mut tape)?;
+            let (local, output) = take(self, &mut tape)?;
             tried += 1;
             for at in known..tape.drawn.len() {
                 let choices = tape.drawn[at];
@@ -220,11 +221,11 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
                     continue;
                 }
                 let (other, shown) = take(self, &mut Tape::new(tape.branch(at, choices - 1)))?;
-                if choices <= CHOICES_MAX || shown != output || !seat.has_written_as(&other) {
+                if choices <= CHOICES_MAX || shown != output || !local.has_written_as(&other) {
                     self.untried.insert((place, choices));
                 }
             }
-            self.note(place, prompt.as_ref(), seat, output, tape.into_script());
+            self.note(place, prompt.as_ref(), local, output, tape.into_script());
         }
         Ok(())
     }
@@ -233,32 +234,32 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
     fn step(
         &self,
         place: usize,
-        seat: u32,
-        cue: Cue,
+        local: u32,
+        cue: StepInput,
         later: Option<Time>,
         tape: &mut Tape,
-    ) -> Result<(Seat<P>, Output<P>), ExploreError> {
-        let (configs, disks) = (&self.crew.configs, self.crew.disks_of(place));
-        let before = &self.seats[seat];
+    ) -> Result<(LocalState<P>, Output<P>), ExploreError> {
+        let (configs, disks) = (&self.setup.configs, self.setup.disks_of(place));
+        let before = &self.locals[local];
         let mut after = match cue {
-            Cue::Reboot(lost) => before.reboot(&configs[place], lost as usize)?,
+            StepInput::Reboot(lost) => before.reboot(&configs[place], lost as usize)?,
             _ => before.clone(),
         };
         if let Some(later) = later {
             after.set_clock(later);
         }
         let output = match cue {
-            Cue::Message(number) => {
+            StepInput::Message(number) => {
                 let Envelope { source: from, message, .. } = self.messages[number].clone();
                 after.step(Input::Message { from, message }, disks, tape)
             }
-            Cue::Request(number) => {
+            StepInput::Request(number) => {
                 let request = self.requests[number].clone();
                 after.step(Input::Request(request), disks, tape)
             }
-            Cue::Reboot(_) => after.step(Input::Start, disks, tape),
-            Cue::Wake => after.wake(disks, tape),
-            Cue::Sync => after.sync(disks, tape),
+            StepInput::Reboot(_) => after.step(Input::Start, disks, tape),
+            StepInput::Wake => after.wake(disks, tape),
+            StepInput::Sync => after.sync(disks, tape),
         }?;
         Ok((after, output))
     }
@@ -268,15 +269,15 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
         &mut self,
         place: usize,
         prompt: Option<&Range<usize>>,
-        seat: Seat<P>,
+        local: LocalState<P>,
         output: Output<P>,
         script: Vec<u64>,
     ) {
-        let source = self.crew.ids[place];
+        let source = self.setup.ids[place];
         let start = self.lists.len();
         for (target, message) in output.sent {
-            // A message to a stranger reaches nobody.
-            let Some(to) = self.crew.ids.iter().position(|id| *id == target) else {
+            // A message to an unknown node is dropped.
+            let Some(to) = self.setup.ids.iter().position(|id| *id == target) else {
                 continue;
             };
             let number = self.messages.number(Envelope { source, target, message });
@@ -294,7 +295,7 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
         let is_known = |outcome: &Outcome| {
             self.sent(*outcome) == sent
                 && self.heard(*outcome) == heard
-                && self.seats[outcome.seat].is_but_for_its_clock(&seat)
+                && self.locals[outcome.local].is_but_for_its_clock(&local)
         };
         if prompt.is_some_and(|range| self.outcomes[range.clone()].iter().any(is_known)) {
             self.lists.truncate(start);
@@ -302,7 +303,7 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
         }
         self.outcomes.push(Outcome {
             place: place as u16,
-            seat: self.seats.number(seat),
+            local: self.locals.number(local),
             is_late: prompt.is_some(),
             script: self.scripts.number(script),
             start: start as u32,
@@ -311,7 +312,7 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
         });
     }
 
-    /// The choices of the process in this step. After them, and if there are none, each was the first one.
+    /// The process's choices in this step. Any further choices were 0.
     pub(crate) fn choices(&self, outcome: Outcome) -> &[u64] {
         &self.scripts[outcome.script]
     }
@@ -326,17 +327,17 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
         &self.lists[outcome.middle as usize..outcome.end as usize]
     }
 
-    /// The offers of these clients: the place of the node, and the request.
+    /// The enabled requests of this client state: node index and request ID.
     pub(crate) fn offers(&mut self, clients: u32) -> &[(u16, u32)] {
         if self.offers.len() < self.clients.len() {
             self.offers.resize(self.clients.len(), None);
         }
-        let (all, requests, ids) = (&self.clients, &mut self.requests, &self.crew.ids);
+        let (all, requests, ids) = (&self.clients, &mut self.requests, &self.setup.ids);
         self.offers[clients as usize].get_or_insert_with(|| {
             let offers = all[clients].offers().into_iter();
             let known = offers.map(|(node, request)| {
                 let place = ids.iter().position(|id| *id == node);
-                // A request to a stranger is never taken.
+                // A request to an unknown node is never delivered.
                 let place = place.map_or(u16::MAX, |place| place as u16);
                 (place, requests.number(request))
             });
@@ -344,7 +345,7 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
         })
     }
 
-    /// The clients after the request at this place of their offers.
+    /// The client state after the enabled request with index `offer` is issued.
     pub(crate) fn asked(&mut self, clients: u32, offer: usize) -> u32 {
         self.change(clients, Change::Asked(offer as u32))
     }
@@ -377,7 +378,7 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
     }
 }
 
-/// The hash of one number: a multiplication.
+/// A multiplicative hasher for one integer.
 #[derive(Debug, Default)]
 pub(crate) struct Spread(u64);
 

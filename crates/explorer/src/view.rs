@@ -1,4 +1,4 @@
-//! A state of the cluster, as rules see it.
+//! Read-only access to a global state, for properties.
 
 use core::fmt;
 
@@ -7,7 +7,7 @@ use transport::{Envelope, NodeId};
 use crate::moves::Moves;
 use crate::{Clients, Explorable};
 
-/// One state of the whole cluster.
+/// One global state of the cluster, as seen by a property.
 pub struct View<'a, P: Explorable, C> {
     pub(crate) moves: &'a Moves<P, C>,
     pub(crate) state: &'a [u32],
@@ -16,10 +16,10 @@ pub struct View<'a, P: Explorable, C> {
 impl<'a, P: Explorable, C: Clients<P>> View<'a, P, C> {
     /// The nodes, in the order in which they were given.
     pub fn nodes(&self) -> impl Iterator<Item = (NodeId, &'a P)> + Clone + use<'a, P, C> {
-        let seats = &self.moves.steps.seats;
-        let ids = self.moves.steps.crew.ids.iter().copied();
+        let locals = &self.moves.steps.locals;
+        let ids = self.moves.steps.setup.ids.iter().copied();
         let states = self.state.iter();
-        ids.zip(states.map(|seat| &seats[*seat].process))
+        ids.zip(states.map(|local| &locals[*local].process))
     }
 
     /// The process of a node.
@@ -34,8 +34,11 @@ impl<'a, P: Explorable, C: Clients<P>> View<'a, P, C> {
         &self.moves.steps.clients[self.moves.clients(self.state)]
     }
 
-    /// The messages under way. A rule that asks for them makes the search larger: each message that its receiver would
-    /// ignore then counts as under way or gone. With [`Network::Everlasting`](crate::Network::Everlasting), all that were ever sent.
+    /// The in-flight messages, or all messages ever sent with
+    /// [`Network::Everlasting`](crate::Network::Everlasting).
+    ///
+    /// Calling this enlarges the state space, because it disables the reduction for messages that
+    /// their receiver would ignore.
     pub fn messages(&self) -> impl Iterator<Item = &'a Envelope<P::Message>> + use<'a, P, C> {
         self.moves.is_read.set(true);
         let messages = &self.moves.steps.messages;

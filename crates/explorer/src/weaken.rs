@@ -1,5 +1,4 @@
-//! A cluster with one guard of its protocol switched off: which disaster the guard prevents, and whether an exploration would
-//! notice.
+//! Bug injection: model checking with one safety check disabled, to find what that check prevents.
 
 use core::fmt::{self, Debug};
 
@@ -7,26 +6,27 @@ use transport::with_weakness;
 
 use crate::{Clients, Explorable, ExploreError, Explored, Explorer};
 
-/// A cluster whose processes have a weakness.
+/// The result of model checking with one injected bug.
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct Weakened<P: Explorable> {
-    /// The name of the weakness.
+    /// The name of the injected bug.
     pub weakness: &'static str,
-    /// Whether a process asked for it. If none did, the name is misspelt, or these bounds never lead to the guard.
+    /// Whether a process reached the injection point. If not, the name is misspelt or the bounds
+    /// are too small.
     pub is_asked: bool,
-    /// Whether it made any difference. If not, the cluster has as many states and steps without it, and these bounds say
-    /// nothing about the guard.
+    /// Whether the bug changed the statistics of the search. If not, these bounds do not exercise
+    /// the safety check.
     pub matters: bool,
-    /// The weak cluster. Its violation is the shortest disaster that the guard prevents.
+    /// The result. Its violation is the shortest failure that the safety check prevents.
     pub explored: Explored<P>,
 }
 
-/// Explores a cluster once for each of these weaknesses.
+/// Model checks a cluster once with each of these injected bugs.
 ///
-/// A process names a weakness beside the guard that prevents it, with [`transport::weakness`]. What `cluster` builds has to
-/// hold without any: [`run`](Explorer::run) shows that. A weakness without a violation is harmless, or these bounds are too
-/// small to see the harm.
+/// A process marks an injection point next to a safety check with [`transport::weakness`]. First
+/// use [`run`](Explorer::run) to confirm that the model holds without bugs. If a bug then causes no
+/// violation, it is harmless or the bounds are too small.
 ///
 /// ```
 /// # use core::convert::Infallible;

@@ -1,12 +1,12 @@
-//! Runs as diagrams: in the words of the process, with what else could have happened.
+//! Space-time diagrams: the process's descriptions, and the alternatives at each step.
 
 use core::convert::Infallible;
 use core::time::Duration;
 
 use explorer::{Explored, Explorer, Requests};
-use transport::{Context, Input, NodeId, Process, Recover, Stored, Summary, Time, Words};
+use transport::{Context, Describe, Input, NodeId, Process, Recover, Stored, Summary, Time};
 
-/// A token goes round. Who has it works, and hands it on after a second.
+/// A token ring. The holder works, and passes the token on after a second.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Station {
     id: u32,
@@ -50,7 +50,7 @@ impl Recover for Station {
     }
 }
 
-impl Words for Station {
+impl Describe for Station {
     fn request(_: &()) -> String {
         "begin".into()
     }

@@ -1,4 +1,4 @@
-//! Runs that never end, and rules about ends that no run reaches.
+//! Livelocks, and `at_rest` properties that no trace reaches.
 
 use core::convert::Infallible;
 use core::time::Duration;
@@ -73,7 +73,7 @@ fn a_run_that_never_ends_breaks_a_rule_about_ends() {
     sends n0 ()
   3. n0 receives () from n1
     sends n1 ()
-and so on for ever, from step 2 on";
+and so on forever, from step 2 on";
     assert_eq!(violation.to_string(), expected);
     // The ball can be lost, but nothing makes it happen.
     assert!(play(false, 0, 1).violation.is_some());
@@ -83,7 +83,7 @@ and so on for ever, from step 2 on";
 fn a_run_that_a_timer_could_end_is_none_that_never_ends() {
     let explored = play(true, 0, 0);
     assert!(explored.violation.is_none() && !explored.holds(), "{explored:?}");
-    assert_eq!(explored.doubts(), ["no state was at rest, to be asked: the game ends"]);
+    assert_eq!(explored.doubts(), ["not checked, because no state was quiescent: the game ends"]);
     let explored = play(true, 1, 0);
     assert!(explored.holds(), "{explored:?}");
 }

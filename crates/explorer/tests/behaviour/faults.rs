@@ -1,4 +1,4 @@
-//! Disks, crashes, timers and repeated messages: each finds the process that forgot it.
+//! Slow disks, crashes, timeouts and duplicates: each exposes a process that mishandles it.
 
 use core::convert::Infallible;
 use core::time::Duration;

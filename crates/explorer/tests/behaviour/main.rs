@@ -1,4 +1,4 @@
-//! The promises of the explorer, each with a process that shows it.
+//! Behaviour tests of the model checker, each with a small process.
 
 #[cfg(feature = "checker")]
 mod diagram;

@@ -1,5 +1,6 @@
-//! A replicated register on single-decree Paxos, as in the examples of stateright: the same servers, clients and history give
-//! the same number of states there. A message that its receiver ignores stays under way in both tools.
+//! A replicated register on single-decree Paxos, as in the examples of stateright: the same
+//! servers, clients and history give the same number of states there. A message that its receiver
+//! ignores stays in flight in both tools.
 
 use core::convert::Infallible;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,4 @@
-//! Rules, the ends of a search, and clusters that cannot be explored.
+//! Properties, the ways a search ends, and invalid models.
 
 use core::convert::Infallible;
 
@@ -114,7 +114,8 @@ fn an_event_is_judged_even_if_it_leads_to_a_known_state() {
     }
 }
 
-/// Asks for 2 or for 1, once or again and again. What it asked makes no difference to what comes next.
+/// Asks for 2 or for 1, once or again and again. What it asked makes no difference to what comes
+/// next.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 struct Choice {
     asks_once: bool,

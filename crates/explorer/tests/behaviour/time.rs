@@ -1,4 +1,4 @@
-//! Time that passes, choices of a process, and disks that have records from the beginning.
+//! Pauses, nondeterministic choices and initial records.
 
 use core::convert::Infallible;
 use core::time::Duration;
@@ -6,8 +6,8 @@ use core::time::Duration;
 use explorer::{ExploreError, Explored, Explorer, Requests};
 use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
 
-/// Lends one lock for ten seconds, and looks at its clock when somebody asks. It needs no timer. The holders never give up:
-/// that is the fault.
+/// Grants a lock for ten seconds, and checks its clock on each request. The bug: holders never
+/// release it.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Lock {
     lent_until: Time,
@@ -161,9 +161,9 @@ fn a_choice_from_many_is_a_timeout_or_is_named_as_untried() {
 
 /// Remembers the words on its disk.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-struct Words(Vec<&'static str>);
+struct Describe(Vec<&'static str>);
 
-impl Process for Words {
+impl Process for Describe {
     type Message = ();
     type Request = &'static str;
     type Event = ();
@@ -181,7 +181,7 @@ impl Process for Words {
     }
 }
 
-impl Recover for Words {
+impl Recover for Describe {
     type Config = ();
     type Error = Infallible;
 
@@ -193,7 +193,7 @@ impl Recover for Words {
 #[test]
 fn a_search_can_begin_from_prepared_disks() {
     let clients = Requests::new([(NodeId(2), "three")]);
-    let explorer = Explorer::<Words, _>::new([1, 2].map(NodeId), |_| (), clients)
+    let explorer = Explorer::<Describe, _>::new([1, 2].map(NodeId), |_| (), clients)
         .with_disk(NodeId(2), ["one", "two"])
         .with_crashes(1)
         .with_slow_disks()
@@ -206,6 +206,7 @@ fn a_search_can_begin_from_prepared_disks() {
         });
     let explored = explorer.run().unwrap();
     assert!(explored.holds(), "{explored:?}");
-    let stranger = Explorer::<Words, _>::new([NodeId(1)], |_| (), ()).with_disk(NodeId(7), ["one"]);
+    let stranger =
+        Explorer::<Describe, _>::new([NodeId(1)], |_| (), ()).with_disk(NodeId(7), ["one"]);
     assert_eq!(stranger.run().unwrap_err(), ExploreError::Stranger { node: NodeId(7) });
 }

@@ -1,6 +1,6 @@
-//! Two-phase commit as in Gray and Lamport, *Consensus on transaction commit*. TLC and stateright agree on the numbers of
-//! states of its specification `TwoPhase.tla`, so the same protocol must have as many here. They count the states of the
-//! longest way, and this crate its steps.
+//! Two-phase commit as in Gray and Lamport, *Consensus on transaction commit*. TLC and stateright
+//! agree on the state counts of `TwoPhase.tla`, so they must match here. Their depth counts states,
+//! whereas this crate's counts steps.
 
 use core::convert::Infallible;
 use std::collections::BTreeSet;

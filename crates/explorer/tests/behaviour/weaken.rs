@@ -1,11 +1,11 @@
-//! Guards that are switched off, one by one.
+//! Bug injection: safety checks disabled one at a time.
 
 use core::convert::Infallible;
 
 use explorer::{Explorer, Requests, weaken};
 use transport::{Context, Input, NodeId, Process, Recover, Stored, Time, weakness};
 
-/// Sells one seat. It has a guard for each way to sell another.
+/// Sells one seat, with a safety check against each way to sell a second.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Office {
     sold: u32,

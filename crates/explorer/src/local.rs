@@ -1,25 +1,27 @@
-//! One node with its surroundings: its clock, its disk, and what waits for the disk.
+//! The local state of a node: its process, clock, disk and durability barrier.
 //!
-//! 1. A step includes what follows from it at once: with a disk that syncs at once the acknowledgement, and the wake-up
-//!    of a process whose deadline is past already.
-//! 2. Each node has a clock of its own. It moves when the node wakes, to its deadline, and after a pause, to just before
-//!    the deadline. So nodes time out in every order.
-//! 3. A crash and the recovery are one move. A node that is down for long is one whose messages are late or lost.
+//! 1. A step includes its immediate consequences: the acknowledgement of a fast disk, and the
+//!    wake-up for a deadline that has already passed.
+//! 2. Each node has its own clock. A timeout advances it to the deadline, and a pause to just
+//!    before it. Nodes therefore time out in every order.
+//! 3. A crash and its recovery are one transition. A long outage is modelled by delayed or lost
+//!    messages.
 
 use std::hash::{Hash, Hasher};
 
 use transport::{Context, Disk, Effect, EffectOf, Effects, Gate, Input, NodeId, Time, Token};
 
-use crate::tape::Tape;
+use crate::choices::Tape;
 use crate::{Explorable, ExploreError};
 
 const WAKES_MAX: u32 = 1_000;
 
-/// How long the pause of a node without a deadline is: a year. The clock has room for all 255 pauses of a path.
+/// The pause of a node without a deadline: one year. The clock has room for all 255 pauses of a
+/// path.
 const PAUSE_NS: u64 = 365 * 24 * 3_600 * 1_000_000_000;
 
-/// A node, with everything that tells two of its states apart.
-pub(crate) struct Seat<P: Explorable> {
+/// The complete local state of a node.
+pub(crate) struct LocalState<P: Explorable> {
     pub(crate) node: NodeId,
     pub(crate) process: P,
     clock: Time,
@@ -28,7 +30,7 @@ pub(crate) struct Seat<P: Explorable> {
     disk: Disk<P::Record>,
 }
 
-/// How the disks work.
+/// The disk model.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Disks {
     pub(crate) sync_at_once: bool,
@@ -52,7 +54,7 @@ impl<P: Explorable> Output<P> {
     }
 }
 
-impl<P: Explorable> Seat<P> {
+impl<P: Explorable> LocalState<P> {
     /// A node before its first step, with these records on its disk.
     pub(crate) fn new(
         node: NodeId,
@@ -67,14 +69,14 @@ impl<P: Explorable> Seat<P> {
             stored.map_err(|error| ExploreError::Contract { node, error })?;
         }
         while disk.sync_next().is_some() {}
-        let mut seat = Self::recover(node, config, Time::ZERO, disk)?;
+        let mut local = Self::recover(node, config, Time::ZERO, disk)?;
         if !disks.keep_records {
-            seat.disk = Disk::new();
+            local.disk = Disk::new();
         }
-        Ok(seat)
+        Ok(local)
     }
 
-    /// The node after a crash that its disk survived, without the last `lost` records that were not durable.
+    /// The node after a crash that loses the last `lost` unsynced records.
     pub(crate) fn reboot(&self, config: &P::Config, lost: usize) -> Result<Self, ExploreError> {
         let mut disk = self.disk.clone();
         disk.crash(lost);
@@ -94,7 +96,7 @@ impl<P: Explorable> Seat<P> {
         Ok(Self { node, process, clock, effects, gate, disk })
     }
 
-    /// Whether a timer runs, and so can run out.
+    /// Whether a timer is set.
     pub(crate) fn has_timer(&self) -> bool {
         self.deadline().is_some()
     }
@@ -103,7 +105,8 @@ impl<P: Explorable> Seat<P> {
         self.process.deadline().filter(|time| *time < Time::MAX)
     }
 
-    /// The time after a long pause: just before the next deadline. `None` if no time is left before it.
+    /// The time after a long pause: just before the next deadline. `None` if no time is left before
+    /// it.
     pub(crate) fn later(&self) -> Option<Time> {
         let later = match self.deadline() {
             Some(deadline) => Time::from_nanos(deadline.as_nanos().saturating_sub(1)),
@@ -126,12 +129,12 @@ impl<P: Explorable> Seat<P> {
         self.effects == other.effects && self.gate == other.gate && self.disk == other.disk
     }
 
-    /// How many records a crash could take.
+    /// The number of records that a crash could lose.
     pub(crate) fn unsynced(&self) -> usize {
         self.disk.unsynced()
     }
 
-    /// The timer runs out.
+    /// Fires the timer.
     pub(crate) fn wake(
         &mut self,
         disks: Disks,
@@ -141,14 +144,14 @@ impl<P: Explorable> Seat<P> {
         self.step(Input::Wake, disks, tape)
     }
 
-    /// A sync covers every record.
+    /// Completes an fsync of all records.
     pub(crate) fn sync(
         &mut self,
         disks: Disks,
         tape: &mut Tape,
     ) -> Result<Output<P>, ExploreError> {
         let mut output = Output::new();
-        let token = self.harden(&mut output, disks);
+        let token = self.make_durable(&mut output, disks);
         self.run(Input::Durable(token), disks, output, tape)
     }
 
@@ -174,7 +177,7 @@ impl<P: Explorable> Seat<P> {
             self.process.step(input, &mut cx);
             self.write(&mut output).map_err(|error| ExploreError::Contract { node, error })?;
             if disks.sync_at_once && self.disk.unsynced() > 0 {
-                next = Some(Input::Durable(self.harden(&mut output, disks)));
+                next = Some(Input::Durable(self.make_durable(&mut output, disks)));
             } else if self.deadline().is_some_and(|time| time <= self.clock) {
                 wakes += 1;
                 if wakes > WAKES_MAX {
@@ -186,7 +189,7 @@ impl<P: Explorable> Seat<P> {
         Ok(output)
     }
 
-    /// Carries out the effects of a step, as far as they may leave.
+    /// Applies the effects of a step that the durability barrier lets through.
     fn write(&mut self, output: &mut Output<P>) -> Result<(), transport::GateError> {
         for effect in self.effects.drain() {
             match self.gate.pass(effect)? {
@@ -201,13 +204,13 @@ impl<P: Explorable> Seat<P> {
         Ok(())
     }
 
-    /// Makes every record durable. What waited for them leaves.
-    fn harden(&mut self, output: &mut Output<P>, disks: Disks) -> Token {
+    /// Makes every record durable, and releases the effects that waited for them.
+    fn make_durable(&mut self, output: &mut Output<P>, disks: Disks) -> Token {
         while self.disk.sync_next().is_some() {}
         let token = self.disk.durable_to();
         self.gate.durable(token).for_each(|effect| output.add(effect));
         if !disks.keep_records {
-            // No recovery reads them, and two nodes that differ in them alone are one state.
+            // No recovery will read the records, so they must not distinguish states.
             self.disk = Disk::new();
         }
         token
@@ -226,8 +229,8 @@ impl<P: Explorable> Output<P> {
     }
 }
 
-// Derived, these would ask for messages, events and records that are themselves processes.
-impl<P: Explorable> Clone for Seat<P> {
+// Not derived, because that would put these bounds on the wrong types.
+impl<P: Explorable> Clone for LocalState<P> {
     fn clone(&self) -> Self {
         Self {
             node: self.node,
@@ -240,15 +243,15 @@ impl<P: Explorable> Clone for Seat<P> {
     }
 }
 
-impl<P: Explorable> PartialEq for Seat<P> {
+impl<P: Explorable> PartialEq for LocalState<P> {
     fn eq(&self, other: &Self) -> bool {
         self.clock == other.clock && self.is_but_for_its_clock(other)
     }
 }
 
-impl<P: Explorable> Eq for Seat<P> {}
+impl<P: Explorable> Eq for LocalState<P> {}
 
-impl<P: Explorable> Hash for Seat<P> {
+impl<P: Explorable> Hash for LocalState<P> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.node, self.clock).hash(state);
         (&self.effects, &self.gate, &self.disk).hash(state);

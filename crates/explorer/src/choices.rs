@@ -1,12 +1,12 @@
-//! The choices of a process during one step: each is written down, so that the others can be tried.
+//! Nondeterministic choices: records those of one step, so that the alternatives can be enumerated.
 
 use transport::Choose;
 
-/// Answers with the numbers of a script, and then with zeros.
+/// Returns the choices of a script, and then zeros.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tape {
     script: Vec<u64>,
-    /// From how many numbers each choice was made.
+    /// The number of alternatives of each choice made.
     pub(crate) drawn: Vec<u64>,
 }
 
@@ -15,7 +15,7 @@ impl Tape {
         Self { script, drawn: Vec::new() }
     }
 
-    /// The script of a step that first goes as this one, and then chooses `choice` at this place.
+    /// A script that follows this one up to index `at`, and then takes `choice`.
     pub(crate) fn branch(&self, at: usize, choice: u64) -> Vec<u64> {
         let mut script = self.script.clone();
         script.resize(at, 0);
@@ -23,7 +23,7 @@ impl Tape {
         script
     }
 
-    /// The choices that the process was given; none if each was the first one.
+    /// The scripted choices; empty if all were 0.
     pub(crate) fn into_script(self) -> Vec<u64> {
         self.script
     }

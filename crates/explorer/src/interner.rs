@@ -1,18 +1,18 @@
-//! Values by number: few states of nodes, and few messages, make up the many states of a cluster.
+//! Interning: many global states share a few node states and messages.
 
 use std::collections::HashMap;
 use std::hash::Hash;
 use std::ops::Index;
 use std::rc::Rc;
 
-/// Equal values have one number. Numbers count from zero, in the order in which values first came.
+/// Assigns equal values the same ID. IDs count from zero, in order of first appearance.
 #[derive(Debug)]
-pub(crate) struct Numbered<T> {
+pub(crate) struct Interner<T> {
     values: Vec<Rc<T>>,
     numbers: HashMap<Rc<T>, u32>,
 }
 
-impl<T: Eq + Hash> Numbered<T> {
+impl<T: Eq + Hash> Interner<T> {
     pub(crate) fn new() -> Self {
         Self { values: Vec::new(), numbers: HashMap::new() }
     }
@@ -34,7 +34,7 @@ impl<T: Eq + Hash> Numbered<T> {
     }
 }
 
-impl<T> Index<u32> for Numbered<T> {
+impl<T> Index<u32> for Interner<T> {
     type Output = T;
 
     fn index(&self, number: u32) -> &T {

@@ -1,17 +1,19 @@
-//! Runs that never end: a state from which no state at rest can be reached.
+//! Livelock detection: finds a state from which no quiescent state is reachable.
 //!
-//! Going backwards over the states, each one is marked that is at rest, or leads to a marked one. Most ways lead forwards, so
-//! one or two rounds mark nearly all. A lost or repeated message and a crash are no way to an end, because nothing makes
-//! them happen. A state in which only the budget stops a timer or a pause is marked too: what follows is not known.
+//! A fixpoint iteration marks each state that is quiescent or has a marked successor. It runs in
+//! reverse search order, so one or two passes mark nearly all. Faults do not count as transitions
+//! here, because they need not happen. A state whose timeout or pause is blocked only by its budget
+//! is also marked, because its successors are unknown.
 
 use crate::moves::Moves;
-use crate::seen::Seen;
+use crate::visited::Visited;
 use crate::{Clients, Explorable, ExploreError};
 
-/// The first state from which no end can be reached; `Err(())` if the caller stopped the search for it.
-pub(crate) fn find_endless<P: Explorable, C: Clients<P>>(
+/// The first state from which no quiescent state is reachable; `Err(())` if the caller stopped the
+/// search.
+pub(crate) fn find_livelock<P: Explorable, C: Clients<P>>(
     moves: &mut Moves<P, C>,
-    seen: &Seen,
+    seen: &Visited,
     goes_on: &mut dyn FnMut() -> bool,
 ) -> Result<Result<Option<usize>, ()>, ExploreError> {
     let mut ends = vec![false; seen.len()];

@@ -1,19 +1,19 @@
-//! The states seen so far: each is a short list of numbers, and knows the state from which it was first reached.
+//! The visited set: every state as a short list of IDs, with its parent in the search.
 //!
-//! States are compared, not only their hashes: no two of them are ever taken for one. Their order is that of a breadth-first
-//! search, so this list is also the queue of the search.
+//! States are compared in full, so hash collisions cannot hide one. They are stored in
+//! breadth-first order, so the list is also the search queue.
 
 #[derive(Debug)]
-pub(crate) struct Seen {
+pub(crate) struct Visited {
     words: Vec<u32>,
     /// Where each state ends in `words`.
     ends: Vec<u32>,
     parents: Vec<u32>,
-    /// An open-addressing table of places plus one, at most two thirds full. Zero is empty.
+    /// An open-addressing table of state indexes plus one, at most two thirds full. Zero is empty.
     slots: Vec<u32>,
 }
 
-impl Seen {
+impl Visited {
     pub(crate) fn new() -> Self {
         Self { words: Vec::new(), ends: Vec::new(), parents: Vec::new(), slots: vec![0; 1024] }
     }
@@ -32,7 +32,7 @@ impl Seen {
         self.parents[place] as usize
     }
 
-    /// Whether the numbers of another state still fit.
+    /// Whether another state of this length fits.
     pub(crate) fn has_room(&self, words: usize) -> bool {
         self.words.len() + words < u32::MAX as usize
     }
@@ -95,7 +95,7 @@ mod tests {
 
     #[test]
     fn a_state_is_seen_once_and_keeps_its_place_as_the_table_grows() {
-        let mut seen = Seen::new();
+        let mut seen = Visited::new();
         let state = |number: u32| vec![number % 7; number as usize % 5 + 1];
         for number in 0..10_000 {
             seen.insert(&state(number), 0);

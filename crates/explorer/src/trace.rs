@@ -1,4 +1,4 @@
-//! The way to a state, as a story that people can read.
+//! Traces: the path to a state, reconstructed as readable steps.
 
 use core::fmt::{self, Debug, Display};
 use std::collections::HashMap;
@@ -7,34 +7,35 @@ use transport::{Envelope, NodeId};
 
 use crate::Explorable;
 use crate::moves::{Move, Moves, Turn};
-use crate::seen::Seen;
+use crate::visited::Visited;
 use crate::{Clients, ExploreError};
 
-/// One thing that happened, and what came of it.
+/// One step of a trace: its cause and its effects.
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct Happening<P: Explorable> {
-    /// The beginning.
+    /// The input or fault that caused the step.
     pub cause: Cause<P>,
-    /// Whether much time had passed at the node since its last step.
+    /// Whether a [pause](crate::Explorer::with_pauses) preceded the step.
     pub is_late: bool,
-    /// The choices that the process was given. After them, and if there are none, each was the first one.
+    /// The results of the process's nondeterministic choices. Any further choices were 0.
     pub choices: Vec<u64>,
-    /// The messages that the node then sent.
+    /// The messages that the node sent.
     pub sent: Vec<Envelope<P::Message>>,
-    /// The events that its client then received.
+    /// The events that the node emitted.
     pub events: Vec<P::Event>,
-    /// The state of the node after the step. `None` if a message was lost, because no node took a step.
+    /// The state of the node after the step. `None` if a message was lost, because no node took a
+    /// step.
     pub process: Option<P>,
-    /// The other moves that were possible here, each with its effects. Their own list is empty.
+    /// The other enabled steps, with their effects. Their own `others` are empty.
     pub others: Vec<Self>,
 }
 
-/// Why a node took a step.
+/// The input or fault that caused a step.
 #[derive(Clone)]
 #[non_exhaustive]
 pub enum Cause<P: Explorable> {
-    /// The client of a node asked something.
+    /// A client request arrived.
     Request {
         /// The node.
         node: NodeId,
@@ -43,7 +44,7 @@ pub enum Cause<P: Explorable> {
     },
     /// A message arrived.
     Message(Envelope<P::Message>),
-    /// A message arrived, and will arrive again.
+    /// A message arrived, and a duplicate remains in flight.
     Repeated(Envelope<P::Message>),
     /// A message was lost.
     Lost(Envelope<P::Message>),
@@ -52,7 +53,7 @@ pub enum Cause<P: Explorable> {
         /// The node.
         node: NodeId,
     },
-    /// The timer of a node ran out.
+    /// A node's timer fired.
     Woke {
         /// The node.
         node: NodeId,
@@ -78,12 +79,12 @@ impl<P: Explorable> Happening<P> {
             choices: outcome.map_or(vec![], |outcome| steps.choices(outcome).to_vec()),
             sent: sent.iter().map(|it| steps.messages[*it].clone()).collect(),
             events: heard.iter().map(|it| steps.events[*it].1.clone()).collect(),
-            process: outcome.map(|outcome| steps.seats[outcome.seat].process.clone()),
+            process: outcome.map(|outcome| steps.locals[outcome.local].process.clone()),
             others: Vec::new(),
         }
     }
 
-    /// The same, with everything else that could happen in this state and would change it.
+    /// Like `new`, with all other enabled steps that change the state.
     fn among<C: Clients<P>>(
         moves: &mut Moves<P, C>,
         state: &[u32],
@@ -126,40 +127,40 @@ impl<P: Explorable> Cause<P> {
                 let clients = moves.clients(state);
                 let (place, request) = moves.steps.offers(clients)[offer];
                 Self::Request {
-                    node: moves.steps.crew.ids[usize::from(place)],
+                    node: moves.steps.setup.ids[usize::from(place)],
                     request: moves.steps.requests[request].clone(),
                 }
             }
             Move::Deliver { at } => Self::Message(message(moves, at)),
             Move::Repeat { at } => Self::Repeated(message(moves, at)),
             Move::Lose { at } => Self::Lost(message(moves, at)),
-            Move::Sync { place } => Self::Synced { node: moves.steps.crew.ids[place] },
-            Move::Wake { place } => Self::Woke { node: moves.steps.crew.ids[place] },
+            Move::Sync { place } => Self::Synced { node: moves.steps.setup.ids[place] },
+            Move::Wake { place } => Self::Woke { node: moves.steps.setup.ids[place] },
             Move::Crash { place, lost } => {
-                Self::Crashed { node: moves.steps.crew.ids[place], lost }
+                Self::Crashed { node: moves.steps.setup.ids[place], lost }
             }
         }
     }
 }
 
-/// The nodes at the beginning of the way to the state at `place`.
+/// The initial node states of the path to the state with index `place`.
 pub(crate) fn start<P: Explorable, C: Clients<P>>(
     moves: &Moves<P, C>,
-    seen: &Seen,
+    seen: &Visited,
     mut place: usize,
 ) -> Vec<(NodeId, P)> {
     while seen.parent(place) != place {
         place = seen.parent(place);
     }
-    let (crew, seats) = (&moves.steps.crew, &moves.steps.seats);
-    let nodes = crew.ids.iter().zip(seen.state(place));
-    nodes.map(|(id, seat)| (*id, seats[*seat].process.clone())).collect()
+    let (setup, locals) = (&moves.steps.setup, &moves.steps.locals);
+    let nodes = setup.ids.iter().zip(seen.state(place));
+    nodes.map(|(id, local)| (*id, locals[*local].process.clone())).collect()
 }
 
-/// The shortest way from the start to the state at `place`, and then this turn.
+/// The shortest path to the state with index `place`, followed by `last`.
 pub(crate) fn way<P: Explorable, C: Clients<P>>(
     moves: &mut Moves<P, C>,
-    seen: &Seen,
+    seen: &Visited,
     mut place: usize,
     last: Option<Turn>,
 ) -> Result<Vec<Happening<P>>, ExploreError> {
@@ -185,14 +186,14 @@ pub(crate) fn way<P: Explorable, C: Clients<P>>(
     Ok(way)
 }
 
-/// Goes on from a state from which no end can be reached, until a state comes again. Returns the place in `way` from which on
-/// the steps repeat.
-pub(crate) fn way_on<P: Explorable, C: Clients<P>>(
+/// Extends a trace from a livelocked state until a state repeats. Returns the index at which the
+/// cycle starts.
+pub(crate) fn extend_to_cycle<P: Explorable, C: Clients<P>>(
     moves: &mut Moves<P, C>,
     state: &[u32],
     way: &mut Vec<Happening<P>>,
 ) -> Result<Option<usize>, ExploreError> {
-    /// A longer lap helps no reader.
+    /// A longer cycle would be unreadable.
     const STEPS_MAX: usize = 1_000;
     let (mut state, mut turns, mut after) = (state.to_vec(), Vec::new(), Vec::new());
     let mut visited = HashMap::new();
