@@ -7,8 +7,8 @@
 //!
 //! 1. *Partition.* All messages between the sides are lost.
 //! 2. *Run G1 alone*, with G2 frozen: `a` issues the update. No response means **unavailable**.
-//! 3. *Run G2 alone*, with G1 frozen: `b` issues the observation, after the update's return time
-//!    plus the settling time. No response means **unavailable**.
+//! 3. *Run G2 alone*, with G1 frozen: `b` issues the *observation*, such as a read. It starts
+//!    `Settings::settle_ns` after the update returned. No response means **unavailable**.
 //! 4. *Splice*: run both sides together, with both operations at the same times as before. Neither
 //!    side can detect the other, so every node must take the same steps as before. If not, the
 //!    process is nondeterministic and there is no verdict.
@@ -19,7 +19,7 @@
 //! the cost is linear in the number of cases.
 //!
 //! A *control* is the same procedure in a setting where the theorem does not apply. A witness there
-//! indicates a bug in the subject or in the adversary.
+//! indicates a bug in the `Subject` implementation or in the adversary.
 
 use alloc::boxed::Box;
 use alloc::vec;
@@ -185,17 +185,17 @@ pub enum ControlKind {
 }
 
 impl<'s, S: Subject> Adversary<'s, S> {
-    /// Starts a connected cluster, and runs it until it is steady.
+    /// Starts a connected cluster, and runs it until it reaches a steady state.
     ///
     /// # Errors
     ///
-    /// The cluster does not become steady, or exceeds a limit.
+    /// The cluster does not reach a steady state, or exceeds a limit.
     pub fn new(subject: &'s S, settings: &Settings) -> Result<Self, CapError> {
         let base = Laboratory::steady(subject, settings)?;
         Ok(Self { base })
     }
 
-    /// The steady cluster.
+    /// The connected cluster in its steady state, from which all runs start.
     #[must_use]
     pub const fn base(&self) -> &Laboratory<'s, S> {
         &self.base

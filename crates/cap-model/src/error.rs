@@ -77,7 +77,7 @@ pub enum CapError {
         /// The limit.
         in_flight_max: usize,
     },
-    /// The connected cluster did not become steady in time.
+    /// The connected cluster did not reach a steady state in time.
     #[error("not steady after {waited_ns} ns connected: {detail}")]
     NotSteady {
         /// The time for which it was watched.

@@ -5,10 +5,11 @@
 //! 1. Each node has a sticky client, which uses only that node. So a side on which only the leader
 //!    responds is reported as leader-bound, although a client that tries all nodes would find the
 //!    leader.
-//! 2. Each trial starts from a clone of the steady cluster, partitioned into the shape.
+//! 2. Each trial starts from a clone of the cluster in its steady state, and fails the links that
+//!    the shape excludes.
 //! 3. For each pair of nodes that responded, an update at one is followed immediately by an
-//!    observation at the other. If that is not linearizable, the observation is repeated after the
-//!    settling time.
+//!    observation (such as a read) at the other. If that is not linearizable, the observation is
+//!    repeated after `Settings::settle_ns`, which gives the update time to propagate.
 //! 4. If it is linearizable, the pair is repeated with messages to the observer delayed. With
 //!    uniform delays, even a node outside the write quorum would have the update by the time it
 //!    returns.

@@ -7,15 +7,16 @@
 //!
 //! # Under a partition
 //!
-//! For every split into two sides, a client at each node issues both operations to the nodes on its
-//! side. Each update and observation that completed on opposite sides are spliced into one history,
-//! which is checked for linearizability.
+//! The system under test has two operations: an *update*, such as a write, and an *observation*,
+//! such as a read. For every split into two sides, a client at each node issues both to the nodes
+//! on its side. Each completed update is paired with each completed observation on the other side,
+//! and the history of the pair is checked for linearizability.
 //!
 //! | result | class |
 //! |---|---|
-//! | the operation is *blamed* for a non-linearizable history | `PA`, with that history |
+//! | the operation is *blamed* for a non-linearizable history (see below) | `PA`, with that history |
 //! | otherwise, some client got no response | `PC`, with that request |
-//! | otherwise (the other operation bears the whole cost) | `PA`, with nothing given up |
+//! | otherwise: only the other operation loses consistency or availability | `PA`, without a witness |
 //!
 //! For an update at `a` and an observation at `b`, an operation is blamed if it is available at
 //! both `a` **and** `b`. Rejecting it on one side would have avoided the violation. If neither is
@@ -23,14 +24,14 @@
 //! with three replicas, W = 2 and R = 1 make reads `PA` and writes `PC`, while W = 1 and R = 2 give
 //! the reverse.
 //!
-//! An operation that is blamed and also unavailable somewhere *gives up both*, and its claim says
-//! so.
+//! If a blamed operation is also unavailable to some client, it is reported as giving up both
+//! consistency and availability.
 //!
 //! # Without a partition
 //!
-//! Delays are injected between zones. A client's *delay sensitivity* is the slope of its latency
-//! over the injected delay. The median client determines the class, and the maximum slope is
-//! reported too.
+//! Delays are injected between zones. A client's *delay sensitivity* is a slope: the increase in
+//! its latency divided by the increase in delay. The median client determines the class, and the
+//! maximum slope is reported too.
 //!
 //! | slope | class | in Kleppmann's notation |
 //! |---|---|---|
@@ -40,14 +41,15 @@
 //!
 //! # Validation
 //!
-//! 1. *Every claim is confirmed, or lists its [`Doubt`]s.* A violating history is rechecked and
-//!    reproduced on a fresh cluster. An unanswered request is repeated with twice the timeout. No
-//!    claim is confirmed if a control yields a witness.
+//! 1. *Every class is confirmed, or lists the checks that it failed* as [`Doubt`]s. A violating
+//!    history is rechecked and reproduced on a fresh cluster. An unanswered request is repeated
+//!    with twice the timeout. No class is confirmed if a control experiment (a run to which the
+//!    theorem does not apply) yields a witness.
 //! 2. *A slope needs at least two delays*, because one measurement cannot distinguish a timer from
 //!    network latency.
 //! 3. *Results are checked against the lower bound* of Lipton and Sandberg (1988) and Attiya and
-//!    Welch (1994): if reads see all completed writes, the two slopes add up to at least 1. A lower
-//!    sum without a violation is a doubt.
+//!    Welch (1994): if reads see all completed writes, the two slopes add up to at least 1. If the
+//!    sum is lower and no violation was found, the class is not confirmed.
 //! 4. *The client's round trip counts.* A response from a node other than the client's own adds one
 //!    delay in each direction.
 //!
@@ -81,7 +83,7 @@ use objects::Model;
 
 use crate::{Adversary, CapError, Operation, Settings, Subject};
 
-/// The PACELC classification of both operations of a subject.
+/// The PACELC classification of both operations of a system under test.
 ///
 /// ```
 /// use cap_model::pacelc::{Injection, derive};
@@ -105,7 +107,7 @@ pub struct Derivation<M: Model> {
     pub claims: [Claim<M>; 2],
     /// The number of control experiments.
     pub controls: usize,
-    /// The number of controls with a witness. If there is one, no claim is confirmed.
+    /// The number of control experiments with a witness. If there is one, no class is confirmed.
     pub controls_refuted: usize,
 }
 
@@ -175,14 +177,14 @@ pub fn derive<S: Subject>(
 }
 
 impl<M: Model> Derivation<M> {
-    /// The claim about an operation; `None` for a preparation.
+    /// The classification of an operation; `None` for a preparation.
     #[must_use]
     pub fn claim(&self, operation: Operation) -> Option<&Claim<M>> {
         self.claims.iter().find(|claim| claim.operation == operation)
     }
 }
 
-/// One line for each claim, with its evidence and doubts.
+/// One line for each operation, with its class, evidence and validation failures.
 impl<M: Model> fmt::Display for Derivation<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [update, observe] = &self.claims;

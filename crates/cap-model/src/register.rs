@@ -1,4 +1,4 @@
-//! A ready-made subject for stores with reads and writes.
+//! Adapter that describes a read/write store as a system under test.
 
 use alloc::boxed::Box;
 use core::fmt::{self, Debug};

@@ -8,7 +8,7 @@
 /// | `durable_delay_ns` | 0 | to include the cost of a disk |
 /// | `horizon_ns` | 5 s | a protocol that needs longer to recover |
 /// | `settle_ns` | 2 s | a protocol that needs longer to spread an update |
-/// | `warm_up_max_ns` | 20 s | a protocol that needs longer to become steady |
+/// | `warm_up_max_ns` | 20 s | a protocol that needs longer to reach a steady state |
 /// | `patience_ns` | 500 ms | clients that try the next node sooner, or later |
 /// | `pause_ns` | 20 ms | clients that wait longer after a rejection |
 /// | `events_max` | 1,000,000 | runs that take more steps |
@@ -31,7 +31,7 @@ pub struct Settings {
     /// The *settling time* between the return of the update and the observation. A connected
     /// cluster must propagate an update within this time.
     pub settle_ns: u64,
-    /// The longest time that the connected cluster may take to become steady.
+    /// The longest time that the connected cluster may take to reach a steady state.
     pub warm_up_max_ns: u64,
     /// The time that a client waits for a node before it asks the next one too.
     pub patience_ns: u64,

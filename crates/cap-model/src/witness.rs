@@ -156,7 +156,7 @@ impl<O> Answered<O> {
 pub struct Splice<M: Model> {
     /// The update.
     pub update: Answered<M::Output>,
-    /// The observation, asked after the update had returned.
+    /// The observation, issued after the update had returned.
     pub observe: Answered<M::Output>,
     /// Both, as the checker read them.
     pub history: Vec<Recorded<M::Input, M::Output>>,

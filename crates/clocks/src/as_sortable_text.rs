@@ -1,8 +1,9 @@
 //! Serializes an HLC timestamp as sortable text: `#[serde(with = "clocks::as_sortable_text")]`.
 //!
-//! The text has a fixed width of 21 bytes, as `format!("{stamp:#}")` prints it. Use it where stamps
-//! are compared as strings: in JavaScript, in a text column of SQL, in file names. The shorter text
-//! of [`as_text`](crate::as_text) does not sort, because `"1020+10"` comes before `"1020+2"`.
+//! The text has a fixed width of 21 bytes, as `format!("{stamp:#}")` prints it. Use it where
+//! timestamps are compared as strings: in JavaScript, in a text column of SQL, in file names. The
+//! shorter text of [`as_text`](crate::as_text) does not sort, because `"1020+10"` comes before
+//! `"1020+2"`.
 //!
 //! Deserialization accepts both text forms and the number. Binary formats use the number.
 //!

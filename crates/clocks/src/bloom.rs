@@ -10,8 +10,11 @@
 //!
 //! So "concurrent" is certain, while "before" may be a false positive.
 //!
-//! Invariants: counters never decrease; `m` and `k` are constant; a failed operation changes
-//! nothing; all clocks of a system share `m`, `k` and the hash function, which test vectors pin.
+//! Invariants:
+//! - counters never decrease;
+//! - `m` and `k` are constant;
+//! - a failed operation changes nothing;
+//! - all clocks of a system share `m`, `k` and the hash function, which test vectors pin.
 
 mod hash;
 mod probability;

@@ -1,18 +1,24 @@
 //! Causal broadcast: a buffer that delivers messages in causal order.
 //!
 //! The algorithm is CBCAST (Birman, Schiper and Stephenson 1991, section 5.1):
-//! - entry `i` of a stamp counts the messages sent by `i`; receive events are not counted;
+//! - entry `i` of a timestamp counts the messages sent by `i`; receive events are not counted;
 //! - a sender increments its own entry, and stamps the message with its clock of delivered
 //!   messages;
-//! - a message from `j` is delivered when it is the next from `j` and no other entry of its stamp
-//!   exceeds the delivered count. Until then it is held.
+//! - a message from `j` is delivered when it is the next from `j` and no other entry of its
+//!   timestamp exceeds the delivered count. Until then it is held.
 //!
-//! A held message waits for one missing dependency at a time. It is re-examined only when that
-//! dependency arrives, so at most once per actor, and its stamp is scanned once in total.
+//! A held message waits for one missing dependency at a time, and is re-examined only when that
+//! dependency arrives. It is therefore examined at most once per actor, and its timestamp is
+//! scanned once in total.
 //!
-//! Invariants: `delivered` ≤ `scheduled`, and the ready messages are exactly those in between; no
-//! two buffered messages have the same dot; a held message waits for an event beyond `scheduled`;
-//! the number of messages is bounded.
+//! A message is *ready* if it can be delivered but the application has not taken it yet. The clock
+//! `delivered` counts the delivered messages, and `scheduled` also counts the ready ones.
+//!
+//! Invariants:
+//! - `delivered` ≤ `scheduled`, and the ready messages are exactly those in between.
+//! - No two buffered messages have the same sender and sequence number.
+//! - A held message waits for a message that `scheduled` does not count.
+//! - The number of buffered messages is bounded.
 
 use alloc::vec::Vec;
 
@@ -35,23 +41,23 @@ use index::Index;
 /// the messages to request, [`discard`](Self::discard) drops an undeliverable message, and
 /// [`advance`](Self::advance) skips ahead after a state transfer.
 ///
-/// **Stamps** must come from [`send`](Self::send) in the same group, and every message must go to
-/// every member. Entries count sent messages only. A stamp that went through
+/// **Timestamps** must come from [`send`](Self::send) in the same group, and every message must go
+/// to every member. Entries count sent messages only. A timestamp that went through
 /// [`VectorClock::receive`] counts more, and is never delivered. Slots are valid for one epoch.
 ///
 /// **Bounds.** At most `messages_max` messages are held. At that limit, the buffer accepts only an
 /// immediately deliverable message, and only if no other message is ready, so pop the ready ones
-/// first. Each message counts once, regardless of its stamp.
+/// first. Each message counts once, regardless of its timestamp.
 ///
 /// **Recovery.** [`ClockError::BufferFull`] identifies a message to fetch before the rejected one.
-/// If stamps are honest and those messages are available, fetching only them guarantees progress,
-/// even with a `messages_max` of 0: a chain of rejections is shorter than the number of slots, and
-/// ends in a delivery. All held messages are therefore eventually delivered, and a rejected message
-/// is eventually accepted when offered again.
+/// If timestamps are honest and those messages are available, fetching only them guarantees
+/// progress, even with a `messages_max` of 0: a chain of rejections is shorter than the number of
+/// slots, and ends in a delivery. All held messages are therefore eventually delivered, and a
+/// rejected message is eventually accepted when offered again.
 ///
 /// **Trust.** If two messages have the same sender and sequence number, the first wins. The buffer
-/// rejects stamps of another epoch or width, and stamps that count messages that this actor never
-/// sent. The latter indicates that this actor has lost its state, and must continue as a new
+/// rejects timestamps of another epoch or width, and timestamps that count messages that this actor
+/// never sent. The latter indicates that this actor has lost its state, and must continue as a new
 /// incarnation ([`Actor`](crate::Actor)). A dishonest peer can still block its own messages, and
 /// those of actors that depend on them. It can also fill the buffer, but messages that arrive in
 /// order still pass, and [`held`](Self::held) shows which ones to discard.
@@ -68,8 +74,8 @@ use index::Index;
 /// size. A message that is far ahead, or waits for one that is, costs an additional O(log held).
 /// The threshold for "far" grows with `messages_max`.
 ///
-/// Space: about 100 bytes plus the stamp per held message. Preallocated: 48 bytes per slot, and up
-/// to 32 bytes per unit of `messages_max`, capped at 2 MiB.
+/// Space: about 100 bytes plus the timestamp per held message. Preallocated: 48 bytes per slot, and
+/// up to 32 bytes per unit of `messages_max`, capped at 2 MiB.
 ///
 /// Source: Birman, Schiper and Stephenson, "Lightweight Causal and Atomic Group Multicast" (1991).
 /// The flush: Birman and Joseph, "Exploiting Virtual Synchrony in Distributed Systems" (1987).
@@ -172,7 +178,7 @@ impl<M> CausalBuffer<M> {
         })
     }
 
-    /// Records a broadcast, and returns the stamp to clone into the message. O(1).
+    /// Records a broadcast, and returns the timestamp to clone into the message. O(1).
     ///
     /// The message counts as locally delivered at once.
     ///
@@ -198,7 +204,7 @@ impl<M> CausalBuffer<M> {
     /// # Errors
     ///
     /// [`ClockError::EpochMismatch`]; [`ClockError::WidthMismatch`]; [`ClockError::UnknownSlot`];
-    /// [`ClockError::NoEvent`] if the stamp counts no message of `from`;
+    /// [`ClockError::NoEvent`] if the timestamp counts no message of `from`;
     /// [`ClockError::UnsentMessage`] if it counts messages that this actor has not sent;
     /// [`ClockError::BufferFull`], which names the message to fetch first. The message is returned.
     ///
@@ -495,8 +501,8 @@ impl<M> CausalBuffer<M> {
     /// buffered.
     ///
     /// Among the next messages of all needed actors, one is causally minimal. It would be
-    /// deliverable, so it cannot be held in the buffer. Such a message therefore exists if stamps
-    /// are honest, and its own dependencies come from fewer actors.
+    /// deliverable, so it cannot be held in the buffer. Such a message therefore exists if
+    /// timestamps are honest, and its own dependencies come from fewer actors.
     fn first_needed(&self, from: usize, stamp: &[u64]) -> Option<Dot<usize>> {
         let entries = stamp.iter().zip(self.scheduled.as_slice()).enumerate();
         let needed = entries.filter(|&(slot, (&counter, &known))| {
@@ -596,8 +602,8 @@ enum Judgement {
     },
 }
 
-/// The number of entries of a stamp above the known ones: 1, the sender's own, for a message that
-/// can be delivered. Without a branch per entry.
+/// The number of entries of a timestamp above the known ones: 1, the sender's own, for a message
+/// that can be delivered. Without a branch per entry.
 fn unknown_count(stamp: &[u64], known: &[u64]) -> u64 {
     let entries = stamp.iter().zip(known);
     entries.map(|(stamp, known)| u64::from(stamp > known)).sum()

@@ -9,7 +9,7 @@
 //! Rules:
 //! - `(d, v) < (e, w)` if and only if `w` contains `d`, because a history that contains an event
 //!   also contains its past;
-//! - two stamps with the same dot are the same event.
+//! - two timestamps with the same dot are the same event.
 //!
 //! Invariant: the dot is not in its own past.
 
@@ -22,9 +22,9 @@ use crate::{Causality, ClockError, Dot, Refused, VersionVector, kernel};
 /// A dotted version vector: the dot of one event, and the version vector of its past.
 ///
 /// A comparison needs only one lookup per dot, because a dot represents its event's entire history.
-/// This requires that each dot is assigned once and each past is complete. If two stamps contain
-/// each other's event, at least one is forged. They then compare as concurrent, so that neither
-/// replaces the other.
+/// This requires that each dot is assigned once and each past is complete. If two timestamps
+/// contain each other's event, at least one is forged. They then compare as concurrent, so that
+/// neither replaces the other.
 ///
 /// Equality, order and hash are those of the event, which its dot identifies.
 ///
@@ -59,7 +59,7 @@ pub struct DottedVersionVector<A> {
 }
 
 impl<A: Ord + Clone> DottedVersionVector<A> {
-    /// Creates the stamp of the event `dot` with the causal past `past`. O(log entries).
+    /// Creates the timestamp of the event `dot` with the causal past `past`. O(log entries).
     ///
     /// # Errors
     ///
@@ -126,7 +126,7 @@ impl<A: Ord + Clone> DottedVersionVector<A> {
         }
     }
 
-    /// Joins the siblings of a replica into a version vector: the context of a client that read
+    /// Merges the siblings of a replica into a version vector: the context of a client that read
     /// them all.
     ///
     /// This fills any gap below a dot, which is sound because a replica has stored or overwritten

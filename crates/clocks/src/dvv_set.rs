@@ -10,9 +10,12 @@
 //! - A merge takes the larger `n` and the larger `n - |l|`, so a value overwritten on either side
 //!   is dropped. A merge is therefore a join, and a removed value never reappears.
 //!
-//! Invariants: entries are in strictly increasing order of their actors; `n` is not 0; `|l|` is at
-//! most `n`; there are at most [`DvvSet::ACTORS_MAX`] entries and [`DvvSet::SIBLINGS_MAX`] values;
-//! a failed operation changes nothing.
+//! Invariants:
+//! - entries are in strictly increasing order of their actors;
+//! - `n` is not 0;
+//! - `|l|` is at most `n`;
+//! - there are at most [`DvvSet::ACTORS_MAX`] entries and [`DvvSet::SIBLINGS_MAX`] values;
+//! - a failed operation changes nothing.
 
 mod context;
 mod entry;
@@ -526,7 +529,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
         outcome
     }
 
-    /// Joins the entries, in actor order, into the local ones. The values of an entry are copied by
+    /// Merges the entries, in actor order, into the local ones. The values of an entry are copied by
     /// `copy`. Always true, for "changed".
     fn absorb<'a>(
         &mut self,

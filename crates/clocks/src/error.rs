@@ -27,7 +27,7 @@ pub enum ClockError {
     },
     /// An HLC timestamp exceeds the reserved bound. Persist and reserve a new bound.
     BeyondReserve {
-        /// The stamp that would be needed, or was issued already.
+        /// The timestamp that would be needed, or was issued already.
         stamp: HlcStamp,
         /// The bound.
         reserved: HlcStamp,
@@ -82,7 +82,7 @@ pub enum ClockError {
     },
     /// The epoch would overflow 64 bits.
     EpochExhausted,
-    /// A clock or stamp must have exactly the width of the other operand.
+    /// A clock or timestamp must have exactly the width of the other operand.
     WidthMismatch {
         /// The width of `self`.
         own: usize,
@@ -112,12 +112,12 @@ pub enum ClockError {
         /// How many events the actor had.
         last: u64,
     },
-    /// The sender's entry in a message's stamp is zero.
+    /// The sender's entry in a message's timestamp is zero.
     NoEvent {
         /// The sender's slot.
         slot: usize,
     },
-    /// A stamp counts a message that this actor never sent, or sent before it lost its state.
+    /// A timestamp counts a message that this actor never sent, or sent before it lost its state.
     UnsentMessage {
         /// The message's number.
         counter: u64,
@@ -129,8 +129,8 @@ pub enum ClockError {
         /// The maximum.
         messages_max: u32,
         /// The missing dependency to fetch next. `None` if the message only lacks space, or if its
-        /// next dependencies are all buffered and wait for each other, which only forged stamps can
-        /// cause.
+        /// next dependencies are all buffered and wait for each other, which only forged timestamps
+        /// can cause.
         needs: Option<Dot<usize>>,
     },
     /// The clock lacks events that precede the delta.
@@ -206,7 +206,7 @@ pub enum ClockError {
         /// The number of its base.
         base: u64,
     },
-    /// Two frames with the same number carry different stamps: the sender has lost its state.
+    /// Two frames with the same number carry different timestamps: the sender has lost its state.
     FrameConflict {
         /// The number.
         frame: u64,

@@ -2,13 +2,17 @@
 //!
 //! The algorithm is figure 5 of Kulkarni, Demirbas, Madappa, Avva and Leone (2014). The physical
 //! and logical parts are packed into one integer, which reduces its cases to a maximum:
-//! - tick and send: the successor of the last stamp, or the start of the current millisecond if
+//! - tick and send: the successor of the last timestamp, or the start of the current millisecond if
 //!   that is greater;
-//! - receive: the same, but also above the message's stamp.
+//! - receive: the same, but also above the message's timestamp.
 //!
 //! The caller passes in the wall time, in milliseconds since the Unix epoch. It may stall or jump
-//! back. Invariants: every stamp exceeds all stamps issued or accepted before; no stamp exceeds the
-//! reserved bound; a failed operation changes nothing.
+//! back.
+//!
+//! Invariants:
+//! - every timestamp exceeds all timestamps issued or accepted before;
+//! - no timestamp exceeds the reserved bound;
+//! - a failed operation changes nothing.
 
 #[cfg(target_has_atomic = "64")]
 mod atomic;
@@ -25,34 +29,35 @@ use crate::ClockError;
 /// A hybrid logical clock. The caller passes in the time of the wall clock.
 ///
 /// If event `a` happened before event `b`, then `stamp(a) < stamp(b)`. The converse does not hold:
-/// a smaller stamp may belong to a concurrent event. A stamp also approximates wall time, as
-/// accurately as the worst clock among the communicating nodes.
+/// a smaller timestamp may belong to a concurrent event. A timestamp also approximates wall time,
+/// as accurately as the worst clock among the communicating nodes.
 ///
-/// **Drift.** A stamp can be ahead of `now` for three reasons: a peer's wall clock is ahead, which
-/// the [`DriftPolicy`] bounds; the local wall clock jumped back; or the logical counter carried,
-/// which adds one millisecond per 65,536 events. [`ahead_ms`](Self::ahead_ms) reports the total.
-/// Drift never prevents issuing a stamp, so a process survives a suspend or a clock reset.
+/// **Drift.** A timestamp can be ahead of `now` for three reasons: a peer's wall clock is ahead,
+/// which the [`DriftPolicy`] bounds; the local wall clock jumped back; or the logical counter
+/// carried, which adds one millisecond per 65,536 events. [`ahead_ms`](Self::ahead_ms) reports the
+/// total. Drift never prevents issuing a timestamp, so a process survives a suspend or a clock
+/// reset.
 ///
 /// **A malicious peer** can advance the clock to `now` plus the bound, but cannot ratchet it
-/// further: each received stamp, including any carry, is checked against `now` rather than the last
-/// stamp. Two effects remain. Every receive is an event, and a peer may advance the logical counter
-/// through the first half of its range. So beyond the bound, advancing by a millisecond takes at
-/// least 32,768 events instead of 65,536.
+/// further: each received timestamp, including any carry, is checked against `now` rather than the
+/// last timestamp. Two effects remain. Every receive is an event, and a peer may advance the
+/// logical counter through the first half of its range. So beyond the bound, advancing by a
+/// millisecond takes at least 32,768 events instead of 65,536.
 ///
 /// **After a fast wall clock is corrected**, the clocks that followed it stay ahead until `now`
-/// catches up, and keep issuing stamps. Each accepts stamps from before its last millisecond or
-/// from the first half of it, and [`DriftPolicy::Reject`] rejects later ones. An operator who
-/// cannot wait has two options with [`set_policy`](Self::set_policy):
+/// catches up, and keep issuing timestamps. Each accepts timestamps from before its last
+/// millisecond or from the first half of it, and [`DriftPolicy::Reject`] rejects later ones. An
+/// operator who cannot wait has two options with [`set_policy`](Self::set_policy):
 ///
 /// - Use [`DriftPolicy::Clamp`], which gives up the ordering with respect to those messages.
 /// - Temporarily raise the bound above the largest [`ahead_ms`](Self::ahead_ms). This preserves
 ///   ordering, but lets a malicious peer advance the clock that far.
 ///
-/// **Restarts.** A clock that forgets its last stamp may reissue it if the wall clock has jumped
-/// back. To prevent this, persist an upper bound and [reserve](Self::reserve_until) stamps up to
-/// it. After a restart, [`restore`](Self::restore) continues above that bound. This needs an
-/// occasional write instead of one per stamp. The clock has no serde implementation, so that it
-/// cannot be restored without this check.
+/// **Restarts.** A clock that forgets its last timestamp may reissue it if the wall clock has
+/// jumped back. To prevent this, persist an upper bound and [reserve](Self::reserve_until)
+/// timestamps up to it. After a restart, [`restore`](Self::restore) continues above that bound.
+/// This needs an occasional write instead of one per timestamp. The clock has no serde
+/// implementation, so that it cannot be restored without this check.
 ///
 /// All operations are O(1). Space: 32 bytes. The clock is not `Copy`, so that a copy cannot be
 /// advanced by accident. To share it between threads, use [`AtomicHlc`].
@@ -77,7 +82,7 @@ use crate::ClockError;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hlc {
     last: HlcStamp,
-    /// The upper bound for issued stamps, or `HlcStamp::MAX` if reservations are not used.
+    /// The upper bound for issued timestamps, or `HlcStamp::MAX` if reservations are not used.
     reserved: HlcStamp,
     policy: DriftPolicy,
 }
@@ -97,7 +102,7 @@ impl Hlc {
     }
 
     /// Creates the first incarnation of a clock that will later be [restored](Self::restore). It
-    /// issues no stamp until a bound is [reserved](Self::reserve_until).
+    /// issues no timestamp until a bound is [reserved](Self::reserve_until).
     ///
     /// ```
     /// use clocks::{ClockError, DriftPolicy, Hlc, HlcStamp};
@@ -126,7 +131,7 @@ impl Hlc {
     /// Restores a clock after a restart. It continues above `bound`, the last persisted bound.
     ///
     /// It issues nothing until a new bound is [reserved](Self::reserve_until). A caller that
-    /// persists every stamp, instead of a bound ahead, reserves [`HlcStamp::MAX`].
+    /// persists every timestamp, instead of a bound ahead, reserves [`HlcStamp::MAX`].
     ///
     /// `ahead_max_ms` limits how far `bound` may be ahead of `now_ms`. Use the margin with which it
     /// was persisted, plus how far the wall clock may have jumped back since. Continuing from a
@@ -165,13 +170,13 @@ impl Hlc {
         Ok(Self { last: bound, reserved: bound, policy })
     }
 
-    /// Returns the stamp of a local event at wall time `now_ms`.
+    /// Returns the timestamp of a local event at wall time `now_ms`.
     ///
-    /// The stamp is above the last one, and not below `now_ms`. It is not checked for drift.
+    /// The timestamp is above the last one, and not below `now_ms`. It is not checked for drift.
     ///
     /// # Errors
     ///
-    /// [`ClockError::BeyondReserve`] if the stamp would be above the reserved bound;
+    /// [`ClockError::BeyondReserve`] if the timestamp would be above the reserved bound;
     /// [`ClockError::TimeExhausted`] after [`HlcStamp::MAX`], or if `now_ms` is above
     /// [`HlcStamp::PHYSICAL_MS_MAX`]. The clock is then unchanged.
     ///
@@ -190,8 +195,8 @@ impl Hlc {
         self.advance_past(self.last, HlcStamp::start_of(now_ms)?)
     }
 
-    /// Returns the stamp to attach to an outgoing message. It is the same as [`tick`](Self::tick),
-    /// with the same errors.
+    /// Returns the timestamp to attach to an outgoing message. It is the same as
+    /// [`tick`](Self::tick), with the same errors.
     ///
     /// ```
     /// use clocks::{DriftPolicy, Hlc};
@@ -205,17 +210,18 @@ impl Hlc {
         self.tick(now_ms)
     }
 
-    /// Returns the stamp of the receive event for a message stamped `remote`, at wall time
+    /// Returns the timestamp of the receive event for a message stamped `remote`, at wall time
     /// `now_ms`.
     ///
-    /// The stamp is above the last one and above `remote`, and not below `now_ms`. (With
+    /// The timestamp is above the last one and above `remote`, and not below `now_ms`. (With
     /// [`DriftPolicy::Clamp`] it is not above a `remote` that is too far ahead.)
     ///
-    /// Regardless of `now_ms`, `remote` is accepted if it does not exceed the last stamp, or if it
-    /// is in the same millisecond with a logical counter below 32,768. Such a stamp cannot advance
-    /// the physical part. So after a wall clock is corrected, clocks that are ahead in the same
-    /// millisecond keep accepting each other's stamps, for 32,768 events or until `now_ms` catches
-    /// up. If they are in different milliseconds, only the later clock accepts the other's stamps.
+    /// Regardless of `now_ms`, `remote` is accepted if it does not exceed the last timestamp, or if
+    /// it is in the same millisecond with a logical counter below 32,768. Such a timestamp cannot
+    /// advance the physical part. So after a wall clock is corrected, clocks that are ahead in the
+    /// same millisecond keep accepting each other's timestamps, for 32,768 events or until `now_ms`
+    /// catches up. If they are in different milliseconds, only the later clock accepts the other's
+    /// timestamps.
     ///
     /// The result must be used:
     ///
@@ -259,7 +265,7 @@ impl Hlc {
         self.advance_past(latest, start)
     }
 
-    /// The bound to persist next: `margin_ms` above both `now_ms` and the last stamp.
+    /// The bound to persist next: `margin_ms` above both `now_ms` and the last timestamp.
     ///
     /// One write then suffices for about `margin_ms`, and after a restart the clock may be ahead by
     /// that much. This call does not modify the clock: persist the bound, then
@@ -283,14 +289,15 @@ impl Hlc {
         HlcStamp::new(physical_ms, latest.logical())
     }
 
-    /// Allows stamps up to and including `bound`, and none above. Call it once `bound` is durable.
+    /// Allows timestamps up to and including `bound`, and none above. Call it once `bound` is
+    /// durable.
     ///
     /// The most recently persisted bound applies, even if it is lower than an earlier one.
     ///
     /// # Errors
     ///
-    /// [`ClockError::BeyondReserve`] if a stamp above `bound` was issued already. The clock is then
-    /// unchanged.
+    /// [`ClockError::BeyondReserve`] if a timestamp above `bound` was issued already. The clock is
+    /// then unchanged.
     ///
     /// ```
     /// use clocks::{ClockError, DriftPolicy, Hlc, HlcStamp};
@@ -312,7 +319,7 @@ impl Hlc {
         Ok(())
     }
 
-    /// The last stamp that was issued or restored; [`HlcStamp::MIN`] if there was none.
+    /// The last timestamp that was issued or restored; [`HlcStamp::MIN`] if there was none.
     ///
     /// ```
     /// use clocks::{DriftPolicy, Hlc};
@@ -325,7 +332,7 @@ impl Hlc {
         self.last
     }
 
-    /// The bound above which no stamp is issued; [`HlcStamp::MAX`] for a clock that need not
+    /// The bound above which no timestamp is issued; [`HlcStamp::MAX`] for a clock that need not
     /// reserve.
     ///
     /// ```
@@ -337,7 +344,7 @@ impl Hlc {
         self.reserved
     }
 
-    /// The drift policy for received stamps.
+    /// The drift policy for received timestamps.
     ///
     /// ```
     /// use clocks::{DriftPolicy, Hlc};
@@ -367,10 +374,10 @@ impl Hlc {
         self.policy = policy;
     }
 
-    /// How many milliseconds the last stamp is ahead of `now_ms`, 0 if it is not.
+    /// How many milliseconds the last timestamp is ahead of `now_ms`, 0 if it is not.
     ///
     /// Monitor it: a value near the bound of the policy means that some wall clock is wrong. It is
-    /// also the time to wait until no stamp is ahead of `now_ms`.
+    /// also the time to wait until no timestamp is ahead of `now_ms`.
     ///
     /// ```
     /// use clocks::{DriftPolicy, Hlc};
@@ -385,7 +392,7 @@ impl Hlc {
         self.last.physical_ms().saturating_sub(now_ms)
     }
 
-    /// Issues the stamp after `latest`, or `start` if that is greater.
+    /// Issues the timestamp after `latest`, or `start` if that is greater.
     #[inline]
     fn advance_past(&mut self, latest: HlcStamp, start: HlcStamp) -> Result<HlcStamp, ClockError> {
         let stamp = latest.next().ok_or(ClockError::TimeExhausted)?.max(start);

@@ -11,9 +11,14 @@
 //! The other operations combine these: send is event then peek; receive is join with a peeked
 //! stamp, then event; sync is join then fork.
 //!
-//! Invariants: no two stamps in use own the same point; every stamp owns something; both parts are
-//! in their canonical form; no tree is deeper than [`DEPTH_MAX`] or has more than [`LEAVES_MAX`]
-//! leaves; a failed operation changes nothing. No operation recurses.
+//! Invariants:
+//! - no two stamps in use own the same point;
+//! - every stamp owns something;
+//! - both parts are in their canonical form;
+//! - no tree is deeper than [`DEPTH_MAX`] or has more than [`LEAVES_MAX`] leaves;
+//! - a failed operation changes nothing.
+//!
+//! No operation recurses.
 
 mod events;
 mod id;

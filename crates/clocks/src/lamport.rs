@@ -134,8 +134,8 @@ impl fmt::Display for Lamport {
 ///
 /// Ordered by time, and events of equal time by actor (Lamport 1978, section "Ordering the Events
 /// Totally"). The order extends happened-before; which of two concurrent events comes first is
-/// arbitrary, but the same for every observer. It is total, and stamps are unique, as long as each
-/// actor has one clock.
+/// arbitrary, but the same for every observer. It is total, and timestamps are unique, as long as
+/// each actor has one clock.
 ///
 /// ```
 /// use clocks::{Lamport, LamportStamp};
@@ -162,7 +162,7 @@ pub struct LamportStamp<A> {
 }
 
 impl<A> LamportStamp<A> {
-    /// The stamp of the event that `actor` had at `time`.
+    /// The timestamp of the event that `actor` had at `time`.
     ///
     /// ```
     /// use clocks::LamportStamp;

@@ -11,8 +11,10 @@
 //! - a clock moves to the next epoch only if no information is lost. A clock that lacks events of
 //!   the retired actor stays in the old epoch, and newer clocks are carried back for comparison.
 //!
-//! Invariants: actors are strictly sorted; a roster is immutable; it records only the latest
-//! change, so its size does not grow with the number of epochs.
+//! Invariants:
+//! - actors are strictly sorted;
+//! - a roster is immutable;
+//! - it records only the latest change, so its size does not grow with the number of epochs.
 
 use alloc::vec::Vec;
 use core::borrow::Borrow;
@@ -58,7 +60,7 @@ pub enum Succession<A> {
 ///
 /// **Membership changes.** [`admit`](Self::admit) and [`retire`](Self::retire) create the roster of
 /// the next epoch. [`carry_forward`](Self::carry_forward) and [`carry_back`](Self::carry_back)
-/// convert clocks between the two epochs, and preserve their order. To merge a stamp of the
+/// convert clocks between the two epochs, and preserve their order. To merge a timestamp of the
 /// previous epoch into a current clock, carry the clock back, merge, and carry it forward.
 ///
 /// **A reused name** is a new actor. Its counter restarts at 1, and a clock with its new events
@@ -262,7 +264,7 @@ impl<A: Ord> Roster<A> {
         VectorClock::from_vec(self.epoch, counters)
     }
 
-    /// Converts a clock from this epoch to the previous one, for comparison with older stamps.
+    /// Converts a clock from this epoch to the previous one, for comparison with older timestamps.
     /// O(actors).
     ///
     /// The entry of a retired actor becomes its final count, because all members of this epoch have

@@ -10,8 +10,10 @@
 //! Source: Wuu and Bernstein, "Efficient Solutions to the Replicated Log and Dictionary Problems"
 //! (1984), section 3.
 //!
-//! Invariants: no report exceeds the final count of a departed actor; a member remains, unless the
-//! roster is empty; within an epoch the cut never decreases if the reports are truthful.
+//! Invariants:
+//! - no report exceeds the final count of a departed actor;
+//! - a member remains, unless the roster is empty;
+//! - within an epoch the cut never decreases if the reports are truthful.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -21,7 +23,7 @@ use crate::{ClockError, Dot, MatrixClock, Roster, Succession, VectorClock};
 /// Tracks causal stability: the latest reported clock of each member, and which members have left.
 ///
 /// Unlike a [`MatrixClock`], it is not sent to peers. It uses only direct reports, such as the
-/// stamps on ordinary messages.
+/// timestamps on ordinary messages.
 ///
 /// A member that crashes without leaving blocks the cut. This is intentional: the other members
 /// must agree that it has left, and on its final event count.

@@ -5,16 +5,18 @@
 //! actor is the root:
 //! - every event ticks, including a receive, so the root's counter identifies the state of the
 //!   whole clock;
-//! - a stamp is a copy of the sender's clock, with the sender as its root;
+//! - a timestamp is a copy of the sender's clock, with the sender as its root;
 //! - a receive attaches the sender's subtree of new entries to the local root, and records the
 //!   local counter as its attachment time.
 //!
 //! This allows two shortcuts. A clock that has the sender's counter already contains the whole
-//! stamp. And a clock that has a node's counter `c` contains every child attached at or before `c`.
-//! Children are sorted latest first, so the traversal can stop there.
+//! timestamp. And a clock that has a node's counter `c` contains every child attached at or before
+//! `c`. Children are sorted latest first, so the traversal can stop there.
 //!
-//! Invariants: the root and the non-zero slots form one tree; children are in descending order of
-//! attachment time; a root without events has no children.
+//! Invariants:
+//! - the root and the non-zero slots form one tree;
+//! - children are in descending order of attachment time;
+//! - a root without events has no children.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -29,13 +31,13 @@ const NONE: u32 = u32::MAX;
 /// number of new entries, not to the number of actors.
 ///
 /// It has the same counters as a [`VectorClock`] after the same operations. It has no `merge`,
-/// because the shortcuts require every receive to tick. A clone is a stamp, and must not record
+/// because the shortcuts require every receive to tick. A clone is a timestamp, and must not record
 /// events.
 ///
 /// **It is nearly always slower than a dense clock**, because it chases pointers where a dense
 /// clock uses SIMD. It is faster with very many actors that each communicate with few others, so
-/// that a join changes at most about 1% of the entries. Send a copy of the tree as the stamp, or a
-/// [`VectorClock`] over the network.
+/// that a join changes at most about 1% of the entries. Send a copy of the tree as the timestamp,
+/// or a [`VectorClock`] over the network.
 ///
 /// Space: 40 bytes per slot. [`tick`](Self::tick) and [`compare`](Self::compare) are O(1);
 /// [`receive`](Self::receive) and [`copy_from`](Self::copy_from) O(entries changed), which
@@ -98,8 +100,8 @@ impl TreeClock {
         Self::from_vector(slot, &VectorClock::zeros(0, slots))
     }
 
-    /// The clock of the actor in `slot` that knows the events of `clock`: for stamps received as
-    /// vector clocks, and to continue from a stored one. O(slots).
+    /// The clock of the actor in `slot` that knows the events of `clock`: for timestamps received
+    /// as vector clocks, and to continue from a stored one. O(slots).
     ///
     /// The order in which they were learned is not known, so a first join with it visits every
     /// entry.
@@ -168,8 +170,8 @@ impl TreeClock {
         Ok(dot)
     }
 
-    /// Records a send event, and returns the stamp for the message. Clone it, or reuse another
-    /// stamp with [`copy_from`](Self::copy_from). O(1).
+    /// Records a send event, and returns the timestamp for the message. Clone it, or reuse another
+    /// timestamp with [`copy_from`](Self::copy_from). O(1).
     ///
     /// # Errors
     ///
@@ -185,13 +187,13 @@ impl TreeClock {
         Ok(self)
     }
 
-    /// Merges the stamp of a received message, records the receive event, and returns its dot.
+    /// Merges the timestamp of a received message, records the receive event, and returns its dot.
     /// O(new entries), or O(1) if there are none.
     ///
     /// # Errors
     ///
     /// [`ClockError::EpochMismatch`]; [`ClockError::WidthMismatch`]; [`ClockError::UnsentMessage`]
-    /// if the stamp knows more events of this actor than it has had;
+    /// if the timestamp knows more events of this actor than it has had;
     /// [`ClockError::CounterExhausted`]. The clock is then unchanged.
     ///
     /// ```
@@ -378,7 +380,7 @@ impl TreeClock {
         self.touched
     }
 
-    /// The slot of the actor to which this clock, or stamp, belongs.
+    /// The slot of the actor to which this clock, or timestamp, belongs.
     ///
     /// ```
     /// assert_eq!(clocks::TreeClock::new(3, 2)?.slot(), 2);

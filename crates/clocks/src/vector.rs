@@ -5,10 +5,14 @@
 //! - receive: take the pointwise maximum with the message's clock, then increment entry `i`;
 //! - `a` happened before `b` if and only if no entry of `a` is greater and at least one is smaller.
 //!
-//! Invariants: entries decrease only in a meet; a merge never changes the width; a failed operation
-//! changes nothing. The width is capacity, not part of the value: entries beyond it count as zero.
-//! The epoch is part of the value, because slots of different epochs may belong to different
-//! actors. Joining or comparing across epochs is a typed error.
+//! Invariants:
+//! - entries decrease only in a meet;
+//! - a merge never changes the width;
+//! - a failed operation changes nothing.
+//!
+//! The width is capacity, not part of the value: entries beyond it count as zero. The epoch is part
+//! of the value, because slots of different epochs may belong to different actors. Merging or
+//! comparing across epochs is a typed error.
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;

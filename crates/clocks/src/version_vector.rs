@@ -7,8 +7,13 @@
 //! - `a` happened before `b` if and only if no entry of `a` is greater and at least one is smaller.
 //!   A missing entry counts as zero.
 //!
-//! Invariants: actors are strictly sorted; no counter is zero; entries decrease only in a meet; a
-//! failed operation changes nothing. So equal sets of events have the same representation.
+//! Invariants:
+//! - actors are strictly sorted;
+//! - no counter is zero;
+//! - entries decrease only in a meet;
+//! - a failed operation changes nothing.
+//!
+//! So equal sets of events have the same representation.
 //!
 //! There is deliberately no pruning. A vector that dropped an actor would treat that actor's old
 //! events as new, and its new events as concurrent with everything.

@@ -1,6 +1,7 @@
 //! The `concord` command line: arguments, text and JSON output, HTML reports, and `concord check`.
 //!
-//! This library exists so that a new commit hash recompiles only `main.rs`. It has no stable API.
+//! The binary embeds the commit hash. Keeping the code in this library means that only `main.rs` is
+//! recompiled when the hash changes. The library has no stable API.
 
 // These macros panic on a closed pipe or a full disk. The macros of `say` do not.
 #![cfg_attr(not(test), warn(clippy::print_stderr, clippy::print_stdout))]

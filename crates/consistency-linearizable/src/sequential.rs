@@ -49,7 +49,7 @@ const STEPS_MIN: u64 = 20_000;
 /// processes)) bytes. Two cases are decided key by key, without that search: a linearizable history, and one with an
 /// object that is not sequentially consistent alone.
 ///
-/// Registers and stores in which no value that was read is written twice use a specialized search.
+/// Registers and stores use a specialized search if each value that was read was written only once.
 /// It derives the write order that the reads force, tries the real-time order of the writes first,
 /// and learns from conflicts. It typically takes O(n log n) time and about 1 KiB per operation, and
 /// is exponential in the worst case.

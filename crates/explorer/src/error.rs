@@ -1,4 +1,4 @@
-//! Errors in the model or the process.
+//! Errors that prevent model checking, such as an invalid cluster or a contract violation.
 
 use transport::{GateError, NodeId};
 

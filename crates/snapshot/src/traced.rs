@@ -20,9 +20,9 @@ use crate::{Stamped, StampedRecord, TraceError, TraceEvent, TraceKind};
 /// nodes of a system are traced or none is.
 ///
 /// Cost of a step: O(members) for a message, and a copy of the clock for each message sent and each
-/// record persisted. A copy reuses the memory of a received stamp if one is left, so a process that
-/// sends and persists no more than it receives allocates nothing. There is one additional record
-/// every half million steps.
+/// record persisted. A copy reuses the memory of a received timestamp if one is left, so a process
+/// that sends and persists no more than it receives allocates nothing. There is one additional
+/// record every half million steps.
 ///
 /// ```
 /// use snapshot::bank::{Bank, Transfer};
@@ -123,7 +123,7 @@ impl<P: Process> Traced<P> {
         &self.tracer.members
     }
 
-    /// The number of messages that were dropped because of an impossible stamp.
+    /// The number of messages that were dropped because of an impossible timestamp.
     #[must_use]
     pub const fn stamps_refused(&self) -> u64 {
         self.tracer.stamps_refused

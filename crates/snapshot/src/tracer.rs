@@ -5,11 +5,12 @@
 //! For the node in slot `i` (Mattern 1989, with one event a step):
 //!
 //! 1. *A step is one event.* For any input but a message, entry `i` grows by one. For a message,
-//!    every entry becomes the maximum of the node's and the stamp's, and then entry `i` grows by
-//!    one.
-//! 2. *Every message carries the clock of the step that sent it*, so a stamp identifies its step.
-//! 3. *An impossible stamp is rejected*: one with events in an unassigned slot, with more steps of
-//!    this node than it has taken, or with an entry above [`NUMBER_MAX`]. The message is dropped
+//!    every entry becomes the maximum of the node's and the timestamp's, and then entry `i` grows
+//!    by one.
+//! 2. *Every message carries the clock of the step that sent it*, so a timestamp identifies its
+//!    step.
+//! 3. *An impossible timestamp is rejected*: one with events in an unassigned slot, with more steps
+//!    of this node than it has taken, or with an entry above [`NUMBER_MAX`]. The message is dropped
 //!    and counted, and the clock is unchanged.
 //!
 //! # Across a crash
@@ -25,7 +26,7 @@
 //! unpersisted event before the crash precedes them or is concurrent with them, but never follows
 //! them. If no peer has seen it, its number may be reused.
 //!
-//! Invariant: the entry of slot `i` is at least that of every stamp that this node accepted or
+//! Invariant: the entry of slot `i` is at least that of every timestamp that this node accepted or
 //! sent.
 
 use alloc::vec::Vec;
@@ -111,7 +112,7 @@ impl Tracer {
         Ok(())
     }
 
-    /// Rules 1 and 3 for a message. `None`: its stamp is rejected.
+    /// Rules 1 and 3 for a message. `None`: its timestamp is rejected.
     pub(crate) fn receive(&mut self, from: NodeId, stamp: VectorClock) -> Option<TraceKind> {
         if self.accept(&stamp).is_err() {
             self.stamps_refused = self.stamps_refused.saturating_add(1);

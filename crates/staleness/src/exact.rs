@@ -3,11 +3,11 @@
 //! # Model
 //!
 //! A write is sent to all N replicas. Replica i receives it after `W_i`, and its acknowledgement
-//! arrives after `W_i + A_i`. The write completes with the W-th acknowledgement. A read starts t
-//! later and uses the first R responses; that of replica i arrives after `R_i + S_i`. A response is
-//! fresh if the write reached the replica no later than the read: (W-th smallest `W + A`) + t +
-//! `R_i` ≥ `W_i`. A read is stale if none of its responses is fresh (Bailis et al. 2012, section
-//! 4).
+//! arrives after `W_i + A_i`. The write completes at time s, with the W-th acknowledgement. A read
+//! starts t later, reaches replica i after `R_i`, and gets its response after `R_i + S_i`. It uses
+//! the first R responses. A response is fresh if the write reached the replica no later than the
+//! read: s + t + `R_i` ≥ `W_i`. A read is stale if none of its responses is fresh (Bailis et al.
+//! 2012, section 4).
 //!
 //! # Solution
 //!

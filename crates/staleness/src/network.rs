@@ -1,7 +1,9 @@
 //! Network topology: coordinator locations (*homes*), replicas, and the delays between them.
 //!
-//! Invariants: there are 1 to 64 homes and 1 to 64 replicas; every home has delays to every
-//! replica; the write weights of the homes sum to one, and so do the read weights.
+//! Invariants:
+//! - there are 1 to 64 homes and 1 to 64 replicas;
+//! - every home has delays to every replica;
+//! - the write weights of the homes sum to one, and so do the read weights.
 
 use alloc::vec::Vec;
 

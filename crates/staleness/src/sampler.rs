@@ -1,19 +1,24 @@
-//! Monte Carlo simulation of the WARS model, for heterogeneous replicas, read repair, and other
-//! cases that the numerical solver does not support.
+//! Monte Carlo simulation of the WARS latency model (write, acknowledgement, read, response).
+//!
+//! It covers heterogeneous replicas, read repair, and other cases that the numerical solver does
+//! not support.
 //!
 //! # Method
 //!
+//! R and W are the quorum sizes. `W_i`, `A_i`, `R_i` and `S_i` are the four delays of replica i.
+//!
 //! 1. Random numbers come from SplitMix64, and each 64-bit output gives two delays. The numbers
-//!    that a trial uses depend only on the seed and its index, not on R and W.
-//! 2. A trial draws the locations of the writer and the reader, and the delays W, A, R and S of
-//!    each replica.
-//! 3. The write completes at the W-th smallest `W + A`. Read responses are ordered by `R + S`, or
-//!    randomly if a read contacts only R replicas.
+//!    that a trial uses depend only on the seed and its index, not on the quorum sizes.
+//! 2. A trial draws the locations of the writer and the reader, and the delays of each replica.
+//! 3. The write completes with the W-th acknowledgement; that of replica i arrives after
+//!    `W_i + A_i`. Read responses are ordered by `R_i + S_i`, or randomly if a read contacts only R
+//!    replicas.
 //! 4. With read repair, a repair counts as the write's arrival at a replica. Repairs use a separate
 //!    random stream, so they do not change the rest of the trial.
-//! 5. The read is stale until t = min(arrival at i - `R_i`) - write latency, with the minimum over
-//!    the first R responders. So one number per trial determines staleness for every t, and one
-//!    sort serves all R and W.
+//! 5. Let the write complete at time c, and reach replica i at time `a_i`. A read that starts t
+//!    after c gets a fresh response from i if t ≥ `a_i - R_i - c`. The smallest such threshold
+//!    among the first R responders determines the trial's staleness for every t. The replicas are
+//!    sorted once per trial, and that order is reused for all quorum sizes.
 //!
 //! The sampler uses only integers and basic `f64` arithmetic, so a seed gives bit-identical results
 //! in every build and on every platform.

@@ -25,9 +25,10 @@ pub const INPUTS_PER_WAKE: usize = 256;
 ///    effects on every platform.
 /// 2. **Total.** No input causes a panic. A request that cannot be executed is rejected with an
 ///    event, and a rejected request was not executed.
-/// 3. **Complete.** Every request gets exactly one final event, unless the process crashes first.
-///    An event type identifies its final events by implementing [`Ends`](crate::Ends). Stopping a
-///    node counts as a crash, unless the process implements [`shut_down`](Self::shut_down).
+/// 3. **Complete.** Every request gets exactly one *final event* (a result or an error), unless the
+///    process crashes first. An event type identifies its final events by implementing
+///    [`Ends`](crate::Ends). Stopping a node counts as a crash, unless the process implements
+///    [`shut_down`](Self::shut_down).
 /// 4. **Bounded.** Queues, loops and memory have limits, which the configuration specifies.
 ///
 /// # Rules for an environment

@@ -31,12 +31,12 @@ pub struct Claim<M: Model> {
     pub partition: PartitionHalf<M>,
     /// The behaviour without a partition: `EL` or `EC`.
     pub otherwise: ElseHalf<M>,
-    /// The reasons why the claim is not confirmed; empty if it is.
+    /// The reasons why the class is not confirmed; empty if it is.
     pub doubts: Vec<Doubt>,
 }
 
 impl<M: Model> Claim<M> {
-    /// Whether the claim passed all validation checks.
+    /// Whether the class passed all validation checks.
     #[must_use]
     pub const fn is_confirmed(&self) -> bool {
         self.doubts.is_empty()

@@ -3,7 +3,7 @@
 //! | witness | confirmed if |
 //! |---|---|
 //! | a non-linearizable pair | the checker rejects it again, the observation started after the update returned, and a fresh cluster gives the same two responses |
-//! | an unanswered request | a fresh cluster gives no response within twice the horizon |
+//! | an unanswered request | a fresh cluster gives no response within twice the timeout |
 //! | a violation without a partition | the checker rejects the history again |
 
 use alloc::vec::Vec;
@@ -17,7 +17,7 @@ use crate::{
     Splice, Subject, Unanswered, Witness,
 };
 
-/// The doubts about a claim's own witnesses.
+/// The validation failures of one operation's witnesses.
 pub(super) fn doubts<S: Subject>(
     adversary: &Adversary<'_, S>,
     claim: &Claim<S::Model>,

@@ -3,17 +3,18 @@
 //!
 //! # Method
 //!
-//! 1. Delays are injected into a steady cluster, which then idles for the settling time so that
-//!    earlier messages arrive. While links within zones are slowed, links between zones have the
-//!    maximum delay. Otherwise a remote zone could unrealistically provide the nearest quorum.
+//! 1. Delays are injected once the cluster is ready, for example after it has elected a leader. It
+//!    then idles for `Settings::settle_ns`, so that earlier messages arrive. When delays within
+//!    zones are measured, links between zones have the maximum delay. Otherwise a remote zone could
+//!    unrealistically provide the nearest quorum.
 //! 2. The client at each node may use any node. Its latency is the response time, plus a round trip
 //!    if a node other than its own responds.
 //! 3. Each client's slope is taken between the smallest and the largest injected delay. Clients are
 //!    compared by slope, not by latency, because latency includes the search for a node that
 //!    responds.
-//! 4. The median is by nearest rank: position (n + 1) / 2 of `n`, rounded down. A slope is
-//!    *straight* if it is the same between all successive delays, which shows that only messages
-//!    contribute, and no timer.
+//! 4. The median is by nearest rank: position (n + 1) / 2 of `n`, rounded down. If the slope is the
+//!    same between all successive delays (`is_straight`), latency is linear in the delay. This
+//!    shows that only messages contribute to it, and no timer.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -106,7 +107,7 @@ pub struct Sensitivity {
     pub median: Slope,
     /// The slope of the most affected client.
     pub greatest: Slope,
-    /// Whether the median grows by the same slope at every step.
+    /// Whether the median latency is linear in the injected delay.
     pub is_straight: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Validation failures of a PACELC claim.
+//! Validation failures: the reasons why a PACELC class is not confirmed.
 
 use core::fmt;
 
@@ -6,7 +6,7 @@ use transport::NodeId;
 
 use crate::CapError;
 
-/// The reason why a claim is not confirmed.
+/// The reason why a PACELC class is not confirmed.
 ///
 /// ```
 /// use cap_model::pacelc::Doubt;

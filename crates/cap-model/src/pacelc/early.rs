@@ -1,9 +1,9 @@
 //! Linearizability violations without a partition, caused by responding too early.
 //!
-//! 1. *Stale read*: an update has returned, and an immediate observation at another node misses it.
-//! 2. *New-old inversion*: during an update, one observation sees it and a later one at another
-//!    node does not. The search covers the message arrival times: 0, ½, 1, … 4 delays.
-//! 3. Blame falls on each operation that some node completed without waiting for the network.
+//! 1. *Stale read*: an update has returned, and an immediate read at another node misses it.
+//! 2. *New-old inversion*: during an update, one read sees it and a later read at another node does
+//!    not. The search covers the message arrival times: 0, ½, 1, … 4 delays.
+//! 3. Each operation that some node completed without waiting for the network is blamed.
 
 use alloc::boxed::Box;
 use alloc::vec;

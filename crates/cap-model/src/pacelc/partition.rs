@@ -139,7 +139,7 @@ pub(super) fn measure<S: Subject>(
 }
 
 impl<M: Model + Clone> Splits<M> {
-    /// Lets a client at each node ask both operations, each side alone.
+    /// Lets a client at each node issue both operations, each side alone.
     fn ask_all<S: Subject<Model = M>>(
         &mut self,
         cut: &Laboratory<'_, S>,
@@ -208,7 +208,7 @@ impl<M: Model + Clone> Splits<M> {
         }
     }
 
-    /// Keeps the first doubt of each kind.
+    /// Keeps the first validation failure of each kind.
     fn doubt(&mut self, doubt: Doubt) {
         let kind = discriminant(&doubt);
         if !self.doubts.iter().any(|other| discriminant(other) == kind) {

@@ -1,4 +1,5 @@
-//! Symmetry reduction: finds shapes that are equivalent under a permutation of the nodes.
+//! Symmetry reduction: finds partition shapes (sets of working links) that are equivalent under a
+//! permutation of the nodes.
 //!
 //! A permutation *preserves* a protocol if it maps quorums to quorums and fixes the leader. The
 //! protocol then behaves identically in the permuted shape.

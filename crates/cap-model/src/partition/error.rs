@@ -1,4 +1,4 @@
-//! Errors of the partition matrix.
+//! Errors of the analytic model of availability under partitions.
 
 use alloc::vec::Vec;
 

@@ -1,6 +1,6 @@
 //! Link states as bit sets, which are fast enough to enumerate a million states.
 //!
-//! Invariant: at most 64 nodes, and each reaches itself.
+//! Invariants: there are at most 64 nodes, and every node has a working link to itself.
 
 use alloc::vec;
 use alloc::vec::Vec;

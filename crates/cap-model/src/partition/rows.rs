@@ -1,4 +1,5 @@
-//! Rows of the partition matrix: availability and consistency by shape, operation and side.
+//! Rows of the partition matrix. Each predicts the availability and consistency of one operation,
+//! for the clients on one side of a partition.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;

@@ -39,6 +39,6 @@ pub enum Receipt<M> {
     Ready,
     /// The message is held until its dependencies arrive.
     Held,
-    /// The message was already received. It is returned so that its stamp can be reused.
+    /// The message was already received. It is returned so that its timestamp can be reused.
     Duplicate(CausalMessage<M>),
 }

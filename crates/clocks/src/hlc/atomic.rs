@@ -1,11 +1,11 @@
 //! A lock-free hybrid logical clock in one atomic integer.
 //!
-//! Each operation loads the last stamp, applies the operation to an [`Hlc`] in that state, and
+//! Each operation loads the last timestamp, applies the operation to an [`Hlc`] in that state, and
 //! publishes the result with compare-and-swap, retrying on contention. So the semantics are those
 //! of [`Hlc`].
 //!
-//! Invariants: the last stamp only grows, so stamps are unique; the reserved bound only grows, so a
-//! stamp that was allowed when its step began is still allowed when it is issued.
+//! Invariants: the last timestamp only grows, so timestamps are unique; the reserved bound only
+//! grows, so a timestamp that was allowed when its step began is still allowed when it is issued.
 
 use core::sync::atomic::{AtomicU64, Ordering};
 
@@ -77,7 +77,7 @@ impl AtomicHlc {
         self.step(|clock| clock.tick(now_ms))
     }
 
-    /// Returns the stamp for an outgoing message: [`Hlc::send`].
+    /// Returns the timestamp for an outgoing message: [`Hlc::send`].
     ///
     /// # Errors
     ///
@@ -95,7 +95,7 @@ impl AtomicHlc {
         self.tick(now_ms)
     }
 
-    /// Returns the stamp of the receive event for a message stamped `remote`: [`Hlc::receive`].
+    /// Returns the timestamp of the receive event for a message stamped `remote`: [`Hlc::receive`].
     ///
     /// # Errors
     ///
@@ -115,7 +115,7 @@ impl AtomicHlc {
         self.step(|clock| clock.receive(now_ms, remote))
     }
 
-    /// Allows stamps up to and including `bound`, once it is durable: [`Hlc::reserve_until`].
+    /// Allows timestamps up to and including `bound`, once it is durable: [`Hlc::reserve_until`].
     ///
     /// A bound below an earlier one changes nothing. So persist bounds one after the other, from
     /// one thread: the persisted bound must be the greatest.
@@ -134,7 +134,7 @@ impl AtomicHlc {
         self.reserved.fetch_max(bound.as_u64(), Ordering::AcqRel);
     }
 
-    /// The last stamp that was issued or restored.
+    /// The last timestamp that was issued or restored.
     ///
     /// ```
     /// use clocks::{AtomicHlc, DriftPolicy, Hlc};
@@ -150,7 +150,7 @@ impl AtomicHlc {
     /// A copy of the current state, for calling [`upper_bound`](Hlc::upper_bound) or
     /// [`ahead_ms`](Hlc::ahead_ms).
     ///
-    /// Do not issue stamps from it: they may duplicate those of this clock.
+    /// Do not issue timestamps from it: they may duplicate those of this clock.
     ///
     /// ```
     /// use clocks::{AtomicHlc, DriftPolicy, Hlc};

@@ -1,14 +1,14 @@
-//! Drift policies: bound how far a received stamp may be ahead of the local wall clock.
+//! Drift policies: bound how far a received timestamp may be ahead of the local wall clock.
 
 use super::HlcStamp;
 use crate::ClockError;
 
-/// How an HLC treats a received stamp that is too far ahead of the local wall clock.
+/// How an HLC treats a received timestamp that is too far ahead of the local wall clock.
 ///
-/// A hybrid clock advances to the stamps that it receives and never goes back. Without a bound, one
-/// peer with a wrong clock would move every clock into the future. The bound applies only to
-/// received stamps that are ahead. Old stamps are always accepted, and so are stamps in the first
-/// half of the clock's last millisecond.
+/// A hybrid clock advances to the timestamps that it receives and never goes back. Without a bound,
+/// one peer with a wrong clock would move every clock into the future. The bound applies only to
+/// received timestamps that are ahead. Old timestamps are always accepted, and so are timestamps in
+/// the first half of the clock's last millisecond.
 ///
 /// Set the bound to the maximum skew between correct peers. It does not limit how far a restarted
 /// clock may be ahead, for which [`Hlc::restore`](super::Hlc::restore) takes a separate bound. Nor
@@ -39,22 +39,22 @@ pub enum DriftPolicy {
         /// How many milliseconds ahead of `now` the receive event may be stamped.
         ahead_max_ms: u64,
     },
-    /// Receives the message as if its stamp were at the bound.
+    /// Receives the message as if its timestamp were at the bound.
     ///
     /// The receive event is still stamped above everything this clock issued or accepted, and
     /// within the bound. The order against this one message is lost: the receive event is **not**
-    /// above its stamp. A caller detects it by `received <= remote`.
+    /// above its timestamp. A caller detects it by `received <= remote`.
     Clamp {
         /// How many milliseconds ahead of `now` the receive event may be stamped.
         ahead_max_ms: u64,
     },
-    /// Accepts every stamp. One message can then advance the clock to [`HlcStamp::MAX`], after
-    /// which it issues no more stamps. Use it only with trusted clocks, as in a simulation.
+    /// Accepts every timestamp. One message can then advance the clock to [`HlcStamp::MAX`], after
+    /// which it issues no more timestamps. Use it only with trusted clocks, as in a simulation.
     Off,
 }
 
 impl DriftPolicy {
-    /// The stamp that a receive at `now_ms` must exceed, or the reason to reject the message.
+    /// The timestamp that a receive at `now_ms` must exceed, or the reason to reject the message.
     #[inline]
     pub(super) fn admit(self, now_ms: u64, remote: HlcStamp) -> Result<HlcStamp, ClockError> {
         let (Self::Reject { ahead_max_ms } | Self::Clamp { ahead_max_ms }) = self else {

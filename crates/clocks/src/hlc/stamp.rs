@@ -7,14 +7,14 @@ use crate::ClockError;
 /// A hybrid logical timestamp: 48 bits of milliseconds since the Unix epoch, followed by a 16-bit
 /// logical counter.
 ///
-/// Stamps are ordered as integers. The logical counter carries into the milliseconds instead of
+/// Timestamps are ordered as integers. The logical counter carries into the milliseconds instead of
 /// overflowing. The milliseconds last until the year 10889.
 ///
-/// The stamps of one clock are unique, but two clocks may issue equal stamps. For a total order of
-/// events, pair a stamp with its actor, as [`LamportStamp`](crate::LamportStamp) does.
+/// The timestamps of one clock are unique, but two clocks may issue equal timestamps. For a total
+/// order of events, pair a timestamp with its actor, as [`LamportStamp`](crate::LamportStamp) does.
 ///
-/// Every `u64` is a valid stamp, so [`from_u64`](Self::from_u64) and decoding cannot fail. It takes
-/// 8 bytes in memory and on the wire. JavaScript rounds JSON numbers of this size, so use
+/// Every `u64` is a valid timestamp, so [`from_u64`](Self::from_u64) and decoding cannot fail. It
+/// takes 8 bytes in memory and on the wire. JavaScript rounds JSON numbers of this size, so use
 /// `#[serde(with = "clocks::as_sortable_text")]` (feature `serde`) for JSON.
 ///
 /// Source: Kulkarni, Demirbas, Madappa, Avva and Leone, "Logical Physical Clocks and Consistent
@@ -40,13 +40,13 @@ impl HlcStamp {
     /// The maximum number of milliseconds since the epoch: 2^48 - 1.
     pub const PHYSICAL_MS_MAX: u64 = u64::MAX >> Self::LOGICAL_BITS;
 
-    /// The smallest stamp, at the Unix epoch. No clock issues it.
+    /// The smallest timestamp, at the Unix epoch. No clock issues it.
     pub const MIN: Self = Self(0);
 
-    /// The largest stamp.
+    /// The largest timestamp.
     pub const MAX: Self = Self(u64::MAX);
 
-    /// Creates a stamp from milliseconds since the Unix epoch and a logical counter.
+    /// Creates a timestamp from milliseconds since the Unix epoch and a logical counter.
     ///
     /// # Errors
     ///
@@ -64,7 +64,7 @@ impl HlcStamp {
         Ok(Self((physical_ms << Self::LOGICAL_BITS) | logical as u64))
     }
 
-    /// Creates a stamp from its integer representation.
+    /// Creates a timestamp from its integer representation.
     ///
     /// ```
     /// assert_eq!(clocks::HlcStamp::from_u64(65_536).physical_ms(), 1);
@@ -84,7 +84,7 @@ impl HlcStamp {
         self.0
     }
 
-    /// The big-endian bytes, whose lexicographic order is that of the stamps.
+    /// The big-endian bytes, whose lexicographic order is that of the timestamps.
     ///
     /// ```
     /// use clocks::HlcStamp;
@@ -132,13 +132,13 @@ impl HlcStamp {
     /// The first count in the second half of a millisecond.
     const LOGICAL_HALF: u16 = 1 << (Self::LOGICAL_BITS - 1);
 
-    /// The first stamp of a millisecond.
+    /// The first timestamp of a millisecond.
     pub(super) const fn start_of(physical_ms: u64) -> Result<Self, ClockError> {
         Self::new(physical_ms, 0)
     }
 
-    /// The last stamp whose successor still lies in this millisecond; `HlcStamp::MAX` if there is
-    /// no later millisecond.
+    /// The last timestamp whose successor still lies in this millisecond; `HlcStamp::MAX` if there
+    /// is no later millisecond.
     pub(super) const fn last_followed_within(physical_ms: u64) -> Self {
         if physical_ms >= Self::PHYSICAL_MS_MAX {
             return Self::MAX;
@@ -154,13 +154,13 @@ impl HlcStamp {
         self.physical_ms() == later.physical_ms() && later.logical() < Self::LOGICAL_HALF
     }
 
-    /// The millisecond in which the next stamp lies.
+    /// The millisecond in which the next timestamp lies.
     pub(super) const fn next_physical_ms(self) -> u64 {
         let has_carry = self.0 & Self::LOGICAL_MAX == Self::LOGICAL_MAX;
         self.physical_ms().saturating_add(has_carry as u64)
     }
 
-    /// The next stamp; nothing after `HlcStamp::MAX`.
+    /// The next timestamp; nothing after `HlcStamp::MAX`.
     pub(super) const fn next(self) -> Option<Self> {
         match self.0.checked_add(1) {
             Some(next) => Some(Self(next)),
@@ -170,7 +170,7 @@ impl HlcStamp {
 }
 
 /// `milliseconds+count`. This text does not sort; that of `{:#}` has a fixed width, and sorts as
-/// the stamps do.
+/// the timestamps do.
 ///
 /// ```
 /// let stamp = clocks::HlcStamp::new(1_020, 2)?;

@@ -10,8 +10,12 @@
 //! depends on the position alone: two functions, walked side by side, agree on it wherever both
 //! begin a leaf.
 //!
-//! Invariants: the leaves cover the interval exactly; none is deeper than [`DEPTH_MAX`]; there are
-//! at most [`LEAVES_MAX`]; and no two siblings have the same value, which makes the form canonical.
+//! Invariants:
+//! - the leaves cover the interval exactly;
+//! - none is deeper than [`DEPTH_MAX`];
+//! - there are at most [`LEAVES_MAX`];
+//! - no two siblings have the same value, which makes the form canonical.
+//!
 //! A leaf is a right child exactly if it opens no branch, so two siblings are a leaf that opens one
 //! and a next leaf that does not.
 

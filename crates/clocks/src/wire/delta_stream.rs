@@ -5,10 +5,10 @@
 //! frame names its *base*, an acknowledged earlier frame:
 //! - Frames are numbered from 1. The base is the latest acknowledged frame, if it is within the
 //!   window. Otherwise the sender writes a full frame.
-//! - The receiver keeps all stamps within a window of the latest, so it can decode any newer frame
-//!   unless one side has lost its state.
-//! - A stamp that does not dominate the base (new epoch, different width, lower counter) is sent in
-//!   full.
+//! - The receiver keeps all timestamps within a window of the latest, so it can decode any newer
+//!   frame unless one side has lost its state.
+//! - A timestamp that does not dominate the base (new epoch, different width, lower counter) is
+//!   sent in full.
 //! - An acknowledgement names its stream, so one for an earlier incarnation of the sender is
 //!   rejected.
 //! - If the receiver cannot decode the newest frame, it has lost its state. It acknowledges 0 until
@@ -21,7 +21,7 @@
 //! its increment minus one. An acknowledgement is the stream and the frame number. All are LEB128.
 //!
 //! Loss, duplication and reordering cost only bandwidth: a frame that decodes yields exactly the
-//! stamp that was sent. For corrupted frames, see [`DeltaReceiver`].
+//! timestamp that was sent. For corrupted frames, see [`DeltaReceiver`].
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -69,7 +69,7 @@ impl Wire for Acknowledgement {
 /// Delta-encodes a stream of vector clocks for a link that may lose, duplicate and reorder
 /// messages.
 ///
-/// Call [`encode`](Self::encode) for each outgoing stamp, and pass each
+/// Call [`encode`](Self::encode) for each outgoing timestamp, and pass each
 /// [`DeltaReceiver::acknowledgement`] to [`acknowledge`](Self::acknowledge). With 64 slots, a frame
 /// with 4 changes takes about 14 bytes, and a full frame about 200.
 ///
@@ -77,7 +77,7 @@ impl Wire for Acknowledgement {
 /// sender loses its state, such as its [incarnation](crate::Actor). Otherwise the two sides would
 /// disagree about the contents of a base frame.
 ///
-/// Space: at most `window_frames + 1` stamps, however many acknowledgements are lost.
+/// Space: at most `window_frames + 1` timestamps, however many acknowledgements are lost.
 ///
 /// ```
 /// use clocks::VectorClock;
@@ -123,7 +123,7 @@ impl DeltaSender {
         Self { stream, window_frames, last: 0, base: None, sent: VecDeque::new() }
     }
 
-    /// Appends the frame of the next stamp to `out`, and returns its number. O(slots).
+    /// Appends the frame of the next timestamp to `out`, and returns its number. O(slots).
     ///
     /// # Errors
     ///
@@ -253,20 +253,20 @@ impl DeltaSender {
 /// sender falls back to full frames.
 ///
 /// Frames are not authenticated, so protect them with a checksum or MAC if the link may corrupt or
-/// forge bytes. A forged stamp is accepted, and can corrupt later deltas. A forged frame number
+/// forge bytes. A forged timestamp is accepted, and can corrupt later deltas. A forged frame number
 /// ahead of the sender causes [`ClockError::UnknownFrame`] there, and full frames until the
 /// receiver is recreated.
 ///
-/// Space: at most `window_frames + 1` stamps of up to `slots_max` slots, at 8 bytes per slot.
+/// Space: at most `window_frames + 1` timestamps of up to `slots_max` slots, at 8 bytes per slot.
 /// Unlike other decoders, this is not proportional to the input, because a 5-byte delta expands to
-/// a whole stamp. A window of 255 with 65,536 slots allows 134 MB, so choose both to fit the memory
-/// budget per sender.
+/// a whole timestamp. A window of 255 with 65,536 slots allows 134 MB, so choose both to fit the
+/// memory budget per sender.
 #[derive(Clone, Debug)]
 pub struct DeltaReceiver {
     stream: u64,
     window_frames: u8,
     slots_max: usize,
-    /// The stamps on which a frame may build, in the order of their numbers.
+    /// The timestamps on which a frame may build, in the order of their numbers.
     held: VecDeque<(u64, VectorClock)>,
     /// Whether a frame came that is newer than all held, and builds on one that is not.
     lacks_base: bool,
@@ -283,7 +283,7 @@ impl DeltaReceiver {
         Self { stream, window_frames, slots_max, held: VecDeque::new(), lacks_base: false }
     }
 
-    /// Reads a frame, and returns exactly the stamp that was sent in it. O(slots).
+    /// Reads a frame, and returns exactly the timestamp that was sent in it. O(slots).
     ///
     /// A duplicate or late frame is decoded as long as its base is still held.
     ///
@@ -293,7 +293,8 @@ impl DeltaReceiver {
     /// it builds on a frame that is not held: it came very late, or this side has lost its state,
     /// which the sender learns from the [`acknowledgement`](Self::acknowledgement);
     /// [`ClockError::TooManySlots`]; [`ClockError::FrameConflict`] if a frame of that number
-    /// brought another stamp; [`ClockError::Malformed`]. The held stamps do not change then.
+    /// brought another timestamp; [`ClockError::Malformed`]. The held timestamps do not change
+    /// then.
     ///
     /// ```
     /// use clocks::{ClockError, wire::DeltaReceiver};
@@ -368,7 +369,7 @@ impl DeltaReceiver {
         self.held.get(place.ok()?).map(|(_, stamp)| stamp)
     }
 
-    /// Keeps a stamp, unless it is too old to be the base of a new frame.
+    /// Keeps a timestamp, unless it is too old to be the base of a new frame.
     fn hold(&mut self, number: u64, stamp: &VectorClock) -> Result<(), ClockError> {
         match self.held.binary_search_by_key(&number, |(held, _)| *held) {
             Ok(_) if self.held(number).is_some_and(|held| !is_same(held, stamp)) => {
@@ -395,7 +396,7 @@ fn is_raised(base: &VectorClock, stamp: &VectorClock) -> bool {
     base.slots() == stamp.slots() && matches!(stamp.partial_cmp(base), Some(order) if order.is_ge())
 }
 
-/// Equal in width too: exactly the stamp that was sent.
+/// Equal in width too: exactly the timestamp that was sent.
 fn is_same(left: &VectorClock, right: &VectorClock) -> bool {
     left.epoch() == right.epoch() && left.as_slice() == right.as_slice()
 }

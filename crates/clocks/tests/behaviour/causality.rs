@@ -195,7 +195,7 @@ laws! {
         })
     }
 
-    /// Lamport 1978: the order of stamps is total, and extends happened-before.
+    /// Lamport 1978: the order of timestamps is total, and extends happened-before.
     fn lamport_stamps_are_unique_and_extend_happened_before(steps: Vec<Step>) -> bool {
         let events = execute(&steps);
         events.iter().all(|a| {

@@ -1,4 +1,5 @@
-//! Delta streams under loss, duplication and reordering: every decoded stamp equals the one sent.
+//! Delta streams under loss, duplication and reordering: every decoded timestamp equals the one
+//! sent.
 
 use std::collections::BTreeMap;
 

@@ -9,7 +9,7 @@ use quickcheck::{Arbitrary, Gen};
 type Stamp = DottedVersionVector<u8>;
 type History = BTreeSet<Dot<u8>>;
 
-/// A write with its stamp and all that it depends on, itself included.
+/// A write with its timestamp and all that it depends on, itself included.
 #[derive(Clone, Debug)]
 struct Write {
     stamp: Stamp,

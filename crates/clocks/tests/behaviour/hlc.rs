@@ -1,4 +1,4 @@
-//! Hybrid logical clocks: stamps respect happened-before under any wall clocks, and no peer can
+//! Hybrid logical clocks: timestamps respect happened-before under any wall clocks, and no peer can
 //! advance a clock beyond the drift policy.
 
 use clocks::{ClockError, DriftPolicy, Hlc, HlcStamp, wire::Wire};
@@ -21,7 +21,7 @@ fn below(g: &mut Gen, bound: u64) -> u64 {
     u64::arbitrary(g) % bound
 }
 
-/// A stamp near the edges: of a millisecond, of the bound of a policy, of time.
+/// A timestamp near the edges: of a millisecond, of the bound of a policy, of time.
 fn any_stamp(g: &mut Gen) -> HlcStamp {
     let physical = *g.choose(&[0, 1, 999, 1_000, 1_001, 1_499, 1_500, 1_501]).unwrap();
     let logical = *g.choose(&[0, 1, 7, 0x7fff, 0x8000, 0xfffd, 0xfffe, 0xffff]).unwrap();
@@ -46,7 +46,7 @@ fn any_now(g: &mut Gen) -> u64 {
     *g.choose(&[0, 999, 1_000, 1_001, HlcStamp::PHYSICAL_MS_MAX, u64::MAX]).unwrap()
 }
 
-/// A clock whose last stamp is `last`, and which need not reserve.
+/// A clock whose last timestamp is `last`, and which need not reserve.
 fn clock_at(policy: DriftPolicy, last: HlcStamp) -> Hlc {
     let mut clock = Hlc::restore(policy, last, 0, u64::MAX).unwrap();
     clock.reserve_until(HlcStamp::MAX).unwrap();
@@ -262,8 +262,8 @@ fn no_adversary_moves_a_clock_beyond_now_and_the_bound() {
     });
 }
 
-/// hlc-gen 2.0.0 gives no stamp after 4,194,304 events in one millisecond. Here the count carries
-/// over.
+/// hlc-gen 2.0.0 gives no timestamp after 4,194,304 events in one millisecond. Here the count
+/// carries over.
 #[test]
 fn beyond_the_bound_a_peer_cannot_make_a_millisecond_of_less_than_32_768_events() {
     let ahead_max_ms = 500;

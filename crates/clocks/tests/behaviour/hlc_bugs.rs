@@ -10,7 +10,7 @@ fn stamp(physical_ms: u64, logical: u16) -> HlcStamp {
     HlcStamp::new(physical_ms, logical).unwrap()
 }
 
-/// A clock whose last stamp is `last`, at a wall clock that stands in the same millisecond.
+/// A clock whose last timestamp is `last`, at a wall clock that stands in the same millisecond.
 fn clock_at(last: HlcStamp) -> Hlc {
     let mut clock = Hlc::restore(POLICY, last, last.physical_ms(), 0).unwrap();
     clock.reserve_until(HlcStamp::MAX).unwrap();

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use clocks::{CausalBuffer, VectorClock};
 use quickcheck::{Arbitrary, Gen};
 
-/// A message by its causal history, which is what the stamps are checked against.
+/// A message by its causal history, which is what the timestamps are checked against.
 #[derive(Clone, Debug)]
 pub(crate) struct Said {
     pub(crate) dot: (usize, u64),

@@ -12,7 +12,7 @@ struct Stamp {
     bloom: BloomClock,
 }
 
-/// The stamps of all events; the actor in a slot goes by the number `names` and its slot.
+/// The timestamps of all events; the actor in a slot goes by the number `names` and its slot.
 struct Execution {
     names: u64,
     stamps: Vec<Stamp>,

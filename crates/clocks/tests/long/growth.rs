@@ -16,7 +16,7 @@ impl Random {
     }
 }
 
-/// To whom an actor that leaves gives its stamp.
+/// To whom an actor that leaves gives its timestamp.
 #[derive(Clone, Copy, Debug)]
 enum Heir {
     /// Anybody.
@@ -99,8 +99,8 @@ impl Churn {
         self.actors[heir].stamp.join(leaving.stamp).unwrap();
     }
 
-    /// The place of the parent, or of whoever has its stamp now; of the first that is left if that
-    /// is the one leaving itself, as when a parent left to its child.
+    /// The place of the parent, or of whoever has its timestamp now; of the first that is left if
+    /// that is the one leaving itself, as when a parent left to its child.
     fn parent_of(&self, name: usize) -> usize {
         let mut parent = self.parents[name];
         while let Some(heir) = self.heirs[parent] {
@@ -119,7 +119,7 @@ impl Churn {
         places.min_by_key(|&at| added(&self.actors[at].stamp)).unwrap()
     }
 
-    /// The leaves of the largest events, and the bytes of the largest stamp.
+    /// The leaves of the largest events, and the bytes of the largest timestamp.
     fn sizes(&self) -> (usize, usize) {
         let stamps = || self.actors.iter().map(|actor| &actor.stamp);
         (

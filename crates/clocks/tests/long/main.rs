@@ -1,5 +1,5 @@
-//! Clocks under many random executions: the size of stamps, the errors of Bloom clocks, every order
-//! of arrival, and sets against their definitions.
+//! Clocks under many random executions: the size of timestamps, the errors of Bloom clocks, every
+//! order of arrival, and sets against their definitions.
 
 #[path = "../common/broadcast.rs"]
 mod broadcast;

@@ -1,4 +1,4 @@
-//! Plans given by command-line flags instead of a file.
+//! Input of `concord plan` from command-line flags instead of a file.
 
 use clap::ValueEnum;
 use planner::{Candidate, Node, Plan};

@@ -1,9 +1,10 @@
-//! Streaming parsers: they read a file of any length in chunks, and buffer one incomplete element.
+//! Streaming parsers for history files of any length. They read chunks, and buffer at most one
+//! incomplete *element*: the unit of parsing, such as a line or an event.
 //!
 //! Invariant: events and errors do not depend on chunk boundaries. An element is accepted only if
 //! its parser did not look past the end of the buffer ([`Cursor::has_met_end`]). Otherwise the
-//! attempt is discarded and repeated with more input. The number of attempts is limited by the
-//! bytes fed, so a long element in small chunks takes linear time.
+//! attempt is discarded and repeated with more input. The work spent on retries is proportional to
+//! the input received, so a long element takes linear time even if it arrives in small chunks.
 
 use alloc::{format, string::String, vec::Vec};
 

@@ -1,16 +1,18 @@
 //! Generator of transaction histories that satisfy an isolation level by construction, for tests
 //! and benchmarks.
 //!
-//! Transactions commit one after the other, and a key's versions record the moments of their commits. A transaction
-//! reads the state of some moment:
+//! Transactions commit one at a time, and each version records its commit time. The level
+//! determines which state a transaction reads:
 //!
-//! - serializable: the present one. (Strict: its commit is between its call and its return. Otherwise each session's
-//!   clock is wrong by an amount of its own.)
-//! - snapshot isolation, prefix: one earlier moment, not before the session's last commit. Under snapshot isolation it
-//!   is the present one if a key that the transaction writes has been written since.
-//! - causal, read atomic: the state of the session's replica. A replica receives the transactions of other sessions
-//!   whole, in their order (causal) or in any order (read atomic). Of two versions it keeps the one committed later.
-//! - read committed: for each read a moment of its own, not before that of the previous read.
+//! - Serializability: the current state. For strict serializability, the commit lies between the
+//!   call and the return. Otherwise each session's clock has its own offset.
+//! - Snapshot isolation and prefix consistency: one past state, no older than the session's last
+//!   commit. Snapshot isolation uses the current state instead if the past one would cause a
+//!   write-write conflict.
+//! - Causal and read atomic: the state of the session's replica. A replica receives whole
+//!   transactions from other sessions, in their order (causal) or in any order (read atomic). Of
+//!   two versions it keeps the one committed later.
+//! - Read committed: a separate state for each read, no older than that of the previous read.
 //!
 //! A replica that misses an append cannot show a list that contains it. So for causal and read atomic, lists are
 //! generated as for prefix consistency, which is stronger.

@@ -1,18 +1,24 @@
 //! Verifier for commit orders at every isolation level. It shares no code with the checkers.
 //!
-//! A *place* is a position in the order, counted from one. Place 0 is the initial state. Let `t3` read x from `t1`.
-//! Then no `t2` that wrote x and that `t3` had to see may be after `t1` (Biswas and Enea 2019, section 2.3). `t3` had
-//! to see
+//! Positions in the order (`place` in the code) count from one, and position 0 is the initial
+//! state. Let `t3` read x from `t1`. Every other writer of x that must be visible to `t3` has to
+//! precede `t1` (Biswas and Enea 2019, section 2.3). The level determines what must be visible:
 //!
-//! - read committed: none; monotonic atomic view: the transactions it read from before, in program order; read atomic:
-//!   those it reads from, and the earlier ones of its session; causal: its causal past; parallel snapshot isolation: also
-//!   the writers of older versions than those that it, or one in its past, wrote;
-//! - the other levels: every transaction up to a *horizon*. Prefix: the last place among the earlier transactions of
-//!   its session and those it reads from. Snapshot isolation: also the places of earlier writers of a key that it
-//!   writes. Serializable: the place before its own.
+//! | level | visible to `t3` |
+//! |---|---|
+//! | read committed | nothing |
+//! | monotonic atomic view | the transactions that `t3` read from earlier in program order |
+//! | read atomic | those that it reads from, and the earlier ones of its session |
+//! | causal | its causal past |
+//! | parallel snapshot isolation | also the writers of versions older than one written by `t3` or its past |
+//! | prefix consistency | all up to the last one that it reads from or follows in its session |
+//! | snapshot isolation | also all up to the last earlier writer of a key that `t3` writes |
+//! | serializability | all earlier transactions |
 //!
-//! The real-time levels also require that no transaction precedes one that had returned before it
-//! was called. Under strong snapshot isolation those are within the horizon.
+//! In the last three levels, the last visible position is called the *horizon*.
+//!
+//! The real-time levels also require that a transaction follows all those that returned before it
+//! was called. Under strong snapshot isolation, they must also be visible to it.
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 

@@ -1,10 +1,13 @@
 //! Counterexample-guided construction of a small non-linearizable core.
 //!
-//! The core starts almost empty. The results of all other operations are forgotten. As long as the core allows an
-//! order, that order contradicts a forgotten operation, because the whole history allows no order. That operation joins
-//! the core, and the search runs again. Forgotten updates that the order placed impossibly join first. If there are
-//! none, the forgotten operations are inserted into the order one after the other, and the first without a legal place
-//! joins.
+//! A *core* is a subset of the operations whose results are kept. The results of all others are
+//! *forgotten*. The core starts almost empty. While it has a linearization, that order must
+//! contradict a forgotten result, because the whole history has none. The contradicted operation is
+//! added to the core, and the search runs again.
+//!
+//! Forgotten updates at an impossible position in the order are added first. If there are none, the
+//! forgotten operations are inserted into the order one at a time, and the first without a legal
+//! position is added.
 //!
 //! Invariant: every round adds a forgotten operation, so the loop ends. The result is always a violated core.
 

@@ -1,10 +1,14 @@
 //! Memoization of visited search configurations.
 //!
-//! A configuration is the set of placed required operations, the number of placed optional ones in each class, and the
-//! state. The placed required ones are stored as `next` (the first index from which none is placed) and the `missing`
-//! ones below it. Those were open when the last placed one was called, so an entry takes O(open operations), not
-//! O(history). Of two configurations with equal required operations and state, the one with fewer optional operations
-//! taken allows everything that the other allows, and more: it *covers* the other.
+//! A configuration consists of the linearized *required* (completed) operations, the number of
+//! linearized *optional* (indeterminate) operations with each input, and the object's state.
+//!
+//! The required operations are stored as an index `next`, from which none is linearized, and the
+//! `missing` ones below it. Those were pending when the last linearized one was called, so an entry
+//! takes O(pending operations) space, not O(history).
+//!
+//! A configuration *covers* another if both have the same required operations and state, and it has
+//! used fewer optional operations. It then allows every continuation that the other allows.
 
 use alloc::vec::Vec;
 

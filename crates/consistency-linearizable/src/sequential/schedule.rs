@@ -19,8 +19,12 @@
 //! first of them while the third column is placed. That is a new nogood. The search learns it and undoes the prefix up to the
 //! last node of the third column. If that column is empty, no order exists.
 //!
-//! Invariants: every placed read follows its write with no other write of the key between; a value with an unplaced reader is
-//! not overwritten; the prefix matches no nogood. So each nogood is new, and the search ends.
+//! Invariants:
+//! - every placed read follows its write with no other write of the key between;
+//! - a value with an unplaced reader is not overwritten;
+//! - the prefix matches no nogood.
+//!
+//! So each nogood is new, and the search ends.
 
 use alloc::{vec, vec::Vec};
 

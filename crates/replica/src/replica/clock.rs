@@ -1,7 +1,7 @@
 //! Log time: the clock that stamps commands, and the commands that the machine wants at a time.
 //!
 //! Each node counts on from the last command by its monotonic clock. A lease never expires early because of one invariant: *the
-//! stamps of two commands differ by at most the real time between them*.
+//! timestamps of two commands differ by at most the real time between them*.
 //!
 //! | a node applies | its clock | because |
 //! |---|---|---|

@@ -72,7 +72,7 @@ pub(crate) enum Arrival<M> {
     Duplicate,
     /// It belongs to a session that is over.
     Stale,
-    /// It is beyond the window, or belongs to an impossible session.
+    /// It is beyond the window, or belongs to a session that cannot exist.
     Refused,
 }
 

@@ -251,7 +251,7 @@ impl World {
         (ordered, concurrent)
     }
 
-    /// Every stamp that left a node names one step.
+    /// Every timestamp that left a node names one step.
     fn check_numbers(&self) {
         let mut owners = BTreeMap::new();
         for (index, step) in self.steps.iter().enumerate().filter(|(_, step)| step.seen) {

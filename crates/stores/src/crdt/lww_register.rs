@@ -1,7 +1,7 @@
 //! The last-writer-wins register: the write with the greatest (hybrid timestamp, actor).
 //!
 //! Invariant: the pair never decreases. A local write is stamped above the value that it replaces,
-//! so one actor never uses a stamp twice in one register.
+//! so one actor never uses a timestamp twice in one register.
 
 use clocks::{ClockError, Hlc, HlcStamp};
 

@@ -11,7 +11,10 @@
 //! | remove | none | unchanged |
 //! | merge | those on both sides, and those on one side that the other has not seen | joined |
 //!
-//! Invariants: an element has at least one dot; its dots ascend; the vector covers them.
+//! Invariants:
+//! - an element has at least one dot;
+//! - its dots ascend;
+//! - the vector covers them.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;

@@ -15,9 +15,13 @@
 //! | delete(context) | those not covered by the context | joined with the context |
 //! | merge(other) | those on both sides, and those on one side that the clock of the other does not cover | joined |
 //!
-//! Invariants: siblings are in the order of their dots, without repeats; the clock covers every
-//! sibling; the clock never decreases; a dot that was seen and is gone never returns. Merge is
-//! commutative, associative, idempotent and inflationary.
+//! Invariants:
+//! - siblings are in the order of their dots, without repeats;
+//! - the clock covers every sibling;
+//! - the clock never decreases;
+//! - a dot that was seen and is gone never returns.
+//!
+//! Merge is commutative, associative, idempotent and inflationary.
 //!
 //! A delete need not advance the clock, so two states with equal clocks may differ. Only the whole
 //! pair identifies a state.

@@ -2,11 +2,12 @@
 //!
 //! bincode's deserializer trusts them in two places: strings and byte strings allocate the declared
 //! length before reading, and sequences pass it to the collection as a size hint. Its limits are
-//! type-level constants, so they cannot be configured at run time. Here the input is the limit:
+//! type-level constants, so they cannot be configured at run time. This deserializer bounds
+//! allocations by the size of the input instead:
 //! - strings and byte strings are borrowed from the input first, then copied;
-//! - the hint of a sequence or map is at most the number of bytes left;
+//! - the size hint of a sequence or map is at most the number of bytes left;
 //! - values nest at most [`DEPTH_MAX`] deep;
-//! - at most [`EMPTY_ELEMENTS_MAX`] elements of a body may be zero-sized.
+//! - one input may contain at most [`EMPTY_ELEMENTS_MAX`] zero-sized elements.
 //!
 //! Numbers are read by bincode's own decoders, so the format has a single definition.
 

@@ -1,4 +1,4 @@
-//! Tables that compare candidates by fault tolerance, cost and latency.
+//! Tables that compare replication schemes by fault tolerance, cost and latency.
 
 use crate::plan::table::{Column, lines};
 use planner::outcome::{Cost, Outcome, Percentiles, Timing};

@@ -1,8 +1,9 @@
 //! The dependency graph of an isolation level: all ordering constraints that are certain.
 //!
-//! Adya's (1999) dependencies: *wr* (the target read what the source wrote), *ww* (the target's version follows the
-//! source's), *rw* (the source read the version before the target's), *so* (session), *rt* (real time). With the order
-//! of each key's versions given, a history is
+//! The edges are Adya's (1999) dependencies: *wr* (the target read what the source wrote), *ww*
+//! (the target's version follows the source's), *rw* (the source read the version before the
+//! target's), *so* (session order) and *rt* (real-time order). Below, `;` composes relations and
+//! `?` makes one optional. Given the version order of each key, a history is
 //!
 //! * serializable iff so ∪ wr ∪ ww ∪ rw has no cycle, and strictly so iff it has none with rt either (Adya 1999);
 //! * snapshot isolated iff (so ∪ wr ∪ ww) ; rw? has none (Cerone and Gotsman 2018), and strongly so iff rt may be
@@ -12,15 +13,23 @@
 //!
 //! Strong read committed needs only that so ∪ rt ∪ wr ∪ ww has no cycle.
 //!
-//! These are the axioms of Biswas and Enea (2019) as an order. For snapshot isolation and prefix each transaction is a *start*
-//! (its snapshot) and a *commit*. A dependency leads from commit to start, an rw from start to commit, and each start
-//! to its own commit. For snapshot isolation ww leads to the start, because two writers of a key never overlap. For
-//! prefix it leads to the commit. A path commit → start → commit is then a dependency, or a dependency followed by an
-//! rw. No path has two rw in a row. The commits in any topological order are a commit order of the level.
+//! The graph encodes the axioms of Biswas and Enea (2019). For snapshot isolation and prefix
+//! consistency, each transaction has two nodes: a *start*, where it takes its snapshot, and a
+//! *commit*. The edges are:
 //!
-//! Size. The versions of a key form a chain. All readers of its last version point to one *hub*, which points to all
-//! loose writers. Real time is a chain of hubs in the order of the ends. Together that is O(transactions + reads +
-//! writes) arcs.
+//! - from each start to its own commit;
+//! - so and wr: from commit to start;
+//! - rw: from start to commit;
+//! - ww: from commit to start under snapshot isolation, because two writers of a key never overlap,
+//!   and from commit to commit under prefix consistency.
+//!
+//! A path commit → start → commit is then a dependency, optionally followed by an rw. No path has
+//! two rw in a row. The commits in any topological order are a commit order of the level.
+//!
+//! Auxiliary nodes (*hubs*) keep the number of edges at O(transactions + reads + writes). The
+//! ordered versions of a key form a chain. All readers of the last one point to a hub, which points
+//! to the *loose* writers, whose order is unknown. Real-time order is a chain of hubs, sorted by
+//! return time.
 
 use alloc::vec::Vec;
 

@@ -1,9 +1,10 @@
 //! Value lifetimes, shared by the checkers for queues, stacks and priority queues: the intervals in
 //! which a value is inserted and removed, and the interval in which it is certainly present.
 //!
-//! A value is inserted at a point of `[a, b]` and removed at one of `[c, d]`. A value that is never taken has `c = d =`
-//! never. The insertion is first, so `b` may be lowered to `d` and `c` raised to `a` without losing a linearization (`d
-//! < a` is a violation). The value is *surely inside* strictly between `b` and `c`, if `b < c`.
+//! A value is inserted at a point of `[a, b]` and removed at a point of `[c, d]`. If it is never
+//! removed, `c` and `d` are infinite. Insertion precedes removal, so `d < a` is a violation, and
+//! `b` may be lowered to `d` and `c` raised to `a` without losing a linearization. If `b < c`, the
+//! value is *surely inside* the container strictly between `b` and `c`.
 //!
 //! *Cuts.* A take that found nothing needs a point of its own at which no value is surely inside. For a queue, a stack
 //! and a priority queue that condition suffices when the rest is linearizable. Let `t` be such a point. Every value has

@@ -1,11 +1,19 @@
-//! Interval check: refutes an operation by the minimum and the maximum that an entry can have
-//! before it.
+//! Range check for counters and banks: refutes an operation whose result needs a value that no
+//! linearization can produce.
 //!
-//! The argument starts at a *base*: the initial vector, or a read that had returned before the operation was called. An update
-//! lies between the two *never* (it returned before the base was called, or was called after the operation had returned),
-//! *certainly* (it was called after the base had returned, and returned before the operation was called), or *possibly*. The
-//! entry is at most that of the base, plus the certain changes, plus the possible ones that are positive. The least value is
-//! the same with all signs reversed.
+//! The state is a vector of integers, such as account balances, and each entry is checked
+//! separately. The check starts from a *base* with a known value: the initial state, or a read that
+//! returned before the operation was called. Real-time order says whether an update takes effect
+//! between the base and the operation:
+//!
+//! - *never*, if it returned before the base was called, or was called after the operation
+//!   returned;
+//! - *certainly*, if it was called after the base returned, and returned before the operation was
+//!   called;
+//! - *possibly*, in all other cases.
+//!
+//! The upper bound is the value at the base, plus all certain changes, plus the possible increases.
+//! The lower bound adds the possible decreases instead.
 
 use alloc::vec::Vec;
 
