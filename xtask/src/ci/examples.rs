@@ -18,7 +18,7 @@ type Example<'a> = (&'a str, &'a str);
 /// Only linted: a server, and a benchmark that simulates five hours.
 const NOT_RUN: &[Example<'static>] = &[("redis-machine", "serve"), ("simulator", "ping")];
 
-/// Test programs with `test = false`, which take too long for ordinary tests.
+/// Test binaries with `test = false`, which are too slow for the ordinary tests.
 pub(super) const PROCESS_TESTS: &[&str] = &["--test=ledger"];
 
 const LIMIT: Duration = Duration::from_secs(300);
