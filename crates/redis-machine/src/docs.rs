@@ -1,0 +1,65 @@
+//! Guides to the server and its differences from Redis.
+
+#[doc = include_str!("../docs/blocking.md")]
+pub mod blocking {}
+
+/// [blocking]: crate::docs::blocking
+/// [events]: crate::docs::events
+/// [memory]: crate::docs::memory
+/// [monitoring]: crate::docs::monitoring
+/// [pubsub]: crate::docs::pubsub
+/// [scripts]: crate::docs::scripts
+/// [sentinel]: crate::docs::sentinel
+/// [time]: crate::docs::time
+/// [transactions]: crate::docs::transactions
+///
+#[doc = include_str!("../docs/compatibility.md")]
+pub mod compatibility {}
+
+#[doc = include_str!("../docs/costs.md")]
+pub mod costs {}
+
+#[doc = include_str!("../docs/errors.md")]
+pub mod errors {}
+
+#[doc = include_str!("../docs/events.md")]
+pub mod events {}
+
+#[doc = include_str!("../docs/guarantees.md")]
+pub mod guarantees {}
+
+/// [scripts]: crate::docs::scripts
+///
+#[doc = include_str!("../docs/memory.md")]
+pub mod memory {}
+
+/// [memory]: crate::docs::memory
+///
+#[doc = include_str!("../docs/monitoring.md")]
+pub mod monitoring {}
+
+#[doc = include_str!("../docs/pubsub.md")]
+pub mod pubsub {}
+
+/// [costs]: crate::docs::costs
+/// [transactions]: crate::docs::transactions
+///
+#[doc = include_str!("../docs/scripts.md")]
+pub mod scripts {}
+
+#[doc = include_str!("../docs/sentinel.md")]
+pub mod sentinel {}
+
+#[doc = include_str!("../docs/time.md")]
+pub mod time {}
+
+/// [memory]: crate::docs::memory
+/// [scripts]: crate::docs::scripts
+///
+#[doc = include_str!("../docs/transactions.md")]
+pub mod transactions {}
+
+/// [time]: crate::docs::time
+///
+#[doc = include_str!("../docs/upgrades.md")]
+pub mod upgrades {}
