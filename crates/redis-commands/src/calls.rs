@@ -1,14 +1,15 @@
-//! Calls: commands of a client as they travel and as they stand in the log.
+//! Command batches: the encoding of Redis commands in messages and log entries.
 //!
 //! # Format, version 1
 //!
-//! The first byte is the version of the Redis protocol in which the client wants its replies, 2 or 3. Then calls follow.
-//! A call is the number of its arguments, the name among them, and each argument after its length. Numbers are LEB128:
-//! seven bits a byte, the lowest first, the highest bit set in all but the last byte.
+//! A *call* is one Redis command with its arguments. The first byte of a batch is the RESP version
+//! for the replies, 2 or 3, and the calls follow. A call is its number of arguments, including the
+//! name, and then each argument prefixed with its length. Numbers are unsigned LEB128.
 //!
-//! The call `EXEC` stands before the calls of a transaction: its arguments are the number of these calls, and each
-//! watched key with its revision. The call `AWAIT` stands before one that may wait, and names its client. A request with `BLOCK` before its call
-//! stays at its node, which sends `AWAIT` for it.
+//! Three internal calls act as headers. `EXEC` precedes the calls of a transaction: its arguments
+//! are their number, and each watched key with its revision. `AWAIT` precedes a blocking command
+//! and identifies its client. `BLOCK` marks a blocking request, which stays at its node; the node
+//! proposes each attempt with `AWAIT`.
 
 use std::fmt;
 
@@ -16,7 +17,7 @@ use redis_types::varint::{read_number, write_number};
 use serde::{Deserialize, Serialize};
 use transport::Bytes;
 
-/// Commands that are executed together, in order.
+/// A batch of Redis commands (*calls*) that are executed together, in order.
 ///
 /// ```
 /// # use redis_commands as redis_machine;
@@ -28,18 +29,18 @@ use transport::Bytes;
 #[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
 pub struct Calls(Bytes);
 
-/// Puts calls together.
+/// A builder of [`Calls`] from binary arguments.
 #[derive(Clone, Debug, Default)]
 pub struct CallsBuilder {
     bytes: Vec<u8>,
     count: usize,
 }
 
-/// Room for the names and lengths of most calls, so that the memory does not grow byte by byte.
+/// The initial capacity, which avoids reallocation for most small batches.
 const SMALL_BYTES: usize = 64;
 
 impl Calls {
-    /// Calls whose replies use protocol 2.
+    /// Creates a batch whose replies use RESP2.
     pub fn new<'a>(calls: impl IntoIterator<Item = &'a [&'a str]>) -> Self {
         let mut builder = CallsBuilder::default();
         for call in calls {
@@ -48,20 +49,20 @@ impl Calls {
         builder.finish(2)
     }
 
-    /// The version of the protocol for the replies.
+    /// Returns the RESP version of the replies.
     #[must_use]
     #[inline]
     pub fn protocol(&self) -> u8 {
         self.0.first().copied().unwrap_or(2)
     }
 
-    /// The calls, each with its name first. Bytes that are no call end them.
+    /// Iterates over the calls, each with its name first. Stops at malformed bytes.
     pub fn iter(&self) -> impl Iterator<Item = Vec<&[u8]>> {
         let mut rest = self.0.get(1..).unwrap_or_default();
         std::iter::from_fn(move || next_call(&mut rest))
     }
 
-    /// Their length in bytes.
+    /// Returns the encoded size in bytes.
     #[must_use]
     #[inline]
     pub fn bytes_len(&self) -> usize {
@@ -77,11 +78,11 @@ impl Calls {
         &self.0
     }
 
-    /// How many replies they have.
+    /// Returns the number of replies that the batch produces.
     #[doc(hidden)]
     #[inline]
     pub fn replies_len(&self) -> usize {
-        // A transaction has one, and so has a command that may wait.
+        // A transaction has one reply, and so has a blocking command.
         let is_one = matches!(self.first_name(), Some(b"EXEC" | b"AWAIT"));
         if is_one { 1 } else { self.names().count() }
     }
@@ -102,13 +103,13 @@ impl Calls {
         })
     }
 
-    /// The call that hands the leadership over, instead of going through the log.
+    /// Creates the `FAILOVER` command, which transfers leadership and takes no log entry.
     #[must_use]
     pub fn failover() -> Self {
         Self::new([&["FAILOVER"][..]])
     }
 
-    /// The same calls after others.
+    /// Returns these calls with `others` in front of them.
     #[doc(hidden)]
     pub fn after(&self, others: &CallsBuilder) -> Self {
         let protocol = [self.protocol()];
@@ -154,7 +155,7 @@ impl fmt::Display for Calls {
 }
 
 impl CallsBuilder {
-    /// Appends a call; the name comes first.
+    /// Appends a call. The first argument is the command name.
     pub fn push<'a, I>(&mut self, arguments: I)
     where
         I: IntoIterator<Item = &'a [u8]>,
@@ -173,21 +174,21 @@ impl CallsBuilder {
         self.count += 1;
     }
 
-    /// How many calls it holds.
+    /// Returns the number of calls.
     #[must_use]
     #[inline]
     pub const fn len(&self) -> usize {
         self.count
     }
 
-    /// Whether it holds none.
+    /// Returns `true` if no call has been added.
     #[must_use]
     #[inline]
     pub const fn is_empty(&self) -> bool {
         self.count == 0
     }
 
-    /// Their length in bytes.
+    /// Returns the encoded size in bytes.
     #[must_use]
     #[inline]
     pub const fn bytes_len(&self) -> usize {
@@ -203,7 +204,8 @@ impl CallsBuilder {
         self.count += other.count;
     }
 
-    /// The calls, with replies in this version of the protocol. The builder is empty afterwards and keeps its memory.
+    /// Returns the batch, with replies in RESP version `protocol`, and empties the builder for
+    /// reuse.
     pub fn finish(&mut self, protocol: u8) -> Calls {
         match self.bytes.first_mut() {
             Some(first) => *first = protocol,
@@ -220,7 +222,7 @@ impl CallsBuilder {
 #[inline]
 fn next_call<'a>(rest: &mut &'a [u8]) -> Option<Vec<&'a [u8]>> {
     let count = read_number(rest)?;
-    // An argument takes a byte at least, so no count allocates more than the bytes at hand.
+    // Each argument takes at least one byte, which bounds the allocation for a corrupt count.
     let mut arguments = Vec::with_capacity(count.min(rest.len()));
     for _ in 0..count {
         let len = read_number(rest)?;

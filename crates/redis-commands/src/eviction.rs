@@ -1,6 +1,6 @@
 //! Eviction policies and the memory limit.
 
-/// Which keys leave when memory is full.
+/// An eviction policy (`maxmemory-policy`): which keys are removed when memory is full.
 ///
 /// ```
 /// # use redis_commands as redis_machine;
@@ -11,18 +11,18 @@
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum Eviction {
-    /// None: commands that could need more memory are refused.
+    /// `noeviction`: commands that could need more memory are rejected.
     #[default]
     None,
-    /// Those that were used least recently.
+    /// `allkeys-lru`: evicts the least recently used keys.
     AllLru,
-    /// Any.
+    /// `allkeys-random`: evicts random keys.
     AllRandom,
-    /// Of those with a deadline, the ones that were used least recently.
+    /// `volatile-lru`: evicts the least recently used keys that have an expiry time.
     VolatileLru,
-    /// Any with a deadline.
+    /// `volatile-random`: evicts random keys that have an expiry time.
     VolatileRandom,
-    /// Those whose deadlines come first.
+    /// `volatile-ttl`: evicts the keys that expire first.
     VolatileTtl,
 }
 
@@ -36,19 +36,19 @@ const NAMES: [(&str, Eviction); 6] = [
 ];
 
 impl Eviction {
-    /// The policy that Redis calls so in `maxmemory-policy`.
+    /// Parses a value of `maxmemory-policy`.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         NAMES.iter().find(|known| known.0 == name).map(|known| known.1)
     }
 
-    /// Its name in Redis.
+    /// Returns the policy's name in Redis.
     #[must_use]
     pub fn name(self) -> &'static str {
         NAMES.iter().find(|known| known.1 == self).map_or("noeviction", |known| known.0)
     }
 
-    /// The names of all policies.
+    /// Iterates over the names of all policies.
     pub fn names() -> impl Iterator<Item = &'static str> {
         NAMES.iter().map(|known| known.0)
     }
@@ -59,10 +59,10 @@ impl Eviction {
     }
 }
 
-/// How much memory the keys may need, and which of them leave then.
+/// A memory limit with its eviction policy.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Memory {
-    /// Zero: any.
+    /// The limit in bytes, or zero for no limit.
     pub bytes_max: usize,
     /// The eviction policy.
     pub eviction: Eviction,

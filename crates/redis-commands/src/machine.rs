@@ -1,18 +1,21 @@
-//! The state machine: a pure function of the log, without clock, node or randomness.
+//! The Redis state machine: a deterministic function of the log.
 //!
 //! # Time
 //!
-//! Each command of the log carries the wall time of the leader that proposed it. The machine's clock is the greatest time
-//! so far. A key whose deadline is not after this clock is absent: for every command, and on every node alike. So a key
-//! expires by an entry of the log, never by the clock of the node that happens to be asked.
+//! Each log entry carries the leader's timestamp, and the machine's clock is the greatest timestamp
+//! applied so far. A key whose deadline is not after this clock is absent, for every command and on
+//! every node. So a key expires at a log entry, never by the clock of the node that serves a
+//! request.
 //!
-//! From rules 2 of the log on, the leader stamps the *time of the log* instead. It begins where the machine's clock stood, and
-//! every node counts it on by a steady clock. So a wrong wall clock neither ends a lock nor keeps it. `EXPIREAT`, `EXAT`,
-//! `PXAT`, `EXPIRETIME` and backups mean wall clocks: the call `CLOCK` says how far these are ahead.
+//! From cluster version 2 on, the timestamp is *log time* and not wall-clock time. Every node
+//! advances it from the last entry with its monotonic clock, so a wrong wall clock neither shortens
+//! nor extends a lock. `EXPIREAT`, `EXAT`, `PXAT`, `EXPIRETIME` and backups use Unix times: the
+//! internal command `CLOCK` records the offset of the wall clock from log time.
 //!
-//! From cluster version 5 on, a deadline that was given as a Unix time follows these corrections: see `keyspace/deadlines.rs`.
+//! From cluster version 5 on, a deadline given as a Unix time follows corrections of that offset:
+//! see `machine/keyspace/deadlines.rs`.
 //!
-//! Absent keys leave the memory a few at a time, so that no single entry takes long.
+//! Each entry frees a bounded number of expired keys, so that no entry takes long to apply.
 
 mod bits;
 mod blocking;
@@ -68,7 +71,7 @@ use table::Run;
 pub use table::{Access, CommandSpec, commands, find_command};
 pub use waits::{Client, LocalNode, READ_FROM, TURN_MS, unsigned};
 
-/// Redis' keys and values, as of an index of the log.
+/// The Redis state machine: the keys and values as of a log index.
 ///
 /// ```
 /// # use redis_commands as redis_machine;
@@ -96,16 +99,16 @@ pub struct Machine {
     pieces: Vec<u8>,
 }
 
-/// How a command ends: it has written its reply, or has changed nothing.
+/// The outcome of a command: it has either written its reply or changed nothing.
 type Done = Result<(), Fault>;
 
 /// The arguments of a command, its name first.
 type Args<'a> = &'a [&'a [u8]];
 
-/// From these rules of the log on, there are hashes, sets and scripts, and some results of commands are corrected.
+/// Cluster version 3: hashes, sets and scripts, and corrected results of some commands.
 pub(crate) const TYPES: u32 = 3;
 
-/// From these rules of the log on, there are streams, geographic commands and HyperLogLog, and further results are corrected.
+/// Cluster version 4: streams, geospatial commands, HyperLogLog, and further corrected results.
 pub const STREAMS: u32 = 4;
 
 /// Cluster version 5: commands report their work, transactions are atomic, and settings and blocked clients are replicated.
@@ -123,14 +126,15 @@ const NOT_AN_INTEGER: Fault = "ERR value is not an integer or out of range";
 const SYNTAX: Fault = "ERR syntax error";
 const TOO_LONG: Fault = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
 
-/// A key, and the clients whose turn it is to take its elements: the life of their node, and their number there.
+/// A key, and the blocked clients whose turn it is to pop from it.
 pub type Ready = (Box<[u8]>, Vec<(u64, u64)>);
 
-/// The longest value of a string, and the longest argument of a command.
+/// The maximum size in bytes of a string value and of a command argument.
 pub const VALUE_BYTES_MAX: usize = 8 << 20;
 
 impl Machine {
-    /// An empty machine in which all commands of this build have begun. [`Machine::default`] waits for the rules of its log.
+    /// Creates an empty machine at the newest cluster version, with all commands enabled.
+    /// [`Machine::default`] starts at version 0 and takes its version from the log.
     ///
     /// ```
     /// # use redis_commands as redis_machine;
@@ -145,10 +149,11 @@ impl Machine {
         machine
     }
 
-    /// Applies an entry of the log. The replies of its calls go to `replies`, if somebody wants them.
+    /// Applies a log entry, and appends the replies of its calls to `replies`, if given.
     ///
-    /// An entry at or below the last one applied changes nothing. From cluster version 5 on, an entry ends after the work of a second or
-    /// two: its remaining calls are not executed, and get the error `TRYAGAIN`. A transaction is never cut.
+    /// An entry at or below the last applied index changes nothing. From cluster version 5 on, an
+    /// entry ends after a second or two of work: its remaining calls are not executed and get the
+    /// error `TRYAGAIN`. A transaction is never split.
     pub fn apply(&mut self, index: Index, command: &Command, replies: Option<&mut Vec<u8>>) {
         if index <= self.applied {
             return;
@@ -160,7 +165,8 @@ impl Machine {
         self.execute(&command.calls, replies.unwrap_or(&mut unwanted));
     }
 
-    /// Executes calls that only read. Others are answered with an error. Long work is cut as in [`Machine::apply`].
+    /// Executes read-only calls; any other call gets an error. The work is bounded as in
+    /// [`Machine::apply`].
     pub fn read(&self, calls: &Calls, replies: &mut Vec<u8>) {
         let before = self.keys.meter.used();
         for mut call in calls.iter() {
@@ -192,39 +198,41 @@ impl Machine {
         }
     }
 
-    /// The last entry applied.
+    /// Returns the index of the last applied entry.
     #[must_use]
     #[inline]
     pub const fn applied(&self) -> Index {
         self.applied
     }
 
-    /// The nodes that joined, with their addresses. Some may have left.
+    /// Iterates over the nodes that have joined the cluster, including any that were removed later.
     pub fn members(&self) -> impl Iterator<Item = &Member> {
         self.members.members()
     }
 
-    /// The rules of the log that have begun, and the random number of the cluster; zero before the first rules.
+    /// Returns the cluster version in force and the random cluster ID. Both are zero until the log
+    /// sets the first version.
     #[must_use]
     #[inline]
     pub const fn rules(&self) -> (u32, u64) {
         (self.members.rules, self.members.cluster)
     }
 
-    /// The machine's clock: the greatest time of an entry.
+    /// Returns the machine's clock: the greatest timestamp of an applied entry.
     #[must_use]
     #[inline]
     pub const fn time_ms(&self) -> u64 {
         self.keys.now_ms()
     }
 
-    /// By how much wall clocks are ahead of that, as the log says; zero before rules 2.
+    /// Returns the wall clock's offset from [`time_ms`](Self::time_ms), as recorded in the log. It
+    /// is zero before cluster version 2.
     #[must_use]
     pub const fn wall_ahead_ms(&self) -> i64 {
         self.keys.wall_ahead_ms()
     }
 
-    /// How many keys there are. Some of them may have expired.
+    /// Returns the number of keys, including expired ones that have not been freed yet.
     #[must_use]
     pub const fn keys_len(&self) -> usize {
         self.keys.len()
@@ -250,21 +258,21 @@ impl Machine {
         self.keys.expiring_len()
     }
 
-    /// Some keys that a policy allows to evict, with their weights.
+    /// Samples keys that a policy may evict, with their weights.
     #[doc(hidden)]
     pub fn some_keys(&self, policy: Eviction, draw: u64, count: usize) -> Vec<(&[u8], usize)> {
         let entries = self.keys.sample(policy, draw, count).into_iter();
         entries.map(|entry| (entry.key(), entry.weight_bytes())).collect()
     }
 
-    /// Takes the hashes of the keys that scripts have used, and says whether to collect further ones.
+    /// Takes the hashes of the keys that scripts have used, and sets whether to collect more.
     #[doc(hidden)]
     pub fn take_uses(&mut self, collects: bool) -> Vec<u64> {
         std::mem::replace(&mut self.keys.used_by_scripts, collects.then(Vec::new))
             .unwrap_or_default()
     }
 
-    /// Collects messages and events of keys from the next entry on.
+    /// Sets whether to collect published messages and keyspace events, from the next entry on.
     #[doc(hidden)]
     #[inline]
     pub const fn listen(&mut self, messages: bool, events: bool) {
@@ -272,32 +280,33 @@ impl Machine {
         self.keys.listening.events = events;
     }
 
-    /// What the last entry tells the clients that listen, and the keys that got elements for some that wait.
+    /// Takes the messages of the last entry, and the keys that became ready for blocked clients.
     #[doc(hidden)]
     pub fn take_news(&mut self) -> (Vec<News>, Vec<Ready>) {
         self.keys.take_news()
     }
 
-    /// The calls of a command that may wait, if it has to.
+    /// Rewrites a blocking command that must queue behind earlier clients. `None`: it need not.
     #[doc(hidden)]
     pub fn in_turn(&self, calls: &Calls) -> Option<Calls> {
         self.keys.in_turn(calls)
     }
 
-    /// The memory that all keys need at most, with the commands that a Raft node keeps of them.
+    /// Returns an upper estimate of the memory of all keys, including their copies in the Raft log
+    /// and snapshot. `maxmemory` limits this value.
     #[must_use]
     #[inline]
     pub const fn weight_bytes(&self) -> usize {
         self.keys.weight_bytes()
     }
 
-    /// The earliest time at which an entry of the log would make a key expire, or free the memory of one.
+    /// Returns the earliest log time at which an entry would expire a key or free an expired one.
     #[must_use]
     pub fn next_expiry_ms(&self) -> Option<u64> {
         self.keys.next_deadline()
     }
 
-    /// Whether a key is present at the machine's time and absent at this one.
+    /// Returns `true` if a key that is present at the machine's clock has expired by `time_ms`.
     #[must_use]
     pub fn expires_by(&self, time_ms: u64) -> bool {
         self.keys.expires_by(time_ms)
@@ -313,10 +322,10 @@ impl Machine {
     }
 }
 
-/// Executes a call of a client, or of a script: its name and its arguments. The reply is written in any case.
+/// Executes a call of a client or a script, and always writes a reply.
 ///
-/// The name becomes that of the table. Values keep parts of the arguments only if these are parts of the log's command, so a script may
-/// pass bytes of its own.
+/// The name is replaced by its canonical spelling. Values borrow only from arguments that lie
+/// inside the log entry, so a script may pass its own buffers.
 fn call(keys: &mut Keyspace, call: &mut [&[u8]], out: &mut Replies<'_>) {
     let Some(spec) = find_command(call[0]) else {
         if call[0] == SETTINGS && keys.rules() >= METERED {
@@ -345,7 +354,8 @@ fn call(keys: &mut Keyspace, call: &mut [&[u8]], out: &mut Replies<'_>) {
     settle(outcome, call, out);
 }
 
-/// Whether all members know a command, and it can have so many arguments. Every node refuses an entry of the log until then, as earlier builds do.
+/// Checks the arity, and that the cluster version has the command. Until it does, every node
+/// rejects the command, as earlier releases do.
 const fn check(spec: &CommandSpec, call: Args<'_>, keys: &Keyspace) -> Done {
     match () {
         () if spec.rules() > keys.rules() => Err(NOT_BEGUN),
@@ -367,7 +377,7 @@ fn settle(outcome: Done, call: Args<'_>, out: &mut Replies<'_>) {
     }
 }
 
-/// The keys that follow their number, and the arguments after them.
+/// Splits `numkeys key ... rest` into the keys and the rest.
 fn numbered_keys(args: Args<'_>) -> Result<(Args<'_>, Args<'_>), Fault> {
     let count = number(args[0]).ok().and_then(|count| usize::try_from(count).ok());
     let count = count.filter(|&count| count > 0).ok_or("ERR numkeys should be greater than 0")?;
@@ -392,7 +402,7 @@ fn positive(argument: &[u8]) -> Result<usize, Fault> {
     count.ok_or("ERR value is out of range, must be positive")
 }
 
-/// A number as Redis reads it: digits, perhaps after a minus, and nothing else.
+/// Parses an integer as Redis does: an optional minus sign and digits, without leading zeros.
 fn number(bytes: &[u8]) -> Result<i64, Fault> {
     // Checking a long string for UTF-8 would be work that nobody pays for.
     if bytes.len() > "-9223372036854775808".len() {
@@ -406,13 +416,13 @@ fn number(bytes: &[u8]) -> Result<i64, Fault> {
     number.ok_or(NOT_AN_INTEGER)
 }
 
-/// The milliseconds that a call may wait for entries of streams. `None`: it does not.
+/// Returns the `BLOCK` argument of `XREAD` or `XREADGROUP`, if there is one.
 pub fn block_ms<'a>(call: &[&'a [u8]]) -> Option<&'a [u8]> {
     let reads = call.first().is_some_and(|name| is(name, "XREAD") || is(name, "XREADGROUP"));
     if reads { stream::block_ms(call) } else { None }
 }
 
-/// Whether an argument is this word, in any case.
+/// Compares an argument with a keyword, ignoring case.
 fn is(argument: &[u8], word: &str) -> bool {
     argument.eq_ignore_ascii_case(word.as_bytes())
 }

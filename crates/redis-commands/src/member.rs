@@ -1,4 +1,4 @@
-//! The facts about a cluster that stand in its log: addresses of members, and the rules that have begun.
+//! Cluster metadata in the log: member addresses, the cluster version and the cluster ID.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -7,26 +7,27 @@ use transport::NodeId;
 
 use crate::{Calls, Command};
 
-/// A member of the cluster.
+/// The ID and the addresses of a cluster member.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub struct Member {
-    /// Its name.
+    /// The node ID.
     pub id: NodeId,
-    /// Where it hears the other members. Port 0: its address is not known yet, and this node answers on the links that it hears.
+    /// The address at which it listens for peers. Port 0 means unknown: the local node then
+    /// responds on the connections that this member opens.
     pub peer_address: SocketAddr,
-    /// Where it hears clients.
+    /// The address at which it listens for clients.
     pub client_address: SocketAddr,
 }
 
 impl Member {
-    /// The call that names it: in a snapshot, and in an announcement to other nodes.
+    /// Encodes the member as a `MEMBER` call, for a snapshot or an address announcement.
     #[doc(hidden)]
     pub fn call(&self) -> [String; 4] {
         let Self { id, peer_address, client_address } = self;
         ["MEMBER".into(), id.0.to_string(), client_address.to_string(), peer_address.to_string()]
     }
 
-    /// The member that such a call names.
+    /// Decodes a `MEMBER` call.
     #[doc(hidden)]
     pub fn named(calls: &Calls) -> Option<Self> {
         let mut book = AddressBook::default();
@@ -41,25 +42,24 @@ impl Member {
     }
 }
 
-/// The addresses of the nodes that joined, as the log names them.
+/// The cluster metadata that these internal commands record.
 ///
-/// | call in the log | effect |
+/// | call | effect |
 /// |---|---|
-/// | `MEET client peer last` | gives the node with these addresses a number after `last` and all numbers given before |
-/// | `MEMBER number client peer` | the same node in a snapshot |
+/// | `MEET client peer last` | assigns these addresses a node ID above `last` and above all IDs assigned before |
+/// | `MEMBER id client peer` | restores such a node from a snapshot |
+/// | `KNOWS id version` | none here: the node supports this cluster version |
+/// | `RULES version random` | activates a cluster version. The first random number becomes the cluster ID |
+/// | `CLOCK milliseconds` | none here: the offset of the wall clock from log time |
 ///
-/// | `KNOWS number rules` | none: the node knows these rules of the log |
-/// | `RULES rules random` | these rules begin. The random number of the first ones names the cluster |
-/// | `CLOCK milliseconds` | none here: wall clocks are ahead of the time of the log by so much |
-///
-/// A number is given once, and an address that asks again gets another: a node that lost its disk must not come back
-/// under its old name, because it has forgotten its votes.
+/// An ID is assigned once, and an address that joins again gets a new one: a node that lost its
+/// disk has forgotten its votes, and must not return under its old ID.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct AddressBook {
     members: BTreeMap<NodeId, Member>,
     /// The cluster version in force.
     pub rules: u32,
-    /// Zero before the first rules.
+    /// The cluster ID; zero before the first cluster version.
     pub cluster: u64,
 }
 
@@ -94,7 +94,8 @@ impl AddressBook {
         Some(id.0)
     }
 
-    /// Learns from an entry that may not be committed yet: an address is worth a try.
+    /// Learns addresses from an entry that may not be committed yet, since dialling them is
+    /// harmless.
     pub fn hear(&mut self, command: &Command) {
         if matches!(command.calls.first_name(), Some(b"MEET" | b"MEMBER" | b"RULES")) {
             for call in command.calls.iter() {

@@ -1,8 +1,8 @@
-//! Replies in the Redis protocol, versions 2 and 3.
+//! Encoder for replies in the Redis protocol, RESP2 and RESP3.
 
 use std::io::Write;
 
-/// Writes replies. The version decides how absence and maps look.
+/// A writer of RESP replies. Under RESP2 it substitutes the usual equivalents for RESP3 types.
 #[derive(Debug)]
 pub struct Replies<'a> {
     out: &'a mut Vec<u8>,
@@ -10,7 +10,7 @@ pub struct Replies<'a> {
 }
 
 impl<'a> Replies<'a> {
-    /// Appends replies to `out`.
+    /// Creates a writer that appends to `out` in RESP version `protocol`.
     #[inline]
     pub const fn new(out: &'a mut Vec<u8>, protocol: u8) -> Self {
         Self { out, protocol }
@@ -23,7 +23,7 @@ impl<'a> Replies<'a> {
         self.out.len()
     }
 
-    /// Whether the reply that begins there is absence.
+    /// Whether the reply at this offset is a null.
     pub(crate) fn is_null_from(&self, begin: usize) -> bool {
         matches!(&self.out[begin..], b"*-1\r\n" | b"$-1\r\n" | b"_\r\n")
     }
@@ -39,24 +39,24 @@ impl<'a> Replies<'a> {
         self.out.truncate(len);
     }
 
-    /// `OK`.
+    /// Writes `+OK`.
     #[inline]
     pub fn ok(&mut self) {
         self.out.extend_from_slice(b"+OK\r\n");
     }
 
-    /// A short text without line breaks.
+    /// Writes a simple string, which must not contain line breaks.
     pub fn status(&mut self, text: &str) {
         self.line(b'+', text.as_bytes());
     }
 
-    /// An error: a code in capitals, and a sentence. Line breaks in it become spaces.
+    /// Writes an error: an uppercase code and a message. Line breaks become spaces.
     pub fn error(&mut self, text: &str) {
         let text = text.replace(['\r', '\n'], " ");
         self.line(b'-', text.as_bytes());
     }
 
-    /// A number.
+    /// Writes an integer.
     #[inline]
     pub fn integer(&mut self, number: i64) {
         match number {
@@ -66,7 +66,7 @@ impl<'a> Replies<'a> {
         }
     }
 
-    /// A byte string.
+    /// Writes a bulk string.
     #[inline]
     pub fn bulk(&mut self, bytes: &[u8]) {
         self.number(b'$', bytes.len() as i64);
@@ -74,7 +74,7 @@ impl<'a> Replies<'a> {
         self.out.extend_from_slice(b"\r\n");
     }
 
-    /// A byte string, or absence.
+    /// Writes a bulk string, or a null for `None`.
     pub fn optional(&mut self, bytes: Option<&[u8]>) {
         match bytes {
             Some(bytes) => self.bulk(bytes),
@@ -82,25 +82,25 @@ impl<'a> Replies<'a> {
         }
     }
 
-    /// Absence, where a byte string was possible.
+    /// Writes a null; in RESP2, a null bulk string.
     pub fn null(&mut self) {
         let null: &[u8] = if self.protocol > 2 { b"_\r\n" } else { b"$-1\r\n" };
         self.out.extend_from_slice(null);
     }
 
-    /// Absence, where an array was possible.
+    /// Writes a null; in RESP2, a null array.
     pub fn null_array(&mut self) {
         let null: &[u8] = if self.protocol > 2 { b"_\r\n" } else { b"*-1\r\n" };
         self.out.extend_from_slice(null);
     }
 
-    /// The beginning of an array; its `len` elements follow.
+    /// Writes the header of an array of `len` elements.
     #[inline]
     pub fn array(&mut self, len: usize) {
         self.number(b'*', len as i64);
     }
 
-    /// The beginning of a map; `len` pairs follow. Protocol 2 has arrays in their place.
+    /// Writes the header of a map of `len` pairs; in RESP2, of a flat array.
     pub fn map(&mut self, len: usize) {
         if self.protocol > 2 {
             self.number(b'%', len as i64);
@@ -109,12 +109,13 @@ impl<'a> Replies<'a> {
         }
     }
 
-    /// The beginning of an array of pairs; [`pair`](Self::pair) stands before each of them. Protocol 2 has one array of all parts.
+    /// Writes the header of an array of `len` pairs; in RESP2, of a flat array. Call
+    /// [`pair`](Self::pair) before each pair.
     pub fn pairs(&mut self, len: usize) {
         self.array(if self.protocol > 2 { len } else { 2 * len });
     }
 
-    /// The beginning of a pair among [`pairs`](Self::pairs).
+    /// Writes the header of one pair of [`pairs`](Self::pairs).
     pub fn pair(&mut self) {
         if self.protocol > 2 {
             self.array(2);
@@ -134,13 +135,13 @@ impl<'a> Replies<'a> {
         }
     }
 
-    /// The beginning of a set; its `len` elements follow. Protocol 2 has arrays in their place.
+    /// Writes the header of a set of `len` elements; in RESP2, of an array.
     pub fn set(&mut self, len: usize) {
         let kind = if self.protocol > 2 { b'~' } else { b'*' };
         self.number(kind, len as i64);
     }
 
-    /// The beginning of a message that answers no command; its `len` elements follow. Protocol 2 has arrays in their place.
+    /// Writes the header of a push message of `len` elements; in RESP2, of an array.
     pub fn push(&mut self, len: usize) {
         let kind = if self.protocol > 2 { b'>' } else { b'*' };
         self.number(kind, len as i64);
@@ -157,7 +158,7 @@ impl<'a> Replies<'a> {
         self.out.extend_from_slice(replies);
     }
 
-    /// Yes or no. Protocol 2 has 1 and 0 in their place.
+    /// Writes a boolean; in RESP2, 1 or 0.
     pub(crate) fn boolean(&mut self, is: bool) {
         match self.protocol {
             3.. if is => self.out.extend_from_slice(b"#t\r\n"),
@@ -166,12 +167,12 @@ impl<'a> Replies<'a> {
         }
     }
 
-    /// A number with a fraction, as it is written.
+    /// Writes a double from its digits.
     pub(crate) fn double(&mut self, digits: &[u8]) {
         if self.protocol > 2 { self.line(b',', digits) } else { self.bulk(digits) }
     }
 
-    /// A whole number of any size.
+    /// Writes an integer of arbitrary size.
     pub(crate) fn big_number(&mut self, digits: &str) {
         if self.protocol > 2 {
             self.line(b'(', digits.as_bytes())
@@ -180,7 +181,7 @@ impl<'a> Replies<'a> {
         }
     }
 
-    /// A text with its format: three letters.
+    /// Writes a verbatim string with its three-letter format.
     pub(crate) fn verbatim(&mut self, format: &str, text: &[u8]) {
         if self.protocol > 2 {
             self.number(b'=', text.len() as i64 + 4);
@@ -204,7 +205,7 @@ impl<'a> Replies<'a> {
     }
 }
 
-/// The length of the first reply, with its elements. `None`: it is not whole.
+/// Returns the length of the first reply with its elements, or `None` if it is incomplete.
 pub fn first_len(replies: &[u8]) -> Option<usize> {
     let (mut at, mut missing) = (0, 1_usize);
     while missing > 0 {
@@ -212,7 +213,7 @@ pub fn first_len(replies: &[u8]) -> Option<usize> {
         let line = rest.iter().position(|&byte| byte == b'\n')? + 1;
         let number =
             || std::str::from_utf8(rest.get(1..line.saturating_sub(2))?).ok()?.parse::<i64>().ok();
-        // Absence has the length -1.
+        // A null has the length -1.
         let len = || usize::try_from(number().unwrap_or(-1)).ok();
         at += line;
         missing -= 1;

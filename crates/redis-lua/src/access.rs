@@ -1,11 +1,11 @@
-//! What the library of a host needs of values.
+//! Access to Lua values for the host's library.
 
 use super::heap::{Id, SLOT_BYTES, Value};
 use super::number;
 use super::table::Table;
 use super::vm::{Run, Vm};
 
-/// A number with all its digits.
+/// Formats a number with 17 significant digits, which identify it exactly.
 pub fn exact(number: f64) -> Vec<u8> {
     if number::is_short(number) {
         return (number as i64).to_string().into_bytes();
@@ -14,7 +14,7 @@ pub fn exact(number: f64) -> Vec<u8> {
 }
 
 impl Vm<'_> {
-    /// The keys of a table with their values.
+    /// Returns the keys and values of a table.
     pub fn entries(&mut self, table: Id) -> Run<Vec<(Value, Value)>> {
         self.spend(self.heap.tables[table as usize].size())?;
         self.allocate(self.entries_bytes(table))?;
@@ -52,7 +52,7 @@ impl Vm<'_> {
         2 * SLOT_BYTES * self.heap.tables[table as usize].size()
     }
 
-    /// The values of 1, 2 and so on, up to the first that is nil.
+    /// Returns the values at 1, 2 and so on, up to the first nil.
     pub fn values(&mut self, table: Id) -> Run<Vec<Value>> {
         let mut values = Vec::new();
         loop {
@@ -65,14 +65,14 @@ impl Vm<'_> {
         }
     }
 
-    /// A table with the values of 1, 2 and so on.
+    /// Creates a table with these values at 1, 2 and so on.
     pub fn table_of(&mut self, values: Vec<Value>) -> Run<Value> {
         self.spend(2)?;
         self.surcharge(3)?;
         Ok(Value::Table(self.heap.table(Table::from_array(values))))
     }
 
-    /// A value as `tostring` shows it.
+    /// Formats a value as `tostring` does.
     pub fn text_of(&mut self, value: Value) -> Vec<u8> {
         self.shown(value)
     }

@@ -1,4 +1,4 @@
-//! The tree of a chunk, with its variables resolved.
+//! The abstract syntax tree, with resolved variables.
 
 use std::sync::Arc;
 

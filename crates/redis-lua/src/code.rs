@@ -1,7 +1,7 @@
-//! The instructions of the virtual machine.
+//! The bytecode of the register-based virtual machine.
 //!
-//! A function has up to 250 registers: its local variables, then values in between. A variable that an inner function uses
-//! lives in a cell, and its register holds the cell.
+//! A function has up to 250 registers: its local variables, then temporaries. A variable that a
+//! closure captures lives in a heap cell, and its register holds that cell.
 
 use std::sync::Arc;
 

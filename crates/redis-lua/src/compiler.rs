@@ -1,4 +1,4 @@
-//! From the tree of a function to its instructions.
+//! The code generator, which compiles the syntax tree to bytecode.
 
 use std::sync::Arc;
 

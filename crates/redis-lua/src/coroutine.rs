@@ -1,4 +1,4 @@
-//! Coroutines: a stack and frames of their own, which take the place of those that run.
+//! Coroutines. Resuming one swaps its stack and call frames with the running ones.
 
 use super::heap::{Id, SLOT_BYTES, Value};
 use super::stdlib::Native;

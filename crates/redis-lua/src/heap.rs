@@ -1,4 +1,4 @@
-//! The values of one run. Nothing is freed before its end, and the meter counts every allocation.
+//! The heap of one run. There is no garbage collector, and the meter counts every allocation.
 //!
 //! A heap can be *sealed*, and later reset to that state: sealed tables and cells are saved before they change.
 
@@ -11,26 +11,34 @@ use super::meter::Meter;
 use super::table::{Key, Table, number_key};
 use super::texts::{Text, Texts};
 
-/// The place of a value in the heap.
+/// The index of an object in the heap.
 pub(crate) type Id = u32;
 
+/// A Lua value. Strings, tables and functions are indices into the heap.
 #[derive(Clone, Copy, Debug, Default)]
 pub enum Value {
+    /// `nil`.
     #[default]
     Nil,
+    /// A boolean.
     Bool(bool),
+    /// A number.
     Number(f64),
+    /// A string.
     Text(Id),
+    /// A table.
     Table(Id),
+    /// A Lua closure.
     Function(Id),
-    /// A function of a library: the places of both.
+    /// A native function: the index of its library, and its index there.
     Native(u8, u8),
-    /// One that has its first argument already.
+    /// A function whose first argument is already bound.
     Bound(Id),
+    /// A coroutine.
     Thread(Id),
-    /// Absence where nil cannot be, as in JSON.
+    /// `cjson.null`.
     Null,
-    /// The variable of an inner function. Scripts never see it.
+    /// The cell of a captured variable. Scripts never see it.
     Cell(Id),
 }
 
@@ -45,6 +53,7 @@ impl Value {
         !matches!(self, Self::Nil | Self::Bool(false))
     }
 
+    /// Returns `true` for any kind of function.
     #[inline]
     pub const fn is_function(self) -> bool {
         matches!(self, Self::Function(_) | Self::Native(..) | Self::Bound(_))
@@ -64,8 +73,10 @@ impl Value {
     }
 }
 
+/// The strings, tables and closures of a run.
 #[derive(Debug)]
 pub struct Heap {
+    /// The remaining steps and memory.
     pub meter: Meter,
     texts: Texts,
     /// Changed only through [`Self::table_mut`].
@@ -158,6 +169,7 @@ impl Heap {
         true
     }
 
+    /// Allocates a string.
     pub fn text(&mut self, bytes: &[u8]) -> Value {
         Value::Text(self.texts.add(bytes, &mut self.meter))
     }
@@ -175,16 +187,18 @@ impl Heap {
         self.texts.append(head, tail, &mut self.meter).map(Value::Text)
     }
 
+    /// Returns the bytes of a string.
     #[inline]
     pub fn bytes(&self, text: Id) -> &[u8] {
         self.texts.bytes(text)
     }
 
-    /// The bytes, to be kept while the heap changes.
+    /// Returns a handle to a string's bytes that stays valid while the heap changes.
     pub fn shared(&self, text: Id) -> Text {
         self.texts.shared(text)
     }
 
+    /// Moves a table into the heap.
     pub fn table(&mut self, mut table: Table) -> Id {
         self.meter.allocate(table.new_bytes());
         self.tables.push(table);
@@ -312,6 +326,7 @@ impl Heap {
         table.get(key, name)
     }
 
+    /// Returns the value of a string key, without metatables.
     pub fn get_named(&self, table: Id, name: &str) -> Value {
         // A text that was never a key has no value anywhere.
         match self.texts.find(name.as_bytes()) {
@@ -333,6 +348,7 @@ impl Heap {
         has_grown
     }
 
+    /// Sets a string key, without metatables.
     pub fn set_named(&mut self, table: Id, name: &str, value: Value) {
         let name = self.interned(name.as_bytes());
         self.set(table, name, value);

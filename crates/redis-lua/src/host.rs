@@ -2,22 +2,24 @@
 
 use crate::stdlib::Native;
 
-/// What errors call a script.
+/// The chunk name of a script in error messages.
 pub const CHUNK: &str = "user_script";
 
 /// So many bytes cost a step.
 pub(crate) const STEP_BYTES: usize = 32;
 
-/// The language and the costs of a run.
+/// A version of the language semantics and of the step costs.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Dialect {
-    /// Before cluster version 5. Old log entries replay with it, so its bugs and its gaps in the costs stay.
+    /// Before cluster version 5. Old log entries replay with it, so its bugs and its uncharged work
+    /// must stay.
     Legacy,
+    /// From cluster version 5 on.
     Current,
 }
 
 impl Dialect {
-    /// The cost of compiling a text.
+    /// Returns the cost in steps of compiling a source text.
     pub const fn compile_steps(self, text: &[u8]) -> usize {
         match self {
             Self::Legacy => 2 * text.len(),
@@ -26,9 +28,10 @@ impl Dialect {
     }
 }
 
-/// What the functions of the program's own libraries use.
+/// The embedding program, which executes the commands that a script calls.
 pub trait Host {
-    /// Executes a command, and writes its reply in a version of the Redis protocol. Returns its steps: more than `steps_left` ends the run.
+    /// Executes a command, writes its reply in RESP version `protocol`, and returns its steps. More
+    /// than `steps_left` ends the run.
     fn call(
         &mut self,
         arguments: &mut [&[u8]],
@@ -38,18 +41,24 @@ pub trait Host {
     ) -> Result<u64, &'static str>;
 }
 
-/// Functions with a common name, or global ones.
+/// A library of native functions and constants.
 #[derive(Clone, Copy, Debug)]
 pub struct Library {
+    /// The name of its global table; empty for global functions.
     pub name: &'static str,
-    /// A function whose name begins with a space is for the library itself.
+    /// The functions. One whose name begins with a space is hidden from scripts.
     pub functions: &'static [(&'static str, Native)],
+    /// The constants.
     pub constants: &'static [(&'static str, Constant)],
 }
 
+/// A constant of a library.
 #[derive(Clone, Copy, Debug)]
 pub enum Constant {
+    /// A number.
     Number(f64),
+    /// A string.
     Text(&'static str),
+    /// `cjson.null`.
     Null,
 }

@@ -105,7 +105,8 @@ impl Cache {
 }
 
 impl<'a> Vm<'a> {
-    /// A machine with fresh globals, ready to run a chunk. A chunk is always run with the same `extra` library.
+    /// Creates a virtual machine with fresh globals, ready to run `chunk`. A chunk must always be
+    /// run with the same `extra` library.
     pub fn begin(
         extra: &'static Library,
         host: &'a mut dyn Host,

@@ -1,4 +1,4 @@
-//! Tokens of Lua 5.1.
+//! The lexer of Lua 5.1.
 
 use std::sync::Arc;
 

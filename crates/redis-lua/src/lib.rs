@@ -1,13 +1,15 @@
 #![doc = include_str!("../README.md")]
 //!
-//! Lua 5.1 for scripts that every node executes, perhaps years apart and in different builds.
+//! # Determinism
 //!
-//! Nothing depends on the node:
+//! Nodes may execute a script years apart and with different builds, so no result depends on the
+//! node:
 //!
-//! - A run begins with fresh globals, and ends with its heap.
-//! - Tables have one order, also those with tables or functions as keys: see `table`.
-//! - `tostring` shows no addresses; `libm` computes; numbers are written alike on all processors.
-//! - Time and random numbers come from the caller.
+//! - Each run starts with fresh globals.
+//! - Tables have a fixed iteration order, even with tables or functions as keys.
+//! - `tostring` shows no addresses, mathematical functions come from `libm`, and numbers are
+//!   formatted alike on all processors.
+//! - Time and random numbers come from the host.
 //!
 //! # Limits
 //!
@@ -17,7 +19,6 @@
 //! The steps and the memory of a script are replicated results: changing them needs a new cluster version, and a new [`Dialect`].
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
-#![allow(missing_docs, reason = "an internal crate")]
 
 mod access;
 mod ast;

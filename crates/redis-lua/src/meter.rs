@@ -1,17 +1,21 @@
-//! The steps and the memory that a run has left.
+//! Metering of the steps and the memory of a run.
 //!
-//! Both are replicated results. Memory is counted by fixed sizes, never by what the allocator or a collection has reserved.
+//! Both are replicated results. Memory is counted in fixed sizes, never by what the allocator or a
+//! collection has reserved.
 
 use super::vm::{Run, Stop};
 use super::{Dialect, STEP_BYTES};
 
-/// What a run may take.
+/// The limits of one run.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Allowance {
+    /// The number of steps.
     pub steps: u64,
+    /// The memory in bytes.
     pub bytes: u64,
 }
 
+/// The steps and the memory that a run has left.
 #[derive(Debug)]
 pub struct Meter {
     pub(super) left: Allowance,
@@ -87,6 +91,7 @@ impl Meter {
         matches!(self.dialect, Dialect::Legacy)
     }
 
+    /// Returns `true` if the memory is exhausted.
     #[inline]
     pub const fn is_full(&self) -> bool {
         self.is_full
@@ -113,7 +118,7 @@ impl super::Vm<'_> {
         self.heap.meter.check()
     }
 
-    /// Counts memory that stays until the run ends, before it is taken.
+    /// Charges for memory that is held until the run ends. Call it before allocating.
     #[inline]
     pub const fn allocate(&mut self, bytes: usize) -> Run<()> {
         self.heap.meter.allocate(bytes);
@@ -133,11 +138,13 @@ impl super::Vm<'_> {
         outcome
     }
 
+    /// Returns the remaining steps.
     #[inline]
     pub const fn steps_left(&self) -> u64 {
         self.heap.meter.left.steps
     }
 
+    /// Returns `true` in the legacy dialect.
     #[inline]
     pub const fn is_legacy(&self) -> bool {
         self.heap.meter.is_legacy()

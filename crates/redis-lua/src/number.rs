@@ -1,4 +1,4 @@
-//! Numbers as texts, the same on every machine.
+//! Platform-independent parsing and formatting of numbers.
 
 use std::io::Write;
 
@@ -39,7 +39,7 @@ fn parse_hexadecimal(digits: &str) -> Option<f64> {
     is_hexadecimal.then(|| digits.chars().filter_map(|digit| digit.to_digit(16)).fold(0.0, sum))
 }
 
-/// The whole part, as processors give it for most numbers: those beyond the range become the least one.
+/// Truncates to an integer as x86-64 does: NaN and values out of range become `i64::MIN`.
 #[inline]
 pub fn whole(number: f64) -> i64 {
     let is_inside = (-9_223_372_036_854_775_808.0..9_223_372_036_854_775_808.0).contains(&number);
@@ -118,7 +118,7 @@ fn exponent_text(power: i32) -> String {
     format!("e{sign}{:02}", power.abs())
 }
 
-/// Processors disagree about the sign of a number that is none, so it has none here.
+/// Processors disagree about the sign of NaN, so it is written without one.
 fn not_finite(number: f64) -> String {
     let text = match () {
         () if number.is_nan() => "nan",

@@ -1,4 +1,4 @@
-//! What operators do, with their metamethods and errors.
+//! The semantics of operators and calls, with their metamethods and errors.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -33,7 +33,8 @@ impl Vm<'_> {
         self.raise([place.unwrap_or_default().as_bytes(), &self.message(text)].concat())
     }
 
-    /// The bytes of a message as a script or client gets them. The legacy dialect replaces those that are not UTF-8.
+    /// Returns a message as a script or client receives it. The legacy dialect replaces invalid
+    /// UTF-8.
     pub fn message<'t>(&self, text: &'t [u8]) -> Cow<'t, [u8]> {
         if self.is_legacy()
             && let Cow::Owned(replaced) = String::from_utf8_lossy(text)
@@ -60,6 +61,7 @@ impl Vm<'_> {
         result
     }
 
+    /// Creates an error whose value is this string.
     pub fn raise(&mut self, text: impl AsRef<[u8]>) -> Stop {
         self.heap.meter.surcharge(20 + text.as_ref().len() / 8);
         Stop::Error(self.heap.text(text.as_ref()))
@@ -102,7 +104,7 @@ impl Vm<'_> {
         self.call_with(function, arguments, <[Value]>::to_vec)
     }
 
-    /// The same for its first result.
+    /// Calls a function and returns its first result.
     pub fn call_first(&mut self, function: Value, arguments: &[Value]) -> Run<Value> {
         self.call_with(function, arguments, |results| results.first().copied().unwrap_or_default())
     }
@@ -354,7 +356,7 @@ impl Vm<'_> {
         self.surcharge(1 + number::extreme_steps(number))
     }
 
-    /// The same where the legacy dialect charges nothing.
+    /// Charges for formatting a number, except in the legacy dialect.
     pub fn surcharge_number(&mut self, number: f64) -> Run<()> {
         if self.is_legacy() { Ok(()) } else { self.spend_number(number) }
     }
@@ -428,7 +430,7 @@ impl Vm<'_> {
         Ok(())
     }
 
-    /// A number, or a text that is one.
+    /// Converts a number or a numeric string to a number.
     pub fn number(&mut self, value: Value) -> Run<Option<f64>> {
         Ok(match value {
             Value::Number(number) => Some(number),

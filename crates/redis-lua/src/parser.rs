@@ -1,4 +1,4 @@
-//! The grammar of Lua 5.1, with the errors of its own compiler.
+//! The parser of Lua 5.1, with the error messages of the reference implementation.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What a run begins with.
+//! Compiled chunks, and the initial environment of a run.
 
 use std::sync::Arc;
 
@@ -121,14 +121,14 @@ impl Vm<'_> {
         self.heap.set_named(self.image.globals, name, value);
     }
 
-    /// Gives a hidden function of the host's library a name there.
+    /// Exposes a hidden function of the host's library under `name`.
     pub fn offer(&mut self, hidden: &str, name: &str) {
         if let Some((library, place)) = self.hidden(hidden) {
             self.name_in_library(name, Value::Native(library, place));
         }
     }
 
-    /// Takes it back.
+    /// Removes a function that [`offer`](Self::offer) has exposed.
     pub fn withdraw(&mut self, name: &str) {
         self.name_in_library(name, Value::Nil);
     }

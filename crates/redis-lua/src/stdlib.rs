@@ -1,4 +1,4 @@
-//! The libraries of scripts, and how their functions read arguments.
+//! The standard libraries, and helpers for the arguments and results of native functions.
 
 pub(super) mod base;
 pub(super) mod bits;
@@ -25,24 +25,27 @@ pub(crate) type Native = fn(&mut Vm<'_>, Arguments) -> Run<usize>;
 pub(super) const RESULTS_MAX: usize = 8_000;
 
 impl Vm<'_> {
+    /// Returns the argument at index `at`, or nil.
     #[inline]
     pub fn argument(&self, arguments: Arguments, at: usize) -> Value {
         if at < arguments.count { self.stack[arguments.at + at] } else { Value::Nil }
     }
 
+    /// Returns the arguments from index `from` on.
     #[inline]
     pub fn rest(&self, arguments: Arguments, from: usize) -> &[Value] {
         let end = arguments.at + arguments.count;
         &self.stack[(arguments.at + from).min(end)..end]
     }
 
-    /// Puts a result on the stack.
+    /// Pushes the single result of a native function.
     #[inline]
     pub fn give(&mut self, value: Value) -> Run<usize> {
         self.stack.push(value);
         Ok(1)
     }
 
+    /// Pushes a string as the single result of a native function.
     pub fn give_text(&mut self, bytes: impl AsRef<[u8]>) -> Run<usize> {
         let text = self.new_text(bytes)?;
         self.give(text)
@@ -86,6 +89,7 @@ impl Vm<'_> {
         self.wrong_argument(at, &format!("{expected} expected, got {given}"))
     }
 
+    /// Returns the argument at index `at` as a string, or raises a type error.
     pub fn text_argument(&mut self, arguments: Arguments, at: usize) -> Run<Text> {
         let value = self.argument(arguments, at);
         match value {

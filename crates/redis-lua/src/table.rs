@@ -1,6 +1,8 @@
-//! Tables. Their keys are in one order on every node: numbers from 1 on, then the others as they came.
+//! Lua tables with a deterministic iteration order: integer keys from 1 on, then the other keys in
+//! insertion order.
 //!
-//! Lua's own tables are in the order of hashes, and those of tables and functions are addresses.
+//! The reference implementation iterates in hash order, which depends on addresses for tables and
+//! functions.
 
 use foldhash::HashMap;
 
@@ -11,6 +13,7 @@ use super::shape::Shape;
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Key(pub(super) u8, pub(super) u64);
 
+/// A Lua table.
 #[derive(Clone, Debug, Default)]
 pub struct Table {
     /// The values of 1, 2, 3 and so on. Some may be nil.

@@ -39,14 +39,19 @@ struct Slot {
 
 #[derive(Debug)]
 enum Stored {
+    /// A string with its own allocation.
     Whole(Rc<[u8]>),
-    Prefix { buffer: u32, len: u32 },
+    Prefix {
+        buffer: u32,
+        len: u32,
+    },
 }
 
 /// The bytes of a string, held while the heap changes.
 #[derive(Clone, Debug)]
 pub enum Text {
     Whole(Rc<[u8]>),
+    /// The first bytes of a growing buffer.
     Prefix(Rc<Vec<u8>>, usize),
 }
 

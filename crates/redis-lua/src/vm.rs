@@ -1,7 +1,7 @@
-//! The virtual machine: frames, and the loop that executes instructions.
+//! The virtual machine: call frames and the interpreter loop.
 //!
-//! The values of a frame lie in the stack from its base on. The arguments of a call follow its function there, and the
-//! results take the place of the function.
+//! A frame's registers lie on the stack from its base on. The arguments of a call follow the
+//! function there, and the results replace the function.
 
 use std::rc::Rc;
 
@@ -16,21 +16,25 @@ use super::stdlib::json_options::Options;
 use super::table::{Key, Table};
 use super::{CHUNK, Host, Library, Registry};
 
-/// Why a run does not go on.
+/// The reason why execution is unwinding.
 #[derive(Debug)]
 pub enum Stop {
     /// An error, which `pcall` catches.
     Error(Value),
     /// The steps or the memory are exhausted. Nothing catches that.
     Limit,
-    /// A coroutine hands over the values in [`Vm::passed`].
+    /// A coroutine yields.
     Yield,
 }
 
+/// The result of executing Lua code.
 pub type Run<T> = Result<T, Stop>;
 
+/// The virtual machine for one run of a script.
 pub struct Vm<'a> {
+    /// The heap.
     pub heap: Heap,
+    /// The program that executes commands.
     pub host: &'a mut dyn Host,
     /// The library of the host.
     pub(super) extra: &'static Library,
@@ -51,6 +55,7 @@ pub struct Vm<'a> {
     pub(super) coroutines: Vec<Coroutine>,
     pub(super) running: Option<Id>,
     pub(super) passed: Vec<Value>,
+    /// The state of the libraries.
     pub state: State,
     /// The name of the script in errors.
     pub place: &'static str,
@@ -66,7 +71,7 @@ impl std::fmt::Debug for Vm<'_> {
     }
 }
 
-/// What the libraries keep outside the heap.
+/// The state that the libraries keep outside the heap.
 #[derive(Clone, Debug)]
 pub struct State {
     /// The state of the random numbers.
@@ -142,6 +147,7 @@ impl<'a> Vm<'a> {
         }
     }
 
+    /// Allocates a string and charges for it.
     pub fn new_text(&mut self, bytes: impl AsRef<[u8]>) -> Run<Value> {
         let bytes = bytes.as_ref();
         self.spend(2 + bytes.len() / super::STEP_BYTES)?;
@@ -149,12 +155,13 @@ impl<'a> Vm<'a> {
         Ok(self.heap.text(bytes))
     }
 
-    /// The same for a string that many calls return, such as the name of a type. It is stored once.
+    /// Returns an interned string, for a value that many calls return, such as a type name.
     pub fn common_text(&mut self, bytes: &[u8]) -> Run<Value> {
         self.spend(2 + bytes.len() / super::STEP_BYTES)?;
         Ok(self.heap.interned(bytes))
     }
 
+    /// Allocates an empty table and charges for it.
     pub fn new_table(&mut self) -> Run<Id> {
         self.shaped_table(Shape::default())
     }
@@ -518,9 +525,12 @@ impl<'a> Vm<'a> {
     }
 }
 
-/// The arguments of a native function in the stack. It puts its results on the stack, and returns how many.
+/// The position of a native function's arguments on the stack. The function pushes its results and
+/// returns their number.
 #[derive(Clone, Copy, Debug)]
 pub struct Arguments {
+    /// The stack index of the first argument.
     pub at: usize,
+    /// The number of arguments.
     pub count: usize,
 }

@@ -1,10 +1,11 @@
-//! A cluster of servers on this machine, one process each:
+//! A cluster on this machine, with one process for each node:
 //!
 //! ```console
-//! $ cargo run --example serve -- DATA-FOLDER NODE FIRST-PORT NODES
+//! $ cargo run --example serve -- DATA-DIRECTORY NODE FIRST-PORT NODES
 //! ```
 //!
-//! Node 1 hears clients on the first port, node 2 on the next one, and so on. Links use the ports 100 above.
+//! Node 1 listens for clients on the first port, node 2 on the next, and so on. Each node listens
+//! for peers on its client port plus 100.
 
 use std::error::Error;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -15,8 +16,8 @@ use transport::NodeId;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let [folder, id, port, count] = &arguments[..] else {
-        return Err("give DATA-FOLDER NODE FIRST-PORT NODES".into());
+    let [directory, id, port, count] = &arguments[..] else {
+        return Err("usage: DATA-DIRECTORY NODE FIRST-PORT NODES".into());
     };
     let (id, port, count): (u32, u16, u32) = (id.parse()?, port.parse()?, count.parse()?);
     let address =
@@ -28,8 +29,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     };
     let members: Vec<Member> = (1..=count).map(member).collect();
     let own = member(id);
-    let folder = format!("{folder}/{id}");
-    // Processes that share a machine and its disk may stand still for a while.
+    let directory = format!("{directory}/{id}");
+    // Processes that share a machine and its disk may be paused for a while.
     let raft = raft_core::Config::new(own.id, members.iter().map(|member| member.id))?
         .election_timeout(Duration::from_millis(500))?
         .heartbeat_interval(Duration::from_millis(50))?
@@ -38,7 +39,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         runtime: runtime::Config::new(
             "example",
             own.id,
-            folder,
+            directory,
             TcpListener::bind(own.peer_address)?,
         ),
         node: NodeConfig::new(raft),

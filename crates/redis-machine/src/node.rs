@@ -1,6 +1,6 @@
-//! One node of the replicated server, as a deterministic process: the machine on Raft, by the crate `replica`.
+//! The sans-IO node: the Redis state machine replicated with Raft, through the crate `replica`.
 //!
-//! Any node takes any request, and forwards it to the leader.
+//! Any node accepts any request and forwards it to the leader.
 
 mod blocked;
 mod config;
@@ -31,23 +31,24 @@ pub(crate) use statistics::Totals;
 use subscribers::Subscribers;
 pub use subscribers::{SubscriberCount, SubscriptionKind};
 
-/// A request of a connection: calls that are executed together, in order.
+/// A client request: a batch of commands that are executed together, in order.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Request {
-    /// Unique among the requests that this node holds.
+    /// An ID that is unique among the open requests of this node.
     pub id: RequestId,
-    /// The calls.
+    /// The commands.
     pub calls: Calls,
-    /// Whether all of them only read.
+    /// Whether all commands are read-only.
     pub is_read: bool,
 }
 
-/// The name of all announcements.
+/// The request ID of all address announcements.
 pub(crate) const ANNOUNCEMENT: RequestId = RequestId(u64::MAX - 2);
 
 impl Request {
-    /// Tells all other members where this node is: the answer has no replies, and the others report [`Event::Address`]. A member that
-    /// has moved reaches the others, but they do not reach it. No entry of the log depends on it.
+    /// Creates a request that announces this node's addresses to the other members, which report
+    /// [`Event::Address`]. A member whose address has changed can still dial its peers, and tells
+    /// them this way. The request takes no log entry and completes without replies.
     ///
     /// ```
     /// use redis_machine::{Member, Request};
@@ -65,53 +66,55 @@ impl Request {
     }
 }
 
-/// The end of a request, or news.
+/// An output of a [`Node`]: the outcome of a request, or a notification.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum Event {
-    /// It was executed.
+    /// The request was executed.
     Done {
         /// The request.
         id: RequestId,
-        /// The replies to its calls, in the protocol that it asked for.
+        /// The replies to its calls, in the RESP version that it asked for.
         replies: Bytes,
     },
-    /// It was not executed and never will be.
+    /// The request was rejected: it was not executed and never will be.
     Refused {
         /// The request.
         id: RequestId,
-        /// Why.
+        /// The reason.
         refusal: Refusal,
     },
-    /// It may have been executed, or be executed yet.
+    /// The outcome is unknown: the request may have been executed, or may still be.
     Unknown {
         /// The request.
         id: RequestId,
     },
-    /// Another node leads now, or none.
+    /// The leader has changed, or none is known.
     Leader {
         /// The leader, if known.
         leader: Option<NodeId>,
     },
-    /// Members have joined or left.
+    /// The membership has changed.
     Members {
-        /// The members, those without a vote too. Empty: this node joins, and does not know them yet.
+        /// The voters and learners. Empty while a joining node does not know them yet.
         ids: Vec<NodeId>,
         /// The addresses of the nodes that joined, if there are new ones.
         joined: Vec<Member>,
     },
-    /// Messages for clients that listen at this node.
+    /// Pub/Sub messages for the subscribers of this node.
     News(Vec<News>),
-    /// A key has elements for clients that wait. A [blocking request](Request::blocking) needs no reaction to it.
+    /// A key has elements for blocked clients. A [blocking request](Request::blocking) handles this
+    /// by itself.
     Ready {
         /// The key.
         key: Box<[u8]>,
-        /// The clients whose turn it is: the life of their node, and their number there.
+        /// The clients whose turn it is, each as the random number that its node drew after
+        /// starting, and its number at that node.
         clients: Vec<(u64, u64)>,
     },
-    /// This node has loaded a snapshot in place of entries, and does not know their messages.
+    /// This node has installed a snapshot and missed the messages of the entries that it replaces.
     Missed,
-    /// A member says where it is: see [`Request::announcement`].
+    /// A member has announced its addresses: see [`Request::announcement`].
     Address(Member),
     /// Commands that scripts have called, while a client of this node runs `MONITOR`. Long arguments are truncated.
     ScriptCalls(Calls),
@@ -119,7 +122,7 @@ pub enum Event {
     Subscribers {
         /// The other node.
         node: NodeId,
-        /// Whether all earlier counts of that node are void.
+        /// Whether these counts replace all earlier counts of that node.
         replaces_all: bool,
         /// The new counts, in the order in which they changed.
         counts: Vec<SubscriberCount>,
@@ -135,14 +138,14 @@ impl Ends for Event {
     }
 }
 
-/// Why a request was not executed.
+/// The reason why a request was rejected.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Refusal {
-    /// No leader took it in time.
+    /// No leader accepted it before the timeout.
     #[error("no leader took the request in time")]
     NoLeader,
-    /// Too many requests wait.
+    /// Too many requests are open.
     #[error("too many requests wait")]
     Overloaded,
     /// It does not fit into a log entry or a message between nodes. A retry fails too.
@@ -157,7 +160,7 @@ impl From<Request> for replica::Request<Ask> {
     }
 }
 
-/// The messages between nodes.
+/// A message between nodes.
 ///
 /// ```
 /// use raft_core::Term;
@@ -167,19 +170,19 @@ impl From<Request> for replica::Request<Ask> {
 /// ```
 pub type Message = replica::Message<Command, Ask, Bytes>;
 
-/// A request on its way to the leader.
+/// A request that is forwarded to the leader.
 pub type Forward = replica::Forward<Ask>;
 
-/// The answer to a forwarded request.
+/// The leader's response to a forwarded request.
 pub type Answer = replica::Answer<Bytes>;
 
-/// One node. The crate's page has an example.
+/// One node of a Redis cluster, as a sans-IO [`Process`] for the simulator or a runtime.
 #[derive(Debug)]
 pub struct Node {
     routed: Routed<Service>,
     blocked: blocked::Blocked,
-    /// Addresses in the log that it recovered. The leader may have one of them, and nothing is known to be committed
-    /// before it is heard.
+    /// Addresses in the recovered log. The leader may be at one of them, and nothing is known to be
+    /// committed until the node hears from it.
     heard: Vec<Member>,
     /// How many addresses of the log it has reported.
     told: usize,
@@ -212,37 +215,37 @@ impl From<replica::Event<Ask, Bytes>> for Event {
 }
 
 impl Node {
-    /// The Raft node inside.
+    /// Returns the underlying Raft node.
     #[must_use]
     pub const fn raft(&self) -> &Raft<Command> {
         self.routed.raft()
     }
 
-    /// The keys, after the entries applied so far.
+    /// Returns the state machine, as of the last applied entry.
     #[must_use]
     pub const fn machine(&self) -> &Machine {
         &self.routed.machine().machine
     }
 
-    /// How many snapshots it has taken, and how many it has loaded, in this life.
+    /// Returns the numbers of snapshots taken and installed since the node started.
     #[must_use]
     pub const fn snapshots(&self) -> (u64, u64) {
         self.routed.snapshots()
     }
 
-    /// How many requests wait for an answer.
+    /// Returns the number of open requests.
     #[must_use]
     pub fn open_len(&self) -> usize {
         self.routed.open_len()
     }
 
-    /// Collects messages for the clients of this node, and events of keys.
+    /// Sets whether to collect published messages and keyspace events.
     #[cfg(feature = "server")]
     pub(crate) fn listen(&self, messages: bool, events: bool) {
         self.routed.machine().listening.set((messages, events));
     }
 
-    /// Sets the limit of [`NodeConfig::memory_max`] anew, and the keys that leave then.
+    /// Replaces the options [`NodeConfig::memory_max`] and [`NodeConfig::eviction`].
     #[cfg(feature = "server")]
     pub(crate) fn limit_memory(&self, memory: Memory) {
         self.routed.machine().memory.set(memory);
@@ -261,7 +264,7 @@ impl Node {
         &self.statistics.totals
     }
 
-    /// Hands over what the entries of a step told.
+    /// Emits the notifications of the entries applied in a step.
     fn tell_news(&mut self, cx: &mut Context<'_, Self>) {
         let heard = &self.routed.machine().heard;
         let Heard { news, ready, served, has_missed } = heard.take();
@@ -281,7 +284,7 @@ impl Node {
         }
     }
 
-    /// The addresses of the nodes that joined, as the log names them. The last ones may not be committed yet.
+    /// Returns the addresses that the log records for joined nodes. The latest may be uncommitted.
     ///
     /// ```
     /// use redis_machine::{Node, NodeConfig};
@@ -315,7 +318,7 @@ impl Node {
                 let Some(ask) = forward.noted() else {
                     return false;
                 };
-                // A node speaks for itself alone: the link has proved which one it is.
+                // A node may announce only its own address: the link has authenticated it.
                 if let Some(member) = Member::named(&ask.calls).filter(|it| it.id == *from) {
                     cx.emit_early(Event::Address(member));
                 }

@@ -1,7 +1,15 @@
-//! The server: one thread for all connections of clients, beside the node's own threads.
+//! The RESP server: one thread serves all client connections, beside the node's own threads.
 //!
-//! A connection has one request at the node at a time. The calls that have arrived together, as a pipeline, go as one
-//! request: they are executed in order, and take one entry of the log.
+//! A connection has at most one open request at the node. Pipelined commands that arrive together
+//! form one request and take one log entry.
+//!
+//! Imports point down this list:
+//!
+//! 1. `event_loop`: sockets, requests to the node, and its responses.
+//! 2. `pipeline` and `pause`: batching of a connection's commands.
+//! 3. `commands`: the handlers of the commands that a node answers locally.
+//! 4. `shared` and its parts: the state that all connections share.
+//! 5. `connection` and `parser`: the state of one connection.
 
 mod addresses;
 mod arguments;
@@ -45,17 +53,19 @@ pub use warning::Warning;
 /// The configuration of a server.
 #[derive(Debug)]
 pub struct ServerConfig {
-    /// The node: its folder and its links. Peers are added from `members`.
+    /// The runtime's configuration: the data directory and the peer listener. Peers are added from
+    /// `members`.
     pub runtime: runtime::Config,
-    /// The replicated part.
+    /// The configuration of the replicated node.
     pub node: NodeConfig,
-    /// All members, this one included. If the members may change, those that the log names count.
+    /// All members, including this one. With membership changes enabled, the membership in the log
+    /// takes precedence.
     pub members: Vec<Member>,
-    /// Where clients connect.
+    /// The listener for clients.
     pub listener: TcpListener,
     /// The password that clients send with `AUTH`.
     pub password: Option<String>,
-    /// How many clients may be connected at once.
+    /// The maximum number of client connections.
     pub clients_max: usize,
 }
 
@@ -73,7 +83,7 @@ pub struct Server {
 
 /// How long a node that stops waits for the next leader.
 const HANDOVER_MAX: Duration = Duration::from_secs(2);
-/// How long the news of the next leader takes to the other nodes.
+/// How long the other nodes may take to learn of the next leader.
 const NEWS_MAX: Duration = Duration::from_millis(100);
 const PAUSE: Duration = Duration::from_millis(5);
 
@@ -82,13 +92,13 @@ impl Server {
     ///
     /// # Errors
     ///
-    /// The node does not start, or the sockets cannot be used.
+    /// Fails if the node cannot start, or the listener cannot be used.
     pub fn start(config: ServerConfig) -> Result<Self, Error> {
         Self::start_with(config, None)
     }
 
-    /// As [`start`](Self::start), for clients that speak TLS. The links between the nodes have a setting of their own:
-    /// [`runtime::Config::tls`].
+    /// Like [`start`](Self::start), but serves clients over TLS. Connections between nodes have
+    /// their own setting, [`runtime::Config::tls`].
     ///
     /// ```
     /// use redis_machine::{Server, ServerConfig};
@@ -152,19 +162,19 @@ impl Server {
         Ok(Self { runtime, mailbox, address, tls, front: Some(front) })
     }
 
-    /// Where clients connect.
+    /// Returns the address at which the server listens for clients.
     #[must_use]
     pub const fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// The node.
+    /// Returns the runtime of the node.
     #[must_use]
     pub fn runtime(&self) -> &Runtime<Node> {
         &self.runtime
     }
 
-    /// Gives a member its address, if a name could not be resolved at the start or means another address now.
+    /// Sets the addresses of a member, for example after its host name resolves to a new address.
     pub fn introduce(&self, member: Member) {
         let joined = vec![member];
         let mailbox = self.mailbox.events.lock();
@@ -174,24 +184,24 @@ impl Server {
         let _ = self.mailbox.alarm.ring();
     }
 
-    /// The [faults](Warning::is_fault) since the last call.
+    /// Takes the queued events that [need an operator's attention](Warning::is_fault).
     pub fn warnings(&self) -> Vec<Warning> {
         let warnings = self.mailbox.warnings.lock();
         let mut warnings = warnings.unwrap_or_else(PoisonError::into_inner);
         warnings.extract_if(.., |warning| warning.is_fault()).collect()
     }
 
-    /// The faults, and the changes of the leader and the members, since the last call.
+    /// Takes all queued events, including leader and membership changes.
     pub fn events(&self) -> Vec<Warning> {
         let warnings = self.mailbox.warnings.lock();
         std::mem::take(&mut *warnings.unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Answers `GET /health` and `GET /metrics` on this listener as long as the server runs.
+    /// Serves `GET /health` and `GET /metrics` on this listener until the server stops.
     ///
     /// # Errors
     ///
-    /// The system refuses the listener, or a thread for it.
+    /// Fails if the listener cannot be configured, or its thread cannot be spawned.
     pub fn observe(&self, listener: TcpListener) -> std::io::Result<()> {
         listener.set_nonblocking(true)?;
         let (runtime, mailbox) = (Arc::clone(&self.runtime), Arc::clone(&self.mailbox));
@@ -201,13 +211,13 @@ impl Server {
         Ok(())
     }
 
-    /// Hands the leadership over, if this node has it and another node can take it, answers the requests that it has, and
-    /// stops the server. What was acknowledged is durable. A connection that ends without an answer has not executed its
-    /// request, so that its client can send it to another node.
+    /// Stops the server gracefully: transfers leadership if possible, answers the open requests,
+    /// and stops the node. Acknowledged writes are durable. If a connection closes without a reply,
+    /// its request was not executed and can be retried at another node.
     ///
     /// # Errors
     ///
-    /// Why the node had ended by itself.
+    /// Returns the node's error if it had already exited.
     pub fn stop(mut self) -> Result<(), Error> {
         let end = Instant::now() + HANDOVER_MAX;
         let has_led = self.hand_over(end);
@@ -256,11 +266,11 @@ impl Server {
         status.is_some_and(|status| status.links.iter().any(|link| link.down.is_none()))
     }
 
-    /// Waits until the node ends by itself.
+    /// Blocks until the node exits.
     ///
     /// # Errors
     ///
-    /// Why it has ended.
+    /// Returns the error with which it exited.
     pub fn wait(mut self) -> Result<(), Error> {
         if let Some(front) = self.front.take() {
             let _ = front.join();

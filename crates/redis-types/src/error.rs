@@ -1,6 +1,7 @@
 //! Error replies.
 
-/// An error reply.
+/// The text of a Redis error reply, beginning with its code.
 pub type Fault = &'static str;
 
+/// The error for a key that holds another type.
 pub const WRONG_TYPE: Fault = "WRONGTYPE Operation against a key holding the wrong kind of value";

@@ -1,10 +1,11 @@
-//! Numbers with a point, as Redis on x86-64 computes them: `long double`, with 64 bits of precision, and 17 digits after the point.
+//! Software floating point for `INCRBYFLOAT`, as Redis computes it on x86-64: `long double` with a
+//! 64-bit mantissa, printed with up to 17 decimal places.
 //!
-//! Integers alone compute them, so every machine gives the same digits.
+//! It uses only integer arithmetic, so the digits are the same on every platform.
 
 use std::cmp::Ordering;
 
-/// `mantissa * 2^exponent`. The highest bit of the mantissa is set, unless the number is zero.
+/// An extended-precision number, `mantissa * 2^exponent`, with a normalized mantissa.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Float {
     is_negative: bool,
@@ -14,13 +15,14 @@ pub struct Float {
 
 /// The greatest exponent of a finite number with such a mantissa.
 const EXPONENT_MAX: i32 = 16_384 - 64;
-/// Numbers below this power of two are refused, as those that no `long double` holds.
+/// Numbers below this power of two underflow a `long double`, and are rejected.
 const EXPONENT_MIN: i32 = -16_445;
-/// A longer number is refused. Redis does the same.
+/// A longer number is rejected, as in Redis.
 const TEXT_MAX: usize = 5 * 1_024;
 
 impl Float {
-    /// Reads a decimal number, or a hexadecimal one such as `0x1.8p3`. `None`: it is none, or none that is finite.
+    /// Parses a decimal number, or a hexadecimal one such as `0x1.8p3`. Returns `None` if it is
+    /// malformed or not finite.
     pub fn parse(text: &[u8]) -> Option<Self> {
         if text.len() >= TEXT_MAX {
             return None;
@@ -64,7 +66,8 @@ impl Float {
         Self::scaled(is_negative, whole, power)
     }
 
-    /// The cost of reading a number and printing it. It is quadratic in the digits, with those that the exponent stands for.
+    /// Returns the cost in steps of parsing and printing a number. It is quadratic in the digits,
+    /// including those that the exponent implies.
     pub fn steps(text: &[u8]) -> u64 {
         if text.len() >= TEXT_MAX {
             return 0;
@@ -108,7 +111,8 @@ impl Float {
         Self::rounded(is_negative, limb(1) << 64 | limb(2), exponent, is_inexact)
     }
 
-    /// The nearest number, the even one of two. `is_inexact`: there are further bits below. `None`: it is infinite, or too small.
+    /// Rounds to nearest, ties to even. `is_inexact` is the sticky bit. `None`: overflow or
+    /// underflow.
     fn rounded(is_negative: bool, bits: u128, exponent: i32, is_inexact: bool) -> Option<Self> {
         if bits == 0 {
             return Some(Self::default());
@@ -132,7 +136,7 @@ impl Float {
         is_finite.then_some(Self { is_negative, mantissa, exponent })
     }
 
-    /// The sum. `None`: it is infinite.
+    /// Returns the sum, or `None` on overflow.
     pub fn plus(self, other: Self) -> Option<Self> {
         let order = |float: &Self| (float.mantissa > 0, float.exponent, float.mantissa);
         let (large, small) =
@@ -155,7 +159,7 @@ impl Float {
     }
 }
 
-/// At most 17 digits after the point, without zeros at the end, and without an exponent.
+/// Writes at most 17 decimal places, without trailing zeros or an exponent.
 impl std::fmt::Display for Float {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         const FRACTION: u128 = 10_u128.pow(17);
@@ -183,7 +187,7 @@ impl std::fmt::Display for Float {
     }
 }
 
-/// A whole number of any size, its lowest limb first and without zeros at the end.
+/// An unsigned big integer, least significant limb first, without leading zero limbs.
 #[derive(Debug, Default)]
 struct Whole(Vec<u64>);
 

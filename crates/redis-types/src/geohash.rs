@@ -1,13 +1,16 @@
-//! Places on the earth as scores: a geohash of 52 bits, whose bits are those of the latitude and of the longitude in turn.
+//! Geohashes: positions as 52-bit scores that interleave the bits of latitude and longitude.
 //!
-//! A cell is the area of all places whose hashes begin alike. The functions of `libm` give the same digits on all machines.
+//! A *cell* is the area of all positions with a common hash prefix. Trigonometry uses `libm`, so
+//! the digits are the same on every platform.
 
 use std::f64::consts::PI;
 
-/// Degrees east, and degrees north.
+/// A position on the earth.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Place {
+    /// Degrees east.
     pub longitude: f64,
+    /// Degrees north.
     pub latitude: f64,
 }
 
@@ -24,17 +27,18 @@ const LONGITUDE_MAX: f64 = 180.0;
 const STEPS_MAX: u32 = 26;
 
 impl Place {
-    /// `None`: it has no hash.
+    /// Creates a position, or returns `None` if it is outside the range of geohashes.
     pub fn new(longitude: f64, latitude: f64) -> Option<Self> {
         let is_inside = longitude.abs() <= LONGITUDE_MAX && latitude.abs() <= LATITUDE_MAX;
         is_inside.then_some(Self { longitude, latitude })
     }
 
+    /// Encodes the position as a score.
     pub fn score(self) -> f64 {
         Cell::of(self, STEPS_MAX, LATITUDE_MAX).bits() as f64
     }
 
-    /// The middle of the smallest cell.
+    /// Decodes a score to the centre of its cell.
     pub fn from_score(score: f64) -> Self {
         let cell = Cell::from_bits(score as u64, STEPS_MAX);
         let (low, high) = cell.corners();
@@ -45,7 +49,7 @@ impl Place {
         }
     }
 
-    /// The text that other systems use. It counts latitudes from pole to pole.
+    /// Returns the standard base-32 geohash, whose latitudes range from pole to pole.
     pub fn text(self) -> [u8; 11] {
         const LETTERS: &[u8; 32] = b"0123456789bcdefghjkmnpqrstuvwxyz";
         let bits = Cell::of(self, STEPS_MAX, 90.0).bits();
@@ -56,7 +60,7 @@ impl Place {
         })
     }
 
-    /// The metres between two places, on a sphere.
+    /// Returns the great-circle distance in metres.
     pub fn distance(self, other: Self) -> f64 {
         let (own, others) = (radians(self.latitude), radians(other.latitude));
         let north = libm::sin((others - own) / 2.0);
@@ -134,15 +138,25 @@ impl Cell {
     }
 }
 
-/// An area around a place, in metres.
+/// A search area around a position, in metres.
 #[derive(Clone, Copy, Debug)]
 pub enum Shape {
-    Circle { radius: f64 },
-    Box { width: f64, height: f64 },
+    /// A circle.
+    Circle {
+        /// The radius.
+        radius: f64,
+    },
+    /// A rectangle.
+    Box {
+        /// The extent from west to east.
+        width: f64,
+        /// The extent from south to north.
+        height: f64,
+    },
 }
 
 impl Shape {
-    /// The distance from the middle, if a place is inside.
+    /// Returns the distance of `place` from the centre, if it lies in the area.
     pub fn distance(self, middle: Place, place: Place) -> Option<f64> {
         let is_inside = match self {
             Self::Circle { radius } => middle.distance(place) <= radius,
@@ -155,7 +169,8 @@ impl Shape {
         is_inside.then(|| middle.distance(place))
     }
 
-    /// The scores of cells that cover the area: that of the middle, and those beside it that are needed, in the order of Redis.
+    /// Returns the score ranges of the cells that cover the area, in the order in which Redis
+    /// searches them.
     pub fn scores(self, middle: Place) -> Vec<(f64, f64)> {
         let (low, high) = self.bounds(middle);
         let cell = self.cell(middle, low, high);

@@ -1,7 +1,6 @@
 #![doc = include_str!("../README.md")]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
-#![allow(missing_docs, reason = "an internal crate")]
 #![allow(clippy::len_without_is_empty, reason = "the commands need only the lengths")]
 
 pub mod float;

@@ -1,14 +1,16 @@
-//! Maps from byte strings to byte strings, for the members of hashes, sets and sorted sets.
+//! A copy-on-write map of byte strings, for the members of hashes, sets and sorted sets.
 //!
-//! A small map keeps the order in which its keys came, as Redis does. A large one has the order of its keys' hashes: then a key is found
-//! in a few steps, and a scan goes on from any hash, whatever came and went since. The hash depends on the key alone, so a scan may go
-//! on at another node.
+//! A small map keeps insertion order, as in Redis. A large one is sorted by the hashes of its keys,
+//! so a lookup is logarithmic and a scan can resume from any hash despite concurrent changes. The
+//! hash depends only on the key, so a scan can continue at another node.
 //!
-//! An element of the sequence is the hash in 4 bytes, the length of the key, the key, and its value.
+//! Each element of the underlying sequence is a 4-byte hash, the key's length, the key and the
+//! value.
 
 use super::packed::Packed;
 use crate::varint::{read_number, write_number};
 
+/// A map from byte strings to byte strings, in insertion order or in hash order.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Map {
     elements: Packed,
@@ -19,26 +21,30 @@ pub struct Map {
 pub type Pair<'a> = (&'a [u8], &'a [u8]);
 
 impl Map {
-    /// An empty map in the order of hashes.
+    /// Creates an empty map in hash order.
     pub fn sorted() -> Self {
         Self { is_sorted: true, ..Self::default() }
     }
 
+    /// Returns `true` if the map is in hash order.
     #[inline]
     pub const fn is_sorted(&self) -> bool {
         self.is_sorted
     }
 
+    /// Returns the number of pairs.
     #[inline]
     pub const fn len(&self) -> usize {
         self.elements.len()
     }
 
+    /// Returns the encoded size: see [`Packed::bytes`].
     #[inline]
     pub const fn bytes(&self) -> usize {
         self.elements.bytes()
     }
 
+    /// Returns an estimate of the memory in use.
     #[inline]
     pub const fn weight_bytes(&self) -> usize {
         self.elements.weight_bytes()
@@ -50,16 +56,17 @@ impl Map {
         self.find(&head).1.map(|element| &element[head.len()..])
     }
 
-    /// The key at a place, and its value.
+    /// Returns the pair at an index.
     pub fn at(&self, place: usize) -> Option<Pair<'_>> {
         self.elements.get(place).map(split)
     }
 
+    /// Iterates over all pairs.
     pub fn iter(&self) -> impl Iterator<Item = Pair<'_>> {
         self.elements.iter().map(split)
     }
 
-    /// The pairs from a place on, until they have so many bytes: at least one of them.
+    /// Iterates from index `first` until `bytes_max` is reached, over at least one pair.
     pub fn part(&self, first: usize, bytes_max: usize) -> impl Iterator<Item = Pair<'_>> {
         self.elements.part(first, bytes_max).map(split)
     }
@@ -88,11 +95,12 @@ impl Map {
         is_found
     }
 
+    /// Removes the pair at an index.
     pub fn remove_at(&mut self, place: usize) {
         self.elements.remove(place);
     }
 
-    /// Takes the order of hashes.
+    /// Switches from insertion order to hash order.
     pub fn sort(&mut self) {
         if !self.is_sorted {
             let unsorted = std::mem::take(&mut self.elements);
@@ -104,7 +112,8 @@ impl Map {
         }
     }
 
-    /// Some pairs from a cursor on, at least `count` if there are so many, and the next cursor. A small map has no cursors.
+    /// Returns at least `count` pairs from `cursor` on, if that many are left, and the next cursor.
+    /// A small map is returned whole.
     pub fn scan(&self, cursor: u64, count: usize) -> (Vec<Pair<'_>>, u64) {
         if !self.is_sorted {
             return (self.iter().collect(), 0);

@@ -1,10 +1,11 @@
-//! A sequence of byte strings with little memory besides them, which a snapshot shares.
+//! A compact copy-on-write sequence of byte strings: a counted B-tree.
 //!
-//! The elements stand one behind the other, each after its length, in leaves of [`LEAF_BYTES`]; a longer element has a leaf of its
-//! own. The leaves are those of a tree, whose branches know how many elements each child has. So any place is found in a few steps,
-//! and a change moves the bytes of one leaf. While a clone is held, a change copies one leaf and the branches above it.
+//! Length-prefixed elements are packed into leaves of `LEAF_BYTES`; a longer element gets its own
+//! leaf. Branches store the element count of each child, so indexing is logarithmic and a write
+//! moves the bytes of one leaf. While a clone, such as a snapshot, is held, a write copies one leaf
+//! and the branches above it.
 //!
-//! A sequence whose elements are in the order of their bytes is a sorted map as well: see [`Packed::search`].
+//! A sorted sequence also serves as a sorted map: see [`Packed::search`].
 
 use std::sync::Arc;
 
@@ -15,7 +16,7 @@ const LEAF_BYTES: usize = 1 << 10;
 /// How many children a branch has at most.
 const CHILDREN_MAX: usize = 32;
 
-/// Byte strings in an order.
+/// A sequence of byte strings with logarithmic indexing and cheap clones.
 #[derive(Clone, Debug, Default)]
 pub struct Packed {
     root: Node,
@@ -37,7 +38,7 @@ struct Child {
     head: u64,
 }
 
-/// Elements from a place on.
+/// An iterator over the elements of a [`Packed`].
 #[derive(Clone, Debug)]
 pub struct Iter<'a> {
     packed: &'a Packed,
@@ -46,40 +47,43 @@ pub struct Iter<'a> {
 }
 
 impl Packed {
+    /// Returns the number of elements.
     #[inline]
     pub const fn len(&self) -> usize {
         self.len
     }
 
-    /// The bytes of the elements and of their lengths, however they are divided into leaves.
+    /// Returns the size of the elements with their length prefixes, regardless of the tree's shape.
     #[inline]
     pub const fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// The memory that it needs, nearly.
+    /// Returns an estimate of the memory in use.
     #[inline]
     pub const fn weight_bytes(&self) -> usize {
         size_of::<Self>() + self.bytes + self.bytes / 2
     }
 
+    /// Returns the element at index `at`.
     #[inline]
     pub fn get(&self, at: usize) -> Option<&[u8]> {
         self.iter_from(at).next()
     }
 
+    /// Iterates over all elements.
     #[inline]
     pub fn iter(&self) -> Iter<'_> {
         self.iter_from(0)
     }
 
-    /// The elements from a place on.
+    /// Iterates from index `first` on.
     #[inline]
     pub const fn iter_from(&self, first: usize) -> Iter<'_> {
         Iter { packed: self, next: first, leaf: &[] }
     }
 
-    /// The elements from a place on, until they have so many bytes: at least one of them.
+    /// Iterates from index `first` until `bytes_max` is reached, over at least one element.
     pub fn part(&self, first: usize, bytes_max: usize) -> impl Iterator<Item = &[u8]> {
         let mut bytes = 0;
         self.iter_from(first).take_while(move |element| {
@@ -89,7 +93,7 @@ impl Packed {
         })
     }
 
-    /// The elements before a place, the last one first.
+    /// Iterates backwards over the elements before index `end`.
     pub fn iter_back(&self, end: usize) -> impl Iterator<Item = &[u8]> {
         let (mut end, mut leaf) = (end.min(self.len), Vec::new());
         std::iter::from_fn(move || {
@@ -102,7 +106,8 @@ impl Packed {
         })
     }
 
-    /// In a sequence in the order of the bytes: the place of the first element that is not below `target`, and this element.
+    /// In a sorted sequence, returns the index of the first element that is not less than `target`,
+    /// and that element.
     pub fn search(&self, target: &[u8]) -> (usize, Option<&[u8]>) {
         let (mut node, mut place, head) = (&self.root, 0, head(target));
         let mut bytes = loop {
@@ -128,7 +133,7 @@ impl Packed {
         (place, self.get(place))
     }
 
-    /// Puts an element before the one at `at`, or at the end.
+    /// Inserts an element at index `at`.
     pub fn insert(&mut self, at: usize, element: &[u8]) {
         let at = at.min(self.len);
         // A clone copies the root, so a long element stands below it.
@@ -146,16 +151,18 @@ impl Packed {
         self.bytes += size(element);
     }
 
+    /// Appends an element.
     #[inline]
     pub fn push(&mut self, element: &[u8]) {
         self.insert(self.len, element);
     }
 
+    /// Removes the element at index `at`.
     pub fn remove(&mut self, at: usize) {
         self.remove_range(at, at.saturating_add(1));
     }
 
-    /// Removes the elements from `start` on that stand before `end`.
+    /// Removes the elements `start..end`.
     pub fn remove_range(&mut self, start: usize, end: usize) {
         let end = end.min(self.len);
         if start < end {
@@ -171,7 +178,7 @@ impl Packed {
         }
     }
 
-    /// Puts an element in the place of another.
+    /// Replaces the element at index `at`.
     pub fn replace(&mut self, at: usize, element: &[u8]) {
         let Some(old) = self.get(at) else { return };
         if old.len() == element.len() {

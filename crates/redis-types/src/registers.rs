@@ -1,10 +1,10 @@
-//! The registers of a HyperLogLog in the bytes that Redis stores.
+//! HyperLogLog registers in the string encoding of Redis.
 //!
 //! | bytes | content |
 //! |---|---|
 //! | 0 to 3 | `HYLL` |
 //! | 4 | 0: dense. 1: sparse |
-//! | 8 to 15 | the last estimate, lowest byte first; it is old if the highest bit is set |
+//! | 8 to 15 | the cached estimate, little-endian; stale if the highest bit is set |
 //! | from 16 on, dense | 16,384 registers of 6 bits, lowest bits first |
 //! | from 16 on, sparse | runs of equal registers |
 //!
@@ -16,6 +16,7 @@
 
 use crate::{Fault, WRONG_TYPE};
 
+/// The number of registers.
 pub const REGISTERS: usize = 1 << 14;
 const HEAD: usize = 16;
 const DENSE_LEN: usize = HEAD + REGISTERS * 6 / 8;
@@ -26,6 +27,7 @@ const SPARSE_LEN_MAX: usize = 3_000;
 const SPARSE_VALUE_MAX: u8 = 32;
 
 const NOT_ONE: Fault = "WRONGTYPE Key is not a valid HyperLogLog string value.";
+/// The error for a corrupt encoding.
 pub const DAMAGED: Fault = "INVALIDOBJ Corrupted HLL object detected";
 
 /// Equal registers of a sparse text.
@@ -59,7 +61,7 @@ impl Span {
     }
 }
 
-/// A text without elements.
+/// Returns the encoding of an empty HyperLogLog.
 pub fn empty() -> Vec<u8> {
     let mut text = b"HYLL\x01".to_vec();
     text.resize(HEAD, 0);
@@ -67,6 +69,7 @@ pub fn empty() -> Vec<u8> {
     text
 }
 
+/// Validates the header of a HyperLogLog.
 pub fn check(text: &[u8]) -> Result<&[u8], Fault> {
     let is_whole = match text.get(4) {
         Some(0) => text.len() == DENSE_LEN,
@@ -76,21 +79,23 @@ pub fn check(text: &[u8]) -> Result<&[u8], Fault> {
     if is_whole && text.starts_with(b"HYLL") { Ok(text) } else { Err(NOT_ONE) }
 }
 
+/// Returns `true` for the dense encoding.
 pub fn is_dense(text: &[u8]) -> bool {
     text.get(4) == Some(&0)
 }
 
-/// The last estimate, unless it is old.
+/// Returns the cached estimate, unless it is stale.
 pub fn estimate(text: &[u8]) -> Option<u64> {
     let known = u64::from_le_bytes(*text.get(8..HEAD)?.first_chunk()?);
     (known >> 63 == 0).then_some(known)
 }
 
+/// Marks the cached estimate as stale.
 pub fn forget_estimate(text: &mut [u8]) {
     text[HEAD - 1] |= 0x80;
 }
 
-/// All registers. `None`: the text is damaged.
+/// Decodes all registers, or returns `None` if the encoding is corrupt.
 pub fn all(text: &[u8]) -> Option<Vec<u8>> {
     let mut rest = text.get(HEAD..)?;
     if is_dense(text) {
@@ -121,12 +126,12 @@ fn spans(text: &[u8]) -> impl Iterator<Item = (u8, usize)> {
     })
 }
 
-/// Whether a text that passed [`check`] has all registers, and no more.
+/// Returns `true` if a string that passed [`check`] encodes exactly [`REGISTERS`] registers.
 pub fn is_intact(text: &[u8]) -> bool {
     is_dense(text) || spans(text).last().is_some_and(|(_, end)| end == REGISTERS)
 }
 
-/// One register of an intact text.
+/// Returns one register of an intact encoding.
 pub fn get(text: &[u8], register: usize) -> u8 {
     if is_dense(text) {
         return dense(&text[HEAD..], register);
@@ -134,7 +139,8 @@ pub fn get(text: &[u8], register: usize) -> u8 {
     spans(text).find(|&(_, end)| register < end).map_or(0, |(value, _)| value)
 }
 
-/// The cost of reading and raising `count` registers of a text, which may be empty. In a sparse text each one is a linear search.
+/// Returns the cost in steps of reading and raising `count` registers. `text` may be empty. In the
+/// sparse encoding each access is a linear search.
 pub fn steps(text: &[u8], count: usize) -> u64 {
     if is_dense(text) {
         return count as u64;
@@ -160,7 +166,7 @@ fn set_dense(registers: &mut [u8], at: usize, value: u8) {
     }
 }
 
-/// Makes a text dense.
+/// Converts to the dense encoding.
 pub fn make_dense(text: &mut Vec<u8>) -> Result<(), Fault> {
     if !is_dense(text) {
         let all = all(text).ok_or(DAMAGED)?;
@@ -174,7 +180,7 @@ pub fn make_dense(text: &mut Vec<u8>) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Lifts a register to a value, and returns whether it was lower.
+/// Raises a register to `value`, and returns whether it was lower.
 pub fn raise(text: &mut Vec<u8>, register: usize, value: u8) -> Result<bool, Fault> {
     if !is_dense(text) {
         if value <= SPARSE_VALUE_MAX

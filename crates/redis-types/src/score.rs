@@ -1,6 +1,6 @@
-//! Scores as texts.
+//! Parsing and formatting of sorted set scores.
 
-/// The number that a text means. `None`: it is none, it is too large, or too near to zero.
+/// Parses a score. Returns `None` if it is malformed, overflows or underflows.
 pub fn parse(text: &[u8]) -> Option<f64> {
     let text = std::str::from_utf8(text).ok()?;
     let score: f64 = text.parse().ok()?;
@@ -13,12 +13,12 @@ pub fn parse(text: &[u8]) -> Option<f64> {
     (!is_changed).then_some(score)
 }
 
-/// The cost of [`text`].
+/// Returns the cost of [`text`] in steps.
 pub fn steps(score: f64) -> u64 {
     if score.abs() < 1e17 && score.fract() == 0.0 { 6 } else { 30 }
 }
 
-/// The text of a number, with 17 digits at most: `%.17g` of C, as in Redis.
+/// Formats a score like C's `%.17g`, as Redis does.
 pub fn text(score: f64) -> Vec<u8> {
     let trim = |digits: &str| digits.trim_end_matches('0').trim_end_matches('.').to_owned();
     let text = match () {

@@ -1,5 +1,6 @@
 //! Variable-length integers (LEB128).
 
+/// Appends a number.
 #[inline]
 pub fn write_number(mut number: usize, out: &mut Vec<u8>) {
     while number > 127 {
@@ -9,6 +10,7 @@ pub fn write_number(mut number: usize, out: &mut Vec<u8>) {
     out.push(number as u8);
 }
 
+/// Reads a number of at most five bytes, and advances `rest`.
 #[inline]
 pub fn read_number(rest: &mut &[u8]) -> Option<usize> {
     let mut number = 0;

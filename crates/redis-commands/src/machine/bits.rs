@@ -1,4 +1,4 @@
-//! Bits of strings. The first bit of a byte is its highest.
+//! Bitmap commands. Bit 0 is the most significant bit of the first byte.
 
 use super::keyspace::Keyspace;
 use super::news::classes::STRING;
@@ -20,7 +20,7 @@ const NO_OFFSET: Fault = "ERR bit offset is not an integer or out of range";
 const NO_BIT: Fault = "ERR bit is not an integer or out of range";
 const NO_TYPE: Fault = "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.";
 
-/// A place among bits. `#3` is the third field of this width.
+/// Parses a bit offset. `#3` means three times the field width.
 fn offset(argument: &[u8], width: Option<u32>) -> Result<usize, Fault> {
     let (digits, scale) = match (argument, width) {
         ([b'#', digits @ ..], Some(width)) => (digits, width as usize),

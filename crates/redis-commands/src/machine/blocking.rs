@@ -1,4 +1,5 @@
-//! The commands on lists that may wait for an element. Here they take one, or find none.
+//! Blocking list commands. Each execution is one attempt, which pops or finds nothing; `waits`
+//! queues the client.
 
 use super::keyspace::Keyspace;
 use super::list::{List, lmove, lmpop, take};

@@ -1,14 +1,14 @@
-//! The table of keys: buckets, which a snapshot shares with the table.
+//! The key table: copy-on-write hash buckets, shared with snapshots.
 //!
-//! A bucket holds its entries in the order of their keys, in leaves of [`LEAF_MAX`] entries at most. A full leaf is cut in two, so
-//! a table grows in equal steps. While a snapshot is held, a change copies one leaf and the list of leaves of its bucket, however
-//! many keys there are.
+//! A bucket holds its entries sorted by key, in leaves of at most [`LEAF_MAX`] entries. A full leaf
+//! splits in two, so the table never pauses to rehash. While a snapshot is held, a write copies one
+//! leaf and its bucket's list of leaves, regardless of the number of keys.
 //!
 //! # Memory
 //!
-//! A command stays in the memory of the Raft node until a snapshot replaces it. So an entry does not copy its key and its text:
-//! it points to them in the command. When the snapshot is written, the entry [moves](Entry::adopt) to the command that the
-//! snapshot has made of it, and nothing keeps the older commands.
+//! Raft keeps a command in memory until a snapshot replaces it. So an entry does not copy its key
+//! and string value, but points into that command. When a snapshot is written, the entry is
+//! [redirected](Entry::adopt) to the snapshot's command, and the older commands can be freed.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -46,8 +46,8 @@ pub(super) struct Entry {
     key: Span,
     pub(super) value: Value,
     deadline: Option<NonZeroU64>,
-    /// The number of the entry of the log that changed it last. The highest byte is the [`tag`] of the key: keys are elsewhere in
-    /// memory, and a search reads few of them.
+    /// The index of the log entry that last changed the key. The top byte holds the key's [`tag`],
+    /// which lets a search skip most keys without a cache miss.
     revision: u64,
 }
 
@@ -347,7 +347,7 @@ impl Bucket {
     }
 }
 
-/// A number in the highest byte that is the same for one key in 256. Keys often differ in their last bytes alone.
+/// An 8-bit hash of a key, in the top byte. Keys often differ only in their last bytes.
 fn tag(key: &[u8]) -> u64 {
     let last = key.last_chunk::<8>().map_or(key.len() as u64, |last| u64::from_le_bytes(*last));
     let short = if key.len() < 8 { key } else { &[] };

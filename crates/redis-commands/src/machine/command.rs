@@ -1,15 +1,16 @@
-//! The entries of the replicated log.
+//! The payload of a Raft log entry.
 
 use serde::{Deserialize, Serialize};
 
 use crate::Calls;
 
-/// One entry of the log: what clients asked, and when the leader took it.
+/// The payload of a log entry: a batch of Redis commands with the leader's timestamp.
 #[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
 pub struct Command {
-    /// The leader's wall clock, in milliseconds since 1970.
+    /// The leader's timestamp in milliseconds: Unix time before cluster version 2, and log time
+    /// from then on. See [`Machine::wall_ahead_ms`](crate::Machine::wall_ahead_ms).
     pub time_ms: u64,
-    /// The operation to execute.
+    /// The commands to execute.
     pub calls: Calls,
 }
 

@@ -1,4 +1,4 @@
-//! Commands of the connection. The node that has it answers them, in `src/server`: here they are named only.
+//! Command table entries of the connection commands, which the server of `redis-machine` executes.
 
 use super::table::{CommandSpec, NONE, ONE, local};
 

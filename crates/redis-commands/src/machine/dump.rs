@@ -1,7 +1,7 @@
-//! `DUMP` and `RESTORE`: a value as the bytes that Redis servers exchange.
+//! `DUMP` and `RESTORE`: values in Redis' RDB serialization.
 //!
-//! `DUMP` writes the oldest form of each type, which every Redis server since 5.0 takes. `RESTORE` reads these, and the compact forms that
-//! redis-server 6 and 7 write: see `read`. Streams have a file of their own, `src/machine/stream/dump.rs`.
+//! `DUMP` writes the oldest encoding of each type, which Redis 5.0 and later accept. `RESTORE` also
+//! reads the compact encodings of Redis 6 and 7: see `read`. Streams are in `stream/dump.rs`.
 
 mod lists;
 mod read;

@@ -1,4 +1,4 @@
-//! Execution of the calls of one log entry: a pipeline, a transaction, or calls of the cluster itself.
+//! Execution of one log entry: a pipeline, a transaction, or internal commands.
 //!
 //! From cluster version 5 on, each command of a pipeline has the result that it would have in an entry of its own:
 //!

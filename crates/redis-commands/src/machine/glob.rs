@@ -1,4 +1,4 @@
-//! Patterns of keys: `*`, `?`, `[a-z]`, `[^a]` and `\` before a character that means itself.
+//! Glob patterns: `*`, `?`, `[a-z]`, `[^a]`, and `\` as the escape character.
 
 use std::convert::Infallible;
 
@@ -10,7 +10,7 @@ const STEP_BYTES: usize = 4;
 /// Work is reported after so many of them.
 const BATCH_BYTES: usize = 1 << 10;
 
-/// Whether the whole text fits the pattern. Takes time in proportion to the product of both lengths at most.
+/// Returns `true` if the whole text matches the pattern, in O(pattern × text) time.
 pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
     let Ok(is_match) = search(pattern, text, |_| Ok::<(), Infallible>(()));
     is_match
@@ -122,7 +122,7 @@ mod tests {
         for (pattern, text) in misses {
             assert!(!matches(pattern.as_bytes(), text.as_bytes()), "{pattern} {text}");
         }
-        // A naive search would need longer than the universe lasts.
+        // Naive backtracking would take exponential time.
         assert!(!matches(&b"a*".repeat(60), &[b'b'].repeat(60)));
         assert!(!matches(&[&b"a*".repeat(60)[..], b"b"].concat(), &b"a".repeat(2_000)));
     }

@@ -1,4 +1,4 @@
-//! Hashes.
+//! The hash type and its commands.
 
 use std::borrow::Cow;
 

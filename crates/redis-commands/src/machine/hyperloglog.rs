@@ -1,7 +1,7 @@
-//! HyperLogLog: how many different elements there were, nearly, in 12 KiB at most.
+//! HyperLogLog commands: cardinality estimation in at most 12 KiB.
 //!
-//! `registers.rs` has the text, which is that of Redis. The estimate is the one of O. Ertl, "New cardinality estimation algorithms for
-//! HyperLogLog sketches", 2017.
+//! `redis_types::registers` has the encoding, which is that of Redis. The estimator is from O.
+//! Ertl, "New cardinality estimation algorithms for HyperLogLog sketches", 2017.
 
 use redis_types::registers::{self, DAMAGED, REGISTERS};
 
@@ -155,7 +155,7 @@ fn union(keys: &Keyspace, names: Args<'_>) -> Result<(Vec<u8>, bool), Fault> {
     Ok((union, is_dense))
 }
 
-/// It does not write its estimate into the text, as Redis does: so it is a read, on any node.
+/// Unlike Redis, this does not cache the estimate in the value, so it is a read.
 fn pfcount(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let known = match args[1..] {
         [key] => keys.text(key)?.map(registers::check).transpose()?.and_then(registers::estimate),

@@ -1,4 +1,4 @@
-//! Commands about keys of any type.
+//! Generic commands, which work on keys of any type.
 
 use super::buckets::Entry;
 use super::keyspace::{BUCKETS, Keyspace};
@@ -152,7 +152,7 @@ fn object(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
             let is_shared = number.is_some_and(|number| (0..10_000).contains(&number));
             out.integer(if is_shared && keys.rules() >= STREAMS { i32::MAX.into() } else { 1 });
         }
-        // It grows with every change, so it fences a lock.
+        // It increases with every change, so it can serve as a fencing token.
         () if is(subcommand, "REVISION") => out.integer(entry.revision() as i64),
         () if is(subcommand, "IDLETIME") => return Err("ERR idle time is not tracked"),
         () if is(subcommand, "FREQ") => return Err(NO_FREQUENCY),
@@ -301,7 +301,7 @@ fn rename(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     keys.get(source).ok_or("ERR no such key")?;
     let only_new = is(args[0], "RENAMENX");
     let is_wanted = !only_new || keys.get(target).is_none();
-    // A key that gets its own name has not changed, although earlier rules count that.
+    // Renaming a key to itself is no change, but counts as one before cluster version 3.
     if is_wanted && (source != target || keys.rules() < TYPES) {
         // A string is stored with its key.
         keys.meter.copy(keys.text(source).ok().flatten().map_or(0, <[u8]>::len))?;

@@ -1,11 +1,11 @@
-//! Keys and their values.
+//! The keyspace: keys, their values and their deadlines.
 //!
 //! # Invariants
 //!
-//! - *Deadlines*: the set of deadlines has exactly the keys that have one.
-//! - *No empty value*: a value without elements is absent.
+//! - *Deadlines*: the deadline index contains exactly the keys that have a deadline.
+//! - *No empty value*: a collection without elements is absent, unless it is a stream.
 //!
-//! `buckets` has the table, which a snapshot shares: so a snapshot costs no time when it begins.
+//! A snapshot shares the table of `buckets`, so starting one copies no keys.
 
 mod deadlines;
 mod memory;
@@ -49,7 +49,7 @@ pub(super) struct Keyspace {
     weight_bytes: usize,
     /// The command being applied. Entries use the bytes of its arguments.
     command: Bytes,
-    /// The rules of the log that have begun.
+    /// The cluster version in force.
     rules: u32,
     removals: Removals,
     draws: Draws,
@@ -228,7 +228,7 @@ impl Keyspace {
         self.wall_ahead_ms
     }
 
-    /// The rules of the log that have begun. A command whose result was corrected asks for them.
+    /// The cluster version in force. A command whose result was corrected depends on it.
     pub(super) const fn rules(&self) -> u32 {
         self.rules
     }
@@ -295,8 +295,9 @@ impl Keyspace {
         self.get(key).map(Entry::deadline)
     }
 
-    /// A number that changes with the key: the entry of the log that changed it last. That of an absent key is not positive, and it
-    /// is another one after the key came and went. In earlier rules it is 0.
+    /// The revision of a key: the index of the log entry that last changed it. For an absent key it
+    /// is not positive, and it changes when the key is created and deleted; before cluster version
+    /// 3 it is 0.
     pub(super) fn revision(&self, key: &[u8]) -> i64 {
         let place = bucket(key);
         let entry = self.buckets[place].get(key);

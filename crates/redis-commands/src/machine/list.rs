@@ -1,4 +1,4 @@
-//! Lists.
+//! The list type and its commands.
 
 use std::borrow::Cow;
 

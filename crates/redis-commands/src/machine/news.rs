@@ -1,8 +1,10 @@
-//! What an entry of the log tells the clients that listen: messages, and events of keys.
+//! Notifications: Pub/Sub messages and keyspace events that a log entry produces.
 //!
-//! Each command publishes its own events, with the names and in the order of Redis 7.0. A rollback drops those that came after its start.
+//! Each command publishes its own events, with the names and in the order of Redis 7.0. A rollback
+//! drops the notifications of the commands that it undoes.
 //!
-//! It is no part of the state. A node collects it while one of its clients listens, and forgets it with the next entry.
+//! Notifications are not part of the replicated state. A node collects them only while it has
+//! subscribers, and discards them at the next entry.
 
 pub(super) mod classes;
 #[cfg(test)]
@@ -22,9 +24,9 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("SPUBLISH", 3, ONE, publish).since(TYPES),
 ];
 
-/// A message on a channel, for the clients of a node that listen to it.
+/// A Pub/Sub message for the subscribers of a node.
 ///
-/// An event of a key is a message, too, on the channels that Redis uses.
+/// Keyspace events are messages too, on the same channels as in Redis.
 ///
 /// ```
 /// # use redis_commands as redis_machine;
@@ -35,7 +37,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct News {
-    /// The entry of the log that has it.
+    /// The index of the log entry that published it.
     pub entry: u64,
     /// Whether `SPUBLISH` sent it.
     pub is_shard: bool,
@@ -45,18 +47,18 @@ pub struct News {
     pub text: Bytes,
 }
 
-/// How the channels for events of keys begin.
+/// The common prefix of the channels for keyspace events.
 pub const EVENT_CHANNELS: &[u8] = b"__key";
 
 impl News {
-    /// A message of this node alone.
+    /// Creates a message that only this node delivers.
     #[doc(hidden)]
     pub fn local(channel: &str, text: &str) -> Self {
         Self { entry: u64::MAX, is_shard: false, channel: channel.into(), text: text.into() }
     }
 }
 
-/// The news of an entry, and which of them are wanted.
+/// The notifications of an entry, and which kinds to collect.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Listening {
     pub(super) messages: bool,
@@ -66,7 +68,7 @@ pub(super) struct Listening {
     pub(super) news: Vec<News>,
 }
 
-/// The reply says nothing about the clients that get the message: it is the same on all nodes.
+/// The reply does not count subscribers, because it must be the same on all nodes.
 fn publish(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     // The message stays in memory until the entry ends. Its cost is the same whether or not this node has subscribers.
     keys.meter.grow(args[1].len() + args[2].len())?;

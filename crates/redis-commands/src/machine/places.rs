@@ -1,4 +1,4 @@
-//! The places of keys among the arguments of a command.
+//! Key positions: which arguments of a command are keys.
 
 use super::{CommandSpec, is, stream};
 
@@ -28,7 +28,7 @@ const COUNTED: &[(&str, usize)] = &[
 const STORING: &[&str] = &["GEORADIUS", "GEORADIUSBYMEMBER", "SORT"];
 
 impl CommandSpec {
-    /// The places of the keys in a call, whose name is at 0.
+    /// Returns the indices of the key arguments of a call. The command name has index 0.
     ///
     /// ```
     /// # use redis_commands as redis_machine;
@@ -77,7 +77,7 @@ impl CommandSpec {
         targets
     }
 
-    /// Whether the places of its keys depend on its arguments.
+    /// Whether the key positions depend on the arguments (`movablekeys` in Redis).
     #[doc(hidden)]
     pub fn counts_keys(&self) -> bool {
         COUNTED.iter().any(|(name, _)| *name == self.name)

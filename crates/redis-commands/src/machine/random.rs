@@ -1,6 +1,7 @@
-//! Random choices among the elements of a value.
+//! Random sampling of the elements of a value.
 //!
-//! A write draws from its entry of the log, so every node draws the same. See [`Keyspace::draw`].
+//! The random numbers of a write are derived from its log entry, so all nodes choose the same
+//! elements: see [`Keyspace::draw`].
 
 use std::collections::BTreeSet;
 

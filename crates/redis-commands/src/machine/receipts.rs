@@ -1,4 +1,5 @@
-//! Receipts of blocking pops: the right to return elements that never reached their client. They begin with cluster version 5.
+//! Receipts of blocking pops, from cluster version 5 on. A receipt allows a node to put back
+//! elements that never reached its client.
 //!
 //! | event | effect |
 //! |---|---|

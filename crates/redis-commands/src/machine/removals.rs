@@ -1,7 +1,8 @@
-//! What the machine remembers of keys that left, for transactions that watch them.
+//! Deletion tracking for `WATCH`.
 //!
-//! A transaction must notice a key that came and went since it was watched. So each bucket of keys keeps the greatest revision that an
-//! entry had when it left. Another key of the same bucket that comes and goes can make a transaction fail; its client tries again.
+//! A transaction must notice that a watched key was created and deleted again. So each bucket keeps
+//! the greatest revision of any key deleted from it. Deleting another key of the same bucket can
+//! abort a transaction spuriously; the client retries as after any conflict.
 
 use redis_types::varint::{read_number, write_number};
 

@@ -2,10 +2,10 @@
 //!
 //! Every node executes a script when it applies the script's log entry. A script ends in one of three ways:
 //!
-//! | end | its writes |
+//! | outcome | its writes |
 //! |---|---|
 //! | it returns, or raises an error | stay, as in Redis |
-//! | it exceeds a limit of `budget` | are rolled back, and so is its place in the script cache |
+//! | it exceeds a limit of `budget` | are rolled back, as is its entry in the script cache |
 //! | its flags forbid it to start | there are none |
 
 mod api;

@@ -1,4 +1,4 @@
-//! Sets.
+//! The set type and its commands.
 
 use std::borrow::Cow;
 

@@ -1,20 +1,23 @@
-//! Snapshots: commands that rebuild the keys.
+//! Snapshots: the state as a sequence of internal commands that rebuild it.
 //!
-//! | argument of `LOAD` | content |
+//! Keys are stored as calls of `LOAD`, which clients cannot send:
+//!
+//! | argument | content |
 //! |---|---|
 //! | 1 | the key |
-//! | 2 | `string`, or a word that the type of the value has for its form |
-//! | 3 | its deadline in milliseconds of log time, or `@` and a Unix time; empty: none |
-//! | 4 | its revision |
-//! | 5 and on | the text, or elements; a large value takes several commands |
+//! | 2 | `string`, or the name of the value's type and representation |
+//! | 3 | the deadline in milliseconds of log time, or `@` and a Unix time; empty for none |
+//! | 4 | the revision |
+//! | 5 and later | the string, or elements; a large value takes several commands |
 //!
-//! The last command is `GONE`, with the revisions of keys that left: see `src/machine/removals.rs`. From cluster version 5 on, it also has
-//! the replicated settings.
+//! The first command lists the nodes that have joined, if any: see `member.rs`. `SCRIPT` holds a
+//! script and the index of its last use. `LIBRARY` holds a library's name and source, and the name,
+//! flags and description of each function. The last command is `GONE`, with the revisions of
+//! deleted keys (see `removals.rs`) and, from cluster version 5 on, the replicated settings. All
+//! commands carry the machine's clock as their timestamp.
 //!
-//! From cluster version 5 on, a command that is too long for Raft is cut into `PIECE is_last bytes`, each a command of its own.
-//!
-//! `SCRIPT` has a script and the entry of the log that used it last. `LIBRARY` has the name of a library, its text, and the name, the flags
-//! and the description of each function. The first command names the nodes that joined, if there are any: see `src/member.rs`. Clients cannot send `LOAD`. The time of the commands is that of the machine.
+//! From cluster version 5 on, a command that is too large for Raft is split into commands `PIECE
+//! is_last bytes`.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -29,7 +32,8 @@ use super::values::{Elements, Kind};
 use super::{Command, METERED, Machine, TYPES, number};
 use crate::{Calls, CallsBuilder};
 
-/// The state of a machine at one entry of the log. The machine goes on while it is taken down.
+/// A copy-on-write snapshot of a [`Machine`], which yields the commands that rebuild it. The
+/// machine can apply further entries meanwhile.
 ///
 /// ```
 /// # use redis_commands as redis_machine;
@@ -96,7 +100,7 @@ impl Layout {
 }
 
 impl Machine {
-    /// The present state.
+    /// Takes a snapshot of the current state, without copying any key.
     #[must_use]
     pub fn snapshot(&self) -> Snapshot {
         Snapshot {
@@ -125,7 +129,7 @@ impl Machine {
         }
     }
 
-    /// Loads the next command of a snapshot into a machine that was empty before the first.
+    /// Loads the next command of a snapshot. The machine must be empty before the first one.
     pub fn load(&mut self, command: &Command) {
         self.keys.set_now_ms(command.time_ms);
         self.members.hear(command);
@@ -166,8 +170,8 @@ impl Machine {
         }
     }
 
-    /// Takes note of a command that its snapshot gave: the machine uses its bytes from now on, so that older commands can leave the
-    /// memory.
+    /// Makes the stored keys and strings point into a command of this machine's snapshot, so that
+    /// the older log entries that held them can be freed.
     ///
     /// ```
     /// # use redis_commands::{Calls, Command, Machine};
@@ -192,7 +196,7 @@ impl Machine {
         }
     }
 
-    /// Ends a snapshot of the state after this entry.
+    /// Finishes loading a snapshot whose last included entry is `index`.
     pub const fn loaded(&mut self, index: Index) {
         self.applied = index;
         self.keys.set_revision(index.0);
@@ -207,14 +211,14 @@ impl Snapshot {
         Self { layout, ..self }
     }
 
-    /// The last entry that the state contains.
+    /// Returns the index of the last entry that the snapshot includes.
     #[must_use]
     pub const fn index(&self) -> Index {
         self.index
     }
 
-    /// The next keys as requests of the Redis protocol that set them: `SET`, `RPUSH` and the like, and `PEXPIREAT`. Any Redis
-    /// server takes them.
+    /// Returns the next keys as RESP requests (`SET`, `RPUSH`, `PEXPIREAT` and so on) that recreate
+    /// them on any Redis server, or `None` at the end.
     ///
     /// ```
     /// # use redis_commands as redis_machine;
@@ -279,7 +283,7 @@ impl Snapshot {
     }
 }
 
-/// The commands, about 64 KiB each. A longer text has one of its own.
+/// Yields commands of about 64 KiB. A longer string gets a command of its own.
 impl Iterator for Snapshot {
     type Item = Command;
 
@@ -357,7 +361,7 @@ fn requests(command: &Command, wall_ahead_ms: i64, streams: &mut Requests, out: 
             let name = Elements::request(kind).unwrap_or("SET").as_bytes();
             request(&[&[name, key], elements].concat(), out);
         }
-        // Another cluster has another time of its log, and the same wall clocks.
+        // Another cluster has a different log time, so a backup uses Unix times.
         if let Some(deadline) = parse_deadline(deadline) {
             let ahead_ms = if deadline < WALL { wall_ahead_ms } else { 0 };
             let deadline = ((deadline & !WALL) as i64).saturating_add(ahead_ms).to_string();

@@ -1,21 +1,18 @@
-//! Streams.
+//! The stream type and its commands. IDs, entries and consumer groups are in `redis_types::stream`.
 //!
 //! | file | contents |
 //! |---|---|
-//! | `id.rs` | the ids of entries |
-//! | `entries.rs` | the entries, packed in blocks |
-//! | `group.rs` | a group of consumers, and what these have not acknowledged |
-//! | `value.rs` | the value: entries and groups; its part of snapshots and backups |
-//! | this one | the table of commands; commands on entries |
+//! | this one | the command table, and the commands on entries |
+//! | `value.rs` | the value, and its encoding in snapshots and backups |
 //! | `trim.rs` | `MAXLEN` and `MINID` |
 //! | `read.rs` | `XREAD` and `XREADGROUP` |
 //! | `groups.rs` | `XGROUP`, `XACK` and `XPENDING` |
 //! | `claim.rs` | `XCLAIM` and `XAUTOCLAIM` |
 //! | `info.rs` | `XINFO` |
-//! | `dump.rs` | the form that Redis servers exchange |
+//! | `dump.rs` | the RDB encoding |
 //!
-//! Ids come from the wall clock as the log says it, so all nodes give the same. Times of deliveries are in the time of the log: a corrected
-//! wall clock makes no entry idle.
+//! Generated IDs use the wall clock as recorded in the log, so they are the same on all nodes.
+//! Delivery times use log time, so a correction of the wall clock makes no entry idle.
 
 use redis_types::stream::entries::Entry;
 use redis_types::stream::id::{self, Id};

@@ -1,4 +1,4 @@
-//! Strings and counters.
+//! String and counter commands.
 
 use redis_types::float::Float;
 
@@ -145,7 +145,8 @@ impl<'a> Lifetime<'a> {
         Self { unit, amount }
     }
 
-    /// Takes one more option. The last one of the same kind counts, and in earlier rules there is only one.
+    /// Parses one more option. The last of the same kind wins; early cluster versions allow only
+    /// one.
     fn take(
         &mut self,
         option: &[u8],
@@ -362,19 +363,19 @@ fn incrbyfloat(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Do
     Ok(())
 }
 
-/// Charges for adding an amount to a number with a point.
+/// Charges for a floating-point addition.
 pub(super) fn charge_floats(old: Option<&[u8]>, amount: &[u8], meter: &Meter) -> Done {
     meter.charge(old.map_or(0, Float::steps) + Float::steps(amount))
 }
 
-/// A number with a point; the inner `None`: it is infinite.
+/// Parses a floating-point number. The inner `None` means infinity.
 pub(super) fn float(text: &[u8]) -> Result<Option<Float>, Fault> {
     let digits = text.strip_prefix(b"-").or(text.strip_prefix(b"+")).unwrap_or(text);
     let is_infinite = is(digits, "INF") || is(digits, "INFINITY");
     if is_infinite { Ok(None) } else { Float::parse(text).map(Some).ok_or(NOT_A_FLOAT) }
 }
 
-/// The sum as rules before 3 compute it: every node must repeat their entries.
+/// The sum as cluster versions before 3 compute it, for replaying their entries.
 fn early_float_sum(old: Option<&[u8]>, amount: &[u8]) -> Result<String, Fault> {
     let float = |bytes: &[u8]| {
         let text = std::str::from_utf8(bytes).map_err(|_| NOT_A_FLOAT)?;

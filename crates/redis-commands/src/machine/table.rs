@@ -1,4 +1,4 @@
-//! The table of commands: what `COMMAND` reports, and what the machine executes.
+//! The command table: the metadata that `COMMAND` reports, and the handler of each command.
 
 mod lookups;
 
@@ -10,7 +10,7 @@ use super::{
 };
 use crate::Replies;
 
-/// A command of clients.
+/// The metadata of a Redis command.
 ///
 /// ```
 /// # use redis_commands as redis_machine;
@@ -21,11 +21,12 @@ use crate::Replies;
 /// ```
 #[derive(Clone, Copy, Debug)]
 pub struct CommandSpec {
-    /// Its name, in capitals.
+    /// The name, in uppercase.
     pub name: &'static str,
-    /// The number of its arguments, its name among them; the least number, negated, if it can have more.
+    /// The number of arguments, including the name. A negative value means at least that many.
     pub arity: i8,
-    /// The place of the first key, that of the last, and the step between keys. A negative place counts from the end.
+    /// The index of the first key, the index of the last key, and the step between keys. A negative
+    /// index counts from the end.
     pub keys: (i8, i8, i8),
     pub(super) run: Run,
     rules: u32,
@@ -54,14 +55,14 @@ const TABLES: &[&[CommandSpec]] = &[
     hyperloglog::COMMANDS,
 ];
 
-/// The state that a command uses.
+/// The state that a command accesses.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Access {
-    /// Only the connection: the node that has it answers.
+    /// Only the connection or its node, which answers the command locally.
     Connection,
-    /// The keys, without a change.
+    /// It reads the keyspace.
     Read,
-    /// An entry of the log.
+    /// It may change the replicated state, and takes a log entry.
     Write,
 }
 
@@ -76,7 +77,7 @@ type Reader = fn(&Keyspace, Args<'_>, &mut Replies<'_>) -> Done;
 type Writer = fn(&mut Keyspace, Args<'_>, &mut Replies<'_>) -> Done;
 
 impl CommandSpec {
-    /// The state that the command uses.
+    /// Returns the state that the command accesses.
     #[must_use]
     #[inline]
     pub const fn access(&self) -> Access {
@@ -87,8 +88,8 @@ impl CommandSpec {
         }
     }
 
-    /// The rules of the log with which it begins: see [`Machine::rules`](crate::Machine::rules). Before that, it is an error on
-    /// every node. Zero: it was always there.
+    /// Returns the [cluster version](crate::Machine::rules) that introduced the command. Under an
+    /// earlier version, every node rejects it.
     ///
     /// ```
     /// # use redis_commands::find_command;
@@ -99,7 +100,8 @@ impl CommandSpec {
         self.rules
     }
 
-    /// Whether it can need more memory. Such commands are refused where memory is full.
+    /// Returns `true` if the command can need more memory, and is therefore rejected when memory is
+    /// full.
     ///
     /// ```
     /// # use redis_commands::find_command;
@@ -147,7 +149,7 @@ impl CommandSpec {
         self.name.starts_with("EVAL") || self.name.starts_with("FCALL")
     }
 
-    /// Whether it can have so many arguments, its name among them.
+    /// Returns `true` if the command accepts `count` arguments, including its name.
     #[must_use]
     #[inline]
     pub const fn takes(&self, count: usize) -> bool {
@@ -156,13 +158,13 @@ impl CommandSpec {
     }
 }
 
-/// All commands, in the order of their names.
+/// Returns all commands, sorted by name.
 #[must_use]
 pub const fn commands() -> &'static [CommandSpec] {
     COMMANDS
 }
 
-/// The command of this name, in any case.
+/// Looks up a command by name, ignoring case.
 #[must_use]
 pub fn find_command(name: &[u8]) -> Option<&'static CommandSpec> {
     let mut capitals = [0; NAME_MAX];
@@ -239,7 +241,7 @@ pub(super) const PAIRS: (i8, i8, i8) = (1, -1, 2);
 pub(super) const BUT_LAST: (i8, i8, i8) = (1, -2, 1);
 
 impl CommandSpec {
-    /// The command begins with these rules of the log.
+    /// Sets the cluster version that introduced the command.
     pub(super) const fn since(self, rules: u32) -> Self {
         Self { rules, ..self }
     }

@@ -1,7 +1,7 @@
-//! The types of values besides texts: one file for each, and this table of them.
+//! The collection types: their common trait, and the enum over them.
 //!
-//! A type is plugged in by a line in `kinds!`, its table of commands in `table`, and its file, which has the data, the commands and
-//! the part of snapshots.
+//! To add a type, name it in `kinds!`, add its commands to `table`, and put its data, handlers and
+//! snapshot encoding in a file of its own.
 
 use std::borrow::Cow;
 

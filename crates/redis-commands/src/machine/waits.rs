@@ -1,13 +1,15 @@
-//! Wait queues: the blocked clients of all nodes, and whose turn it is to take an element.
+//! Wait queues: the blocked clients of all nodes, in arrival order. A *turn* reserves elements for
+//! a client until its node pops them.
 //!
-//! `AWAIT node client milliseconds mode` stands in the log before each attempt of a blocking command. `node` is a random number that the client's
-//! node draws at each start. `LEAVE node client` ends a wait early.
+//! `AWAIT node client milliseconds mode` precedes each attempt of a blocking command in the log.
+//! `node` is a random number that the client's node draws at each start. `LEAVE node client`
+//! cancels a wait.
 //!
 //! | mode | the attempt |
 //! |---|---|
-//! | `0` | is the first, and takes an element if there is one |
-//! | `1` | is a later one: keys of other types have nothing for it |
-//! | `2` | is the first, and takes nothing: all elements are reserved for earlier clients. The leader decides that |
+//! | `0` | is the first, and pops an element if there is one |
+//! | `1` | is a retry, which treats keys of other types as empty |
+//! | `2` | is the first, and pops nothing, because the leader found all elements reserved for earlier clients |
 //!
 //! | event | effect |
 //! |---|---|
@@ -17,8 +19,9 @@
 //! | a turn is not used in time | the client is dropped, and the other clients of its node reserve nothing until that node is heard |
 //! | a stream gets an entry | each `XREAD` that waits for it is executed at once, by its own node |
 //!
-//! The queues follow from the log but are no part of the state: no reply in the log depends on them, and snapshots omit them. They only
-//! decide who tries first. `node/blocked.rs` makes sure that no client depends on them for progress.
+//! The queues are derived from the log but are not replicated state: no reply in the log depends on
+//! them, and snapshots omit them. They only decide who tries first; `node/blocked.rs` of
+//! `redis-machine` guarantees progress without them.
 
 mod demand;
 

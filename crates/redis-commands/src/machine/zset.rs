@@ -1,13 +1,12 @@
-//! Sorted sets.
+//! The sorted set type and its commands.
 //!
 //! | file | contents |
 //! |---|---|
-//! | `set.rs` | the value |
-//! | this one | the table of commands; members, scores and ranks |
-//! | `ranges.rs` | ranges by rank, score and text |
+//! | this one | the command table, and the commands on members, scores and ranks |
+//! | `set.rs` | the data structure |
+//! | `ranges.rs` | ranges by rank, by score and in lexicographical order |
 //! | `combine.rs` | unions, intersections and differences |
-//! | `geo.rs`, `geohash.rs` | places on the earth |
-//! | `score.rs` | scores as texts |
+//! | `geo.rs` | geospatial commands |
 
 use redis_types::score;
 

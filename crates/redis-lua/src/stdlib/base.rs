@@ -1,4 +1,4 @@
-//! The global functions.
+//! The base library: Lua's global functions.
 
 use super::{Native, RESULTS_MAX};
 use crate::heap::Value;

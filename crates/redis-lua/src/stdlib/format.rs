@@ -161,7 +161,7 @@ fn two_digits(rest: &mut &[u8]) -> Option<Option<usize>> {
     (count <= 2).then_some((count > 0).then_some(value))
 }
 
-/// A whole number with at least as many digits as its precision says.
+/// An integer, padded to the precision.
 fn whole(digits: String, options: &mut Options, is_legacy: bool) -> String {
     if !is_legacy && let Some(precision) = options.digits {
         options.has_zeros = false;

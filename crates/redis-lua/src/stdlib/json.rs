@@ -1,4 +1,4 @@
-//! The library `cjson`, with the errors of the one in Redis.
+//! The library `cjson`, with the same error messages as in Redis.
 
 use super::Native;
 use super::json_options::{self as options, Switch};
@@ -180,7 +180,7 @@ fn write_key(vm: &mut Vm<'_>, key: Value, out: &mut Vec<u8>) -> Run<()> {
     Ok(())
 }
 
-/// The greatest key, if all are whole numbers from 1 on; `None`: the table is an object.
+/// The greatest key, if all keys are positive integers. `None`: the table is an object.
 fn array_len(vm: &mut Vm<'_>, entries: &[(Value, Value)]) -> Run<Option<usize>> {
     let mut greatest = 0.0_f64;
     for (key, _) in entries {

@@ -1,4 +1,4 @@
-//! The library `cmsgpack`.
+//! The library `cmsgpack`: MessagePack encoding and decoding.
 
 use super::{Native, RESULTS_MAX};
 use crate::heap::{SLOT_BYTES, Value};
@@ -166,7 +166,7 @@ fn take<'a>(vm: &mut Vm<'_>, rest: &mut &'a [u8], len: usize) -> Run<&'a [u8]> {
     Ok(taken)
 }
 
-/// A whole number of some bytes, the highest first.
+/// Reads a big-endian integer of `len` bytes.
 fn take_number(vm: &mut Vm<'_>, rest: &mut &[u8], len: usize) -> Run<u64> {
     let bytes = take(vm, rest, len)?;
     Ok(bytes.iter().fold(0, |number, &byte| number << 8 | u64::from(byte)))

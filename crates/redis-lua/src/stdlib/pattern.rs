@@ -1,4 +1,4 @@
-//! Lua's patterns. Each step of a match is paid for, so a pattern that tries everything ends like any long script.
+//! Lua pattern matching. Each step of a match is charged, so the budget bounds backtracking.
 
 use crate::vm::{Run, Stop, Vm};
 

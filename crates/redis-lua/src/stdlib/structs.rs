@@ -1,4 +1,4 @@
-//! The library `struct`: texts with the fields of C structures.
+//! The library `struct`: packing and unpacking of binary data.
 
 use super::Native;
 use crate::heap::{SLOT_BYTES, Value};

@@ -1,6 +1,8 @@
 //! Blocked clients: `BLPOP` and its relatives, and `XREAD` and `XREADGROUP` with `BLOCK`.
 //!
-//! A blocking command is a series of attempts, each an entry of the log. `machine/waits.rs` says whose turn it is.
+//! A blocking command is a series of attempts, each a log entry. The wait queues
+//! (`machine/waits.rs` of `redis-commands`) give clients *turns*, which reserve elements. A
+//! periodic *scan* of the keys covers lost turns.
 //!
 //! | state | event | next state |
 //! |---|---|---|

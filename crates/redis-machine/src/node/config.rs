@@ -31,8 +31,8 @@ impl Default for Options {
 }
 
 impl NodeConfig {
-    /// A configuration with its defaults: a request waits 4 s at most, and a node holds 65,536. A snapshot is due after 65,536
-    /// entries, or 16 MiB of them.
+    /// Creates a configuration with the defaults: a request timeout of 4 s, at most 65,536 open
+    /// requests, and a snapshot after 65,536 entries or 16 MiB of log.
     #[must_use]
     pub const fn new(raft: raft_core::Config) -> Self {
         Self(
@@ -42,25 +42,26 @@ impl NodeConfig {
         )
     }
 
-    /// This node.
+    /// Returns the ID of this node.
     #[must_use]
     pub const fn id(&self) -> NodeId {
         self.0.raft().id()
     }
 
-    /// How long a request may wait before it is refused, or its fate reported as unknown.
+    /// Sets the request timeout, after which a request is rejected or its outcome reported as
+    /// unknown.
     #[must_use]
     pub fn patience(self, patience: Duration) -> Self {
         Self(self.0.patience(patience), self.1, self.2)
     }
 
-    /// After how many entries of the log, or bytes of them, a snapshot is due that replaces them.
+    /// Sets the number of log entries, and of their bytes, that triggers a snapshot.
     #[must_use]
     pub fn snapshots(self, entries: u64, bytes: usize) -> Self {
         Self(self.0.snapshots(entries, bytes), self.1, self.2)
     }
 
-    /// How many requests a node holds at most.
+    /// Sets the maximum number of open requests.
     #[must_use]
     pub fn requests_max(self, requests_max: usize) -> Self {
         Self(self.0.requests_max(requests_max), self.1, self.2)
@@ -71,14 +72,17 @@ impl NodeConfig {
         self.1
     }
 
-    /// How much memory the keys may need: see [`Machine::weight_bytes`](crate::Machine::weight_bytes). Beyond it, commands that could need
-    /// more are rejected. It applies while this node leads, until `CONFIG SET maxmemory` gives the cluster a limit. Zero, the default: any.
+    /// Sets the limit on [`Machine::weight_bytes`](crate::Machine::weight_bytes), beyond which keys
+    /// are evicted or commands that could need more memory are rejected. It applies while this node
+    /// leads, until `CONFIG SET maxmemory` gives the cluster a limit. Zero, the default, means no
+    /// limit.
     #[must_use]
     pub fn memory_max(self, bytes: usize) -> Self {
         Self(self.0, Memory { bytes_max: bytes, ..self.1 }, self.2)
     }
 
-    /// Which keys leave when memory is full, so that commands go on. By default, none does. `CONFIG SET maxmemory-policy` overrides it.
+    /// Sets the eviction policy; by default nothing is evicted. `CONFIG SET maxmemory-policy`
+    /// overrides it.
     ///
     /// ```
     /// use redis_machine::{Eviction, NodeConfig};
@@ -99,15 +103,15 @@ impl NodeConfig {
         self
     }
 
-    /// For tests of upgrades: the node tells the others that it knows no later cluster version, as an earlier release does.
+    /// For upgrade tests: advertises no cluster version above `version`, like an earlier release.
     #[must_use]
     pub fn cluster_version_max(mut self, version: u32) -> Self {
         self.2.version_max = version.min(NEWEST);
         self
     }
 
-    /// For tests of snapshots: their commands end after `command_bytes` instead of 64 KiB, long ones are cut into pieces of `piece_bytes`
-    /// instead of 4 MiB, and `order` selects the key that comes first.
+    /// For snapshot tests: ends each command after `command_bytes` instead of 64 KiB, splits large
+    /// ones into pieces of `piece_bytes` instead of 4 MiB, and selects the first key by `order`.
     #[must_use]
     pub fn snapshot_layout(
         mut self,

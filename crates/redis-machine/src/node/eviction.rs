@@ -1,8 +1,9 @@
-//! Eviction policies, and the leader's choice of keys.
+//! Approximate LRU: the leader's choice of keys to evict.
 //!
-//! Like Redis, the leader samples a few keys and takes the least recently used one. A new leader knows the writes and scripts that it has
-//! applied, and the reads from then on. Its choice stands in the log, so all nodes have the same keys: `machine/keyspace/memory.rs`
-//! describes the calls.
+//! Like Redis, the leader samples a few keys and takes the least recently used one. A new leader
+//! knows the writes and scripts that it has applied, but only the reads since its election. Its
+//! choice is written to the log, so all nodes evict the same keys: see `machine/keyspace/memory.rs`
+//! of `redis-commands`.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;

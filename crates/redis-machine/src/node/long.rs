@@ -1,12 +1,13 @@
-//! Replies that are too long for a link: the leader keeps them, and the node that has asked fetches them in parts.
+//! Oversized replies: the leader stores a reply that does not fit into one message, and the
+//! forwarding node fetches it in parts.
 //!
 //! | step | message |
 //! |---|---|
-//! | the reply is too long | an error that says so, and names the reply: `(PART name)` |
-//! | the other node asks for more | `PART name offset` |
-//! | the leader answers | `$` and the next bytes, or an error if it does not have the reply any more |
+//! | the reply is too long | an error that contains the reply's name: `(PART name)` |
+//! | the forwarding node requests a part | `PART name offset` |
+//! | the leader responds | `$` and the next bytes, or an error if it has dropped the reply |
 //!
-//! A node of an earlier build shows the error to its client.
+//! A node of an earlier release passes the error on to its client.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -31,7 +32,7 @@ const LONG_REPLY: &str = "-ERR the command was executed, but its reply has ";
 #[derive(Clone, Debug, Default)]
 pub(super) struct LongReplies {
     kept: VecDeque<Kept>,
-    /// How many there were, and the wall clock when this life of the node began: the names of replies.
+    /// A counter, and the wall clock at the node's start. Together they name a reply.
     count: u64,
     life: Time,
     /// The time of the last step.
@@ -40,14 +41,15 @@ pub(super) struct LongReplies {
 
 #[derive(Clone, Debug)]
 struct Kept {
-    /// No other node, and no other life of this one, has this name at the same time.
+    /// Unique across nodes and restarts.
     name: String,
     reply: Bytes,
     asked: Time,
 }
 
 impl LongReplies {
-    /// Forgets the replies that nobody fetches, whether the node still leads or not. `life`: the node begins.
+    /// Drops the replies that nobody fetches, whether or not the node still leads. `life` is the
+    /// wall clock at the node's start, and is given only then.
     pub(super) fn pass(&mut self, life: Option<Time>, now: Time, step_limit: Duration) {
         self.life = life.unwrap_or(self.life);
         self.now = now;

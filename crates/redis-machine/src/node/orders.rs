@@ -1,15 +1,16 @@
-//! Orders of operators. They go to the leader like a write, and Raft carries them out.
+//! Administrative commands: leadership transfer and membership changes. They are forwarded to the
+//! leader like writes.
 //!
-//! | order | effect | refused while |
+//! | command | effect | rejected while |
 //! |---|---|---|
-//! | `FAILOVER` or `FAILOVER node` | another node leads | no other voter is up to date |
-//! | `MEET client peer` | a number for a new node, and its addresses in the log of all | |
-//! | `LEARN node` | the node receives the log | another change is under way |
-//! | `VOTE node` | the node votes | it has not caught up, or another change is under way |
-//! | `FORGET node` | the node is no member any more | another change is under way |
+//! | `FAILOVER` or `FAILOVER node` | transfers leadership | no other voter is up to date |
+//! | `MEET client peer` | assigns a node ID, and records the addresses in the log | |
+//! | `LEARN node` | adds a learner | another change is in progress |
+//! | `VOTE node` | promotes it to voter | it has not caught up, or another change is in progress |
+//! | `FORGET node` | removes a member | another change is in progress |
 //!
-//! An order whose effect is there already succeeds, so it can be repeated. `MEET` then gives another number, and the first
-//! one stays unused.
+//! A command that has already taken effect succeeds, so it can be retried. A retried `MEET` assigns
+//! another ID, and the first stays unused.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +21,7 @@ use transport::{Bytes, NodeId};
 use super::service::Service;
 use crate::{Calls, CallsBuilder, Command};
 
-/// The order in a request, if it is one: its name, and the node that it names.
+/// Parses an administrative command into its name and its node.
 fn order(calls: &Calls) -> Option<(&[u8], Option<NodeId>)> {
     if !matches!(calls.first_name()?, b"FAILOVER" | b"LEARN" | b"VOTE" | b"FORGET") {
         return None;
@@ -30,7 +31,7 @@ fn order(calls: &Calls) -> Option<(&[u8], Option<NodeId>)> {
     (call[0] == b"FAILOVER" || node.is_some()).then_some((call[0], node.map(NodeId)))
 }
 
-/// What an order takes at the leader. `None`: the request is no order.
+/// The leader's plan for an administrative command. `None`: it is another request.
 pub(super) fn plan(calls: &Calls, raft: &Raft<Command>) -> Option<Plan<Service>> {
     let ok = || Bytes::from("+OK\r\n");
     let (name, node) = order(calls)?;
@@ -59,7 +60,7 @@ pub(super) fn plan(calls: &Calls, raft: &Raft<Command>) -> Option<Plan<Service>>
     })
 }
 
-/// The reply to an order that Raft has refused. `None`: the next leader may take it.
+/// The reply to a command that Raft has rejected. `None`: the next leader may accept it.
 pub(super) fn refused(calls: &Calls, refusal: Refusal) -> Option<Bytes> {
     order(calls)?;
     let code = match refusal {
@@ -70,11 +71,12 @@ pub(super) fn refused(calls: &Calls, refusal: Refusal) -> Option<Bytes> {
     Some(format!("-{code} {refusal}\r\n").as_str().into())
 }
 
-/// `MEET` as it stands in the log: with the greatest number that a node has or had.
+/// Completes `MEET` with the greatest node ID that is or was in use.
 pub(super) fn meet(calls: &Calls, raft: &Raft<Command>) -> Option<Calls> {
     calls.first_name().filter(|name| *name == b"MEET")?;
     let call = calls.iter().next()?;
-    // The first members count even after they were removed: their numbers are known with other folders.
+    // Initial members count even after their removal: peers associate their IDs with other data
+    // directories.
     let members = raft.members().map_or(Vec::new(), Members::ids);
     let known = members.iter().chain(raft.config().voters());
     let greatest = known.max().map_or(0, |id| id.0).to_string();

@@ -1,4 +1,4 @@
-//! The machine as the crate `replica` runs it.
+//! The adapter between the Redis state machine and `replica::Machine`.
 
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
@@ -20,7 +20,7 @@ use crate::{
     Calls, CallsBuilder, Command, CommandSpec, Eviction, Machine, News, Snapshot, find_command,
 };
 
-/// Calls that are executed together, as they travel to the leader.
+/// A batch of commands as it is forwarded to the leader.
 #[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
 pub struct Ask {
     pub(super) calls: Calls,
@@ -33,7 +33,7 @@ impl raft_core::Command for Ask {
     }
 }
 
-/// From these rules on, time in the log is its own, and no wall clock.
+/// From this cluster version on, timestamps are log time and not wall-clock time.
 const OWN_TIME: u32 = 2;
 
 /// Without writes, the leader adds an entry so often while keys have deadlines: a node that restarts counts on from the
@@ -70,9 +70,9 @@ const fn ms(time: Time) -> u64 {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Service {
     pub(super) machine: Machine,
-    /// The state that is being written down.
+    /// The snapshot that is being written.
     snapshot: Option<Snapshot>,
-    /// Its memory is used again.
+    /// A reusable buffer.
     replies: Vec<u8>,
     /// The memory options of this node. They apply while it leads, unless the cluster has settings of its own.
     pub(super) memory: Cell<Memory>,
@@ -95,7 +95,7 @@ pub(super) struct Service {
     pub(super) long: RefCell<LongReplies>,
 }
 
-/// What the entries of a step tell clients that listen or wait.
+/// The notifications of one step, for subscribers and blocked clients.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Heard {
     pub(super) news: Vec<News>,
@@ -270,9 +270,7 @@ impl replica::Machine for Service {
     type Command = Command;
     type Reply = Bytes;
 
-    /// 1: the cluster has a random number. 2: durations count by steady clocks. 3: further types, scripts and corrected results.
-    /// 4: streams, geographic commands, HyperLogLog, and further corrected results. 5: metered commands, atomic transactions,
-    /// replicated settings, and deadlines that follow the wall clock.
+    /// The README lists what each cluster version adds.
     const RULES: u32 = NEWEST;
 
     fn plan(&self, ask: &Ask, now: Time, raft: &Raft<Command>) -> Plan<Self> {

@@ -53,7 +53,7 @@ const UPDATE_BYTES: usize = 32 << 10;
 const COUNT_BYTES: usize = 64;
 const REQUESTS_MAX: usize = 1_024;
 
-/// What the name of a subscription means.
+/// The kind of a Pub/Sub subscription.
 ///
 /// ```
 /// use redis_machine::SubscriptionKind;
@@ -70,10 +70,11 @@ pub enum SubscriptionKind {
     Shard,
 }
 
-/// How many clients of one node subscribe to one name. [`Request::subscribers`] has an example.
+/// The number of one node's subscribers to a channel or pattern. [`Request::subscribers`] has an
+/// example.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct SubscriberCount {
-    /// What the name means.
+    /// The kind of subscription.
     pub kind: SubscriptionKind,
     /// The channel or pattern.
     pub name: Bytes,

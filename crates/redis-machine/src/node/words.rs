@@ -1,4 +1,4 @@
-//! A node in traces and reports.
+//! Descriptions of a node's messages, requests and events for traces and reports.
 
 use transport::{Summary, Words};
 

@@ -1,13 +1,13 @@
-//! Where the members are.
+//! Address announcements: find a member whose address has changed.
 //!
-//! A member that has moved reaches the others, and they dial its old address. So each node says every second where it is, over its own
-//! links, on which it has proved its identity.
+//! Such a member can dial its peers, but they still dial its old address. So each node announces
+//! its addresses every second over its own, authenticated links.
 //!
-//! | a member names another address than the known one, and its link | then |
+//! | a member announces a new address, and the link to it | action |
 //! |---|---|
-//! | is up at the address that it names | that one is known from now on |
-//! | is up at another one | nothing: some machines know themselves by a name that means nothing to others |
-//! | is down | both addresses are tried in turn |
+//! | is up at the announced address | adopt that address |
+//! | is up at another address | none: a host may know itself by a name that others cannot use |
+//! | is down | try both addresses alternately |
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

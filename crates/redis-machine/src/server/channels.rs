@@ -1,11 +1,13 @@
-//! Publish/subscribe: which clients of this node listen to which channels.
+//! Pub/Sub: the subscriptions of this node's clients, and message delivery.
 //!
-//! A message is an entry of the log, and each node delivers it when it applies that entry. So the subscribers of all nodes
-//! get the same messages in the same order, and each message whose `PUBLISH` begins after the reply to their `SUBSCRIBE`.
-//! For this, a subscription begins with a read: it returns the last entry whose messages are too old.
+//! A message is a log entry, and each node delivers it when it applies that entry. So the
+//! subscribers of all nodes get the same messages in the same order, including each message whose
+//! `PUBLISH` starts after the reply to their `SUBSCRIBE`. To guarantee this, a subscription starts
+//! with a linearizable read of the applied index, and covers all later entries.
 //!
-//! The promise ends with the connection. A client that does not read loses it, and so do all subscribers of a node that loads a snapshot
-//! in place of entries: they subscribe again, and know that they have missed something.
+//! The guarantee ends with the connection. A client that does not read is disconnected, and so are
+//! all subscribers of a node that installs a snapshot; that tells them that they may have missed
+//! messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;

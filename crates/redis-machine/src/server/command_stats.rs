@@ -1,4 +1,4 @@
-//! `INFO commandstats`: how often each command came, and how long its clients waited.
+//! `INFO commandstats`: call counts and latencies by command.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write};

@@ -1,4 +1,4 @@
-//! Commands that the connection's own node answers.
+//! Dispatch of the commands that a node answers locally. The handlers are in the submodules.
 
 mod acl;
 mod backup;

@@ -1,15 +1,15 @@
-//! One connection of a client: bytes in, requests to the node, replies out.
+//! The state and the buffers of one client connection.
 //!
 //! | stage | ends when |
 //! |---|---|
 //! | ready | a command needs the node |
-//! | waiting | the node has answered |
-//! | closing | everything is written |
+//! | waiting | the node has responded |
+//! | closing | all output is written |
 //! | lost | at once |
-//! | refusing a request | its client has read the error and leaves, or goes on sending for [`REFUSED_BYTES_MAX`] |
+//! | rejecting a malformed request | the client disconnects, or has sent another [`REFUSED_BYTES_MAX`] |
 //!
-//! Only a connection that is ready, and whose client reads its replies, takes further commands. So a client that does not
-//! read costs one buffer, and nobody else.
+//! Backpressure: a connection takes further commands only while it is ready and its client reads
+//! the replies. So a client that does not read costs one buffer and delays nobody else.
 
 use std::io::{self, ErrorKind, Write};
 use std::net::Shutdown;
@@ -21,7 +21,8 @@ use super::parser::Parser;
 use super::subscriptions::{Kind, Subscriptions};
 use crate::{Calls, CallsBuilder, Replies, Snapshot};
 
-/// A connection's place in the table takes these bits of its id; the rest tells it from its predecessors there.
+/// The low bits of a connection ID are its slot in the table; the others distinguish successive
+/// users of the slot.
 pub(super) const PLACE_BITS: u32 = 20;
 pub(super) const CLIENTS_MAX: usize = 1 << PLACE_BITS;
 /// A client that has not read so many bytes gets no more.
@@ -29,7 +30,7 @@ const UNREAD_BYTES_MAX: usize = 1 << 20;
 const BUFFER_BYTES: usize = 1 << 12;
 /// So much of the next commands is read while one waits for an element.
 const WAITING_BYTES_MAX: usize = 1 << 16;
-/// So much of a refused request is read and dropped.
+/// How much of a rejected request is read and discarded.
 const REFUSED_BYTES_MAX: usize = 64 << 20;
 
 #[derive(Debug)]
@@ -112,7 +113,7 @@ impl Stage {
     }
 }
 
-/// The question to the node.
+/// What the connection's open request expects from the node.
 #[derive(Debug)]
 pub(super) enum Question {
     /// Calls with so many replies, and what this node adds to them.
@@ -181,7 +182,7 @@ pub(super) struct Transaction {
     pub(super) has_failed: bool,
 }
 
-/// The next step of the front with a connection.
+/// What the event loop does next with a connection.
 pub(super) enum Next {
     /// Nothing, until something happens.
     Rest,
@@ -276,7 +277,7 @@ impl Connection {
         }
     }
 
-    /// Nothing was executed, or nobody knows.
+    /// Ends the open request with an error for each of its replies.
     pub(super) fn refuse(&mut self, text: &str) {
         self.asked = None;
         if let Stage::Waiting(question) = std::mem::replace(&mut self.stage, Stage::Ready) {
@@ -297,7 +298,8 @@ impl Connection {
         None
     }
 
-    /// Reads one chunk, by way of `scratch`, so that an idle connection needs no buffer. A refused request is dropped.
+    /// Reads one chunk through `scratch`, so that an idle connection needs no buffer. The rest of a
+    /// rejected request is discarded.
     pub(super) fn read(&mut self, scratch: &mut [u8]) -> io::Result<()> {
         self.stream.read_chunk(scratch, &mut self.input)?;
         if let Stage::Refusing { bytes_left, .. } = &mut self.stage {

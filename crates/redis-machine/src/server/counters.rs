@@ -1,4 +1,4 @@
-//! Counts for `/metrics`, and the errors that they count.
+//! Counters for `/metrics`, and the kinds of failed requests.
 
 use std::sync::Mutex;
 use std::sync::PoisonError;

@@ -1,4 +1,4 @@
-//! The loop of the connections.
+//! The event loop: accepts connections, moves their bytes, and submits their requests to the node.
 
 mod blocked;
 mod long_replies;
@@ -161,8 +161,9 @@ impl Front {
         self.send_unsent();
     }
 
-    /// Requests that the node has get their answers before their connections end, and no others are taken. Clients send a
-    /// request again whose connection ends without an answer, so it must not have been executed.
+    /// Graceful shutdown: waits for the responses to open requests, and submits no others. A client
+    /// retries a request whose connection closes without a reply, so such a request must not have
+    /// been executed.
     fn take_leave(&mut self) {
         let begin = Instant::now();
         for at in 0..self.connections.len() {
@@ -383,7 +384,7 @@ impl Front {
         }
     }
 
-    /// Asks again for what came before the node had begun.
+    /// Retries the requests that arrived before the node was ready.
     fn take_early(&mut self) {
         for request in self.early.take(&self.shared.runtime) {
             let id = request.id;

@@ -1,4 +1,4 @@
-//! `/health` and `/metrics` for operators, with the names that etcd gives its metrics.
+//! The HTTP endpoints `/health` and `/metrics`. The metric names follow those of etcd.
 
 use std::fmt::Display;
 use std::io::{self, ErrorKind, Read, Write};

@@ -1,4 +1,5 @@
-//! A request of one line, as people type it and `redis-cli --pipe` sends it: words between spaces, perhaps in quotes.
+//! Inline commands: a line of space-separated words, optionally quoted, as typed into `telnet` or
+//! sent by `redis-cli --pipe`.
 //!
 //! | in double quotes | means |
 //! |---|---|

@@ -28,7 +28,7 @@ impl Silence {
         }
     }
 
-    /// A member that has never announced itself is judged by its link alone.
+    /// For a member that has never announced itself, only the state of its link counts.
     pub(super) fn is_silent(&self, member: NodeId) -> bool {
         self.missed.get(&member).is_some_and(|&missed| missed > MISSED_MAX)
     }

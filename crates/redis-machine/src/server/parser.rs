@@ -1,6 +1,6 @@
-//! Requests of the Redis protocol out of a stream: arrays of byte strings, or lines of [words].
+//! Incremental parser of RESP requests: arrays of bulk strings, or inline commands.
 //!
-//! The parser goes on where it stopped, so each byte is looked at once however small the chunks are.
+//! It resumes where it stopped, so it reads each byte once however small the chunks are.
 
 use std::ops::Range;
 

@@ -1,7 +1,8 @@
-//! The gathering of commands that go to the node together: they take one entry of the log.
+//! Pipelining: batches a connection's commands into one request, which takes one log entry.
 //!
-//! How a pipeline is cut into entries depends on how its bytes arrive, and its results must not. So the machine applies its limits to
-//! each command. If it ends an entry early, the remaining commands are sent again before any later one.
+//! Where a pipeline is split depends on how its bytes arrive, but its results must not. So the
+//! machine applies its limits to each command. If it ends an entry early, the remaining commands
+//! are resubmitted before any later one.
 
 use std::time::Instant;
 

@@ -1,4 +1,4 @@
-//! The context of commands besides their connection: the node, the settings, and what clients share.
+//! The state that all connections share: the node, the settings, subscriptions and statistics.
 
 use std::cell::Cell;
 use std::net::SocketAddr;
@@ -35,7 +35,7 @@ pub(super) struct Settings {
     pub(super) tls: Option<Tls>,
 }
 
-/// The context of commands besides their connection.
+/// The state that all connections share.
 pub(super) struct Shared {
     pub(super) mailbox: Arc<Mailbox>,
     pub(super) runtime: Arc<Runtime<Node>>,

@@ -1,7 +1,7 @@
-//! `SLOWLOG` and `LATENCY`: commands whose clients waited for long.
+//! `SLOWLOG` and `LATENCY`.
 //!
-//! The time of a command is that from its arrival to its reply, so it has the disks of a majority in it. Of a pipeline, the last command
-//! stands for all.
+//! A command is timed from its arrival to its reply, which includes replication and fsync on a
+//! majority. The last command of a pipeline represents the whole pipeline.
 
 use std::collections::VecDeque;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

@@ -1,4 +1,4 @@
-//! Commands that have subcommands: how each is written, and how many arguments it takes.
+//! The table of subcommands, with their syntax and arity.
 
 use super::arguments::wrong_number;
 use crate::Replies;

@@ -9,24 +9,24 @@ use transport::NodeId;
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum Warning {
-    /// A client sent an HTTP request, and its connection was closed. Any web page can make a browser on this machine send one,
-    /// with commands in its text.
+    /// A client sent an HTTP request and was disconnected. This blocks cross-protocol attacks, in
+    /// which a web page makes a browser send commands in a request body.
     HttpRequest {
         /// The address of the client, if it was still connected.
         client: Option<SocketAddr>,
     },
-    /// Another node leads now, or none.
+    /// The leader has changed, or none is known.
     Leader {
         /// The leader, if known.
         leader: Option<NodeId>,
     },
-    /// Members have joined or left.
+    /// The membership has changed.
     Members,
-    /// A member was found at another address than that in the list or the log.
+    /// A member was found at an address other than the configured or logged one.
     Moved {
         /// The member.
         node: NodeId,
-        /// Where clients reach it.
+        /// Its new client address.
         address: SocketAddr,
     },
     /// A subscriber did not read its messages, and its connection was closed.
@@ -34,15 +34,17 @@ pub enum Warning {
         /// The address of the client, if it was still connected.
         client: Option<SocketAddr>,
     },
-    /// A client was turned away, because [`ServerConfig::clients_max`] are connected. Reported once a minute at most.
+    /// A connection was rejected because [`ServerConfig::clients_max`] was reached. Reported at
+    /// most once a minute.
     Clients {
-        /// So many are connected.
+        /// The number of connected clients.
         clients: usize,
     },
 }
 
 impl Warning {
-    /// Whether an operator should look: a change of the leader or the members is news, and no fault.
+    /// Returns `true` if the event needs an operator's attention. Leader and membership changes do
+    /// not.
     ///
     /// ```
     /// use redis_machine::Warning;

@@ -1,4 +1,4 @@
-//! Requests at any node of a cluster in memory.
+//! Request forwarding in an in-memory cluster.
 
 use std::time::Duration;
 
@@ -184,7 +184,7 @@ fn a_late_refusal_says_nothing_about_a_later_attempt() {
     let refusal = cluster.wire[0].clone();
     assert!(matches!(refusal.message, Message::Answer(_)), "{refusal:?}");
     cluster.deliver(0).unwrap();
-    // The second attempt is under way when the refusal arrives once more.
+    // The second attempt is in flight when the rejection arrives again.
     cluster.advance(Duration::from_millis(11));
     cluster.step(node, Input::Wake).unwrap();
     cluster.wire.push_front(refusal);

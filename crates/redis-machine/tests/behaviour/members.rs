@@ -1,4 +1,4 @@
-//! Nodes that join and leave while clients go on.
+//! Membership changes under client load.
 
 use std::time::Duration;
 

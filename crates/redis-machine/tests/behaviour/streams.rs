@@ -1,4 +1,4 @@
-//! Streams: what every node must do alike, and what a snapshot must keep.
+//! Streams: determinism across nodes, and snapshots.
 
 use redis_machine::Calls;
 

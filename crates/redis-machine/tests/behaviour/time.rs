@@ -1,6 +1,6 @@
-//! Time in the log: durations count by steady clocks, and times of the day by the majority's wall clock.
+//! Log time: durations follow monotonic clocks, and Unix times the majority's wall clock.
 //!
-//! Each test has wall clocks that are wrong, or a node that missed the time.
+//! Each test has wrong wall clocks, or a node that was down while time passed.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Values with elements: what every node must do alike, and what a snapshot must keep.
+//! Collection types: determinism across nodes, and snapshots.
 
 use redis_machine::{Calls, Command, Machine};
 

@@ -1,4 +1,4 @@
-//! Clients of all nodes that wait for elements of one list, with the calls that stand in the log.
+//! Wait queues, driven by the internal commands of the log.
 
 use redis_machine::{Calls, Event, Node, NodeConfig, Request};
 use transport::cluster::Cluster;

@@ -1,11 +1,11 @@
-//! A lock with a lease, while wall clocks are wrong, leap, and lead.
+//! A lock with a lease, under wall clocks that are wrong or jump, also at the leader.
 //!
-//! Clients take the lock with `SET lock … NX PX`. Two of them got it one after the other, so
+//! Clients take the lock with `SET lock … NX PX`. The test checks:
 //!
-//! 1. *never early*: the lease of the first one was over;
-//! 2. *never for ever*: after the last fault every client gets it once.
+//! 1. *Safety*: a client gets the lock only after the previous lease has ended.
+//! 2. *Liveness*: after the last fault, every client gets it once.
 //!
-//! Steady clocks run at the same speed here: a lease is as exact as they are.
+//! Monotonic clocks do not drift here: a lease is only as exact as they are.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;

@@ -1,10 +1,11 @@
-//! Lists under every fault of the simulator, asked at any node.
+//! Linearizability of a list under fault injection, with requests at any node.
 //!
-//! Each write appends an element of its own, and is told the length. A history is linearizable exactly if
+//! Each write appends a unique element and returns the length. A history is linearizable exactly if
 //!
-//! 1. every read is a beginning of the longest one, in which no element stands twice;
-//! 2. an answered element stands where its answer says, and a refused one nowhere;
-//! 3. a length is more, or for a read at least as much, as every length that was told before the operation began.
+//! 1. every read is a prefix of the longest one, which has no duplicates;
+//! 2. an acknowledged element is at the index that its reply implies, and a rejected one is absent;
+//! 3. a returned length exceeds, or for a read at least equals, every length returned before the
+//!    operation began.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Scripts: what takes long in a build that is not optimised.
+//! Script tests that are too slow for an unoptimised build.
 
 use std::time::{Duration, Instant};
 
@@ -79,7 +79,7 @@ fn reject_in_time(mut store: Store) {
     }
 }
 
-/// The steps of a script are a result: all nodes must refuse the same ones, whatever build they run.
+/// Step counts are replicated results: all builds must reject the same scripts.
 #[test]
 fn the_steps_of_version_4_never_change() {
     let mut store = Store::with_version(4);

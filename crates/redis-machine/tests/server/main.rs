@@ -1,4 +1,4 @@
-//! A server with its sockets, as clients meet it.
+//! The server over real sockets, as clients see it.
 #![cfg(feature = "server")]
 
 use std::io::{Read, Write};
@@ -111,7 +111,7 @@ impl Served {
         }
     }
 
-    /// Waits until all rules of the log have begun.
+    /// Waits until the newest cluster version is in force.
     fn wait_for_rules(&self) {
         let known = <redis_machine::Node as transport::Process>::RULES;
         self.wait_for(&format!("raft_rules:{known}\r\n"));
@@ -281,7 +281,7 @@ fn one_client_too_many_is_told_so() {
 fn short_connections_leave_no_place_taken() {
     let served = serve(None, 50);
     for _ in 0..400 {
-        // A client that is refused has its answer, and its turn is over.
+        // A rejected client has its reply, and its turn is over.
         let _ = served.connect().write_all(b"\r\n");
     }
     let begin = Instant::now();

@@ -152,7 +152,7 @@ fn keys_leave_when_memory_is_full() {
     let len = served.ask(&mut client, "DBSIZE");
     let len: usize = len[1..].trim_end().parse().unwrap();
     assert!((10..100).contains(&len), "{len} keys");
-    // Without keys that may leave, writes are refused.
+    // Without keys to evict, writes are rejected.
     let mut refused = false;
     for key in 0..200 {
         refused |= served.ask(&mut client, &format!("SET keep:{key} {value}")).starts_with("-OOM");

@@ -1,4 +1,4 @@
-//! Commands that begin with rules of the log.
+//! Commands that need a cluster version.
 
 use super::serve;
 

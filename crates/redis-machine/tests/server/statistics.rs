@@ -1,4 +1,4 @@
-//! `INFO stats`, `/metrics` and `MONITOR`: what the machine has done.
+//! `INFO stats`, `/metrics` and `MONITOR`.
 
 use std::sync::{Arc, Mutex};
 

@@ -1,9 +1,10 @@
-//! The entries of a stream.
+//! Storage of the entries of a stream.
 //!
-//! An element of the packed sequence is the id, a byte, and the values. The byte says whether a block begins here, and the number of the
-//! entry's shape: the names of its fields, which most entries share. Number 0: the names stand before the values.
+//! Each element of the packed sequence is an ID, a flag byte and the values. The byte says whether
+//! the entry starts a block, and holds the number of its *shape*: its list of field names, which
+//! most entries share. With shape 0 the names are stored before the values.
 //!
-//! Blocks have up to 100 entries, as in Redis: `MAXLEN ~` and `MINID ~` remove whole ones.
+//! As in Redis, a block has up to 100 entries, and `MAXLEN ~` and `MINID ~` remove whole blocks.
 
 use std::sync::Arc;
 
@@ -11,6 +12,7 @@ use super::id::Id;
 use crate::packed::Packed;
 use crate::varint::{read_number, write_number};
 
+/// The maximum number of entries in a block.
 pub const BLOCK_LEN: usize = 100;
 const BLOCK_BYTES: u64 = 4_096;
 
@@ -18,29 +20,34 @@ const BLOCK_BYTES: u64 = 4_096;
 const SHAPES_MAX: usize = 32;
 const SHAPE_BYTES_MAX: usize = 512;
 
+/// The entries of a stream, sorted by ID.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Entries {
     packed: Packed,
     shapes: Arc<Vec<Box<[u8]>>>,
     shapes_bytes: usize,
-    /// The last block, with the entries that it has lost.
+    /// The number of entries added to the last block, including deleted ones.
     pub block_len: u64,
+    /// The bytes added to the last block.
     pub block_bytes: u64,
 }
 
+/// A borrowed stream entry.
 #[derive(Clone, Copy, Debug)]
 pub struct Entry<'a> {
+    /// The ID.
     pub id: Id,
     names: &'a [u8],
     values: &'a [u8],
 }
 
 impl<'a> Entry<'a> {
-    /// The names of its fields, and their values.
+    /// Iterates over the field names and values.
     pub fn fields(self) -> impl Iterator<Item = (&'a [u8], &'a [u8])> {
         texts(self.names).zip(texts(self.values))
     }
 
+    /// Returns `true` if both entries have the same field names.
     pub fn has_names_of(self, other: Self) -> bool {
         self.names == other.names
     }
@@ -68,22 +75,25 @@ fn byte_at(element: &[u8]) -> usize {
 }
 
 impl Entries {
+    /// Returns the number of entries.
     #[inline]
     pub const fn len(&self) -> usize {
         self.packed.len()
     }
 
+    /// Returns the encoded size: see [`Packed::bytes`].
     #[inline]
     pub const fn bytes(&self) -> usize {
         self.packed.bytes()
     }
 
+    /// Returns an estimate of the memory in use.
     #[inline]
     pub const fn weight_bytes(&self) -> usize {
         self.packed.weight_bytes() + self.shapes_bytes
     }
 
-    /// Appends an entry, whose id is greater than all others, with its names and values in turn.
+    /// Appends an entry whose ID is greater than all others. `fields` alternates names and values.
     pub fn push(&mut self, id: Id, fields: &[&[u8]]) {
         let (mut names, mut values) = (Vec::new(), Vec::new());
         for field in fields.chunks_exact(2) {
@@ -111,7 +121,7 @@ impl Entries {
         self.packed.push(&element);
     }
 
-    /// The next entry begins a block.
+    /// Makes the next entry start a block.
     pub const fn begin_block(&mut self) {
         self.block_len = 0;
     }
@@ -129,16 +139,18 @@ impl Entries {
         }
     }
 
+    /// Appends an encoded shape.
     pub fn add_shape(&mut self, names: &[u8]) {
         Arc::make_mut(&mut self.shapes).push(names.into());
         self.shapes_bytes += size_of::<Box<[u8]>>() + names.len();
     }
 
+    /// Iterates over the encoded shapes.
     pub fn shapes(&self) -> impl Iterator<Item = &[u8]> {
         self.shapes.iter().map(|shape| &**shape)
     }
 
-    /// An entry as it is stored here.
+    /// Decodes a stored element.
     pub fn read<'a>(&'a self, element: &'a [u8]) -> Entry<'a> {
         let mut rest = element;
         let id = Id::read(&mut rest);
@@ -155,7 +167,8 @@ impl Entries {
         Entry { id, names, values: rest }
     }
 
-    /// Entries as they are stored, from a place on, until they have so many bytes: at least one of them.
+    /// Iterates over stored elements from index `first` until `bytes_max` is reached, over at least
+    /// one.
     pub fn part(&self, first: usize, bytes_max: usize) -> impl Iterator<Item = &[u8]> {
         self.packed.part(first, bytes_max)
     }
@@ -165,39 +178,43 @@ impl Entries {
         self.packed.push(element);
     }
 
-    /// How many entries have a smaller id.
+    /// Returns the number of entries with a smaller ID.
     pub fn place(&self, id: Id) -> usize {
         self.packed.search(&id.bytes()).0
     }
 
+    /// Returns the entry with this ID.
     pub fn get(&self, id: Id) -> Option<Entry<'_>> {
         let element = self.packed.search(&id.bytes()).1?;
         Some(self.read(element)).filter(|entry| entry.id == id)
     }
 
+    /// Returns the entry at an index.
     pub fn at(&self, place: usize) -> Option<Entry<'_>> {
         self.packed.get(place).map(|element| self.read(element))
     }
 
+    /// Returns the last entry.
     pub fn last(&self) -> Option<Entry<'_>> {
         self.at(self.len().checked_sub(1)?)
     }
 
+    /// Iterates from an index on.
     pub fn iter_from(&self, place: usize) -> impl Iterator<Item = Entry<'_>> {
         self.packed.iter_from(place).map(|element| self.read(element))
     }
 
-    /// The entries before a place, the last one first.
+    /// Iterates backwards over the entries before index `end`.
     pub fn iter_back(&self, end: usize) -> impl Iterator<Item = Entry<'_>> {
         self.packed.iter_back(end).map(|element| self.read(element))
     }
 
-    /// All entries, and whether a block begins with them.
+    /// Iterates over all entries, each with whether it starts a block.
     pub fn in_blocks(&self) -> impl Iterator<Item = (bool, Entry<'_>)> {
         self.packed.iter().map(|element| (begins_block(element), self.read(element)))
     }
 
-    /// How many blocks there are.
+    /// Returns the number of blocks.
     pub fn blocks(&self) -> usize {
         self.packed.iter().filter(|element| begins_block(element)).count()
     }

@@ -1,23 +1,25 @@
-//! A group of consumers, and the entries that these have not acknowledged.
+//! Consumer groups and their pending entries lists.
 //!
-//! Three packed sequences, so that a snapshot shares them, and a change copies little:
+//! A group consists of three packed sequences, so that snapshots share them and a write copies
+//! little:
 //!
-//! | sequence | element | order |
+//! | sequence | element | sorted by |
 //! |---|---|---|
-//! | `consumers` | number, time, name | names |
-//! | `pending` | id, number of the consumer, time, deliveries | ids |
-//! | `owned` | number of the consumer, id | consumers, then ids |
+//! | `consumers` | number, time, name | name |
+//! | `pending` | ID, consumer number, time, delivery count | ID |
+//! | `owned` | consumer number, ID | consumer, then ID |
 
 use std::collections::BTreeMap;
 
 use super::id::{Id, read_ordered, write_ordered};
 use crate::packed::Packed;
 
+/// A consumer group.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Group {
     /// The last entry that was delivered to a consumer.
     pub last: Id,
-    /// How many entries of the stream were delivered, of all that it has ever had. `None`: nobody knows.
+    /// The number of entries delivered over the stream's lifetime, or `None` if it is unknown.
     pub entries_read: Option<u64>,
     consumers: Packed,
     pending: Packed,
@@ -26,21 +28,27 @@ pub struct Group {
     pub next_number: u64,
 }
 
+/// A consumer of a group.
 #[derive(Clone, Copy, Debug)]
 pub struct Consumer<'a> {
+    /// Its number within the group.
     pub number: u64,
-    /// When it asked for entries last, in the time of the log.
+    /// The log time of its last read.
     pub seen_ms: u64,
+    /// Its name.
     pub name: &'a [u8],
 }
 
 /// An entry that was delivered, and not acknowledged.
 #[derive(Clone, Copy, Debug)]
 pub struct Pending {
+    /// The ID of the entry.
     pub id: Id,
+    /// The number of the consumer that owns it.
     pub consumer: u64,
-    /// In the time of the log.
+    /// The log time of the last delivery.
     pub delivered_ms: u64,
+    /// The number of times it was delivered.
     pub deliveries: u64,
 }
 
@@ -54,6 +62,7 @@ impl Consumer<'_> {
     }
 }
 
+/// Decodes a stored consumer.
 pub fn read_consumer(mut element: &[u8]) -> Consumer<'_> {
     let (number, seen_ms) = (read_ordered(&mut element), read_ordered(&mut element));
     Consumer { number, seen_ms, name: element }
@@ -73,6 +82,7 @@ impl Pending {
     }
 }
 
+/// Decodes a stored pending entry.
 pub fn read_pending(mut element: &[u8]) -> Pending {
     let id = Id::read(&mut element);
     let mut next = || read_ordered(&mut element);
@@ -87,14 +97,17 @@ fn owned(consumer: u64, id: Id) -> Vec<u8> {
 }
 
 impl Group {
+    /// Creates a group without consumers.
     pub fn new(last: Id, entries_read: Option<u64>) -> Self {
         Self { last, entries_read, ..Self::default() }
     }
 
+    /// Returns the encoded size: see [`Packed::bytes`].
     pub const fn bytes(&self) -> usize {
         self.consumers.bytes() + self.pending.bytes() + self.owned.bytes()
     }
 
+    /// Returns an estimate of the memory in use.
     pub const fn weight_bytes(&self) -> usize {
         size_of::<Self>()
             + self.consumers.weight_bytes()
@@ -102,14 +115,17 @@ impl Group {
             + self.owned.weight_bytes()
     }
 
+    /// Returns the number of consumers.
     pub const fn consumers_len(&self) -> usize {
         self.consumers.len()
     }
 
+    /// Returns the number of pending entries.
     pub const fn pending_len(&self) -> usize {
         self.pending.len()
     }
 
+    /// Iterates over the consumers, sorted by name.
     pub fn consumers(&self) -> impl Iterator<Item = Consumer<'_>> {
         self.consumers.iter().map(read_consumer)
     }
@@ -119,6 +135,7 @@ impl Group {
         self.consumers().map(|consumer| (consumer.number, consumer.name)).collect()
     }
 
+    /// Looks up a consumer by name.
     pub fn consumer(&self, name: &[u8]) -> Option<Consumer<'_>> {
         self.find(name).ok().and_then(|place| self.consumers.get(place)).map(read_consumer)
     }
@@ -138,7 +155,7 @@ impl Group {
         Err(start)
     }
 
-    /// The number of a consumer that is there now, and whether it is new.
+    /// Creates a consumer or updates its `seen_ms`. Returns its number, and whether it is new.
     pub fn meet(&mut self, name: &[u8], seen_ms: u64) -> (u64, bool) {
         match self.find(name) {
             Ok(place) => {
@@ -156,7 +173,8 @@ impl Group {
         }
     }
 
-    /// Removes a consumer with its entries, and returns how many these were. `None`: it is not there.
+    /// Removes a consumer with its pending entries, and returns their count, or `None` if it does
+    /// not exist.
     pub fn part_from(&mut self, name: &[u8]) -> Option<usize> {
         let place = self.find(name).ok()?;
         let number = read_consumer(self.consumers.get(place)?).number;
@@ -187,34 +205,36 @@ impl Group {
         })
     }
 
-    /// How many entries a consumer has not acknowledged.
+    /// Returns the number of a consumer's pending entries.
     pub fn pending_len_of(&self, consumer: u64) -> usize {
         let (first, end) = self.places_of(consumer);
         end - first
     }
 
-    /// The entries of a consumer from an id on.
+    /// Iterates over a consumer's pending entries from ID `first` on.
     pub fn pending_of(&self, consumer: u64, first: Id) -> impl Iterator<Item = Pending> {
         let (place, end) =
             (self.owned.search(&owned(consumer, first)).0, self.places_of(consumer).1);
         self.owned_from(place).take(end - place).filter_map(|id| self.pending(id))
     }
 
-    /// The entries of all consumers from an id on.
+    /// Iterates over all pending entries from ID `first` on.
     pub fn pending_from(&self, first: Id) -> impl Iterator<Item = Pending> {
         self.pending.iter_from(self.pending.search(&first.bytes()).0).map(read_pending)
     }
 
+    /// Returns the pending entry with the greatest ID.
     pub fn last_pending(&self) -> Option<Pending> {
         self.pending.get(self.pending.len().checked_sub(1)?).map(read_pending)
     }
 
+    /// Looks up a pending entry.
     pub fn pending(&self, id: Id) -> Option<Pending> {
         let found = self.pending.search(&id.bytes()).1.map(read_pending);
         found.filter(|pending| pending.id == id)
     }
 
-    /// Notes a delivery, whichever consumer had the entry before.
+    /// Records a delivery, and takes the entry from any previous owner.
     pub fn deliver(&mut self, pending: Pending) {
         let place = self.pending.search(&pending.id.bytes()).0;
         match self.pending(pending.id) {
@@ -230,7 +250,7 @@ impl Group {
         self.owned.insert(self.owned.search(&pending.owned()).0, &pending.owned());
     }
 
-    /// Forgets a delivery, and returns whether there was one.
+    /// Removes a pending entry, and returns whether it existed.
     pub fn acknowledge(&mut self, id: Id) -> bool {
         let Some(pending) = self.pending(id) else { return false };
         self.pending.remove(self.pending.search(&id.bytes()).0);
@@ -238,19 +258,22 @@ impl Group {
         true
     }
 
-    /// Consumers as they are stored, for a snapshot.
+    /// Iterates over stored consumers, for a snapshot.
     pub fn consumers_part(&self, first: usize, bytes_max: usize) -> impl Iterator<Item = &[u8]> {
         self.consumers.part(first, bytes_max)
     }
 
+    /// Iterates over stored pending entries, for a snapshot.
     pub fn pending_part(&self, first: usize, bytes_max: usize) -> impl Iterator<Item = &[u8]> {
         self.pending.part(first, bytes_max)
     }
 
+    /// Appends a stored consumer from a snapshot.
     pub fn load_consumer(&mut self, element: &[u8]) {
         self.consumers.push(element);
     }
 
+    /// Appends a stored pending entry from a snapshot.
     pub fn load_pending(&mut self, element: &[u8]) {
         self.pending.push(element);
         let owned = read_pending(element).owned();

@@ -1,20 +1,26 @@
-//! The ids of entries: a time in milliseconds, and a number among the entries of that millisecond.
+//! Stream entry IDs: a time in milliseconds and a sequence number.
 
 use crate::Fault;
 
+/// The error for a malformed ID.
 pub const INVALID: Fault = "ERR Invalid stream ID specified as stream command argument";
 
+/// The ID of a stream entry.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Id {
+    /// The time in milliseconds.
     pub ms: u64,
+    /// The sequence number within that millisecond.
     pub number: u64,
 }
 
 impl Id {
+    /// The smallest ID, `0-0`.
     pub const MIN: Self = Self { ms: 0, number: 0 };
+    /// The greatest ID.
     pub const MAX: Self = Self { ms: u64::MAX, number: u64::MAX };
 
-    /// The least id behind this one.
+    /// Returns the smallest ID after this one.
     pub const fn next(self) -> Option<Self> {
         match (self.number.checked_add(1), self.ms.checked_add(1)) {
             (Some(number), _) => Some(Self { ms: self.ms, number }),
@@ -23,7 +29,7 @@ impl Id {
         }
     }
 
-    /// The greatest id before this one.
+    /// Returns the greatest ID before this one.
     pub const fn previous(self) -> Option<Self> {
         match (self.number.checked_sub(1), self.ms.checked_sub(1)) {
             (Some(number), _) => Some(Self { ms: self.ms, number }),
@@ -32,7 +38,7 @@ impl Id {
         }
     }
 
-    /// `ms-number`, or `ms` alone, which gets this number.
+    /// Parses `ms-number`, or `ms` alone with `number` as its sequence number.
     pub fn parse(text: &[u8], number: u64) -> Result<Self, Fault> {
         let mut parts = text.splitn(2, |&byte| byte == b'-');
         let ms = parts.next().and_then(digits).ok_or(INVALID)?;
@@ -40,7 +46,7 @@ impl Id {
         Ok(Self { ms, number })
     }
 
-    /// The first id of a range, which may be `-`, `+`, or behind `(id`.
+    /// Parses the start of a range: an ID, `-`, `+`, or the exclusive `(id`.
     pub fn first(text: &[u8]) -> Result<Self, Fault> {
         match Self::edge(text, 0)? {
             (id, false) => Ok(id),
@@ -48,7 +54,7 @@ impl Id {
         }
     }
 
-    /// The last id of a range, which may be `-`, `+`, or before `(id`.
+    /// Parses the end of a range: an ID, `-`, `+`, or the exclusive `(id`.
     pub fn last(text: &[u8]) -> Result<Self, Fault> {
         match Self::edge(text, u64::MAX)? {
             (id, false) => Ok(id),
@@ -65,20 +71,23 @@ impl Id {
         }
     }
 
+    /// Formats the ID as `ms-number`.
     pub fn text(self) -> Vec<u8> {
         format!("{}-{}", self.ms, self.number).into_bytes()
     }
 
-    /// Appends bytes that have the order of the ids.
+    /// Appends an order-preserving encoding.
     pub fn write(self, out: &mut Vec<u8>) {
         write_ordered(self.ms, out);
         write_ordered(self.number, out);
     }
 
+    /// Decodes what [`write`](Self::write) appended, and advances `bytes`.
     pub fn read(bytes: &mut &[u8]) -> Self {
         Self { ms: read_ordered(bytes), number: read_ordered(bytes) }
     }
 
+    /// Returns the encoding of [`write`](Self::write).
     pub fn bytes(self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(12);
         self.write(&mut bytes);
@@ -93,13 +102,14 @@ fn digits(text: &[u8]) -> Option<u64> {
     text.parse().ok()
 }
 
-/// Appends a number in up to nine bytes, which have the order of the numbers: their count first.
+/// Appends an order-preserving encoding of a number: a length byte and up to eight bytes.
 pub fn write_ordered(number: u64, out: &mut Vec<u8>) {
     let zeros = number.leading_zeros() as usize / 8;
     out.push(8 - zeros as u8);
     out.extend_from_slice(&number.to_be_bytes()[zeros..]);
 }
 
+/// Decodes what [`write_ordered`] appended, and advances `bytes`.
 pub fn read_ordered(bytes: &mut &[u8]) -> u64 {
     let Some((&len, rest)) = bytes.split_first() else { return 0 };
     let (number, rest) = rest.split_at(rest.len().min(len.into()));

@@ -1,4 +1,4 @@
-//! The compact lists inside of dumped values, and the compression around them.
+//! The RDB encodings `intset` and `listpack`, and LZF decompression.
 
 use std::borrow::Cow;
 
@@ -51,9 +51,9 @@ pub(in super::super) fn listpack(
     Some(elements)
 }
 
-/// The size stands behind an element too, 7 bits a byte, so that the list can be read from its end.
+/// The length of the size field after an element (7 bits per byte), which allows reading backwards.
 ///
-/// Redis takes a byte more for the greatest sizes than they need. Rules 3 of the log do not know that.
+/// At the boundaries Redis uses one more byte than necessary. Cluster version 3 does not expect it.
 fn back_len(size: usize, is_exact: bool) -> usize {
     let spare = usize::from(is_exact);
     match size {

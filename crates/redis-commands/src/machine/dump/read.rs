@@ -1,6 +1,6 @@
-//! Values in the format of Redis' snapshots.
+//! Decoder for values in the RDB format.
 //!
-//! | number | form |
+//! | type byte | encoding |
 //! |---|---|
 //! | 0 | a string |
 //! | 1, 2, 4 | a list, a set, a hash: their number, and strings |

@@ -1,12 +1,12 @@
-//! Deadlines of keys, and the two clocks that they count by.
+//! Key expiry: relative and absolute deadlines.
 //!
-//! | deadline | given by | passes when |
+//! | deadline | set by | passes when |
 //! |---|---|---|
-//! | steady | a duration, such as `EX`; any command before cluster version 5 | log time reaches it |
+//! | monotonic | a duration, such as `EX`; any command before cluster version 5 | log time reaches it |
 //! | wall | a Unix time, such as `EXAT` | log time plus the offset of the last `CLOCK` reaches it |
 //!
-//! One sorted index has both kinds, the steady ones first. An expired key never returns: before `CLOCK` sets the wall clock back, the
-//! keys that have expired by it are removed.
+//! One sorted index holds both kinds, monotonic deadlines first. An expired key never reappears:
+//! before `CLOCK` sets the wall clock back, the keys that have expired by it are removed.
 
 use super::{Entry, Keyspace};
 

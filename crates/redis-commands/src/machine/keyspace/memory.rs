@@ -1,7 +1,9 @@
-//! The memory limit, as the machine enforces it from cluster version 5 on: before each command that can need more.
+//! Eviction and the memory limit. From cluster version 5 on, the machine enforces the limit before
+//! each command that can need more memory.
 //!
-//! The weight of the keys is a function of the logical state, so all nodes reject the same commands and evict the same keys. While it
-//! exceeds the limit, keys are removed in this order:
+//! The *weight* of the keys, an estimate of their memory, depends only on the logical state, so all
+//! nodes reject the same commands and evict the same keys. While it exceeds the limit, keys are
+//! removed in this order:
 //!
 //! 1. Keys that have expired.
 //! 2. The candidates of the entry. Only the leader knows which keys were read, so under an LRU policy it writes

@@ -1,4 +1,4 @@
-//! Calls of every command, and the keys on which they run, for the tests of the meter.
+//! Test cases for the work meter: calls of every command, and the keys that they use.
 
 /// How the work of a call depends on the size of the keys.
 #[derive(Clone, Copy, Debug, PartialEq)]

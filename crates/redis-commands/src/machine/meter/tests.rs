@@ -1,4 +1,5 @@
-//! The costs of all commands: against the size of their keys, against their time, and on nodes with different histories.
+//! Tests of command costs: they follow the size of the keys and the CPU time, and are equal on
+//! nodes with different histories.
 
 use std::sync::LazyLock;
 use std::time::Instant;

@@ -1,4 +1,4 @@
-//! The library `redis` of scripts.
+//! The Lua library `redis`: `redis.call` and the other functions that scripts use.
 
 use redis_lua::{Arguments, Constant, Library, Run, Stop, Value, Vm};
 
@@ -17,7 +17,7 @@ pub(super) static LIBRARY: Library = Library {
         ("error_reply", error_reply),
         ("log", |_, _| Ok(0)),
         ("pcall", |vm, arguments| call(vm, arguments, false)),
-        // Entries of the log are replicated, and not their effects.
+        // Scripts are always replicated verbatim, never as their effects.
         ("replicate_commands", |vm, _| vm.give(Value::Bool(true))),
         ("set_repl", |_, _| Ok(0)),
         ("setresp", setresp),

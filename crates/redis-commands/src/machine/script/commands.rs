@@ -1,4 +1,4 @@
-//! The commands that a script calls: which ones it may call, and what they cost.
+//! Command dispatch for scripts: which commands they may call, and at what cost.
 
 use redis_lua::Host;
 

@@ -1,4 +1,4 @@
-//! Between replies and the values of Lua, as Redis converts them.
+//! Conversion between RESP replies and Lua values, by the rules of Redis.
 
 use redis_lua::{Run, Text, Value, Vm, exact, whole};
 

@@ -1,4 +1,4 @@
-//! `XCLAIM` and `XAUTOCLAIM`: a consumer takes over what another one has not acknowledged.
+//! `XCLAIM` and `XAUTOCLAIM`: transfer pending entries to another consumer.
 
 use redis_types::stream::group::Pending;
 

@@ -1,12 +1,13 @@
-//! A stream as the bytes that Redis servers exchange: form 19 of Redis 7.0, and form 15 of Redis 5.0, which is read only.
+//! The RDB encoding of streams: type 19 of Redis 7.0, and type 15 of Redis 5.0, which is only read.
 //!
 //! | part | contents |
 //! |---|---|
-//! | blocks | their number; for each, the first id as a string of 16 bytes, and a `listpack` |
-//! | state | the length, the last id; in form 19 the first id, the greatest deleted one, and how many entries there ever were |
-//! | groups | their number; for each, its name, the last id, in form 19 the entries read, the deliveries and the consumers |
+//! | blocks | their number; for each, the first ID as a string of 16 bytes, and a `listpack` |
+//! | state | the length and the last ID; in type 19 also the first ID, the greatest deleted ID, and the number of entries ever added |
+//! | groups | their number; for each, its name, the last ID, in type 19 the entries read, the pending entries and the consumers |
 //!
-//! A block begins with the numbers of its entries and of those that were deleted, and with the names of fields that most entries share.
+//! A block begins with the counts of its live and deleted entries, and with the field names that
+//! most entries share.
 
 use std::collections::BTreeMap;
 

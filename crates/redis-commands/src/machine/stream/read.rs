@@ -1,6 +1,7 @@
 //! `XREAD` and `XREADGROUP`.
 //!
-//! Here they never wait: with `BLOCK`, `src/machine/waits.rs` executes them again when there is a new entry.
+//! Neither blocks here. With `BLOCK`, `machine/waits.rs` has the command executed again when an
+//! entry arrives.
 
 pub(super) mod waiting;
 

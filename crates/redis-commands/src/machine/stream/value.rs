@@ -1,15 +1,15 @@
-//! The value of a stream, and its part of snapshots and backups.
+//! The stream value, and its encoding in snapshots and backups.
 //!
-//! A command `LOAD` of a snapshot has one of these sections, in this order:
+//! Each `LOAD` command of a snapshot holds one of these sections, in this order:
 //!
-//! | word | arguments |
+//! | section | arguments |
 //! |---|---|
-//! | `shapes` | the names of fields that entries share |
+//! | `shapes` | the lists of field names that entries share |
 //! | `entries` | entries as they are stored |
-//! | `state` | the last id, the greatest deleted one, how many entries there ever were, the length of the last block and its bytes |
-//! | `group` | a name, the last id, the entries read or nothing, the number of the next consumer |
-//! | `consumers` | the name of the group, and consumers as they are stored |
-//! | `pending` | the name of the group, and deliveries as they are stored |
+//! | `state` | the last ID, the greatest deleted ID, the number of entries ever added, and the length and bytes of the last block |
+//! | `group` | a name, the last ID, the entries read or nothing, the number of the next consumer |
+//! | `consumers` | the group's name, and consumers as they are stored |
+//! | `pending` | the group's name, and pending entries as they are stored |
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

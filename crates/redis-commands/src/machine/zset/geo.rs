@@ -1,4 +1,4 @@
-//! Places: sorted sets whose scores are geohashes.
+//! Geospatial commands, on sorted sets whose scores are geohashes.
 
 use redis_types::geohash::{Place, Shape};
 

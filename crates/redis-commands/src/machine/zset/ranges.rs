@@ -1,7 +1,7 @@
-//! Ranges of sorted sets: by rank, by score, and by text.
+//! Range commands of sorted sets: by rank, by score, and lexicographical.
 //!
-//! Redis defines a range of texts only where all scores are equal. Otherwise a small set gives Redis' result, and a large one is searched
-//! as if its members were in order.
+//! Redis defines a lexicographical range only if all scores are equal. Otherwise a small set gives
+//! the same result as Redis, and a large one is searched as if its members were sorted.
 
 use std::cmp::Ordering;
 use std::ops::Range;

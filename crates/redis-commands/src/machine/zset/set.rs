@@ -1,4 +1,4 @@
-//! The value of a sorted set.
+//! The data structure of a sorted set.
 
 use std::borrow::Cow;
 use std::ops::Range;

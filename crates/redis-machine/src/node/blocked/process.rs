@@ -1,4 +1,4 @@
-//! The requests for blocked clients, and the part of a node's step that serves them.
+//! Blocking requests: their constructors, and their handling in a step of the node.
 
 use std::time::Duration;
 
@@ -12,10 +12,12 @@ use crate::{Calls, CallsBuilder, Event, Node, Refusal, Request};
 const CONTROL: RequestId = RequestId(u64::MAX - 16);
 
 impl Request {
-    /// A command that waits for an element: `BLPOP` and its relatives, or `XREAD` or `XREADGROUP` with `BLOCK`. `command` holds one call.
-    /// The request stays open until the command has a result, or ends with nil after `timeout`, whatever time the call itself names.
+    /// Creates a request for a blocking command: `BLPOP` and its relatives, or `XREAD` or
+    /// `XREADGROUP` with `BLOCK`. `command` holds one call. The request stays open until the
+    /// command has a result, or ends with nil after `timeout`, which overrides the command's own
+    /// timeout argument.
     ///
-    /// The node makes requests of its own for it, so IDs from `0xFFFE << 48` on are reserved.
+    /// Request IDs from `0xFFFE << 48` on are reserved for the node's internal attempts.
     ///
     /// ```
     /// use redis_machine::{Calls, Event, Node, NodeConfig, Request};
@@ -53,8 +55,9 @@ impl Request {
         Self::control("UNBLOCK", id)
     }
 
-    /// Tells the node that the client of the [blocking](Self::blocking) request `id` has left without its reply. The request ends, if it is
-    /// still open, and elements that it has popped return to their key. This request itself ends at once, without replies.
+    /// Reports that the client of the [blocking](Self::blocking) request `id` has disconnected
+    /// without its reply. That request ends if it is still open, and the elements that it has
+    /// popped return to their key. This request itself ends at once, without replies.
     #[must_use]
     pub fn abandon(id: RequestId) -> Self {
         Self::control("ABANDON", id)

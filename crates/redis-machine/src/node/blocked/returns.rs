@@ -1,4 +1,5 @@
-//! Returns: elements that a blocking pop took for a client that has left go back to their key. `machine/receipts.rs` has the conditions.
+//! Returning popped elements to their key when the blocked client has disconnected.
+//! `machine/receipts.rs` of `redis-commands` has the conditions.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

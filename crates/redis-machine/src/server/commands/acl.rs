@@ -1,4 +1,4 @@
-//! `ACL`: there is one user, `default`, who may do everything.
+//! `ACL`: there is one user, `default`, with all permissions.
 
 use crate::server::shared::Shared;
 use crate::server::subcommands;
@@ -85,7 +85,7 @@ impl Shared {
             (b"DRYRUN", _) => {
                 replies.error(&format!("ERR User '{}' not found", String::from_utf8_lossy(call[2])))
             }
-            // Only a wrong password refuses a client.
+            // Only a wrong password denies access.
             (b"LOG", []) => replies.array(0),
             (b"LOG", [word]) if word.eq_ignore_ascii_case(b"RESET") => replies.ok(),
             (b"LOG", [count]) if crate::server::arguments::parse::<i64>(count).is_some() => {

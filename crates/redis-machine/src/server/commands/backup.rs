@@ -1,12 +1,13 @@
-//! `BACKUP`: the keys of this node at one moment, as commands that set them again.
+//! `BACKUP`: a point-in-time copy of this node's keys, as commands that recreate them.
 //!
 //! | call | reply |
 //! |---|---|
-//! | `BACKUP BEGIN` | `OK`: the state is kept as it is now |
-//! | `BACKUP NEXT` | the next commands, in the format of the Redis protocol; nil after the last |
+//! | `BACKUP BEGIN` | `OK`; takes a snapshot |
+//! | `BACKUP NEXT` | the next commands in RESP; nil after the last |
 //!
-//! The commands are `SET`, `RPUSH`, `PEXPIREAT` and the like, so any Redis server accepts them. The state costs memory only for keys
-//! that change meanwhile, until the connection ends.
+//! The commands are `SET`, `RPUSH`, `PEXPIREAT` and the like, so any Redis server accepts them. The
+//! snapshot is copy-on-write: it costs memory only for keys that change meanwhile, until the
+//! connection closes.
 
 use runtime::Runtime;
 

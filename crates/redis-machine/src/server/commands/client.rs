@@ -1,4 +1,4 @@
-//! `CLIENT`: the connections of this node, as operators and libraries ask for them.
+//! `CLIENT`: inspection and control of this node's connections.
 
 use std::fmt::Write;
 use std::time::{Duration, Instant};

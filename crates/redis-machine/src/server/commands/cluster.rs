@@ -1,4 +1,5 @@
-//! `CLUSTER`: how cluster clients find the leader. All slots belong to it.
+//! `CLUSTER`: presents the leader as the owner of all hash slots, so that Redis Cluster clients
+//! find it.
 
 use runtime::Error;
 
@@ -26,17 +27,17 @@ pub(super) fn cluster(shared: &Shared, call: &[&[u8]], replies: &mut Replies<'_>
     }
 }
 
-/// The order to the leader, if the call is one.
+/// Translates an administrative command into the internal command for the leader.
 ///
-/// | call | order |
+/// | call | effect |
 /// |---|---|
-/// | `CLUSTER JOIN client peer` | a number for the node with these addresses |
-/// | `CLUSTER LEARN node` | it receives the log |
-/// | `CLUSTER VOTE node` | it votes |
-/// | `CLUSTER FORGET node` | it is no member any more |
-/// | `FAILOVER [TO node]` | it leads |
+/// | `CLUSTER JOIN client peer` | assigns a node ID to these addresses |
+/// | `CLUSTER LEARN node` | adds a learner |
+/// | `CLUSTER VOTE node` | promotes it to voter |
+/// | `CLUSTER FORGET node` | removes a member |
+/// | `FAILOVER [TO node]` | transfers leadership |
 ///
-/// A node is named by its number, or by the 40 digits of `CLUSTER NODES`.
+/// A node is given by its ID, or by the 40 digits of `CLUSTER NODES`.
 pub(super) fn order(call: &[&[u8]]) -> Option<Calls> {
     let node = |word: &[u8]| {
         let text = std::str::from_utf8(word).ok()?;
@@ -110,7 +111,7 @@ fn line(shared: &Shared, at: usize, member: &Member) -> String {
     format!("{name} {ip}:{port}@{bus} {myself}{role} {master} 0 0 1 connected{slots}\n")
 }
 
-/// The answer to requests that are open when the node ends.
+/// The error for requests that are open when the node exits.
 pub(in crate::server) fn last_words(shared: &Shared) -> String {
     let ended = if shared.runtime.is_running() { Ok(()) } else { shared.runtime.stop() };
     let Err(Error::Removed { peer, .. }) = ended else {

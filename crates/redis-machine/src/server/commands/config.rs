@@ -1,4 +1,5 @@
-//! `CONFIG`: the settings of this server under the names that Redis gives them, for programs that look before they work.
+//! `CONFIG`: the server's settings under their Redis names. Some clients check them before they
+//! start.
 //!
 //! | setting | `CONFIG SET` |
 //! |---|---|
@@ -106,7 +107,7 @@ impl Shared {
         }
     }
 
-    /// All new values, or why one of them is refused: then none counts.
+    /// Validates all new values. If one is rejected, none is applied.
     fn changes(&self, pairs: &[&[u8]]) -> Result<Vec<Change>, String> {
         let known = self.settings_known();
         let names =

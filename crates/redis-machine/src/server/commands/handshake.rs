@@ -1,4 +1,4 @@
-//! `HELLO`, `AUTH` and `RESET`: who a client is, and how it speaks.
+//! `HELLO`, `AUTH` and `RESET`: authentication and protocol negotiation.
 
 use super::info;
 use crate::server::connection::{Connection, Voice};
@@ -101,7 +101,7 @@ impl Shared {
                 );
             }
             None => true,
-            // The time must not tell how much of the password is right.
+            // A constant-time comparison, against timing attacks.
             Some(password) => {
                 given.len() == password.len()
                     && given.iter().zip(password.bytes()).fold(0, |sum, (a, b)| sum | (a ^ b)) == 0
@@ -114,7 +114,7 @@ impl Shared {
         Ok(())
     }
 
-    /// The connection is as after its begin.
+    /// Resets the connection to its initial state.
     pub(super) fn reset(&mut self, connection: &mut Connection) {
         self.channels.forget(connection);
         self.monitor.forget(connection);

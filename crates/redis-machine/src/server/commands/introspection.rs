@@ -1,4 +1,4 @@
-//! `COMMAND`: what commands there are, and where their keys stand.
+//! `COMMAND`: the list of commands with their arities and key positions.
 
 use redis_commands::internal::glob_matches;
 

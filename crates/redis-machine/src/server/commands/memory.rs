@@ -1,4 +1,4 @@
-//! `MEMORY` but for `USAGE`, which looks at keys.
+//! `MEMORY`, except for `USAGE`, which the state machine executes.
 
 use crate::Replies;
 use crate::server::counters;

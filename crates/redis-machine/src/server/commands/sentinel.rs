@@ -1,4 +1,4 @@
-//! `SENTINEL`: frameworks that find their server through Redis Sentinel find the cluster.
+//! `SENTINEL`: emulation of Redis Sentinel, for clients that discover their server through it.
 //!
 //! Each node answers from its own view. The master is the leader, or this node while none is known. The other members are the
 //! other sentinels. One is flagged `s_down` if its link is down, or if it has missed five of the announcements that each node
@@ -7,8 +7,8 @@
 //!
 //! No replica is listed: every node reports the role `master`, and clients reject a replica that does.
 //!
-//! Any name means this cluster. `SENTINEL MASTERS` calls it `mymaster`, as Redis' documents do. A change of the leader is a message on the
-//! channel `+switch-master`.
+//! Every master name refers to this cluster. `SENTINEL MASTERS` calls it `mymaster`, like the Redis
+//! documentation. A leader change is published on `+switch-master`.
 
 use std::net::SocketAddr;
 

@@ -1,7 +1,7 @@
-//! Transactions: the commands between `MULTI` and `EXEC`, and the keys that `WATCH` names.
+//! `MULTI`, `EXEC` and `WATCH`: the queueing of a transaction.
 //!
-//! The commands on keys are one entry of the log. Those of the connection are answered when it is applied, and their replies stand in
-//! their places.
+//! The keyspace commands form one log entry. Connection commands are executed locally once that
+//! entry is applied, and their replies are merged in at their positions.
 
 use super::cluster;
 use crate::server::channels::Channels;

@@ -1,4 +1,4 @@
-//! Replies that are too long for a link: this node fetches them from the leader in parts.
+//! Oversized replies: fetches them from the leader in parts (see `node/long_replies.rs`).
 
 use std::collections::BTreeMap;
 

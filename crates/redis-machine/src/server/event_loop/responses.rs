@@ -1,4 +1,4 @@
-//! What the node says: the answers to requests, messages for subscribers, and news about the cluster.
+//! Handling of the node's events: responses, Pub/Sub messages, and leader and membership changes.
 
 use std::time::Instant;
 

@@ -1,10 +1,11 @@
-//! Commands that come before a new node has met the others: see `runtime::Runtime::awaited`.
+//! The startup queue: holds requests until a new node has met the other initial members (see
+//! `runtime::Runtime::awaited`).
 //!
-//! At the first start of a cluster this takes a moment, and clients wait for it. A node that is missing may never come, and then
-//! they get an error.
+//! At the first start of a cluster this takes a moment. If a member stays missing, the held
+//! requests time out with an error.
 //!
-//! The newest rules of the log begin a moment later. Commands that need them wait as well. While a cluster is upgraded these rules may
-//! be far away: then the leader answers, with an error.
+//! The newest cluster version takes effect a moment later, and commands that need it are held too.
+//! During a rolling upgrade it may be far off; the leader then responds with an error.
 
 use std::time::{Duration, Instant};
 
@@ -22,7 +23,7 @@ pub(super) struct Early {
     begin: Instant,
     /// One at most of each connection.
     requests: Vec<Request>,
-    /// Whether the newest rules were seen. They never end.
+    /// Whether the newest cluster version is in force. It never decreases.
     is_newest: bool,
 }
 
@@ -52,7 +53,7 @@ impl Early {
         None
     }
 
-    /// Whether the rules have begun with which the commands of a request begin.
+    /// Whether the cluster version in force has all commands of a request.
     fn has_rules_for(&mut self, request: &Request, runtime: &Runtime<Node>) -> bool {
         if self.is_newest {
             return true;

@@ -1,7 +1,8 @@
-//! Random commands for `redis-server` and for the machine, whose replies must agree.
+//! Differential testing: `redis-server` and the machine get the same random commands, and their
+//! replies must agree.
 //!
-//! `commands.rs` has a pattern for each command: a new one joins with a line there. The first difference of a sequence is shrunk, and
-//! printed as lines for `redis-cli`. It counts if it comes again.
+//! To cover a new command, add its pattern to `commands.rs`. The first difference in a sequence is
+//! shrunk and printed as input for `redis-cli`. It fails the test only if it is reproducible.
 //!
 //! | part | purpose |
 //! |---|---|

@@ -51,7 +51,7 @@ impl Ours {
         }
         let is_watch = call[0].eq_ignore_ascii_case(b"WATCH");
         if let Some(queued) = &mut self.queued {
-            // `WATCH` is refused there, and the transaction goes on.
+            // `WATCH` is rejected there, and the transaction continues.
             if !is_watch {
                 queued.push(call.clone());
             }

@@ -1,4 +1,4 @@
-//! A `redis-server` that this test starts, asks and ends.
+//! A `redis-server` process that the test starts, queries and stops.
 
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};

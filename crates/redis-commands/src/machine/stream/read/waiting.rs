@@ -1,4 +1,4 @@
-//! Blocked readers of streams: what they wait for, and whether it is there.
+//! Wake-up conditions of clients that are blocked on streams.
 
 use transport::Bytes;
 
