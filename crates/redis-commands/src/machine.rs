@@ -27,13 +27,13 @@ mod entry;
 mod glob;
 mod hash;
 mod hyperloglog;
+mod key_positions;
 mod keys;
 mod keyspace;
 mod lcs;
 mod list;
 mod meter;
-mod news;
-mod places;
+mod notifications;
 mod random;
 mod receipts;
 mod removals;
@@ -53,7 +53,7 @@ mod waits;
 mod zset;
 
 use raft_core::Index;
-use redis_types::{Fault, WRONG_TYPE, hash};
+use redis_types::{Error, WRONG_TYPE, hash};
 
 use crate::member::AddressBook;
 use crate::{Calls, Eviction, Member, Replies};
@@ -61,8 +61,8 @@ pub use command::Command;
 pub use entry::{OUT_OF_MEMORY, POSTPONED, needs_memory};
 pub use glob::matches as glob_matches;
 use keyspace::Keyspace;
-pub use news::EVENT_CHANNELS;
-pub use news::News;
+pub use notifications::EVENT_CHANNELS;
+pub use notifications::News;
 pub use receipts::{RECEIPTS_MAX, VALID_MS};
 pub use settings::{SETTINGS, Settings};
 pub use snapshot::Layout;
@@ -100,7 +100,7 @@ pub struct Machine {
 }
 
 /// The outcome of a command: it has either written its reply or changed nothing.
-type Done = Result<(), Fault>;
+type Done = Result<(), Error>;
 
 /// The arguments of a command, its name first.
 type Args<'a> = &'a [&'a [u8]];
@@ -118,13 +118,13 @@ pub const METERED: u32 = 5;
 pub const NEWEST: u32 = METERED;
 
 /// The error reply to a command that needs a later cluster version than the one in force.
-pub const NOT_BEGUN: Fault =
+pub const NOT_BEGUN: Error =
     "ERR unknown command: all members must run this release before it begins";
 /// The name of the command follows.
-const WRONG_COUNT: Fault = "ERR wrong number of arguments";
-const NOT_AN_INTEGER: Fault = "ERR value is not an integer or out of range";
-const SYNTAX: Fault = "ERR syntax error";
-const TOO_LONG: Fault = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
+const WRONG_COUNT: Error = "ERR wrong number of arguments";
+const NOT_AN_INTEGER: Error = "ERR value is not an integer or out of range";
+const SYNTAX: Error = "ERR syntax error";
+const TOO_LONG: Error = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
 
 /// A key, and the blocked clients whose turn it is to pop from it.
 pub type Ready = (Box<[u8]>, Vec<(u64, u64)>);
@@ -378,14 +378,14 @@ fn settle(outcome: Done, call: Args<'_>, out: &mut Replies<'_>) {
 }
 
 /// Splits `numkeys key ... rest` into the keys and the rest.
-fn numbered_keys(args: Args<'_>) -> Result<(Args<'_>, Args<'_>), Fault> {
+fn numbered_keys(args: Args<'_>) -> Result<(Args<'_>, Args<'_>), Error> {
     let count = number(args[0]).ok().and_then(|count| usize::try_from(count).ok());
     let count = count.filter(|&count| count > 0).ok_or("ERR numkeys should be greater than 0")?;
     args[1..].split_at_checked(count).ok_or(SYNTAX)
 }
 
 /// The number after `COUNT`, or one. Redis looks at it before it looks at what follows.
-fn counted(options: Args<'_>) -> Result<usize, Fault> {
+fn counted(options: Args<'_>) -> Result<usize, Error> {
     let (count, rest) = match options {
         [] => return Ok(1),
         [word, count, rest @ ..] if is(word, "COUNT") => (count, rest),
@@ -397,13 +397,13 @@ fn counted(options: Args<'_>) -> Result<usize, Fault> {
 }
 
 /// A number of elements.
-fn positive(argument: &[u8]) -> Result<usize, Fault> {
+fn positive(argument: &[u8]) -> Result<usize, Error> {
     let count = number(argument).ok().and_then(|count| usize::try_from(count).ok());
     count.ok_or("ERR value is out of range, must be positive")
 }
 
 /// Parses an integer as Redis does: an optional minus sign and digits, without leading zeros.
-fn number(bytes: &[u8]) -> Result<i64, Fault> {
+fn number(bytes: &[u8]) -> Result<i64, Error> {
     // Checking a long string for UTF-8 would be work that nobody pays for.
     if bytes.len() > "-9223372036854775808".len() {
         return Err(NOT_AN_INTEGER);

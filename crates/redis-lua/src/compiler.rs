@@ -19,8 +19,8 @@ const REGISTERS_MAX: usize = 250;
 /// So many values are added to a new table at once.
 const FIELDS_MAX: u8 = 50;
 
-type Fault = (u32, &'static str);
-type Done = Result<(), Fault>;
+type Error = (u32, &'static str);
+type Done = Result<(), Error>;
 
 struct Compiler<'a> {
     function: &'a Function,
@@ -34,7 +34,7 @@ struct Compiler<'a> {
     breaks: Vec<Vec<usize>>,
 }
 
-fn function(function: &Function) -> Result<Code, Fault> {
+fn function(function: &Function) -> Result<Code, Error> {
     let mut compiler = Compiler {
         function,
         code: Code::default(),
@@ -86,7 +86,7 @@ impl Compiler<'_> {
         }
     }
 
-    fn take(&mut self, count: usize) -> Result<u8, Fault> {
+    fn take(&mut self, count: usize) -> Result<u8, Error> {
         let first = self.free;
         self.free += count;
         if self.free > REGISTERS_MAX {
@@ -295,7 +295,7 @@ impl Compiler<'_> {
             return Ok(());
         }
         let places = targets.iter().map(|target| self.target(target, true));
-        let places = places.collect::<Result<Vec<Target>, Fault>>()?;
+        let places = places.collect::<Result<Vec<Target>, Error>>()?;
         let first = self.values(values, targets.len())?;
         for (at, target) in places.iter().enumerate().rev() {
             self.store(target, Source::from(first) + at as Source);
@@ -327,7 +327,7 @@ impl Compiler<'_> {
     }
 
     /// Evaluates the parts of a variable. With other assignments beside it, these must not change them.
-    fn target(&mut self, node: &Node, is_shared: bool) -> Result<Target, Fault> {
+    fn target(&mut self, node: &Node, is_shared: bool) -> Result<Target, Error> {
         self.line = node.line;
         Ok(match &node.expression {
             Expression::Local(local) => {
@@ -370,7 +370,7 @@ impl Compiler<'_> {
     }
 
     /// Evaluates expressions into registers in a row, so that there are `count` values. Returns the first register.
-    fn values(&mut self, values: &[Node], count: usize) -> Result<u8, Fault> {
+    fn values(&mut self, values: &[Node], count: usize) -> Result<u8, Error> {
         let first = self.free;
         for (at, value) in values.iter().enumerate() {
             let missing = count.saturating_sub(at);
@@ -397,7 +397,7 @@ impl Compiler<'_> {
     }
 
     /// Evaluates expressions into registers in a row, with all values of the last one. The count is one too high, or zero.
-    fn open_values(&mut self, values: &[Node]) -> Result<(u8, u8), Fault> {
+    fn open_values(&mut self, values: &[Node]) -> Result<(u8, u8), Error> {
         let first = self.free as u8;
         for (at, value) in values.iter().enumerate() {
             if at + 1 == values.len() && is_open(value) {
@@ -422,7 +422,7 @@ impl Compiler<'_> {
     }
 
     /// Returns the register where the results begin.
-    fn call(&mut self, call: &Node, results: u8) -> Result<u8, Fault> {
+    fn call(&mut self, call: &Node, results: u8) -> Result<u8, Error> {
         let (at, arguments) = self.prepare(call)?;
         self.line = call.line;
         self.emit(Instruction::Call { at, arguments, results });
@@ -432,7 +432,7 @@ impl Compiler<'_> {
     }
 
     /// Evaluates a function and its arguments.
-    fn prepare(&mut self, call: &Node) -> Result<(u8, u8), Fault> {
+    fn prepare(&mut self, call: &Node) -> Result<(u8, u8), Error> {
         let (at, arguments, is_method, name) = match &call.expression {
             Expression::Method(object, name, arguments) => {
                 let at = self.take(2)?;
@@ -479,7 +479,7 @@ impl Compiler<'_> {
         Ok(())
     }
 
-    fn constant_source(&mut self, at: u32) -> Result<Source, Fault> {
+    fn constant_source(&mut self, at: u32) -> Result<Source, Error> {
         if let Ok(source) = Source::try_from(at + u32::from(CONSTANTS)) {
             return Ok(source);
         }
@@ -489,7 +489,7 @@ impl Compiler<'_> {
     }
 
     /// Where an instruction finds the value of an expression: a variable, a constant, or a new register.
-    fn source(&mut self, node: &Node) -> Result<Source, Fault> {
+    fn source(&mut self, node: &Node) -> Result<Source, Error> {
         let constant = match &node.expression {
             Expression::Nil => Constant::Nil,
             Expression::Bool(is) => Constant::Bool(*is),
@@ -509,7 +509,7 @@ impl Compiler<'_> {
     }
 
     /// Two operands. A local variable is read last, as in Lua, whose instructions use its register: `a + f()` has the `a` that `f` leaves.
-    fn sources(&mut self, left: &Node, right: &Node) -> Result<(Source, Source), Fault> {
+    fn sources(&mut self, left: &Node, right: &Node) -> Result<(Source, Source), Error> {
         if let Expression::Local(_) = left.expression {
             let right = self.source(right)?;
             return Ok((self.source(left)?, right));
@@ -657,7 +657,7 @@ impl Compiler<'_> {
     }
 
     /// Jumps that are taken when a condition does not hold.
-    fn unless(&mut self, condition: &Node) -> Result<Vec<usize>, Fault> {
+    fn unless(&mut self, condition: &Node) -> Result<Vec<usize>, Error> {
         let free = self.free;
         let mut jumps = Vec::new();
         let mut rest = condition;

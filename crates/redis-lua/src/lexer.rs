@@ -38,7 +38,7 @@ pub(super) struct Lexer<'a> {
 }
 
 /// Why a text is no chunk, without its place.
-pub(super) type Fault = String;
+pub(super) type Error = String;
 
 impl<'a> Lexer<'a> {
     pub(super) fn new(text: &'a [u8]) -> Self {
@@ -65,7 +65,7 @@ impl<'a> Lexer<'a> {
         self.at >= self.text.len()
     }
 
-    pub(super) fn next(&mut self) -> Result<Token, Fault> {
+    pub(super) fn next(&mut self) -> Result<Token, Error> {
         self.skip()?;
         self.begin = self.at;
         if self.is_at_end() {
@@ -104,12 +104,12 @@ impl<'a> Lexer<'a> {
         Token::Sign(sign)
     }
 
-    fn near(&self, text: &str) -> Fault {
+    fn near(&self, text: &str) -> Error {
         format!("{text} near '{}'", self.written())
     }
 
     /// Spaces and comments.
-    fn skip(&mut self) -> Result<(), Fault> {
+    fn skip(&mut self) -> Result<(), Error> {
         while !self.is_at_end() {
             match self.peek(0) {
                 b'\n' => {
@@ -146,7 +146,7 @@ impl<'a> Lexer<'a> {
         }
     }
 
-    fn number(&mut self) -> Result<Token, Fault> {
+    fn number(&mut self) -> Result<Token, Error> {
         loop {
             let byte = self.peek(0);
             let is_sign = matches!(byte, b'+' | b'-')
@@ -168,7 +168,7 @@ impl<'a> Lexer<'a> {
         (rest.get(level) == Some(&b'[')).then_some(level)
     }
 
-    fn long_text(&mut self, level: usize, kind: &str) -> Result<Vec<u8>, Fault> {
+    fn long_text(&mut self, level: usize, kind: &str) -> Result<Vec<u8>, Error> {
         self.at += level + 2;
         if self.peek(0) == b'\r' {
             self.at += 1;
@@ -198,7 +198,7 @@ impl<'a> Lexer<'a> {
         }
     }
 
-    fn short_text(&mut self, quote: u8) -> Result<Token, Fault> {
+    fn short_text(&mut self, quote: u8) -> Result<Token, Error> {
         let mut text = Vec::new();
         self.at += 1;
         loop {
@@ -220,7 +220,7 @@ impl<'a> Lexer<'a> {
         }
     }
 
-    fn escape(&mut self, text: &mut Vec<u8>) -> Result<(), Fault> {
+    fn escape(&mut self, text: &mut Vec<u8>) -> Result<(), Error> {
         let byte = self.peek(0);
         self.at += 1;
         text.push(match byte {

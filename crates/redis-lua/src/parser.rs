@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::Dialect;
 use super::ast::{Block, Expression, Function, Local, Node, Statement, Upvalue};
 use super::code::Operator;
-use super::lexer::{Fault, Lexer, Token};
+use super::lexer::{Error, Lexer, Token};
 
 /// How deep blocks, functions and expressions may be nested, as in Lua.
 const DEPTH_MAX: u32 = 200;
@@ -47,7 +47,7 @@ struct Open {
     loops: u32,
 }
 
-type Parsed<T> = Result<T, Fault>;
+type Parsed<T> = Result<T, Error>;
 
 impl Parser<'_> {
     fn chunk(&mut self) -> Parsed<Function> {
@@ -72,11 +72,11 @@ impl Parser<'_> {
         Ok(())
     }
 
-    fn near(&self, text: &str) -> Fault {
+    fn near(&self, text: &str) -> Error {
         format!("{text} near '{}'", self.lexer.written())
     }
 
-    fn expected(&self, what: &str) -> Fault {
+    fn expected(&self, what: &str) -> Error {
         self.near(&format!("'{what}' expected"))
     }
 

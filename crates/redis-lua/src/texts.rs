@@ -39,7 +39,6 @@ struct Slot {
 
 #[derive(Debug)]
 enum Stored {
-    /// A string with its own allocation.
     Whole(Rc<[u8]>),
     Prefix {
         buffer: u32,
@@ -50,6 +49,7 @@ enum Stored {
 /// The bytes of a string, held while the heap changes.
 #[derive(Clone, Debug)]
 pub enum Text {
+    /// A string with its own allocation.
     Whole(Rc<[u8]>),
     /// The first bytes of a growing buffer.
     Prefix(Rc<Vec<u8>>, usize),

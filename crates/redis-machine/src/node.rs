@@ -2,15 +2,15 @@
 //!
 //! Any node accepts any request and forwards it to the leader.
 
+mod admin;
 mod blocked;
 mod config;
+mod display;
 mod eviction;
-mod long;
-mod orders;
+mod long_replies;
 mod service;
 mod statistics;
 mod subscribers;
-mod words;
 
 use raft_core::{Index, Members, Raft, RecoverError};
 use redis_commands::internal::{AddressBook, Memory};
@@ -23,8 +23,8 @@ use transport::{
 use crate::{Calls, Command, Machine, Member, News};
 pub use config::NodeConfig;
 #[cfg(feature = "server")]
-pub(crate) use long::LongReply;
-use service::{Ask, Heard, Service};
+pub(crate) use long_replies::LongReply;
+use service::{Ask, Notifications, Service};
 use statistics::Collector;
 #[cfg(feature = "server")]
 pub(crate) use statistics::Totals;
@@ -265,9 +265,9 @@ impl Node {
     }
 
     /// Emits the notifications of the entries applied in a step.
-    fn tell_news(&mut self, cx: &mut Context<'_, Self>) {
+    fn emit_notifications(&mut self, cx: &mut Context<'_, Self>) {
         let heard = &self.routed.machine().heard;
-        let Heard { news, ready, served, has_missed } = heard.take();
+        let Notifications { news, ready, served, has_missed } = heard.take();
         if has_missed {
             cx.emit_early(Event::Missed);
             self.blocked.on_snapshot(cx.now());

@@ -45,8 +45,8 @@ use transport::RequestId;
 
 use crate::{Calls, Event, Member, Node, NodeConfig, Request};
 use counters::Counts;
-use event_loop::Front;
-use mailbox::{Mailbox, Postman};
+use event_loop::EventLoop;
+use mailbox::{Mailbox, MailboxWriter};
 use subscribers::RemoteCounts;
 pub use warning::Warning;
 
@@ -78,7 +78,7 @@ pub struct Server {
     mailbox: Arc<Mailbox>,
     address: SocketAddr,
     tls: Option<Tls>,
-    front: Option<JoinHandle<()>>,
+    event_loop: Option<JoinHandle<()>>,
 }
 
 /// How long a node that stops waits for the next leader.
@@ -134,15 +134,15 @@ impl Server {
             alarm: Alarm::new(&poll, event_loop::WAKER).map_err(io)?,
             is_closed: AtomicBool::new(false),
         });
-        let postman = Postman { mailbox: Arc::clone(&mailbox), events: Vec::new() };
+        let writer = MailboxWriter { mailbox: Arc::clone(&mailbox), events: Vec::new() };
         let members = config.members.iter();
         let runtime = members
             .filter(|member| member.has_address())
             .fold(config.runtime, |runtime, member| runtime.peer(member.id, member.peer_address));
         let runtime =
-            Runtime::start_with_bulk(runtime, &config.node, postman, crate::Message::is_bulk)?;
+            Runtime::start_with_bulk(runtime, &config.node, writer, crate::Message::is_bulk)?;
         let runtime = Arc::new(runtime);
-        let front = Front::new(
+        let event_loop = EventLoop::new(
             poll,
             config.listener,
             Arc::clone(&runtime),
@@ -156,10 +156,12 @@ impl Server {
                 tls: tls.clone(),
             },
         );
-        let front = front.map_err(io)?;
-        let front =
-            thread::Builder::new().name("clients".into()).spawn(move || front.run()).map_err(io)?;
-        Ok(Self { runtime, mailbox, address, tls, front: Some(front) })
+        let event_loop = event_loop.map_err(io)?;
+        let event_loop = thread::Builder::new()
+            .name("clients".into())
+            .spawn(move || event_loop.run())
+            .map_err(io)?;
+        Ok(Self { runtime, mailbox, address, tls, event_loop: Some(event_loop) })
     }
 
     /// Returns the address at which the server listens for clients.
@@ -221,7 +223,7 @@ impl Server {
     pub fn stop(mut self) -> Result<(), Error> {
         let end = Instant::now() + HANDOVER_MAX;
         let has_led = self.hand_over(end);
-        self.part_from_clients();
+        self.close_clients();
         if has_led {
             self.answer_peers(end);
         }
@@ -272,21 +274,21 @@ impl Server {
     ///
     /// Returns the error with which it exited.
     pub fn wait(mut self) -> Result<(), Error> {
-        if let Some(front) = self.front.take() {
-            let _ = front.join();
+        if let Some(event_loop) = self.event_loop.take() {
+            let _ = event_loop.join();
         }
         self.end()
     }
 
     fn end(&mut self) -> Result<(), Error> {
-        self.part_from_clients();
+        self.close_clients();
         self.runtime.stop()
     }
 
-    fn part_from_clients(&mut self) {
+    fn close_clients(&mut self) {
         self.mailbox.close();
-        if let Some(front) = self.front.take() {
-            let _ = front.join();
+        if let Some(event_loop) = self.event_loop.take() {
+            let _ = event_loop.join();
         }
     }
 }

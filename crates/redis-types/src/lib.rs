@@ -13,7 +13,7 @@ pub mod stream;
 pub mod varint;
 
 mod error;
-pub use error::{Fault, WRONG_TYPE};
+pub use error::{Error, WRONG_TYPE};
 
 mod fnv;
 pub use fnv::hash;

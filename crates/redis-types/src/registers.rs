@@ -14,7 +14,7 @@
 //! | `01llllll llllllll` | up to 16,384 zeros: their number less 1 |
 //! | `1vvvvvll` | up to 4 registers: their value less 1, their number less 1 |
 
-use crate::{Fault, WRONG_TYPE};
+use crate::{Error, WRONG_TYPE};
 
 /// The number of registers.
 pub const REGISTERS: usize = 1 << 14;
@@ -26,9 +26,9 @@ const SPARSE_LEN_MAX: usize = 3_000;
 /// And so does one with a greater register.
 const SPARSE_VALUE_MAX: u8 = 32;
 
-const NOT_ONE: Fault = "WRONGTYPE Key is not a valid HyperLogLog string value.";
+const NOT_ONE: Error = "WRONGTYPE Key is not a valid HyperLogLog string value.";
 /// The error for a corrupt encoding.
-pub const DAMAGED: Fault = "INVALIDOBJ Corrupted HLL object detected";
+pub const DAMAGED: Error = "INVALIDOBJ Corrupted HLL object detected";
 
 /// Equal registers of a sparse text.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -70,7 +70,7 @@ pub fn empty() -> Vec<u8> {
 }
 
 /// Validates the header of a HyperLogLog.
-pub fn check(text: &[u8]) -> Result<&[u8], Fault> {
+pub fn check(text: &[u8]) -> Result<&[u8], Error> {
     let is_whole = match text.get(4) {
         Some(0) => text.len() == DENSE_LEN,
         Some(1) => text.len() >= HEAD,
@@ -167,7 +167,7 @@ fn set_dense(registers: &mut [u8], at: usize, value: u8) {
 }
 
 /// Converts to the dense encoding.
-pub fn make_dense(text: &mut Vec<u8>) -> Result<(), Fault> {
+pub fn make_dense(text: &mut Vec<u8>) -> Result<(), Error> {
     if !is_dense(text) {
         let all = all(text).ok_or(DAMAGED)?;
         text[4] = 0;
@@ -181,7 +181,7 @@ pub fn make_dense(text: &mut Vec<u8>) -> Result<(), Fault> {
 }
 
 /// Raises a register to `value`, and returns whether it was lower.
-pub fn raise(text: &mut Vec<u8>, register: usize, value: u8) -> Result<bool, Fault> {
+pub fn raise(text: &mut Vec<u8>, register: usize, value: u8) -> Result<bool, Error> {
     if !is_dense(text) {
         if value <= SPARSE_VALUE_MAX
             && let Some(is_raised) = raise_sparse(text, register, value)?
@@ -199,7 +199,7 @@ pub fn raise(text: &mut Vec<u8>, register: usize, value: u8) -> Result<bool, Fau
 }
 
 /// The same for a sparse text. `None`: it would be too long, and has not changed.
-fn raise_sparse(text: &mut Vec<u8>, register: usize, value: u8) -> Result<Option<bool>, Fault> {
+fn raise_sparse(text: &mut Vec<u8>, register: usize, value: u8) -> Result<Option<bool>, Error> {
     let (mut at, mut first, mut before) = (HEAD, 0, HEAD);
     let (span, len) = loop {
         let (span, len) = Span::read(text.get(at..).unwrap_or_default()).ok_or(DAMAGED)?;

@@ -1,9 +1,9 @@
 //! Bitmap commands. Bit 0 is the most significant bit of the first byte.
 
 use super::keyspace::Keyspace;
-use super::news::classes::STRING;
+use super::notifications::classes::STRING;
 use super::table::{CommandSpec, ONE, REST, read, write};
-use super::{Args, Done, Fault, METERED, SYNTAX, TYPES, VALUE_BYTES_MAX, is, number};
+use super::{Args, Done, Error, METERED, SYNTAX, TYPES, VALUE_BYTES_MAX, is, number};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
@@ -16,12 +16,12 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("SETBIT", 4, ONE, setbit).growing().since(TYPES),
 ];
 
-const NO_OFFSET: Fault = "ERR bit offset is not an integer or out of range";
-const NO_BIT: Fault = "ERR bit is not an integer or out of range";
-const NO_TYPE: Fault = "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.";
+const NO_OFFSET: Error = "ERR bit offset is not an integer or out of range";
+const NO_BIT: Error = "ERR bit is not an integer or out of range";
+const NO_TYPE: Error = "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.";
 
 /// Parses a bit offset. `#3` means three times the field width.
-fn offset(argument: &[u8], width: Option<u32>) -> Result<usize, Fault> {
+fn offset(argument: &[u8], width: Option<u32>) -> Result<usize, Error> {
     let (digits, scale) = match (argument, width) {
         ([b'#', digits @ ..], Some(width)) => (digits, width as usize),
         _ => (argument, 1),
@@ -80,7 +80,7 @@ fn bits(start: i64, end: i64, is_bits: bool, len: usize) -> std::ops::Range<usiz
 }
 
 /// Whether a word says that a range counts bits.
-fn is_bits(word: &[u8]) -> Result<bool, Fault> {
+fn is_bits(word: &[u8]) -> Result<bool, Error> {
     match () {
         () if is(word, "BIT") => Ok(true),
         () if is(word, "BYTE") => Ok(false),
@@ -219,7 +219,7 @@ fn bitop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         return Err("ERR BITOP NOT must be called with a single source key.");
     }
     let sources = args[3..].iter().map(|key| Ok(keys.text(key)?.unwrap_or_default()));
-    let sources: Vec<&[u8]> = sources.collect::<Result<_, Fault>>()?;
+    let sources: Vec<&[u8]> = sources.collect::<Result<_, Error>>()?;
     let len = sources.iter().map(|source| source.len()).max().unwrap_or_default();
     out.integer(len as i64);
     if len == 0 {
@@ -254,7 +254,7 @@ struct Field {
 }
 
 impl Field {
-    fn new(kind: &[u8], place: &[u8]) -> Result<Self, Fault> {
+    fn new(kind: &[u8], place: &[u8]) -> Result<Self, Error> {
         let (is_signed, digits) = match kind {
             [b'i', digits @ ..] => (true, digits),
             [b'u', digits @ ..] => (false, digits),
@@ -321,7 +321,7 @@ enum Step {
 }
 
 /// The steps of `BITFIELD`, each with what happens when a number does not fit.
-fn steps(args: Args<'_>) -> Result<Vec<(Field, Step, Overflow)>, Fault> {
+fn steps(args: Args<'_>) -> Result<Vec<(Field, Step, Overflow)>, Error> {
     let (mut steps, mut overflow, mut rest) = (Vec::new(), Overflow::Wrap, args);
     loop {
         rest = match rest {

@@ -14,10 +14,10 @@ use std::borrow::Cow;
 
 use super::buckets::Entry;
 use super::keyspace::Keyspace;
-use super::news::classes::GENERIC;
+use super::notifications::classes::GENERIC;
 use super::stream::Stream;
 use super::table::{CommandSpec, ONE, read as reader, write};
-use super::{Args, Done, Fault, STREAMS, SYNTAX, TYPES, is, number, stream, strings};
+use super::{Args, Done, Error, STREAMS, SYNTAX, TYPES, is, number, stream, strings};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
@@ -25,8 +25,8 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("RESTORE", -4, ONE, restore).growing().since(TYPES),
 ];
 
-const NOT_WHOLE: Fault = "ERR DUMP payload version or checksum are wrong";
-const BAD_DATA: Fault = "ERR Bad data format";
+const NOT_WHOLE: Error = "ERR DUMP payload version or checksum are wrong";
+const BAD_DATA: Error = "ERR Bad data format";
 
 /// The version of the format that `DUMP` names, and the newest that `RESTORE` takes: those of Redis 5.0 and 7.0.
 const VERSION_WRITTEN: u16 = 9;
@@ -95,7 +95,7 @@ fn closed(mut bytes: Vec<u8>, version: u16) -> Vec<u8> {
 }
 
 /// The content of a payload without its version and checksum, unless it is damaged.
-fn opened(payload: &[u8]) -> Result<&[u8], Fault> {
+fn opened(payload: &[u8]) -> Result<&[u8], Error> {
     let (content, sum) = payload.split_last_chunk().ok_or(NOT_WHOLE)?;
     let version = content.last_chunk().map_or(u16::MAX, |version| u16::from_le_bytes(*version));
     if version > VERSION_MAX || checksum(content) != u64::from_le_bytes(*sum) {
@@ -116,7 +116,7 @@ pub(super) fn libraries<'a>(texts: impl Iterator<Item = &'a [u8]>) -> Vec<u8> {
 }
 
 /// The texts of libraries.
-pub(super) fn read_libraries(payload: &[u8]) -> Result<Vec<Vec<u8>>, Fault> {
+pub(super) fn read_libraries(payload: &[u8]) -> Result<Vec<Vec<u8>>, Error> {
     read::libraries(opened(payload)?).ok_or("ERR given type is not a function")
 }
 

@@ -7,7 +7,7 @@
 //! - Once the entry has taken [`ENTRY_STEPS`], its remaining commands are not executed. They get the reply [`POSTPONED`], and the server
 //!   sends them again.
 
-use super::keyspace::{Keyspace, Room};
+use super::keyspace::{Evictor, Keyspace};
 use super::table::{CommandSpec, find_command};
 use super::transaction::{self, Transaction};
 use super::{METERED, Machine, STREAMS};
@@ -26,7 +26,7 @@ pub const OUT_OF_MEMORY: &str = "OOM command not allowed when used memory > 'max
 /// The memory limit within one entry.
 #[derive(Debug, Default)]
 pub(super) struct Admission<'a> {
-    room: Room<'a>,
+    room: Evictor<'a>,
     /// The leader has written `FULL`.
     is_declared_full: bool,
 }

@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 
-use super::Fault;
+use super::Error;
 use super::meter::Meter;
 
 /// One step compares so many bytes of a pattern.
@@ -17,7 +17,7 @@ pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
 }
 
 /// The same, charging as it goes.
-pub(super) fn matches_metered(pattern: &[u8], text: &[u8], meter: &Meter) -> Result<bool, Fault> {
+pub(super) fn matches_metered(pattern: &[u8], text: &[u8], meter: &Meter) -> Result<bool, Error> {
     search(pattern, text, |bytes| meter.charge((bytes / STEP_BYTES) as u64))
 }
 

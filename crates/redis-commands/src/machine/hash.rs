@@ -6,12 +6,12 @@ use redis_types::float::Float;
 use redis_types::map::Map;
 
 use super::keyspace::Keyspace;
-use super::news::classes::HASH;
+use super::notifications::classes::HASH;
 use super::scan::{self, Scan};
 use super::strings::{NOT_FINITE, OVERFLOW, charge_floats, float};
 use super::table::{CommandSpec, ONE, read, write};
 use super::values::Kind;
-use super::{Args, Done, Fault, SYNTAX, TYPES, WRONG_COUNT, is, number, random};
+use super::{Args, Done, Error, SYNTAX, TYPES, WRONG_COUNT, is, number, random};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
@@ -105,7 +105,7 @@ impl Hash {
     }
 }
 
-fn field<'a>(keys: &'a Keyspace, args: Args<'_>) -> Result<Option<&'a [u8]>, Fault> {
+fn field<'a>(keys: &'a Keyspace, args: Args<'_>) -> Result<Option<&'a [u8]>, Error> {
     Ok(keys.value::<Hash>(args[1])?.and_then(|hash| hash.0.get(args[2])))
 }
 

@@ -6,9 +6,9 @@
 use redis_types::registers::{self, DAMAGED, REGISTERS};
 
 use super::keyspace::Keyspace;
-use super::news::classes::STRING;
+use super::notifications::classes::STRING;
 use super::table::{ALL, CommandSpec, ONE, read, write};
-use super::{Args, Done, Fault, STREAMS};
+use super::{Args, Done, Error, STREAMS};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
@@ -142,7 +142,7 @@ fn raise(
 }
 
 /// The greatest registers of some keys, and whether one of them is dense.
-fn union(keys: &Keyspace, names: Args<'_>) -> Result<(Vec<u8>, bool), Fault> {
+fn union(keys: &Keyspace, names: Args<'_>) -> Result<(Vec<u8>, bool), Error> {
     keys.meter.charge(PASS_STEPS)?;
     let (mut union, mut is_dense) = (vec![0; REGISTERS], false);
     for name in names {

@@ -3,11 +3,11 @@
 use super::buckets::Entry;
 use super::keyspace::{BUCKETS, Keyspace};
 use super::meter::{SEARCH, VISIT};
-use super::news::classes::GENERIC;
+use super::notifications::classes::GENERIC;
 use super::scan::Scan;
 use super::table::{ALL, CommandSpec, NONE, ONE, SECOND, TWO, read, write};
 use super::{
-    Args, Done, Fault, METERED, STREAMS, SYNTAX, TYPES, WRONG_COUNT, is, number, scan, strings,
+    Args, Done, Error, METERED, STREAMS, SYNTAX, TYPES, WRONG_COUNT, is, number, scan, strings,
 };
 use crate::Replies;
 
@@ -40,7 +40,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     read("WATCH", -2, ALL, watch),
 ];
 
-const NO_FREQUENCY: Fault = "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when \
+const NO_FREQUENCY: Error = "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when \
                              switching between policies at runtime LRU and LFU data will take some time to adjust.";
 
 /// One step passes so many empty buckets.
@@ -71,7 +71,7 @@ impl Keyspace {
     /// The keys of some buckets from `cursor` on, at least `count` if there are so many, and the next cursor.
     ///
     /// Expired keys are charged too. Entries of the log remove them and snapshots keep them, so all nodes have the same ones.
-    fn walk(&self, cursor: usize, count: usize) -> Result<(Vec<&Entry>, usize), Fault> {
+    fn walk(&self, cursor: usize, count: usize) -> Result<(Vec<&Entry>, usize), Error> {
         let (mut found, mut next) = (Vec::new(), BUCKETS);
         let buckets = self.table().iter().enumerate().skip(cursor);
         for (at, bucket) in buckets.filter(|(_, bucket)| !bucket.is_empty()) {
@@ -87,7 +87,7 @@ impl Keyspace {
     }
 
     /// A random key of a random bucket.
-    fn draw_key(&self) -> Result<Option<&Entry>, Fault> {
+    fn draw_key(&self) -> Result<Option<&Entry>, Error> {
         for _ in 0..if self.len() > SPARSE_KEYS_MAX { DRAWS_MAX } else { 0 } {
             let bucket = &self.table()[self.draw(BUCKETS)];
             self.meter.each(1 + bucket.len(), VISIT)?;

@@ -19,7 +19,7 @@ use transport::Bytes;
 
 use super::buckets::{Bucket, Entry, Value};
 use super::meter::Meter;
-use super::news::{Listening, Touched};
+use super::notifications::{Listening, Touched};
 use super::receipts::Receipts;
 use super::removals::Removals;
 use super::script::{Functions, Scripts};
@@ -27,9 +27,9 @@ use super::settings::Settings;
 use super::statistics::Statistics;
 use super::values::{Elements, Typed};
 use super::waits::Waits;
-use super::{Done, Fault, METERED, TYPES, WRONG_TYPE};
+use super::{Done, Error, METERED, TYPES, WRONG_TYPE};
 pub(super) use deadlines::{Deadline, WALL, wall_deadline};
-pub(super) use memory::Room;
+pub(super) use memory::Evictor;
 use undo::Undo;
 
 /// `SCAN` returns whole buckets, and its cursor is the number of the next one.
@@ -270,13 +270,13 @@ impl Keyspace {
         self.is_live(entry).then_some(entry)
     }
 
-    pub(super) fn text(&self, key: &[u8]) -> Result<Option<&[u8]>, Fault> {
+    pub(super) fn text(&self, key: &[u8]) -> Result<Option<&[u8]>, Error> {
         let entry = self.get(key);
         entry.map(|entry| entry.as_text().ok_or(WRONG_TYPE)).transpose()
     }
 
     /// The value of a key, which must have this type if it is there.
-    pub(super) fn value<T: Typed>(&self, key: &[u8]) -> Result<Option<&T>, Fault> {
+    pub(super) fn value<T: Typed>(&self, key: &[u8]) -> Result<Option<&T>, Error> {
         let entry = self.get(key);
         entry.map(|entry| entry.of().ok_or(WRONG_TYPE)).transpose()
     }
@@ -328,8 +328,8 @@ impl Keyspace {
     pub(super) fn change_text<R>(
         &mut self,
         key: &[u8],
-        change: impl FnOnce(&mut Vec<u8>) -> Result<R, Fault>,
-    ) -> Result<R, Fault> {
+        change: impl FnOnce(&mut Vec<u8>) -> Result<R, Error>,
+    ) -> Result<R, Error> {
         self.edit_text(key, None, change)
     }
 
@@ -338,8 +338,8 @@ impl Keyspace {
         &mut self,
         key: &[u8],
         range: Range<usize>,
-        change: impl FnOnce(&mut Vec<u8>) -> Result<R, Fault>,
-    ) -> Result<R, Fault> {
+        change: impl FnOnce(&mut Vec<u8>) -> Result<R, Error>,
+    ) -> Result<R, Error> {
         self.change_ranges(key, std::slice::from_ref(&range), change)
     }
 
@@ -348,8 +348,8 @@ impl Keyspace {
         &mut self,
         key: &[u8],
         ranges: &[Range<usize>],
-        change: impl FnOnce(&mut Vec<u8>) -> Result<R, Fault>,
-    ) -> Result<R, Fault> {
+        change: impl FnOnce(&mut Vec<u8>) -> Result<R, Error>,
+    ) -> Result<R, Error> {
         self.edit_text(key, Some(ranges), change)
     }
 
@@ -357,8 +357,8 @@ impl Keyspace {
         &mut self,
         key: &[u8],
         ranges: Option<&[Range<usize>]>,
-        change: impl FnOnce(&mut Vec<u8>) -> Result<R, Fault>,
-    ) -> Result<R, Fault> {
+        change: impl FnOnce(&mut Vec<u8>) -> Result<R, Error>,
+    ) -> Result<R, Error> {
         if self.is_present(key) {
             self.save_text(key, ranges)?;
             return self.edit(key, |entry| {
@@ -378,7 +378,7 @@ impl Keyspace {
         &mut self,
         key: &[u8],
         change: impl FnOnce(&mut T) -> R,
-    ) -> Result<R, Fault> {
+    ) -> Result<R, Error> {
         self.change_if(key, |value| (change(value), true))
     }
 
@@ -387,7 +387,7 @@ impl Keyspace {
         &mut self,
         key: &[u8],
         change: impl FnOnce(&mut T) -> (R, bool),
-    ) -> Result<R, Fault> {
+    ) -> Result<R, Error> {
         if !self.is_present(key) {
             let mut value = T::default();
             let (result, is_changed) = change(&mut value);
@@ -525,8 +525,8 @@ impl Keyspace {
     fn edit<R>(
         &mut self,
         key: &[u8],
-        change: impl FnOnce(&mut Entry) -> (Result<R, Fault>, bool),
-    ) -> Result<R, Fault> {
+        change: impl FnOnce(&mut Entry) -> (Result<R, Error>, bool),
+    ) -> Result<R, Error> {
         let (revision, rules) = (self.revision, self.rules);
         let mut is_changed = false;
         let result = self.with(key, |entry| {

@@ -6,11 +6,11 @@ use redis_types::packed::Packed;
 
 use super::keyspace::Keyspace;
 use super::meter::{CHANGE, Meter, REPLY, VISIT};
-use super::news::classes::LIST;
+use super::notifications::classes::LIST;
 use super::strings::range;
 use super::table::{CommandSpec, NONE, ONE, TWO, read, write};
 use super::values::Kind;
-use super::{Args, Done, Fault, SYNTAX, TYPES, WRONG_COUNT, is, number, positive};
+use super::{Args, Done, Error, SYNTAX, TYPES, WRONG_COUNT, is, number, positive};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
@@ -33,7 +33,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("RPUSHX", -3, ONE, push).growing(),
 ];
 
-const OUT_OF_RANGE: Fault = "ERR index out of range";
+const OUT_OF_RANGE: Error = "ERR index out of range";
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct List(Packed);
@@ -108,7 +108,7 @@ impl List {
         is_left: bool,
         (count, len_max): (usize, usize),
         meter: &Meter,
-    ) -> Result<Vec<usize>, Fault> {
+    ) -> Result<Vec<usize>, Error> {
         let mut places = Vec::new();
         for (at, found) in self.ends(is_left, len_max).enumerate() {
             meter.charge(VISIT)?;
@@ -203,7 +203,7 @@ fn lpos(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     Ok(())
 }
 
-const RANK_ZERO: Fault = "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to \
+const RANK_ZERO: Error = "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to \
                           start from the end of the list";
 
 /// `LPUSH`, `RPUSH`, `LPUSHX` and `RPUSHX`.
@@ -382,7 +382,7 @@ pub(super) fn lmove(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) 
     Ok(())
 }
 
-fn side(word: &[u8]) -> Result<bool, Fault> {
+fn side(word: &[u8]) -> Result<bool, Error> {
     match () {
         () if is(word, "LEFT") => Ok(true),
         () if is(word, "RIGHT") => Ok(false),

@@ -19,11 +19,11 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use super::keyspace::Keyspace;
 use super::values::Typed;
-use super::{Done, Fault};
+use super::{Done, Error};
 use crate::Replies;
 
 /// The error of a command that would exceed the rest of its script's budget. No client sees it: the script is rolled back.
-pub(super) const EXHAUSTED: Fault = "ERR script budget exhausted";
+pub(super) const EXHAUSTED: Error = "ERR script budget exhausted";
 
 /// The steps of moving to the next element of a sequence.
 pub(super) const VISIT: u64 = 1;
@@ -142,8 +142,8 @@ impl Keyspace {
     pub(super) fn change_metered<T: Typed, R>(
         &mut self,
         key: &[u8],
-        change: impl FnOnce(&mut T, &Meter) -> Result<(R, bool), Fault>,
-    ) -> Result<R, Fault> {
+        change: impl FnOnce(&mut T, &Meter) -> Result<(R, bool), Error>,
+    ) -> Result<R, Error> {
         let meter = self.meter.clone();
         let before = meter.used();
         let result = self.change_if(key, |value| match change(value, &meter) {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::keyspace::Keyspace;
 use super::meter::SEARCH;
-use super::{Fault, number};
+use super::{Error, number};
 
 /// Elements that may come again have so many bytes together at most.
 const REPEATED_BYTES_MAX: usize = 64 << 20;
@@ -15,7 +15,7 @@ const REPEATED_BYTES_MAX: usize = 64 << 20;
 const REPEATED_MAX: u64 = 1 << 20;
 
 /// A count of elements. A negative one allows repetitions.
-pub(super) fn count(argument: &[u8]) -> Result<i64, Fault> {
+pub(super) fn count(argument: &[u8]) -> Result<i64, Error> {
     let count = number(argument)?;
     if count == i64::MIN {
         return Err(
@@ -31,7 +31,7 @@ pub(super) fn elements<T>(
     count: i64,
     len: usize,
     get: impl Fn(usize) -> (T, usize),
-) -> Result<Vec<T>, Fault> {
+) -> Result<Vec<T>, Error> {
     if count >= 0 {
         return Ok(places(keys, count as usize, len)?
             .into_iter()
@@ -51,10 +51,10 @@ pub(super) fn elements<T>(
     drawn.collect()
 }
 
-const TOO_MANY: Fault = "ERR value is out of range: too many repetitions for one reply";
+const TOO_MANY: Error = "ERR value is out of range: too many repetitions for one reply";
 
 /// So many different places below `len`, or all, in their order.
-pub(super) fn places(keys: &Keyspace, count: usize, len: usize) -> Result<BTreeSet<usize>, Fault> {
+pub(super) fn places(keys: &Keyspace, count: usize, len: usize) -> Result<BTreeSet<usize>, Error> {
     keys.meter.each(count.min(len), 2 * SEARCH)?;
     let mut places = BTreeSet::new();
     // Robert Floyd's algorithm: one draw for each place.

@@ -1,7 +1,7 @@
 //! The arguments and the reply of `SCAN` and its relatives.
 
 use super::meter::{Meter, VISIT};
-use super::{Args, Fault, SYNTAX, glob, is, number};
+use super::{Args, Error, SYNTAX, glob, is, number};
 use crate::Replies;
 
 pub(super) struct Scan<'a> {
@@ -19,7 +19,7 @@ impl<'a> Scan<'a> {
     }
 
     /// Reads the options `MATCH` and `COUNT`, and `TYPE` if there are types.
-    pub(super) fn new(options: Args<'a>, has_types: bool) -> Result<Self, Fault> {
+    pub(super) fn new(options: Args<'a>, has_types: bool) -> Result<Self, Error> {
         let mut scan = Self { pattern: b"*", count: 10, kind: None };
         let options = options.chunks_exact(2);
         let is_odd = !options.remainder().is_empty();
@@ -43,7 +43,7 @@ impl<'a> Scan<'a> {
         elements: Vec<T>,
         name: impl Fn(&T) -> &[u8],
         meter: &Meter,
-    ) -> Result<Vec<T>, Fault> {
+    ) -> Result<Vec<T>, Error> {
         meter.each(elements.len(), 2 * VISIT)?;
         let mut kept = Vec::new();
         for element in elements {
@@ -55,7 +55,7 @@ impl<'a> Scan<'a> {
     }
 }
 
-pub(super) fn cursor(argument: &[u8]) -> Result<u64, Fault> {
+pub(super) fn cursor(argument: &[u8]) -> Result<u64, Error> {
     number(argument).map(|cursor| cursor as u64).map_err(|_| "ERR invalid cursor")
 }
 

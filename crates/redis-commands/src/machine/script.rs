@@ -23,7 +23,7 @@ use redis_lua::{CHUNK, Chunk, Dialect, Run, Stop, Value, Vm};
 
 use super::keyspace::Keyspace;
 use super::table::{CommandSpec, NONE, write};
-use super::{Args, Done, Fault, METERED, OUT_OF_MEMORY, STREAMS, SYNTAX, TYPES, is, number};
+use super::{Args, Done, Error, METERED, OUT_OF_MEMORY, STREAMS, SYNTAX, TYPES, is, number};
 use crate::Replies;
 use budget::{Budget, Failure};
 use commands::Commands;
@@ -43,8 +43,8 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("SCRIPT", -2, NONE, script).since(TYPES),
 ];
 
-const NO_SCRIPT: Fault = "NOSCRIPT No matching script. Please use EVAL.";
-const MAY_WRITE: Fault = "ERR Can not execute a script with write flag using *_ro command.";
+const NO_SCRIPT: Error = "NOSCRIPT No matching script. Please use EVAL.";
+const MAY_WRITE: Error = "ERR Can not execute a script with write flag using *_ro command.";
 
 /// `EVAL`, `EVALSHA` and their read-only variants.
 fn eval(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
@@ -77,7 +77,7 @@ const fn dialect(version: u32) -> Dialect {
 }
 
 /// Splits the keys of a script from its other arguments.
-fn split_keys(count: i64, args: Args<'_>) -> Result<(Args<'_>, Args<'_>), Fault> {
+fn split_keys(count: i64, args: Args<'_>) -> Result<(Args<'_>, Args<'_>), Error> {
     let count = usize::try_from(count).map_err(|_| "ERR Number of keys can't be negative")?;
     args.split_at_checked(count).ok_or("ERR Number of keys can't be greater than number of args")
 }

@@ -7,11 +7,11 @@ use redis_types::packed::Packed;
 
 use super::keyspace::Keyspace;
 use super::meter::{CHANGE, SEARCH, VISIT};
-use super::news::classes::SET;
+use super::notifications::classes::SET;
 use super::scan::{self, Scan};
 use super::table::{ALL, CommandSpec, NONE, ONE, TWO, read, write};
 use super::values::Kind;
-use super::{Args, Done, Fault, SYNTAX, TYPES, is, number, random};
+use super::{Args, Done, Error, SYNTAX, TYPES, is, number, random};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
@@ -377,14 +377,14 @@ fn store(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 }
 
 /// The set that a command with this name makes of others.
-fn combine(keys: &Keyspace, name: &[u8], sources: Args<'_>) -> Result<Set, Fault> {
+fn combine(keys: &Keyspace, name: &[u8], sources: Args<'_>) -> Result<Set, Error> {
     if name.starts_with(b"SI") {
         let mut common = Set::default();
         intersect(keys, sources, usize::MAX, |member| add(keys, &mut common, member))?;
         return Ok(common);
     }
     let sets = sources.iter().map(|key| keys.value::<Set>(key));
-    let sets: Vec<Option<&Set>> = sets.collect::<Result<_, Fault>>()?;
+    let sets: Vec<Option<&Set>> = sets.collect::<Result<_, Error>>()?;
     let (first, others) =
         sets.split_first().map_or((None, &[][..]), |(first, rest)| (*first, rest));
     let others: Vec<&Set> = others.iter().flatten().copied().collect();
@@ -421,7 +421,7 @@ fn all_agree(
     sets: &[&Set],
     member: &[u8],
     is_member: bool,
-) -> Result<bool, Fault> {
+) -> Result<bool, Error> {
     keys.meter.charge(VISIT)?;
     for set in sets {
         keys.meter.element(SEARCH, member)?;
@@ -438,9 +438,9 @@ fn intersect(
     sources: Args<'_>,
     len_max: usize,
     mut found: impl FnMut(&[u8]) -> Done,
-) -> Result<usize, Fault> {
+) -> Result<usize, Error> {
     let sets = sources.iter().map(|key| keys.value::<Set>(key));
-    let sets: Vec<Option<&Set>> = sets.collect::<Result<_, Fault>>()?;
+    let sets: Vec<Option<&Set>> = sets.collect::<Result<_, Error>>()?;
     let mut sets: Vec<&Set> = sets.into_iter().collect::<Option<_>>().unwrap_or_default();
     sets.sort_by_key(|set| set.len());
     let Some((smallest, others)) = sets.split_first() else { return Ok(0) };

@@ -10,7 +10,7 @@
 
 use std::ops::RangeInclusive;
 
-use super::news::classes::{format_event_classes, parse_event_classes};
+use super::notifications::classes::{format_event_classes, parse_event_classes};
 use super::{Args, number};
 use crate::eviction::Memory;
 use crate::{CallsBuilder, Eviction, Replies};

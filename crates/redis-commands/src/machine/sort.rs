@@ -7,11 +7,11 @@ use super::hash::Hash;
 use super::keyspace::Keyspace;
 use super::list::List;
 use super::meter::{Meter, SEARCH, VISIT};
-use super::news::classes::LIST;
+use super::notifications::classes::LIST;
 use super::set::Set;
 use super::table::{CommandSpec, ONE, read, write};
 use super::values::Kind;
-use super::{Args, Done, Fault, METERED, STREAMS, SYNTAX, TYPES, is, number};
+use super::{Args, Done, Error, METERED, STREAMS, SYNTAX, TYPES, is, number};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
@@ -19,7 +19,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     read("SORT_RO", -2, ONE, sort_ro).since(TYPES),
 ];
 
-const NOT_NUMBERS: Fault = "ERR One or more scores can't be converted into double";
+const NOT_NUMBERS: Error = "ERR One or more scores can't be converted into double";
 
 type Text<'a> = Cow<'a, [u8]>;
 
@@ -36,7 +36,7 @@ struct Order<'a> {
 }
 
 impl<'a> Order<'a> {
-    fn new(options: Args<'a>) -> Result<Self, Fault> {
+    fn new(options: Args<'a>) -> Result<Self, Error> {
         let mut order = Self {
             by: None,
             wanted: Vec::new(),
@@ -78,7 +78,7 @@ impl<'a> Order<'a> {
             }
         } else {
             let len = elements.len();
-            let by = |element: &Text<'b>| -> Result<_, Fault> {
+            let by = |element: &Text<'b>| -> Result<_, Error> {
                 let weight = look_up(keys, self.by.unwrap_or(b"#"), element)?;
                 let weight_len = weight.as_ref().map_or(0, |weight| weight.len());
                 charge_sorting(len, element.len() + weight_len, &keys.meter)?;
@@ -86,7 +86,7 @@ impl<'a> Order<'a> {
             };
             if self.is_text {
                 let weighed = elements.drain(..).map(|one| Ok((by(&one)?, one)));
-                let mut weighed: Vec<_> = weighed.collect::<Result<_, Fault>>()?;
+                let mut weighed: Vec<_> = weighed.collect::<Result<_, Error>>()?;
                 let is_whole = self.target.is_some() || keys.rules() < STREAMS;
                 weighed.sort_by(|a, b| {
                     self.directed(compared(&a.0, is_whole).cmp(&compared(&b.0, is_whole)))
@@ -95,7 +95,7 @@ impl<'a> Order<'a> {
             } else {
                 let weigh = |one: Text<'b>| Ok((by(&one)?.map_or(Ok(0.0), |by| score(&by))?, one));
                 let weighed = elements.drain(..).map(weigh);
-                let mut weighed: Vec<(f64, Text<'b>)> = weighed.collect::<Result<_, Fault>>()?;
+                let mut weighed: Vec<(f64, Text<'b>)> = weighed.collect::<Result<_, Error>>()?;
                 weighed
                     .sort_by(|a, b| self.directed(a.0.total_cmp(&b.0).then_with(|| a.1.cmp(&b.1))));
                 elements.extend(weighed.into_iter().map(|(_, element)| element));
@@ -129,7 +129,7 @@ fn compared<'a>(text: &'a Option<Text<'_>>, is_whole: bool) -> Option<&'a [u8]> 
 }
 
 /// The number that an element is sorted by. An empty text is zero, as in C.
-fn score(text: &[u8]) -> Result<f64, Fault> {
+fn score(text: &[u8]) -> Result<f64, Error> {
     let text = std::str::from_utf8(text).map_err(|_| NOT_NUMBERS)?.trim_start();
     let score: f64 = if text.is_empty() { 0.0 } else { text.parse().map_err(|_| NOT_NUMBERS)? };
     // Both zeros are equal.
@@ -141,7 +141,7 @@ fn look_up<'a>(
     keys: &'a Keyspace,
     pattern: &[u8],
     element: &Text<'a>,
-) -> Result<Option<Text<'a>>, Fault> {
+) -> Result<Option<Text<'a>>, Error> {
     if pattern == b"#" {
         return keys.meter.charge(2 * VISIT).map(|()| Some(element.clone()));
     }
@@ -167,7 +167,7 @@ fn sorted<'a>(
     keys: &'a Keyspace,
     key: &[u8],
     order: &Order<'_>,
-) -> Result<Vec<Option<Text<'a>>>, Fault> {
+) -> Result<Vec<Option<Text<'a>>>, Error> {
     let mut elements = match keys.get(key) {
         Some(entry) => entry.sortable().ok_or(super::WRONG_TYPE)?,
         None => Vec::new(),

@@ -19,10 +19,10 @@ use redis_types::stream::id::{self, Id};
 
 use super::keyspace::Keyspace;
 use super::meter::{CHANGE, Meter, REPLY, SEARCH, VISIT};
-use super::news::classes::STREAM;
+use super::notifications::classes::STREAM;
 use super::table::{CommandSpec, NONE, ONE, SECOND, read as reader, write};
 use super::values::Kind;
-use super::{Args, Done, Fault, STREAMS, SYNTAX, is, number};
+use super::{Args, Done, Error, STREAMS, SYNTAX, is, number};
 use crate::Replies;
 
 mod claim;
@@ -57,7 +57,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("XTRIM", -4, ONE, xtrim).since(STREAMS),
 ];
 
-const SMALLER_THAN_TOP: Fault =
+const SMALLER_THAN_TOP: Error =
     "ERR The ID specified in XADD is equal or smaller than the target stream top item";
 
 /// The cost of recording that an entry is pending.
@@ -84,7 +84,7 @@ fn wall_ms(keys: &Keyspace) -> u64 {
 }
 
 /// A number that counts from zero on: a lower one is zero.
-fn count(argument: &[u8]) -> Result<usize, Fault> {
+fn count(argument: &[u8]) -> Result<usize, Error> {
     number(argument).map(|count| usize::try_from(count.max(0)).unwrap_or(usize::MAX))
 }
 
@@ -100,7 +100,7 @@ enum Wanted {
 }
 
 impl Wanted {
-    fn parse(argument: &[u8]) -> Result<Self, Fault> {
+    fn parse(argument: &[u8]) -> Result<Self, Error> {
         match argument {
             b"*" => Ok(Self::Any),
             [ms @ .., b'-', b'*'] => Id::parse(ms, 0).and_then(|id| {
@@ -110,7 +110,7 @@ impl Wanted {
         }
     }
 
-    fn id(self, last: Id, now_ms: u64) -> Result<Id, Fault> {
+    fn id(self, last: Id, now_ms: u64) -> Result<Id, Error> {
         let next = last
             .next()
             .ok_or("ERR The stream has exhausted the last possible ID, unable to add more items")?;
@@ -194,7 +194,7 @@ fn change<R>(
     keys: &mut Keyspace,
     key: &[u8],
     change: impl FnOnce(&mut Stream) -> (R, bool),
-) -> Result<Option<R>, Fault> {
+) -> Result<Option<R>, Error> {
     match keys.value::<Stream>(key)? {
         Some(_) => keys.change_if(key, change).map(Some),
         None => Ok(None),

@@ -4,10 +4,10 @@ use redis_types::float::Float;
 
 use super::keyspace::{Keyspace, wall_deadline};
 use super::meter::Meter;
-use super::news::classes::{GENERIC, STRING};
+use super::notifications::classes::{GENERIC, STRING};
 use super::table::{ALL, CommandSpec, ONE, PAIRS, read, write};
 use super::{
-    Args, Done, Fault, METERED, SYNTAX, TOO_LONG, TYPES, VALUE_BYTES_MAX, WRONG_COUNT, is, number,
+    Args, Done, Error, METERED, SYNTAX, TOO_LONG, TYPES, VALUE_BYTES_MAX, WRONG_COUNT, is, number,
 };
 use crate::Replies;
 
@@ -35,10 +35,10 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     read("SUBSTR", 4, ONE, getrange).since(TYPES),
 ];
 
-pub(super) const OVERFLOW: Fault = "ERR increment or decrement would overflow";
-const NOT_A_FLOAT: Fault = "ERR value is not a valid float";
-pub(super) const NOT_FINITE: Fault = "ERR increment would produce NaN or Infinity";
-pub(super) const INVALID_EXPIRY: Fault = "ERR invalid expire time";
+pub(super) const OVERFLOW: Error = "ERR increment or decrement would overflow";
+const NOT_A_FLOAT: Error = "ERR value is not a valid float";
+pub(super) const NOT_FINITE: Error = "ERR increment would produce NaN or Infinity";
+pub(super) const INVALID_EXPIRY: Error = "ERR invalid expire time";
 
 fn get(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     keys.meter.optional(keys.text(args[1])?, out)
@@ -152,7 +152,7 @@ impl<'a> Lifetime<'a> {
         option: &[u8],
         amount: Option<&&'a [u8]>,
         keys: &Keyspace,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), Error> {
         let next = Self::new(option, amount.ok_or(SYNTAX)?);
         let is_free = self.unit.is_none() || self.unit == next.unit && keys.rules() >= TYPES;
         if next.unit.is_none() || !is_free {
@@ -162,7 +162,7 @@ impl<'a> Lifetime<'a> {
         Ok(())
     }
 
-    fn deadline(&self, keys: &Keyspace) -> Result<Option<u64>, Fault> {
+    fn deadline(&self, keys: &Keyspace) -> Result<Option<u64>, Error> {
         let Some((scale, is_relative)) = self.unit else {
             return Ok(None);
         };
@@ -184,7 +184,7 @@ pub(super) fn deadline(
     scale: i64,
     is_relative: bool,
     keys: &Keyspace,
-) -> Result<u64, Fault> {
+) -> Result<u64, Error> {
     let (amount, origin) =
         (amount.checked_mul(scale).ok_or(INVALID_EXPIRY)?, origin(is_relative, keys));
     if !is_relative && keys.rules() >= METERED {
@@ -369,14 +369,14 @@ pub(super) fn charge_floats(old: Option<&[u8]>, amount: &[u8], meter: &Meter) ->
 }
 
 /// Parses a floating-point number. The inner `None` means infinity.
-pub(super) fn float(text: &[u8]) -> Result<Option<Float>, Fault> {
+pub(super) fn float(text: &[u8]) -> Result<Option<Float>, Error> {
     let digits = text.strip_prefix(b"-").or(text.strip_prefix(b"+")).unwrap_or(text);
     let is_infinite = is(digits, "INF") || is(digits, "INFINITY");
     if is_infinite { Ok(None) } else { Float::parse(text).map(Some).ok_or(NOT_A_FLOAT) }
 }
 
 /// The sum as cluster versions before 3 compute it, for replaying their entries.
-fn early_float_sum(old: Option<&[u8]>, amount: &[u8]) -> Result<String, Fault> {
+fn early_float_sum(old: Option<&[u8]>, amount: &[u8]) -> Result<String, Error> {
     let float = |bytes: &[u8]| {
         let text = std::str::from_utf8(bytes).map_err(|_| NOT_A_FLOAT)?;
         let float = text.parse().ok().filter(|float: &f64| !float.is_nan());

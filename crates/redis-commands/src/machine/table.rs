@@ -5,8 +5,8 @@ mod lookups;
 use super::keyspace::Keyspace;
 use super::meter::{CHANGE, SEARCH};
 use super::{
-    Args, Done, bits, blocking, connection, dump, hash, hyperloglog, keys, lcs, list, news, script,
-    set, sort, stream, strings, zset,
+    Args, Done, bits, blocking, connection, dump, hash, hyperloglog, keys, lcs, list,
+    notifications, script, set, sort, stream, strings, zset,
 };
 use crate::Replies;
 
@@ -48,7 +48,7 @@ const TABLES: &[&[CommandSpec]] = &[
     hash::COMMANDS,
     set::COMMANDS,
     blocking::COMMANDS,
-    news::COMMANDS,
+    notifications::COMMANDS,
     script::COMMANDS,
     zset::COMMANDS,
     stream::COMMANDS,
@@ -129,7 +129,7 @@ impl CommandSpec {
             ("sortedset", zset::COMMANDS),
             ("stream", stream::COMMANDS),
             ("hyperloglog", hyperloglog::COMMANDS),
-            ("pubsub", news::COMMANDS),
+            ("pubsub", notifications::COMMANDS),
             ("scripting", script::COMMANDS),
         ];
         let has = |table: &[Self]| table.iter().any(|spec| spec.name == self.name);

@@ -31,7 +31,7 @@ use transport::Bytes;
 
 use super::keyspace::Keyspace;
 use super::values::Typed;
-use super::{Args, Fault, Machine, Ready, stream};
+use super::{Args, Error, Machine, Ready, stream};
 use crate::{Calls, CallsBuilder, CommandSpec, Replies};
 use demand::{Demand, demands};
 
@@ -245,7 +245,7 @@ impl Keyspace {
     pub(super) fn first_of<'a, T: Typed>(
         &self,
         names: &[&'a [u8]],
-    ) -> Result<Option<&'a [u8]>, Fault> {
+    ) -> Result<Option<&'a [u8]>, Error> {
         for &name in names {
             match self.value::<T>(name) {
                 Ok(None) => {}

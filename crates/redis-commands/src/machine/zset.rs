@@ -12,12 +12,12 @@ use redis_types::score;
 
 use super::keyspace::Keyspace;
 use super::meter::{CHANGE, Meter, REPLY, SEARCH};
-use super::news::classes::ZSET;
+use super::notifications::classes::ZSET;
 use super::scan::{self, Scan};
 use super::table::{BUT_LAST, CommandSpec, NONE, ONE, TWO, read, write};
 use super::values::Kind;
 use super::{
-    Args, Done, Fault, STREAMS, SYNTAX, TYPES, counted, is, numbered_keys, positive, random,
+    Args, Done, Error, STREAMS, SYNTAX, TYPES, counted, is, numbered_keys, positive, random,
 };
 use crate::Replies;
 
@@ -77,8 +77,8 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("ZUNIONSTORE", -4, ONE, combine::store).growing().since(TYPES),
 ];
 
-const NOT_A_FLOAT: Fault = "ERR value is not a valid float";
-const NOT_A_NUMBER: Fault = "ERR resulting score is not a number (NaN)";
+const NOT_A_FLOAT: Error = "ERR value is not a valid float";
+const NOT_A_NUMBER: Error = "ERR resulting score is not a number (NaN)";
 
 /// Redis keeps a smaller integer as one: 2^62.
 const INTEGER_MAX: f64 = 4_611_686_018_427_387_904.0;
@@ -94,7 +94,7 @@ struct Rule {
 
 impl Rule {
     /// The new score of a member; `None`: it stays as it is.
-    fn score(self, old: Option<f64>, score: f64) -> Result<Option<f64>, Fault> {
+    fn score(self, old: Option<f64>, score: f64) -> Result<Option<f64>, Error> {
         if self.must_be.is_some_and(|must| must != old.is_some()) {
             return Ok(None);
         }
@@ -134,7 +134,7 @@ fn zadd(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         return Err("ERR INCR option supports a single increment-element pair");
     }
     let pairs = pairs.map(|pair| Ok((score::parse(pair[0]).ok_or(NOT_A_FLOAT)?, pair[1])));
-    let pairs = pairs.collect::<Result<Vec<_>, Fault>>()?;
+    let pairs = pairs.collect::<Result<Vec<_>, Error>>()?;
     let must_be = (nx || xx).then_some(xx);
     let rule = Rule { must_be, must_rise: gt, must_fall: lt, is_increment: incr };
     put(keys, args[1], &pairs, rule, ch, out)
@@ -169,7 +169,7 @@ fn add(
     set: &mut SortedSet,
     pairs: &[(f64, &[u8])],
     rule: Rule,
-) -> Result<(i64, i64, Option<f64>), Fault> {
+) -> Result<(i64, i64, Option<f64>), Error> {
     let (mut added, mut changed, mut last) = (0, 0, None);
     for &(score, member) in pairs {
         let old = set.score(member);
@@ -350,7 +350,7 @@ fn pop(
     key: &[u8],
     is_first: bool,
     count: usize,
-) -> Result<Vec<(Vec<u8>, f64)>, Fault> {
+) -> Result<Vec<(Vec<u8>, f64)>, Error> {
     let popped = keys.change_metered(key, |set: &mut SortedSet, meter| {
         let len = count.min(set.len());
         let ranks = if is_first { 0..len } else { set.len() - len..set.len() };
@@ -358,7 +358,7 @@ fn pop(
             meter.element(REPLY, member).map(|()| (member.to_vec(), score))
         };
         let popped = set.range(ranks.clone(), !is_first).map(owned);
-        let popped: Vec<_> = popped.collect::<Result<_, Fault>>()?;
+        let popped: Vec<_> = popped.collect::<Result<_, Error>>()?;
         set.remove_range(ranks, meter)?;
         Ok((popped, len > 0))
     })?;

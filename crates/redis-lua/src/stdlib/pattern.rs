@@ -26,12 +26,12 @@ pub(super) struct Matcher<'a> {
     is_legacy: bool,
 }
 
-enum Fault {
+enum Error {
     Pattern(&'static str),
     Limit,
 }
 
-type Match = Result<Option<usize>, Fault>;
+type Match = Result<Option<usize>, Error>;
 
 impl<'a> Matcher<'a> {
     pub(super) const fn new(text: &'a [u8], pattern: &'a [u8]) -> Self {
@@ -47,18 +47,18 @@ impl<'a> Matcher<'a> {
         let outcome = self.matches(at, 0);
         vm.spend((before - self.left) as usize)?;
         outcome.map_err(|fault| match fault {
-            Fault::Pattern(text) => {
+            Error::Pattern(text) => {
                 vm.heap.meter.surcharge(self.pattern.len() / 8);
                 vm.fail(text)
             }
-            Fault::Limit => Stop::Limit,
+            Error::Limit => Stop::Limit,
         })
     }
 
     fn matches(&mut self, mut at: usize, mut part: usize) -> Match {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            return Err(Fault::Pattern("pattern too complex"));
+            return Err(Error::Pattern("pattern too complex"));
         }
         let outcome = loop {
             self.pay()?;
@@ -77,7 +77,7 @@ impl<'a> Matcher<'a> {
                 (b'%', Some(b'f')) => {
                     let set = part + 2;
                     if self.pattern.get(set) != Some(&b'[') {
-                        return Err(Fault::Pattern("missing '[' after '%f' in pattern"));
+                        return Err(Error::Pattern("missing '[' after '%f' in pattern"));
                     }
                     let end = self.class_end(set)?;
                     self.pay_class(2 * (end - set))?;
@@ -118,15 +118,15 @@ impl<'a> Matcher<'a> {
         Ok(outcome)
     }
 
-    fn pay(&mut self) -> Result<(), Fault> {
-        self.left = self.left.checked_sub(1).ok_or(Fault::Limit)?;
+    fn pay(&mut self) -> Result<(), Error> {
+        self.left = self.left.checked_sub(1).ok_or(Error::Limit)?;
         Ok(())
     }
 
     /// Pays for a test against a class that has so many bytes in the pattern.
-    fn pay_class(&mut self, len: usize) -> Result<(), Fault> {
+    fn pay_class(&mut self, len: usize) -> Result<(), Error> {
         let steps = if self.is_legacy { 0 } else { len as u64 / 8 };
-        self.left = self.left.checked_sub(steps).ok_or(Fault::Limit)?;
+        self.left = self.left.checked_sub(steps).ok_or(Error::Limit)?;
         Ok(())
     }
 
@@ -164,7 +164,7 @@ impl<'a> Matcher<'a> {
 
     fn open(&mut self, at: usize, part: usize, capture: Capture) -> Match {
         if self.captures.len() >= CAPTURES_MAX {
-            return Err(Fault::Pattern("too many captures"));
+            return Err(Error::Pattern("too many captures"));
         }
         self.captures.push(capture);
         let end = self.matches(at, part)?;
@@ -180,7 +180,7 @@ impl<'a> Matcher<'a> {
             Capture::Open(start) => Some((place, *start)),
             _ => None,
         });
-        let (place, start) = found.ok_or(Fault::Pattern("invalid pattern capture"))?;
+        let (place, start) = found.ok_or(Error::Pattern("invalid pattern capture"))?;
         self.captures[place] = Capture::Text(start, at);
         let end = self.matches(at, part)?;
         if end.is_none() {
@@ -193,7 +193,7 @@ impl<'a> Matcher<'a> {
     fn balanced(&mut self, at: usize, part: usize) -> Match {
         let (Some(&open), Some(&close)) = (self.pattern.get(part), self.pattern.get(part + 1))
         else {
-            return Err(Fault::Pattern("unbalanced pattern"));
+            return Err(Error::Pattern("unbalanced pattern"));
         };
         if self.text.get(at) != Some(&open) {
             return Ok(None);
@@ -218,7 +218,7 @@ impl<'a> Matcher<'a> {
         let capture = usize::from(digit).checked_sub(usize::from(b'1'));
         let capture = capture.and_then(|place| self.captures.get(place));
         let Some(&Capture::Text(start, end)) = capture else {
-            return Err(Fault::Pattern("invalid capture index"));
+            return Err(Error::Pattern("invalid capture index"));
         };
         for _ in 0..(end - start) / crate::STEP_BYTES {
             self.pay()?;
@@ -228,10 +228,10 @@ impl<'a> Matcher<'a> {
     }
 
     /// Where a class of characters ends.
-    fn class_end(&self, part: usize) -> Result<usize, Fault> {
+    fn class_end(&self, part: usize) -> Result<usize, Error> {
         match self.pattern.get(part) {
             Some(b'%') if part + 1 >= self.pattern.len() => {
-                Err(Fault::Pattern("malformed pattern (ends with '%')"))
+                Err(Error::Pattern("malformed pattern (ends with '%')"))
             }
             Some(b'%') => Ok(part + 2),
             Some(b'[') => {
@@ -242,7 +242,7 @@ impl<'a> Matcher<'a> {
                     let byte = self.pattern.get(at);
                     at += if byte == Some(&b'%') { 2 } else { 1 };
                     if byte.is_none() || at > self.pattern.len() {
-                        return Err(Fault::Pattern("malformed pattern (missing ']')"));
+                        return Err(Error::Pattern("malformed pattern (missing ']')"));
                     }
                     if self.pattern.get(at) == Some(&b']') {
                         return Ok(at + 1);

@@ -20,13 +20,13 @@ const PLACES: usize = 1 << 20;
 
 /// When keys were used, counted in uses.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Uses {
+pub(super) struct AccessTimes {
     last: Vec<u32>,
     count: u32,
     draws: u64,
 }
 
-impl Uses {
+impl AccessTimes {
     /// Takes note of the keys of some calls.
     pub(super) fn note<'a>(&mut self, calls: impl Iterator<Item = Vec<&'a [u8]>>) {
         for call in calls {

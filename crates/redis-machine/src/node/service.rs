@@ -12,10 +12,10 @@ use replica::{Plan, Rule};
 use serde::{Deserialize, Serialize};
 use transport::{Bytes, NodeId, Time};
 
+use super::admin;
 use super::config::Options;
-use super::eviction::Uses;
-use super::long::LongReplies;
-use super::orders;
+use super::eviction::AccessTimes;
+use super::long_replies::LongReplies;
 use crate::{
     Calls, CallsBuilder, Command, CommandSpec, Eviction, Machine, News, Snapshot, find_command,
 };
@@ -77,7 +77,7 @@ pub(super) struct Service {
     /// The memory options of this node. They apply while it leads, unless the cluster has settings of its own.
     pub(super) memory: Cell<Memory>,
     /// The times at which keys were used, for LRU eviction.
-    uses: RefCell<Uses>,
+    uses: RefCell<AccessTimes>,
     /// Since when an `EVICT` is in the log: other commands need not evict more.
     evicting: Cell<Option<Time>>,
     /// How long one step of a node may take.
@@ -86,7 +86,7 @@ pub(super) struct Service {
     pub(super) listening: Cell<(bool, bool)>,
     /// What the wait queues need to know about this node.
     pub(super) local: Cell<LocalNode>,
-    pub(super) heard: RefCell<Heard>,
+    pub(super) heard: RefCell<Notifications>,
     /// This node, in the names of long replies.
     node: u32,
     options: Options,
@@ -97,7 +97,7 @@ pub(super) struct Service {
 
 /// The notifications of one step, for subscribers and blocked clients.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Heard {
+pub(super) struct Notifications {
     pub(super) news: Vec<News>,
     pub(super) ready: Vec<Ready>,
     /// Replies for blocked readers of this node, by their numbers.
@@ -172,7 +172,7 @@ impl Service {
         if !first.is_empty() {
             return blocking.as_ref().unwrap_or(calls).after(first);
         }
-        blocking.or_else(|| orders::meet(calls, raft)).unwrap_or_else(|| calls.clone())
+        blocking.or_else(|| admin::meet(calls, raft)).unwrap_or_else(|| calls.clone())
     }
 
     /// The calls that must stand before a request because of the memory limit, often none. `None`: all its calls are rejected.
@@ -277,7 +277,7 @@ impl replica::Machine for Service {
         if ask.is_read && !self.needs_clock(&ask.calls, ms(now)) {
             return Plan::Read;
         }
-        if let Some(plan) = orders::plan(&ask.calls, raft) {
+        if let Some(plan) = admin::plan(&ask.calls, raft) {
             return plan;
         }
         if let Some(reply) = self.answer_internal(&ask.calls) {
@@ -320,7 +320,7 @@ impl replica::Machine for Service {
     }
 
     fn refused(&self, ask: &Ask, refusal: Refusal) -> Option<Bytes> {
-        orders::refused(&ask.calls, refusal)
+        admin::refused(&ask.calls, refusal)
     }
 
     fn time(&self) -> Option<Time> {

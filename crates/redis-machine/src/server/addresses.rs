@@ -29,7 +29,7 @@ pub(super) struct Addresses {
     /// When this node said last where it is.
     announced: Option<Instant>,
     /// Members that are out of reach: how often they named another address.
-    in_vain: BTreeMap<NodeId, u32>,
+    failed_attempts: BTreeMap<NodeId, u32>,
     /// Members that were found elsewhere: where they were said to be, and where they are.
     moved: BTreeMap<NodeId, (Member, Member)>,
 }
@@ -42,12 +42,14 @@ enum Step {
 }
 
 /// The step when a member names another address than the known one. `link`: the address that is dialled, and whether it is reached there.
-fn step(known: &Member, told: &Member, link: (SocketAddr, bool), in_vain: u32) -> Step {
+fn step(known: &Member, told: &Member, link: (SocketAddr, bool), failed_attempts: u32) -> Step {
     match link {
         (address, true) if address == told.peer_address => Step::Adopt,
         (_, true) => Step::Wait,
         // A link that broke is back within a second. Later turns are longer, as they are written to the log.
-        _ if in_vain == 0 || !in_vain.is_power_of_two() && !in_vain.is_multiple_of(TURN_MAX) => {
+        _ if failed_attempts == 0
+            || !failed_attempts.is_power_of_two() && !failed_attempts.is_multiple_of(TURN_MAX) =>
+        {
             Step::Wait
         }
         (address, false) if address == told.peer_address => Step::Try(known.peer_address),
@@ -97,7 +99,7 @@ impl Addresses {
     ) {
         let known = members.iter().position(|member| member.id == told.id);
         let Some(at) = known.filter(|&at| members[at] != told) else {
-            self.in_vain.remove(&told.id);
+            self.failed_attempts.remove(&told.id);
             return;
         };
         // The next announcement finds a busy node free again.
@@ -105,8 +107,8 @@ impl Addresses {
         let link = status.links.iter().find(|link| link.peer == told.id);
         let link = link.map(|link| (link.address, link.down.is_none()));
         let known = members[at];
-        let in_vain = self.in_vain.entry(told.id).or_default();
-        match step(&known, &told, link.unwrap_or((known.peer_address, false)), *in_vain) {
+        let failed_attempts = self.failed_attempts.entry(told.id).or_default();
+        match step(&known, &told, link.unwrap_or((known.peer_address, false)), *failed_attempts) {
             Step::Wait => {}
             Step::Try(address) => runtime.connect(told.id, address),
             Step::Adopt => {
@@ -117,7 +119,7 @@ impl Addresses {
             }
         }
         let is_up = link.is_some_and(|(_, is_up)| is_up);
-        *in_vain = if is_up { 0 } else { *in_vain + 1 };
+        *failed_attempts = if is_up { 0 } else { *failed_attempts + 1 };
     }
 
     /// Where a member is that the log or a list places there.
@@ -141,17 +143,19 @@ mod tests {
         };
         let (known, told) = (member(1), member(2));
         let (old, new) = (known.peer_address, told.peer_address);
-        let step = |address, is_up, in_vain| step(&known, &told, (address, is_up), in_vain);
+        let step = |address, is_up, failed_attempts| {
+            step(&known, &told, (address, is_up), failed_attempts)
+        };
         assert_eq!(step(old, true, 9), Step::Wait);
         assert_eq!(step(new, true, 0), Step::Adopt);
         assert_eq!(step(old, false, 0), Step::Wait, "a link that broke comes back");
         let mut address = old;
         let mut turns = Vec::new();
-        for in_vain in 0..100 {
-            if let Step::Try(next) = step(address, false, in_vain) {
+        for failed_attempts in 0..100 {
+            if let Step::Try(next) = step(address, false, failed_attempts) {
                 assert_ne!(next, address);
                 address = next;
-                turns.push(in_vain);
+                turns.push(failed_attempts);
             }
         }
         assert_eq!(turns, [1, 2, 4, 8, 16, 32, 64, 96]);

@@ -11,7 +11,7 @@ use crate::{Access, CommandSpec, Replies};
 
 /// The commands by their names.
 #[derive(Debug, Default)]
-pub(super) struct Tallies(BTreeMap<&'static str, Tally>);
+pub(super) struct CommandStats(BTreeMap<&'static str, Tally>);
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Tally {
@@ -22,7 +22,7 @@ struct Tally {
     times: Histogram,
 }
 
-impl Tallies {
+impl CommandStats {
     /// So many commands of one name have come.
     pub(super) fn count(&mut self, command: &'static str, calls: u64) {
         if calls > 0 {

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use super::arguments::wrong_number;
 use super::channels;
-use super::connection::{Connection, Next, Question, Stage};
+use super::connection::{Connection, Next, Pending, Stage};
 use super::shared::Shared;
 use super::subcommands;
 use super::subscriptions::Kind;
@@ -40,7 +40,9 @@ impl Shared {
             self.warn_of_http(connection);
             return Some(Next::Close);
         }
-        if !connection.is_known && !matches!(&name[..], b"AUTH" | b"HELLO" | b"QUIT" | b"RESET") {
+        if !connection.is_authenticated
+            && !matches!(&name[..], b"AUTH" | b"HELLO" | b"QUIT" | b"RESET")
+        {
             connection.replies().error("NOAUTH Authentication required.");
             return None;
         }
@@ -61,8 +63,8 @@ impl Shared {
             );
             return connection.fail(&text);
         }
-        if connection.is_astray && spec.access() != Access::Connection {
-            return connection.fail(ASTRAY);
+        if connection.has_wrong_database && spec.access() != Access::Connection {
+            return connection.fail(WRONG_DATABASE);
         }
         if connection.transaction.is_some()
             && !matches!(&name[..], b"EXEC" | b"DISCARD" | b"QUIT" | b"RESET")
@@ -70,7 +72,7 @@ impl Shared {
             return self.queue(call, spec, connection);
         }
         if let Some(calls) = cluster::order(call) {
-            connection.stage = Stage::Waiting(Question::Calls(1, Vec::new()));
+            connection.stage = Stage::Waiting(Pending::Calls(1, Vec::new()));
             return Some(Next::Ask { calls, is_read: false });
         }
         if let Some((kind, begins)) = Kind::of(&name) {
@@ -100,7 +102,7 @@ impl Shared {
             b"CONFIG" => return self.config(call, connection),
             b"SLOWLOG" => self.slow.slowlog(call, &mut connection.replies()),
             b"LATENCY" if call[1].eq_ignore_ascii_case(b"HISTOGRAM") => {
-                self.tallies.histograms(&call[2..], &mut connection.replies());
+                self.command_stats.histograms(&call[2..], &mut connection.replies());
             }
             b"LATENCY" => self.slow.latency(call, &mut connection.replies()),
             b"BACKUP" => backup::backup(call, &self.runtime, connection),
@@ -179,7 +181,7 @@ impl Shared {
             self.tell_interest();
             return None;
         }
-        connection.stage = Stage::Waiting(Question::Subscribe(kind, channels::names(call)));
+        connection.stage = Stage::Waiting(Pending::Subscribe(kind, channels::names(call)));
         Some(Next::Ask { calls: Calls::new([&["POSITION"][..]]), is_read: true })
     }
 
@@ -193,7 +195,7 @@ impl Shared {
     }
 }
 
-const ASTRAY: &str = "ERR there is one database, and the last SELECT asked for another: this command was not executed. SELECT 0 comes \
+const WRONG_DATABASE: &str = "ERR there is one database, and the last SELECT asked for another: this command was not executed. SELECT 0 comes \
                       first";
 
 /// Redis shows the beginning of the arguments.

@@ -43,14 +43,14 @@ pub(super) struct Connection {
     written: usize,
     pub(super) stage: Stage,
     pub(super) protocol: u8,
-    pub(super) is_known: bool,
+    pub(super) is_authenticated: bool,
     /// Its client has asked for a database that does not exist. No command reaches the keys until it asks for database 0.
-    pub(super) is_astray: bool,
+    pub(super) has_wrong_database: bool,
     /// Its next command is held: see `pause`.
     pub(super) is_held: bool,
     /// It has changed a subscription, and neither sends nor takes commands until the other nodes count that.
     pub(super) awaits_report: bool,
-    pub(super) voice: Voice,
+    pub(super) reply_mode: ReplyMode,
     /// Pushes of the present command, which its client gets although it wants no reply.
     pushes: Vec<u8>,
     pub(super) name: Vec<u8>,
@@ -60,7 +60,7 @@ pub(super) struct Connection {
     /// The calls at the node, for `SLOWLOG`.
     pub(super) asked: Option<Calls>,
     /// The rest of a pipeline that did not fit into its entry of the log.
-    pub(super) postponed: Option<(Calls, Question)>,
+    pub(super) postponed: Option<(Calls, Pending)>,
     pub(super) subscriptions: Subscriptions,
     pub(super) transaction: Option<Transaction>,
     /// Watched keys and their revisions.
@@ -73,7 +73,7 @@ pub(super) struct Connection {
 #[derive(Debug)]
 pub(super) enum Stage {
     Ready,
-    Waiting(Question),
+    Waiting(Pending),
     Closing,
     /// An error is the last reply. Some bytes may still arrive: a socket that closes with unread bytes takes the error back
     /// (RFC 1122, section 4.2.2.13).
@@ -88,7 +88,7 @@ pub(super) enum Stage {
 
 /// Which replies a client wants, as it says with `CLIENT REPLY`.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(super) enum Voice {
+pub(super) enum ReplyMode {
     #[default]
     All,
     None,
@@ -115,7 +115,7 @@ impl Stage {
 
 /// What the connection's open request expects from the node.
 #[derive(Debug)]
-pub(super) enum Question {
+pub(super) enum Pending {
     /// Calls with so many replies, and what this node adds to them.
     Calls(usize, Vec<Addition>),
     /// The calls of a transaction.
@@ -128,7 +128,7 @@ pub(super) enum Question {
     Pop(Pop),
 }
 
-impl Question {
+impl Pending {
     pub(super) const fn replies(&self) -> usize {
         match self {
             Self::Calls(count, _) => *count,
@@ -197,7 +197,7 @@ pub(super) enum Next {
 }
 
 impl Connection {
-    pub(super) fn new(stream: Stream, id: u64, is_known: bool) -> Self {
+    pub(super) fn new(stream: Stream, id: u64, is_authenticated: bool) -> Self {
         let now = Instant::now();
         Self {
             stream,
@@ -208,11 +208,11 @@ impl Connection {
             written: 0,
             stage: Stage::Ready,
             protocol: 2,
-            is_known,
-            is_astray: false,
+            is_authenticated,
+            has_wrong_database: false,
             is_held: false,
             awaits_report: false,
-            voice: Voice::default(),
+            reply_mode: ReplyMode::default(),
             pushes: Vec::new(),
             name: Vec::new(),
             library: [Vec::new(), Vec::new()],
@@ -233,9 +233,9 @@ impl Connection {
 
     /// Writes what `CLIENT REPLY` does not suppress.
     pub(super) const fn pushes(&mut self) -> Replies<'_> {
-        match self.voice {
-            Voice::None | Voice::Skip => Replies::new(&mut self.pushes, self.protocol),
-            Voice::All | Voice::SkipNext => self.replies(),
+        match self.reply_mode {
+            ReplyMode::None | ReplyMode::Skip => Replies::new(&mut self.pushes, self.protocol),
+            ReplyMode::All | ReplyMode::SkipNext => self.replies(),
         }
     }
 
@@ -260,16 +260,16 @@ impl Connection {
     pub(super) fn begin_command(&mut self, name: &'static str, request_bytes: usize) {
         self.activity.command = name;
         self.activity.request_bytes = request_bytes;
-        self.voice = match self.voice {
-            Voice::SkipNext => Voice::Skip,
-            Voice::Skip => Voice::All,
+        self.reply_mode = match self.reply_mode {
+            ReplyMode::SkipNext => ReplyMode::Skip,
+            ReplyMode::Skip => ReplyMode::All,
             other => other,
         };
     }
 
     /// Drops a reply that begins here, if its client does not want it.
-    pub(super) fn hush(&mut self, begin: usize) {
-        if matches!(self.voice, Voice::None | Voice::Skip) {
+    pub(super) fn suppress_reply(&mut self, begin: usize) {
+        if matches!(self.reply_mode, ReplyMode::None | ReplyMode::Skip) {
             self.output.truncate(begin);
         }
         if !self.pushes.is_empty() {
@@ -285,7 +285,7 @@ impl Connection {
             for _ in 0..question.replies() {
                 self.replies().error(text);
             }
-            self.hush(begin);
+            self.suppress_reply(begin);
         }
     }
 
@@ -364,7 +364,7 @@ impl Connection {
 
     /// Whether its client waits for an element.
     pub(super) const fn is_waiting(&self) -> bool {
-        matches!(self.stage, Stage::Waiting(Question::Pop(_)))
+        matches!(self.stage, Stage::Waiting(Pending::Pop(_)))
     }
 
     /// Its place in the table.

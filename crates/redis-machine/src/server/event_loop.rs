@@ -24,8 +24,8 @@ use super::counters::Failure;
 use super::mailbox::Mailbox;
 use super::shared::{Settings, Shared};
 use crate::{Calls, Event, Node, Request};
-use long_replies::Parts;
-use startup::Early;
+use long_replies::PartialReplies;
+use startup::StartupQueue;
 
 pub(super) const WAKER: Token = Token(0);
 const LISTENER: Token = Token(1);
@@ -40,7 +40,7 @@ const EARLY_PAUSE: Duration = Duration::from_millis(10);
 
 const TLS_ONLY: &[u8] = b"-ERR This port takes connections with TLS only\r\n";
 
-pub(super) struct Front {
+pub(super) struct EventLoop {
     poll: Poll,
     listener: mio::net::TcpListener,
     connections: Vec<Option<Connection>>,
@@ -49,16 +49,16 @@ pub(super) struct Front {
     /// Clients wait for a place, because no file descriptor was left.
     is_queue_open: bool,
     scratch: Vec<u8>,
-    early: Early,
-    parts: Parts,
+    early: StartupQueue,
+    parts: PartialReplies,
     /// Connections that another one has changed.
-    stirred: Vec<usize>,
+    woken: Vec<usize>,
     /// Requests that end waits, while the node is too busy to take them. One for each connection, and one for its end.
     unsent: VecDeque<Request>,
     shared: Shared,
 }
 
-impl Front {
+impl EventLoop {
     pub(super) fn new(
         poll: Poll,
         listener: TcpListener,
@@ -80,9 +80,9 @@ impl Front {
             accepted: 0,
             is_queue_open: false,
             scratch: vec![0; 1 << 16],
-            early: Early::new(),
-            parts: Parts::default(),
-            stirred: Vec::new(),
+            early: StartupQueue::new(),
+            parts: PartialReplies::default(),
+            woken: Vec::new(),
             unsent: VecDeque::new(),
             shared: Shared::new(mailbox, runtime, settings, address),
         })
@@ -125,12 +125,12 @@ impl Front {
             }
             self.watch_time();
             self.report_commands();
-            while let Some(at) = self.stirred.pop() {
+            while let Some(at) = self.woken.pop() {
                 self.advance(at);
             }
             self.report_subscribers();
         }
-        self.take_leave();
+        self.shut_down();
     }
 
     /// How long nothing happens by itself. `None`: for ever.
@@ -164,7 +164,7 @@ impl Front {
     /// Graceful shutdown: waits for the responses to open requests, and submits no others. A client
     /// retries a request whose connection closes without a reply, so such a request must not have
     /// been executed.
-    fn take_leave(&mut self) {
+    fn shut_down(&mut self) {
         let begin = Instant::now();
         for at in 0..self.connections.len() {
             self.end_wait(at, Pop::Stopping);
@@ -193,7 +193,7 @@ impl Front {
                 break;
             }
         }
-        let text = cluster::last_words(&self.shared);
+        let text = cluster::shutdown_error(&self.shared);
         for connection in self.connections.iter_mut().flatten() {
             if connection.is_asking() {
                 connection.refuse(&text);
@@ -252,8 +252,8 @@ impl Front {
             self.shared.accepted += 1;
             self.shared.mailbox.counts.clients.fetch_add(1, Ordering::Relaxed);
             let id = self.accepted << PLACE_BITS | at as u64;
-            let is_known = self.shared.settings.password.is_none();
-            self.connections[at] = Some(Connection::new(stream, id, is_known));
+            let is_authenticated = self.shared.settings.password.is_none();
+            self.connections[at] = Some(Connection::new(stream, id, is_authenticated));
         }
     }
 
@@ -301,7 +301,7 @@ impl Front {
                     let call: Vec<&[u8]> = call.iter().map(Vec::as_slice).collect();
                     self.survey(at, &call);
                     if let Some(Some(connection)) = self.connections.get_mut(at) {
-                        connection.hush(begin);
+                        connection.suppress_reply(begin);
                     }
                 }
                 Next::Ask { calls, is_read } => self.ask(at, calls, is_read),
@@ -327,14 +327,14 @@ impl Front {
     fn clients(&mut self) -> Clients<'_> {
         Clients {
             connections: &mut self.connections,
-            stirred: &mut self.stirred,
+            woken: &mut self.woken,
             shared: &mut self.shared,
         }
     }
 
     fn close(&mut self, at: usize) {
         if let Some(mut connection) = self.connections[at].take() {
-            self.part_from(&connection);
+            self.abandon_wait(&connection);
             self.shared.monitor.forget(&connection);
             if !connection.subscriptions.is_empty() {
                 self.shared.channels.forget(&mut connection);
@@ -380,7 +380,7 @@ impl Front {
     fn end_with(&mut self, at: usize, text: &str) {
         if let Some(Some(connection)) = self.connections.get_mut(at) {
             connection.refuse(text);
-            self.stirred.push(at);
+            self.woken.push(at);
         }
     }
 

@@ -11,12 +11,12 @@ const ROUND_MIN: Duration = Duration::from_millis(500);
 
 /// How many announcements each member has missed. They are counted by this node's own, so that its long steps blame nobody.
 #[derive(Debug, Default)]
-pub(super) struct Silence {
+pub(super) struct Liveness {
     missed: BTreeMap<NodeId, u32>,
     last_round: Option<Instant>,
 }
 
-impl Silence {
+impl Liveness {
     pub(super) fn hear(&mut self, member: NodeId) {
         self.missed.insert(member, 0);
     }
@@ -40,15 +40,15 @@ mod tests {
 
     #[test]
     fn a_member_is_silent_after_five_missed_rounds_but_not_after_a_long_step_of_this_node() {
-        let (mut silence, member, begin) = (Silence::default(), NodeId(2), Instant::now());
-        silence.hear(member);
-        (0..10).for_each(|_| silence.count_round(begin));
+        let (mut liveness, member, begin) = (Liveness::default(), NodeId(2), Instant::now());
+        liveness.hear(member);
+        (0..10).for_each(|_| liveness.count_round(begin));
         for second in 1..=5 {
-            assert!(!silence.is_silent(member));
-            silence.count_round(begin + Duration::from_secs(second));
+            assert!(!liveness.is_silent(member));
+            liveness.count_round(begin + Duration::from_secs(second));
         }
-        assert!(silence.is_silent(member) && !silence.is_silent(NodeId(3)));
-        silence.hear(member);
-        assert!(!silence.is_silent(member));
+        assert!(liveness.is_silent(member) && !liveness.is_silent(NodeId(3)));
+        liveness.hear(member);
+        assert!(!liveness.is_silent(member));
     }
 }

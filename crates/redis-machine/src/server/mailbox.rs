@@ -29,12 +29,12 @@ pub(super) struct Mailbox {
 }
 
 /// The node's side of the mailbox: it hands over the events of a round together.
-pub(super) struct Postman {
+pub(super) struct MailboxWriter {
     pub(super) mailbox: Arc<Mailbox>,
     pub(super) events: Vec<Event>,
 }
 
-impl Handler<Event> for Postman {
+impl Handler<Event> for MailboxWriter {
     fn event(&mut self, event: Event) {
         match event {
             Event::Leader { leader } => {
@@ -67,7 +67,7 @@ impl Handler<Event> for Postman {
     }
 }
 
-impl Drop for Postman {
+impl Drop for MailboxWriter {
     /// The node has ended.
     fn drop(&mut self) {
         self.mailbox.close();

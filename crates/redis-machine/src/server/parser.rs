@@ -34,7 +34,11 @@ impl Parser {
     /// # Errors
     ///
     /// The text of the error reply. The connection must end after it.
-    pub(super) fn is_whole(&mut self, input: &[u8], is_known: bool) -> Result<bool, String> {
+    pub(super) fn is_whole(
+        &mut self,
+        input: &[u8],
+        is_authenticated: bool,
+    ) -> Result<bool, String> {
         if self.missing.is_none() {
             if input.starts_with(TLS) {
                 return Err("ERR Protocol error: this port does not speak TLS".into());
@@ -48,13 +52,13 @@ impl Parser {
             if count > ARGUMENTS_MAX as i64 {
                 return Err("ERR Protocol error: invalid multibulk length".into());
             }
-            if !is_known && count > STRANGER_ARGUMENTS_MAX as i64 {
+            if !is_authenticated && count > STRANGER_ARGUMENTS_MAX as i64 {
                 return Err("ERR Protocol error: unauthenticated multibulk length".into());
             }
             self.missing = Some(usize::try_from(count).unwrap_or(0));
         }
         while self.missing.is_some_and(|missing| missing > 0) {
-            if !self.argument(input, is_known)? {
+            if !self.argument(input, is_authenticated)? {
                 return Ok(false);
             }
         }
@@ -77,7 +81,7 @@ impl Parser {
         std::mem::take(&mut self.at)
     }
 
-    fn argument(&mut self, input: &[u8], is_known: bool) -> Result<bool, String> {
+    fn argument(&mut self, input: &[u8], is_authenticated: bool) -> Result<bool, String> {
         let start = self.at;
         match input.get(start) {
             None => return Ok(false),
@@ -95,7 +99,7 @@ impl Parser {
             let text = "ERR Protocol error: invalid bulk length, a value has at most";
             return Err(format!("{text} {VALUE_BYTES_MAX} bytes"));
         }
-        if !is_known && len > STRANGER_BYTES_MAX {
+        if !is_authenticated && len > STRANGER_BYTES_MAX {
             return Err("ERR Protocol error: unauthenticated bulk length".into());
         }
         let end = self.at + len;

@@ -25,7 +25,8 @@ impl Shared {
     /// Whether this command of a connection is held.
     pub(super) fn is_paused(&self, call: &[&[u8]], connection: &Connection) -> bool {
         let is_named = |name: &&[u8]| INSPECTING.iter().any(|it| it.eq_ignore_ascii_case(name));
-        if call.first().is_some_and(is_named) && connection.is_known && self.is_node_busy() {
+        if call.first().is_some_and(is_named) && connection.is_authenticated && self.is_node_busy()
+        {
             return true;
         }
         let Some(pause) = &self.pause else {

@@ -9,7 +9,7 @@ use std::time::Instant;
 use redis_commands::internal::{POSTPONED, first_len};
 
 use super::commands::blocking;
-use super::connection::{Addition, Connection, Next, Part, Question, Stage, Voice};
+use super::connection::{Addition, Connection, Next, Part, Pending, ReplyMode, Stage};
 use super::shared::Shared;
 use super::subcommands;
 use crate::{Access, Calls, CallsBuilder, CommandSpec, find_command};
@@ -48,10 +48,10 @@ impl Shared {
             && batch.len() < CALLS_MAX
             && batch.bytes_len() < CALLS_BYTES_MAX
             // The reply to a single command is not wanted.
-            && (batch.is_empty() || connection.voice != Voice::Skip)
+            && (batch.is_empty() || connection.reply_mode != ReplyMode::Skip)
         {
             let input = &connection.input[used..];
-            match connection.parser.is_whole(input, connection.is_known) {
+            match connection.parser.is_whole(input, connection.is_authenticated) {
                 Ok(true) => {}
                 Ok(false) => break,
                 Err(_) if !batch.is_empty() => break,
@@ -83,14 +83,14 @@ impl Shared {
                 let begin = connection.output.len();
                 let next = self.answer_here(&call, connection);
                 let time = connection.activity.last.elapsed();
-                if connection.is_known && self.slow.wants(time) {
+                if connection.is_authenticated && self.slow.wants(time) {
                     self.slow.note(&call, time, connection);
                 }
                 if let Some(spec) = name {
                     let is_error = connection.output.get(begin) == Some(&b'-');
-                    self.tallies.answer_here(spec, is_error);
+                    self.command_stats.answer_here(spec, is_error);
                 }
-                connection.hush(begin);
+                connection.suppress_reply(begin);
                 if let Some(next) = next {
                     connection.input.drain(..used);
                     return next;
@@ -111,7 +111,7 @@ impl Shared {
                 additions.push(Addition { place: batch.len(), part: Part::Receivers(receivers) });
             }
             if name != run.0 {
-                self.tallies.count(run.0, run.1);
+                self.command_stats.count(run.0, run.1);
                 run = (name, 0);
             }
             run.1 += 1;
@@ -124,8 +124,8 @@ impl Shared {
         if batch.is_empty() {
             return Next::Rest;
         }
-        self.tallies.count(run.0, run.1);
-        connection.stage = Stage::Waiting(Question::Calls(batch.len(), additions));
+        self.command_stats.count(run.0, run.1);
+        connection.stage = Stage::Waiting(Pending::Calls(batch.len(), additions));
         let calls = batch.finish(connection.protocol);
         Next::Ask { calls, is_read }
     }
@@ -135,12 +135,12 @@ impl Connection {
     /// Keeps the calls that the machine has postponed. Returns the rest of the question, with its replies.
     pub(super) fn postpone<'a>(
         &mut self,
-        question: Question,
+        question: Pending,
         asked: Option<&Calls>,
         replies: &'a [u8],
-    ) -> (Question, &'a [u8]) {
+    ) -> (Pending, &'a [u8]) {
         let (len, mut additions, asked) = match (question, asked) {
-            (Question::Calls(len, additions), Some(asked)) if replies.ends_with(POSTPONED) => {
+            (Pending::Calls(len, additions), Some(asked)) if replies.ends_with(POSTPONED) => {
                 (len, additions, asked)
             }
             (question, _) => return (question, replies),
@@ -157,10 +157,10 @@ impl Connection {
             let mut later =
                 additions.split_off(additions.partition_point(|it| it.place < executed));
             later.iter_mut().for_each(|addition| addition.place -= executed);
-            let question = Question::Calls(len - executed, later);
+            let question = Pending::Calls(len - executed, later);
             self.postponed = Some((rest.finish(asked.protocol()), question));
         }
-        (Question::Calls(executed, additions), &replies[..end])
+        (Pending::Calls(executed, additions), &replies[..end])
     }
 }
 
@@ -168,8 +168,8 @@ impl Connection {
 fn access(call: &[&[u8]], connection: &Connection) -> Option<(&'static str, Access)> {
     let name = call.first()?;
     if connection.transaction.is_some()
-        || !connection.is_known
-        || connection.is_astray
+        || !connection.is_authenticated
+        || connection.has_wrong_database
         || connection.only_listens()
     {
         return None;

@@ -12,12 +12,12 @@ use transport::NodeId;
 
 use super::addresses::Addresses;
 use super::channels::Channels;
-use super::command_stats::Tallies;
+use super::command_stats::CommandStats;
 use super::counters::Rate;
-use super::liveness::Silence;
+use super::liveness::Liveness;
 use super::mailbox::Mailbox;
 use super::monitor::Monitor;
-use super::slowlog::Slow;
+use super::slowlog::SlowLog;
 use super::warning::Warning;
 use crate::node::Totals;
 use crate::{Member, Node};
@@ -52,15 +52,15 @@ pub(super) struct Shared {
     /// How many clients have connected.
     pub(super) accepted: u64,
     pub(super) rate: Rate,
-    pub(super) tallies: Tallies,
-    pub(super) slow: Slow,
+    pub(super) command_stats: CommandStats,
+    pub(super) slow: SlowLog,
     /// The clients that were turned away before `CONFIG RESETSTAT`.
     pub(super) refused_before: u64,
     /// The node's totals at that moment.
     pub(super) totals_before: Totals,
     pub(super) channels: Channels,
     pub(super) addresses: Addresses,
-    pub(super) silence: Silence,
+    pub(super) liveness: Liveness,
     /// What the node collects for subscribers: messages, and events of keys.
     interest: (bool, bool),
     pub(super) pause: Option<Pause>,
@@ -102,12 +102,12 @@ impl Shared {
             ids: Vec::new(),
             commands: 0,
             rate: Rate::new(),
-            tallies: Tallies::default(),
-            slow: Slow::default(),
+            command_stats: CommandStats::default(),
+            slow: SlowLog::default(),
             refused_before: 0,
             totals_before: Totals::default(),
             addresses: Addresses::default(),
-            silence: Silence::default(),
+            liveness: Liveness::default(),
             interest: (false, false),
             pause: None,
             busy_until: Cell::new(None),
@@ -147,7 +147,7 @@ impl Shared {
     pub(super) fn reset_counts(&mut self) {
         (self.accepted, self.commands) = (0, 0);
         self.rate = Rate::new();
-        self.tallies = Tallies::default();
+        self.command_stats = CommandStats::default();
         self.totals_before = self.runtime.inspect(|node| node.totals().clone()).unwrap_or_default();
         self.refused_before = self.mailbox.counts.clients_refused.load(Ordering::Relaxed);
     }

@@ -21,7 +21,7 @@ const MOMENTS_MAX: usize = 160;
 const EVENT: &str = "command";
 
 #[derive(Debug)]
-pub(super) struct Slow {
+pub(super) struct SlowLog {
     /// `slowlog-log-slower-than`, in microseconds. Negative: no command is kept.
     pub(super) slower_than_us: i64,
     /// `slowlog-max-len`.
@@ -46,7 +46,7 @@ struct Entry {
     name: Vec<u8>,
 }
 
-impl Default for Slow {
+impl Default for SlowLog {
     fn default() -> Self {
         Self {
             slower_than_us: 10_000,
@@ -64,7 +64,7 @@ fn now_s() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
 }
 
-impl Slow {
+impl SlowLog {
     /// Whether a command that took so long belongs here.
     pub(super) const fn wants(&self, time: Duration) -> bool {
         let is_slow = self.slower_than_us >= 0 && time.as_micros() as i64 >= self.slower_than_us;
@@ -141,7 +141,7 @@ impl Slow {
 
     /// `LATENCY` but for `HISTOGRAM`.
     pub(super) fn latency(&mut self, call: &[&[u8]], replies: &mut Replies<'_>) {
-        let is_known = call.get(2).is_some_and(|event| *event == EVENT.as_bytes());
+        let is_authenticated = call.get(2).is_some_and(|event| *event == EVENT.as_bytes());
         match &call[1].to_ascii_uppercase()[..] {
             b"LATEST" => {
                 replies.array(self.moments.len().min(1));
@@ -154,8 +154,8 @@ impl Slow {
                 }
             }
             b"HISTORY" => {
-                replies.array(if is_known { self.moments.len() } else { 0 });
-                for &(second, time_ms) in self.moments.iter().filter(|_| is_known) {
+                replies.array(if is_authenticated { self.moments.len() } else { 0 });
+                for &(second, time_ms) in self.moments.iter().filter(|_| is_authenticated) {
                     replies.array(2);
                     for number in [second, time_ms] {
                         replies.integer(number as i64);
@@ -170,7 +170,7 @@ impl Slow {
                 }
                 replies.integer(count as i64);
             }
-            b"GRAPH" if is_known && !self.moments.is_empty() => {
+            b"GRAPH" if is_authenticated && !self.moments.is_empty() => {
                 replies.bulk(self.graph().as_bytes())
             }
             b"GRAPH" => {

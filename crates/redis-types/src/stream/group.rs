@@ -156,7 +156,7 @@ impl Group {
     }
 
     /// Creates a consumer or updates its `seen_ms`. Returns its number, and whether it is new.
-    pub fn meet(&mut self, name: &[u8], seen_ms: u64) -> (u64, bool) {
+    pub fn touch_consumer(&mut self, name: &[u8], seen_ms: u64) -> (u64, bool) {
         match self.find(name) {
             Ok(place) => {
                 let number =
@@ -175,7 +175,7 @@ impl Group {
 
     /// Removes a consumer with its pending entries, and returns their count, or `None` if it does
     /// not exist.
-    pub fn part_from(&mut self, name: &[u8]) -> Option<usize> {
+    pub fn remove_consumer(&mut self, name: &[u8]) -> Option<usize> {
         let place = self.find(name).ok()?;
         let number = read_consumer(self.consumers.get(place)?).number;
         self.consumers.remove(place);
@@ -298,11 +298,11 @@ mod tests {
                         let left = expected.len();
                         expected.retain(|_, owner| *owner != name);
                         let removed = known.then_some(left - expected.len());
-                        assert_eq!(group.part_from(&name), removed);
+                        assert_eq!(group.remove_consumer(&name), removed);
                     }
                     1 | 2 => assert_eq!(group.acknowledge(id), expected.remove(&id).is_some()),
                     _ => {
-                        let consumer = group.meet(&name, 5).0;
+                        let consumer = group.touch_consumer(&name, 5).0;
                         group.deliver(Pending { id, consumer, delivered_ms: 1, deliveries: 1 });
                         expected.insert(id, name);
                     }

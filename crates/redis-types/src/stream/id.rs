@@ -1,9 +1,9 @@
 //! Stream entry IDs: a time in milliseconds and a sequence number.
 
-use crate::Fault;
+use crate::Error;
 
 /// The error for a malformed ID.
-pub const INVALID: Fault = "ERR Invalid stream ID specified as stream command argument";
+pub const INVALID: Error = "ERR Invalid stream ID specified as stream command argument";
 
 /// The ID of a stream entry.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
@@ -39,7 +39,7 @@ impl Id {
     }
 
     /// Parses `ms-number`, or `ms` alone with `number` as its sequence number.
-    pub fn parse(text: &[u8], number: u64) -> Result<Self, Fault> {
+    pub fn parse(text: &[u8], number: u64) -> Result<Self, Error> {
         let mut parts = text.splitn(2, |&byte| byte == b'-');
         let ms = parts.next().and_then(digits).ok_or(INVALID)?;
         let number = parts.next().map_or(Some(number), digits).ok_or(INVALID)?;
@@ -47,7 +47,7 @@ impl Id {
     }
 
     /// Parses the start of a range: an ID, `-`, `+`, or the exclusive `(id`.
-    pub fn first(text: &[u8]) -> Result<Self, Fault> {
+    pub fn first(text: &[u8]) -> Result<Self, Error> {
         match Self::edge(text, 0)? {
             (id, false) => Ok(id),
             (id, true) => id.next().ok_or("ERR invalid start ID for the interval"),
@@ -55,14 +55,14 @@ impl Id {
     }
 
     /// Parses the end of a range: an ID, `-`, `+`, or the exclusive `(id`.
-    pub fn last(text: &[u8]) -> Result<Self, Fault> {
+    pub fn last(text: &[u8]) -> Result<Self, Error> {
         match Self::edge(text, u64::MAX)? {
             (id, false) => Ok(id),
             (id, true) => id.previous().ok_or("ERR invalid end ID for the interval"),
         }
     }
 
-    fn edge(text: &[u8], number: u64) -> Result<(Self, bool), Fault> {
+    fn edge(text: &[u8], number: u64) -> Result<(Self, bool), Error> {
         match text {
             b"-" => Ok((Self::MIN, false)),
             b"+" => Ok((Self::MAX, false)),

@@ -23,7 +23,7 @@ const EVICTED_MAX: usize = 100_000;
 
 /// The state of eviction within one entry.
 #[derive(Debug, Default)]
-pub(in crate::machine) struct Room<'a> {
+pub(in crate::machine) struct Evictor<'a> {
     /// The least recently used one last.
     candidates: Vec<&'a [u8]>,
     /// The last entry that the leader had applied when it chose them.
@@ -32,7 +32,7 @@ pub(in crate::machine) struct Room<'a> {
     evicted: usize,
 }
 
-impl<'a> Room<'a> {
+impl<'a> Evictor<'a> {
     /// Takes the arguments of `CANDIDATES`.
     pub(in crate::machine) fn offer(&mut self, arguments: &[&'a [u8]]) {
         if let [index, backlog, keys @ ..] = arguments {
@@ -45,7 +45,7 @@ impl<'a> Room<'a> {
 
 impl Keyspace {
     /// Evicts keys while the weight exceeds the limit. `false`: memory is full.
-    pub(in crate::machine) fn make_room(&mut self, room: &mut Room<'_>) -> bool {
+    pub(in crate::machine) fn make_room(&mut self, room: &mut Evictor<'_>) -> bool {
         let limit = self.settings.memory_in_force();
         while limit.bytes_max > 0 && self.weight_bytes > limit.bytes_max {
             if room.evicted == EVICTED_MAX {
@@ -118,7 +118,7 @@ impl Keyspace {
         found.take(count).filter_map(|(_, key)| self.buckets[bucket(key)].get(key)).collect()
     }
 
-    fn next_candidate<'a>(&self, policy: Eviction, room: &mut Room<'a>) -> Option<&'a [u8]> {
+    fn next_candidate<'a>(&self, policy: Eviction, room: &mut Evictor<'a>) -> Option<&'a [u8]> {
         // The policy may have changed since the leader chose them.
         let is_allowed = |entry: &Entry| match policy {
             Eviction::AllLru => true,

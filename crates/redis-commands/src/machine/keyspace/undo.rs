@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::{
-    BUCKETS, Bucket, Deadline, Done, Entry, Fault, Keyspace, METERED, Removals, Value, bucket,
+    BUCKETS, Bucket, Deadline, Done, Entry, Error, Keyspace, METERED, Removals, Value, bucket,
 };
 
 /// The cost of a record.
@@ -152,7 +152,7 @@ impl Keyspace {
             self.meter.copy(end - start)?;
             Ok(Excerpt { start, bytes: text[start..end].into(), text_len: text.len() })
         };
-        for excerpt in ranges.iter().map(excerpt).collect::<Result<Vec<_>, Fault>>()? {
+        for excerpt in ranges.iter().map(excerpt).collect::<Result<Vec<_>, Error>>()? {
             self.patch(key, Some(excerpt));
         }
         Ok(())

@@ -4,7 +4,7 @@ use redis_lua::Host;
 
 use super::super::keyspace::Keyspace;
 use super::super::table::{Access, CommandSpec, find_command};
-use super::super::{Args, Fault, METERED, OUT_OF_MEMORY, call, is, number};
+use super::super::{Args, Error, METERED, OUT_OF_MEMORY, call, is, number};
 use super::flags::Flags;
 use super::legacy;
 use crate::Replies;
@@ -15,7 +15,7 @@ const CALL_STEPS: u64 = 30;
 /// The further cost of a write: its entry in the undo log, and rolling it back.
 const WRITE_STEPS: u64 = 70;
 
-const NOT_ALLOWED: Fault = "ERR This Redis command is not allowed from script";
+const NOT_ALLOWED: Error = "ERR This Redis command is not allowed from script";
 
 /// The keyspace as one script sees it.
 pub(super) struct Commands<'a> {
@@ -39,7 +39,7 @@ impl<'a> Commands<'a> {
         arguments: &mut [&[u8]],
         out: &mut Replies<'_>,
         steps_left: u64,
-    ) -> Result<u64, Fault> {
+    ) -> Result<u64, Error> {
         let is_metered = self.keys.rules() >= METERED;
         if spec.access() == Access::Connection {
             self.answer(spec, arguments, out)?;
@@ -85,7 +85,7 @@ impl<'a> Commands<'a> {
         spec: &CommandSpec,
         arguments: Args<'_>,
         out: &mut Replies<'_>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), Error> {
         match (spec.name, arguments) {
             ("TIME", _) => {
                 let now_ms = self.keys.now_ms().saturating_add_signed(self.keys.wall_ahead_ms());
@@ -112,7 +112,7 @@ impl Host for Commands<'_> {
         reply: &mut Vec<u8>,
         protocol: u8,
         steps_left: u64,
-    ) -> Result<u64, Fault> {
+    ) -> Result<u64, Error> {
         let name = arguments.first().copied().unwrap_or_default();
         let spec = find_command(name).filter(|spec| spec.rules() <= self.keys.rules());
         let spec = spec.ok_or("ERR Unknown Redis command called from script")?;

@@ -4,7 +4,7 @@ use redis_types::stream::group::Pending;
 
 use super::super::keyspace::Keyspace;
 use super::super::meter::{Meter, SEARCH, VISIT};
-use super::super::{Args, Done, Fault, SYNTAX, is, number};
+use super::super::{Args, Done, Error, SYNTAX, is, number};
 use super::{DELIVERY_STEPS, Id, Stream, groups, notify, wall_ms, write_entry};
 use crate::Replies;
 
@@ -79,7 +79,7 @@ impl Claim {
         id: Id,
         now_ms: u64,
         meter: &Meter,
-    ) -> Result<Outcome, Fault> {
+    ) -> Result<Outcome, Error> {
         meter.element(2 * DELIVERY_STEPS, consumer)?;
         meter.scan(name.len())?;
         let is_there = stream.entries.get(id).is_some();
@@ -98,7 +98,7 @@ impl Claim {
             let deliveries = self.deliveries.unwrap_or(before + u64::from(!self.only_ids));
             let delivered_ms = self.delivered_ms.unwrap_or(now_ms);
             // A consumer begins with the first entry that it gets.
-            let (consumer, _) = group.meet(consumer, now_ms);
+            let (consumer, _) = group.touch_consumer(consumer, now_ms);
             group.deliver(Pending { id, consumer, delivered_ms, deliveries });
             Outcome::Claimed
         });
@@ -122,7 +122,7 @@ fn has_consumer(stream: &Stream, group: &[u8], name: &[u8]) -> bool {
     stream.group(group).is_some_and(|group| group.consumer(name).is_some())
 }
 
-fn least_idle(argument: &[u8], fault: Fault) -> Result<u64, Fault> {
+fn least_idle(argument: &[u8], fault: Error) -> Result<u64, Error> {
     number(argument).map(|idle| u64::try_from(idle).unwrap_or(0)).map_err(|_| fault)
 }
 

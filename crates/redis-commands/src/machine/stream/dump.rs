@@ -235,7 +235,7 @@ fn read_consumers(
     for _ in 0..reader.number()? {
         let name = reader.text()?;
         reader.meter.insert(CHANGE, &name).ok()?;
-        let (consumer, is_new) = group.meet(&name, time(reader.array()?));
+        let (consumer, is_new) = group.touch_consumer(&name, time(reader.array()?));
         if !is_new {
             return None;
         }
@@ -262,7 +262,8 @@ mod tests {
         }
         let mut group = Group::new(Id { ms: 9, number: 0 }, None);
         for ms in 1..9 {
-            let (consumer, _) = group.meet(if ms > 4 { b"one" } else { b"two" }, 1_000 * ms);
+            let (consumer, _) =
+                group.touch_consumer(if ms > 4 { b"one" } else { b"two" }, 1_000 * ms);
             let id = Id { ms, number: ms * 1_000 };
             group.deliver(Pending { id, consumer, delivered_ms: 5_000, deliveries: ms });
         }

@@ -167,7 +167,7 @@ pub(super) fn xgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
         "CREATECONSUMER" => {
             let now_ms = keys.now_ms();
             let is_new = change(keys, key, group, |group| {
-                group.consumer(args[4]).is_none() && group.meet(args[4], now_ms).1
+                group.consumer(args[4]).is_none() && group.touch_consumer(args[4], now_ms).1
             })?;
             if is_new {
                 notify(keys, "xgroup-createconsumer", key);
@@ -179,7 +179,7 @@ pub(super) fn xgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
             let pending =
                 known.and_then(|it| Some(it.pending_len_of(it.consumer(args[4])?.number)));
             keys.meter.each(pending.unwrap_or_default(), CHANGE)?;
-            let removed = change(keys, key, group, |group| group.part_from(args[4]))?;
+            let removed = change(keys, key, group, |group| group.remove_consumer(args[4]))?;
             if removed.is_some() {
                 notify(keys, "xgroup-delconsumer", key);
             }
@@ -195,7 +195,7 @@ pub(super) fn change<R: Default>(
     key: &[u8],
     group: &[u8],
     change: impl FnOnce(&mut Group) -> R,
-) -> Result<R, super::Fault> {
+) -> Result<R, super::Error> {
     keys.change_if(key, |stream: &mut Stream| {
         (stream.change_group(group, change).unwrap_or_default(), false)
     })
@@ -207,7 +207,7 @@ pub(super) fn find<'a>(
     key: &[u8],
     group: &[u8],
     out: &mut Replies<'_>,
-) -> Result<Option<(&'a Stream, &'a Group)>, super::Fault> {
+) -> Result<Option<(&'a Stream, &'a Group)>, super::Error> {
     let stream = keys.value::<Stream>(key)?;
     let found = stream.and_then(|stream| Some((stream, stream.group(group)?)));
     if found.is_none() {

@@ -9,7 +9,7 @@ use redis_types::stream::group::Pending;
 
 use super::super::keyspace::Keyspace;
 use super::super::meter::{Meter, SEARCH};
-use super::super::{Args, Done, Fault, SYNTAX, is, number};
+use super::super::{Args, Done, Error, SYNTAX, is, number};
 use super::{DELIVERY_STEPS, Id, Stream, count, notify, write_entry};
 use crate::Replies;
 
@@ -214,7 +214,7 @@ pub(super) fn xreadgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<
         let is_new = keys.change_metered(key, |stream: &mut Stream, meter| {
             meter.insert(SEARCH, consumer)?;
             let (number, is_new) = stream
-                .change_group(group, |group| group.meet(consumer, now_ms))
+                .change_group(group, |group| group.touch_consumer(consumer, now_ms))
                 .unwrap_or_default();
             match wanted {
                 Wanted::New => deliver(stream, &query, number, now_ms, meter, out)?,
@@ -229,9 +229,9 @@ pub(super) fn xreadgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<
     Ok(())
 }
 
-const KEY_GONE: Fault = "UNBLOCKED the stream key no longer exists";
-const GROUP_GONE: Fault = "NOGROUP the consumer group this client was blocked on no longer exists";
-const MEANINGLESS: Fault = "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by \
+const KEY_GONE: Error = "UNBLOCKED the stream key no longer exists";
+const GROUP_GONE: Error = "NOGROUP the consumer group this client was blocked on no longer exists";
+const MEANINGLESS: Error = "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by \
                             specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.";
 
 /// Gives a consumer the next entries of its group.

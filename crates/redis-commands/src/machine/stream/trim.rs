@@ -1,7 +1,7 @@
 //! The options `MAXLEN` and `MINID` of `XADD` and `XTRIM`.
 
 use super::super::values::Kind;
-use super::super::{Args, Fault, is, number};
+use super::super::{Args, Error, is, number};
 use super::{Id, Stream};
 
 /// The options as far as they were read.
@@ -25,7 +25,7 @@ const ROUGH_MAX: usize = 10_000;
 
 impl Trim {
     /// Reads an option, and returns how many arguments it has. None: it is another one.
-    pub(super) fn option(&mut self, args: Args<'_>) -> Result<usize, Fault> {
+    pub(super) fn option(&mut self, args: Args<'_>) -> Result<usize, Error> {
         let is_len = is(args[0], "MAXLEN");
         match args {
             [word, _, ..] if is_len || is(word, "MINID") => {
@@ -55,7 +55,7 @@ impl Trim {
     }
 
     /// The whole option. `None`: nothing goes.
-    pub(super) fn finish(self) -> Result<Option<Self>, Fault> {
+    pub(super) fn finish(self) -> Result<Option<Self>, Error> {
         match (self.keep, self.limit) {
             (None, Some(1..)) => {
                 Err("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy")

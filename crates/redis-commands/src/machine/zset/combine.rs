@@ -4,11 +4,11 @@ use std::borrow::Cow;
 
 use super::super::keyspace::Keyspace;
 use super::super::meter::{Meter, SEARCH, VISIT};
-use super::super::news::classes::ZSET;
+use super::super::notifications::classes::ZSET;
 use super::super::set::Set;
 use super::super::sort::charge_sorting;
 use super::super::values::Kind as _;
-use super::super::{Args, Done, Fault, SYNTAX, is, number};
+use super::super::{Args, Done, Error, SYNTAX, is, number};
 use super::{SortedSet, score, scored};
 use crate::Replies;
 
@@ -73,7 +73,7 @@ impl<'a> Call<'a> {
         args: Args<'a>,
         first: usize,
         out: &mut Replies<'_>,
-    ) -> Result<Option<Self>, Fault> {
+    ) -> Result<Option<Self>, Error> {
         let count = usize::try_from(number(args[first])?).unwrap_or(0);
         if count == 0 {
             let name = String::from_utf8_lossy(args[0]).to_lowercase();
@@ -82,7 +82,7 @@ impl<'a> Call<'a> {
         }
         let (names, options) = args[first + 1..].split_at_checked(count).ok_or(SYNTAX)?;
         let sources = names.iter().map(|name| Source::of(keys, name));
-        let sources = sources.collect::<Result<Vec<_>, Fault>>()?;
+        let sources = sources.collect::<Result<Vec<_>, Error>>()?;
         let options = Options::read(args[0], options, count)?;
         let weights = options.weights.iter().copied();
         let mut sources: Vec<_> = sources.into_iter().zip(weights).collect();
@@ -92,7 +92,7 @@ impl<'a> Call<'a> {
         Ok(Some(Self { name: args[0], sources, options, meter: &keys.meter }))
     }
 
-    fn combine(&self) -> Result<SortedSet, Fault> {
+    fn combine(&self) -> Result<SortedSet, Error> {
         let mut members: Vec<Scored<'_>> = match self.name.get(1) {
             Some(b'U') => self.union(),
             Some(b'I') => self.common().collect(),
@@ -107,7 +107,7 @@ impl<'a> Call<'a> {
         Ok(set)
     }
 
-    fn union(&self) -> Result<Vec<Scored<'a>>, Fault> {
+    fn union(&self) -> Result<Vec<Scored<'a>>, Error> {
         let len = self.sources.iter().map(|(source, _)| source.len()).sum();
         let mut all: Vec<Scored<'a>> = Vec::new();
         for member in self.sources.iter().flat_map(|&source| weighted(source)) {
@@ -128,7 +128,7 @@ impl<'a> Call<'a> {
     }
 
     /// The members that all sets have.
-    fn common(&self) -> impl Iterator<Item = Result<Scored<'a>, Fault>> {
+    fn common(&self) -> impl Iterator<Item = Result<Scored<'a>, Error>> {
         let others = self.sources.get(1..).unwrap_or_default();
         let members = self.sources.first().into_iter().flat_map(|&first| weighted(first));
         let aggregate = move |(member, mut sum): Scored<'a>| {
@@ -143,7 +143,7 @@ impl<'a> Call<'a> {
     }
 
     /// The members that the first set alone has.
-    fn difference(&self) -> impl Iterator<Item = Result<Scored<'a>, Fault>> {
+    fn difference(&self) -> impl Iterator<Item = Result<Scored<'a>, Error>> {
         let others = self.sources.get(1..).unwrap_or_default();
         let members = self.sources.first().into_iter().flat_map(|(first, _)| first.iter());
         let keep = move |member: Scored<'a>| {
@@ -158,13 +158,13 @@ impl<'a> Call<'a> {
         members.map(keep).filter_map(Result::transpose)
     }
 
-    fn score(&self, source: Source<'_>, member: &[u8]) -> Result<Option<f64>, Fault> {
+    fn score(&self, source: Source<'_>, member: &[u8]) -> Result<Option<f64>, Error> {
         self.meter.element(SEARCH, member).map(|()| source.score(member))
     }
 }
 
 impl Options {
-    fn read(name: &[u8], args: Args<'_>, keys_len: usize) -> Result<Self, Fault> {
+    fn read(name: &[u8], args: Args<'_>, keys_len: usize) -> Result<Self, Error> {
         let (is_counted, is_stored) = (name == b"ZINTERCARD", name.ends_with(b"STORE"));
         let has_weights = !is_counted && !name.starts_with(b"ZDIFF");
         let mut options = Self {
@@ -206,7 +206,7 @@ impl Options {
 }
 
 impl<'a> Source<'a> {
-    fn of(keys: &'a Keyspace, key: &[u8]) -> Result<Self, Fault> {
+    fn of(keys: &'a Keyspace, key: &[u8]) -> Result<Self, Error> {
         if let Ok(set) = keys.value::<SortedSet>(key) {
             return Ok(set.map_or(Self::Absent, Self::Sorted));
         }

@@ -4,13 +4,13 @@ use redis_types::geohash::{Place, Shape};
 
 use super::super::keyspace::Keyspace;
 use super::super::meter::{Meter, SEARCH};
-use super::super::news::classes::ZSET;
+use super::super::notifications::classes::ZSET;
 use super::super::sort::charge_sorting;
-use super::super::{Args, Done, Fault, SYNTAX, is, number};
+use super::super::{Args, Done, Error, SYNTAX, is, number};
 use super::{NOT_A_FLOAT, Rule, SortedSet, put, score};
 use crate::Replies;
 
-const NO_MEMBER: Fault = "ERR could not decode requested zset member";
+const NO_MEMBER: Error = "ERR could not decode requested zset member";
 
 /// The cost of computing a distance.
 const DISTANCE_STEPS: u64 = 8;
@@ -24,7 +24,7 @@ fn place(longitude: &[u8], latitude: &[u8]) -> Result<Place, String> {
 }
 
 /// The metres of a unit.
-fn unit(word: &[u8]) -> Result<f64, Fault> {
+fn unit(word: &[u8]) -> Result<f64, Error> {
     const UNITS: [(&str, f64); 4] = [("m", 1.0), ("km", 1_000.0), ("ft", 0.3048), ("mi", 1_609.34)];
     let known = UNITS.iter().find(|(name, _)| is(word, name));
     known.map(|unit| unit.1).ok_or("ERR unsupported unit provided. please use M, KM, FT, MI")
@@ -181,7 +181,7 @@ impl<'a> Search<'a> {
     }
 
     /// Reads an option that all commands have. `None`: it is another one.
-    fn option(&mut self, name: &[u8], args: Args<'a>) -> Result<Option<Args<'a>>, Fault> {
+    fn option(&mut self, name: &[u8], args: Args<'a>) -> Result<Option<Args<'a>>, Error> {
         const WITH: [&str; 3] = ["WITHDIST", "WITHHASH", "WITHCOORD"];
         let (word, rest) = (args[0], &args[1..]);
         if let Some(at) = WITH.iter().position(|with| is(word, with)) {
@@ -285,7 +285,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    fn run<'b>(&self, set: Option<&'b SortedSet>, meter: &Meter) -> Result<Vec<Found<'b>>, Fault> {
+    fn run<'b>(&self, set: Option<&'b SortedSet>, meter: &Meter) -> Result<Vec<Found<'b>>, Error> {
         let mut found = Vec::new();
         let (Some(set), Some(middle), Some((shape, _))) = (set, self.middle, self.shape) else {
             return Ok(found);
@@ -317,7 +317,7 @@ impl<'a> Search<'a> {
     }
 }
 
-fn circle(radius: &[u8], word: &[u8]) -> Result<(Shape, f64), Fault> {
+fn circle(radius: &[u8], word: &[u8]) -> Result<(Shape, f64), Error> {
     let radius = score::parse(radius).ok_or("ERR need numeric radius")?;
     if radius < 0.0 {
         return Err("ERR radius cannot be negative");

@@ -8,10 +8,10 @@ use std::ops::Range;
 
 use super::super::keyspace::Keyspace;
 use super::super::meter::{SEARCH, VISIT};
-use super::super::news::classes::ZSET;
+use super::super::notifications::classes::ZSET;
 use super::super::strings;
 use super::super::values::Kind;
-use super::super::{Args, Done, Fault, METERED, SYNTAX, is, number};
+use super::super::{Args, Done, Error, METERED, SYNTAX, is, number};
 use super::{SortedSet, score, scored};
 use crate::Replies;
 
@@ -111,7 +111,7 @@ fn measure(name: &[u8]) -> By {
 
 impl<'a> Query<'a> {
     /// Reads the two ends and the options of `ZRANGE`, `ZRANGESTORE`, `ZRANGEBYSCORE`, `ZREVRANGE` and so on.
-    fn read(name: &[u8], args: Args<'a>) -> Result<Self, Fault> {
+    fn read(name: &[u8], args: Args<'a>) -> Result<Self, Error> {
         let is_general = matches!(name, b"ZRANGE" | b"ZRANGESTORE");
         let (mut by, mut is_reversed) = (measure(name), name.starts_with(b"ZREV"));
         let (mut limit, mut with_scores) = (None, false);
@@ -146,7 +146,7 @@ impl<'a> Query<'a> {
         Ok(Self { ends, is_reversed, limit: limit.unwrap_or((0, -1)), with_scores })
     }
 
-    fn ranks(&self, keys: &Keyspace, set: &SortedSet) -> Result<Range<usize>, Fault> {
+    fn ranks(&self, keys: &Keyspace, set: &SortedSet) -> Result<Range<usize>, Error> {
         // A negative offset leaves out everything, and a negative count nothing.
         let [offset, count] =
             [self.limit.0, self.limit.1].map(|limit| usize::try_from(limit).unwrap_or(usize::MAX));
@@ -157,7 +157,7 @@ impl<'a> Query<'a> {
 }
 
 impl<'a> Ends<'a> {
-    fn read(by: By, first: &'a [u8], last: &'a [u8]) -> Result<Self, Fault> {
+    fn read(by: By, first: &'a [u8], last: &'a [u8]) -> Result<Self, Error> {
         match by {
             By::Rank => Ok(Self::Ranks(number(first)?, number(last)?)),
             By::Score => {
@@ -173,7 +173,7 @@ impl<'a> Ends<'a> {
         }
     }
 
-    fn ranks_of(&self, keys: &Keyspace, key: &[u8]) -> Result<Range<usize>, Fault> {
+    fn ranks_of(&self, keys: &Keyspace, key: &[u8]) -> Result<Range<usize>, Error> {
         keys.value::<SortedSet>(key)?.map_or(Ok(0..0), |set| self.ranks(keys, set, false, 0))
     }
 
@@ -184,7 +184,7 @@ impl<'a> Ends<'a> {
         set: &SortedSet,
         is_reversed: bool,
         offset: usize,
-    ) -> Result<Range<usize>, Fault> {
+    ) -> Result<Range<usize>, Error> {
         let len = set.len();
         let (start, end) = match *self {
             Self::Ranks(first, last) => {

@@ -119,7 +119,7 @@ impl Node {
     fn step_replica(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         self.routed.machine().local.set(self.blocked.local_node(cx.now()));
         self.intercept(cx, |node, cx| node.routed.step_within(input, cx));
-        self.tell_news(cx);
+        self.emit_notifications(cx);
     }
 
     /// Runs a step of the replica, and keeps the responses to the requests of blocked clients.

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use super::handshake;
 use super::info;
 use crate::server::arguments::parse;
-use crate::server::connection::{Connection, Question, Stage, Voice};
+use crate::server::connection::{Connection, Pending, ReplyMode, Stage};
 use crate::server::shared::{Pause, Shared};
 use crate::server::subcommands;
 use crate::server::subscriptions::Kind;
@@ -71,7 +71,7 @@ impl Filter {
 pub(in crate::server) struct Clients<'a> {
     pub(in crate::server) connections: &'a mut [Option<Connection>],
     /// The slots of the connections that a command has changed, which the loop must advance.
-    pub(in crate::server) stirred: &'a mut Vec<usize>,
+    pub(in crate::server) woken: &'a mut Vec<usize>,
     pub(in crate::server) shared: &'a mut Shared,
 }
 
@@ -165,7 +165,7 @@ impl Clients<'_> {
             count += 1;
             // Its client gets the reply before the end.
             connection.stage = if place == at { Stage::Closing } else { Stage::Lost };
-            self.stirred.push(place);
+            self.woken.push(place);
         }
         self.reply(at, |connection| match (options.len(), count) {
             (1, 0) => connection.replies().error("ERR No such client"),
@@ -210,7 +210,7 @@ impl Clients<'_> {
     pub(in crate::server) fn retry_held(&mut self) {
         let held = self.connections.iter().enumerate();
         let held = held.filter(|(_, it)| it.as_ref().is_some_and(|it| it.is_held));
-        self.stirred.extend(held.map(|(place, _)| place));
+        self.woken.extend(held.map(|(place, _)| place));
     }
 }
 
@@ -262,12 +262,12 @@ fn own(word: &[u8], options: &[&[u8]], connection: &mut Connection) {
         ),
         (b"REPLY", [mode]) => match &mode.to_ascii_uppercase()[..] {
             b"ON" => {
-                connection.voice = Voice::All;
+                connection.reply_mode = ReplyMode::All;
                 connection.replies().ok();
             }
-            b"OFF" => connection.voice = Voice::None,
-            b"SKIP" if connection.voice == Voice::None => {}
-            b"SKIP" => connection.voice = Voice::SkipNext,
+            b"OFF" => connection.reply_mode = ReplyMode::None,
+            b"SKIP" if connection.reply_mode == ReplyMode::None => {}
+            b"SKIP" => connection.reply_mode = ReplyMode::SkipNext,
             _ => connection.replies().error("ERR syntax error"),
         },
         (b"HELP", _) => subcommands::help("CLIENT", &mut connection.replies()),
@@ -285,7 +285,7 @@ fn kind(connection: &Connection) -> &'static str {
 
 /// Whether its client waits for another one, or for the end of a pause.
 fn is_blocked(connection: &Connection) -> bool {
-    connection.is_held || matches!(connection.stage, Stage::Waiting(Question::Pop(_)))
+    connection.is_held || matches!(connection.stage, Stage::Waiting(Pending::Pop(_)))
 }
 
 /// A connection as `CLIENT LIST` shows it. `command`: it asks for itself.

@@ -112,7 +112,7 @@ fn line(shared: &Shared, at: usize, member: &Member) -> String {
 }
 
 /// The error for requests that are open when the node exits.
-pub(in crate::server) fn last_words(shared: &Shared) -> String {
+pub(in crate::server) fn shutdown_error(shared: &Shared) -> String {
     let ended = if shared.runtime.is_running() { Ok(()) } else { shared.runtime.stop() };
     let Err(Error::Removed { peer, .. }) = ended else {
         return Failure::Unknown.text().to_owned();

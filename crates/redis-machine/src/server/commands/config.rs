@@ -13,7 +13,7 @@
 use redis_commands::internal::{Memory, NOT_BEGUN, SETTINGS, Settings, glob_matches};
 
 use crate::server::arguments::parse;
-use crate::server::connection::{Addition, CLIENTS_MAX, Connection, Next, Part, Question, Stage};
+use crate::server::connection::{Addition, CLIENTS_MAX, Connection, Next, Part, Pending, Stage};
 use crate::server::shared::Shared;
 use crate::server::slowlog;
 use crate::server::subcommands;
@@ -37,7 +37,7 @@ impl Shared {
             self.finish_config(call, b"", &mut connection.replies());
             return None;
         };
-        connection.stage = Stage::Waiting(Question::Calls(1, vec![Addition { place: 0, part }]));
+        connection.stage = Stage::Waiting(Pending::Calls(1, vec![Addition { place: 0, part }]));
         let is_read = call[1].eq_ignore_ascii_case(b"GET");
         Some(Next::Ask { calls: calls.finish(connection.protocol), is_read })
     }

@@ -9,9 +9,9 @@ const OUT_OF_RANGE: &str = "ERR DB index is out of range";
 /// `SELECT`. There is one database. A client that asks for another must not work on this one: `redis-cli -n 1 flushdb` goes on after the
 /// error.
 pub(super) fn select(database: &[u8], connection: &mut Connection) {
-    connection.is_astray = database != b"0";
+    connection.has_wrong_database = database != b"0";
     match std::str::from_utf8(database).map(str::parse::<i32>) {
-        Ok(Ok(0)) if !connection.is_astray => connection.replies().ok(),
+        Ok(Ok(0)) if !connection.has_wrong_database => connection.replies().ok(),
         Ok(Ok(_)) => connection.replies().error(OUT_OF_RANGE),
         _ => connection.replies().error("ERR value is not an integer or out of range"),
     }

@@ -1,7 +1,7 @@
 //! `HELLO`, `AUTH` and `RESET`: authentication and protocol negotiation.
 
 use super::info;
-use crate::server::connection::{Connection, Voice};
+use crate::server::connection::{Connection, ReplyMode};
 use crate::server::shared::Shared;
 
 const BAD_NAME: &str = "ERR Client names cannot contain spaces, newlines or special characters.";
@@ -46,7 +46,7 @@ impl Shared {
                 }
             };
         }
-        if !connection.is_known {
+        if !connection.is_authenticated {
             let text = "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> \
                         AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol \
                         version at the same time";
@@ -110,7 +110,7 @@ impl Shared {
         if !is_user || !is_right {
             return Err(WRONG_PASS);
         }
-        connection.is_known = true;
+        connection.is_authenticated = true;
         Ok(())
     }
 
@@ -123,9 +123,9 @@ impl Shared {
         connection.watched.clear();
         connection.name.clear();
         connection.protocol = 2;
-        connection.voice = Voice::All;
-        connection.is_astray = false;
-        connection.is_known = self.settings.password.is_none();
+        connection.reply_mode = ReplyMode::All;
+        connection.has_wrong_database = false;
+        connection.is_authenticated = self.settings.password.is_none();
         connection.replies().status("RESET");
     }
 }

@@ -35,7 +35,7 @@ pub(super) fn text(shared: &Shared, blocked: usize, names: &[&[u8]]) -> String {
 }
 
 /// What the node knows, all at one moment.
-struct Seen {
+struct NodeStatus {
     role: String,
     term: u64,
     commit: u64,
@@ -52,9 +52,9 @@ struct Seen {
     totals: Totals,
 }
 
-fn look(node: &crate::Node) -> Seen {
+fn look(node: &crate::Node) -> NodeStatus {
     let (raft, machine) = (node.raft(), node.machine());
-    Seen {
+    NodeStatus {
         role: format!("{:?}", raft.role()).to_lowercase(),
         term: raft.term().0,
         commit: raft.commit().0,
@@ -108,7 +108,7 @@ fn write(shared: &Shared, blocked: usize, text: &mut String) -> fmt::Result {
             "# CPU\r\nused_cpu_sys:{system_seconds:.6}\r\nused_cpu_user:{user_seconds:.6}\r\n\r\n"
         )?;
     }
-    shared.tallies.write(&totals.script_calls, text)?;
+    shared.command_stats.write(&totals.script_calls, text)?;
     text.push_str("\r\n");
     let leader = shared.leader.map_or("none".into(), |leader| leader.to_string());
     write!(

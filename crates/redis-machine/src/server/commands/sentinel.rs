@@ -71,7 +71,7 @@ fn reachable(shared: &Shared) -> Vec<NodeId> {
     let links = shared.runtime.status().map_or(Vec::new(), |status| status.links);
     let is_up = |id: &NodeId| links.iter().any(|link| link.peer == *id && link.down.is_none());
     let others = others(shared).into_iter().map(|member| member.id);
-    let is_heard = |id: &NodeId| shared.leader == Some(*id) || !shared.silence.is_silent(*id);
+    let is_heard = |id: &NodeId| shared.leader == Some(*id) || !shared.liveness.is_silent(*id);
     others.filter(is_up).filter(is_heard).chain([shared.settings.id]).collect()
 }
 

@@ -5,7 +5,7 @@
 
 use super::cluster;
 use crate::server::channels::Channels;
-use crate::server::connection::{Addition, Connection, Next, Part, Question, Stage, Transaction};
+use crate::server::connection::{Addition, Connection, Next, Part, Pending, Stage, Transaction};
 use crate::server::shared::Shared;
 use crate::server::subcommands;
 use crate::{Access, CallsBuilder, CommandSpec};
@@ -78,7 +78,7 @@ pub(super) fn watch(call: &[&[u8]], connection: &mut Connection) -> Next {
     let mut calls = CallsBuilder::default();
     calls.push(call.iter().copied());
     let keys = call[1..].iter().map(|&key| key.into()).collect();
-    connection.stage = Stage::Waiting(Question::Watch(keys));
+    connection.stage = Stage::Waiting(Pending::Watch(keys));
     Next::Ask { calls: calls.finish(2), is_read: true }
 }
 
@@ -105,6 +105,6 @@ pub(super) fn execute(channels: &Channels, connection: &mut Connection) -> Optio
     let mut calls = CallsBuilder::default();
     calls.push(exec);
     calls.append(&transaction.calls);
-    connection.stage = Stage::Waiting(Question::Exec(transaction.additions));
+    connection.stage = Stage::Waiting(Pending::Exec(transaction.additions));
     Some(Next::Ask { calls: calls.finish(connection.protocol), is_read: false })
 }

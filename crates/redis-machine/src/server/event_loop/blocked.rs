@@ -3,12 +3,12 @@
 use runtime::Refused;
 use transport::RequestId;
 
-use super::Front;
+use super::EventLoop;
 use crate::server::commands::blocking;
-use crate::server::connection::{Call, Connection, Pop, Question, Stage};
+use crate::server::connection::{Call, Connection, Pending, Pop, Stage};
 use crate::{CallsBuilder, Request};
 
-impl Front {
+impl EventLoop {
     /// Begins a command that may wait.
     pub(super) fn wait(&mut self, at: usize, call: &Call) {
         let Some(Some(connection)) = self.connections.get_mut(at) else {
@@ -23,7 +23,7 @@ impl Front {
         command.push(words);
         let command = command.finish(connection.protocol);
         let request = Request::blocking(RequestId(connection.id), &command, timeout);
-        connection.stage = Stage::Waiting(Question::Pop(Pop::Waiting));
+        connection.stage = Stage::Waiting(Pending::Pop(Pop::Waiting));
         self.ask(at, request.calls, false);
     }
 
@@ -39,7 +39,7 @@ impl Front {
     }
 
     /// Tells the node about a blocked client that has left.
-    pub(super) fn part_from(&mut self, connection: &Connection) {
+    pub(super) fn abandon_wait(&mut self, connection: &Connection) {
         let id = RequestId(connection.id);
         if connection.is_waiting() && !self.early.forget(id) {
             self.unsent.push_back(Request::abandon(id));
@@ -61,7 +61,7 @@ impl Front {
         let Some(Some(connection)) = self.connections.get_mut(at) else {
             return false;
         };
-        let Stage::Waiting(Question::Pop(pop @ Pop::Waiting)) = &mut connection.stage else {
+        let Stage::Waiting(Pending::Pop(pop @ Pop::Waiting)) = &mut connection.stage else {
             return false;
         };
         *pop = reason;
@@ -70,7 +70,7 @@ impl Front {
             let mut nil = Vec::new();
             crate::Replies::new(&mut nil, connection.protocol).null_array();
             self.answer(at, &nil);
-            self.stirred.push(at);
+            self.woken.push(at);
         } else {
             self.unsent.push_back(Request::unblock(id));
             self.send_unsent();

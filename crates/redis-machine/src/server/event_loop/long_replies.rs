@@ -11,7 +11,7 @@ use crate::{Node, Request};
 
 /// The replies that are coming, by the connections that wait for them.
 #[derive(Debug, Default)]
-pub(super) struct Parts(BTreeMap<u64, LongReply>);
+pub(super) struct PartialReplies(BTreeMap<u64, LongReply>);
 
 /// The answer to a request.
 pub(super) enum Answer {
@@ -25,7 +25,7 @@ pub(super) enum Answer {
     Later,
 }
 
-impl Parts {
+impl PartialReplies {
     /// Takes the answer to a request of a connection. `is_open`: its client waits for it.
     pub(super) fn hear(
         &mut self,

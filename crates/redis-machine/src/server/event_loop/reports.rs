@@ -1,12 +1,12 @@
 //! Output at the end of a round of the loop: subscriber counts for the node, and `MONITOR` lines.
 
-use super::Front;
+use super::EventLoop;
 use crate::server::connection::Stage;
 use crate::server::monitor;
 use crate::server::subscribers::REPORT;
 use crate::{Request, SubscriberCount};
 
-impl Front {
+impl EventLoop {
     /// Gives the changed counts to the node. If its queue is full, the next round tries again.
     pub(super) fn report_subscribers(&mut self) {
         let channels = &mut self.shared.channels;
@@ -30,7 +30,7 @@ impl Front {
                 && let Some(connection) = &mut self.connections[at]
             {
                 connection.awaits_report = false;
-                self.stirred.push(at);
+                self.woken.push(at);
             }
         }
     }
@@ -49,7 +49,7 @@ impl Front {
                 if connection.unread_len() > 8 * monitor::BYTES_MAX {
                     connection.stage = Stage::Lost;
                 }
-                self.stirred.push(at);
+                self.woken.push(at);
             }
         }
     }

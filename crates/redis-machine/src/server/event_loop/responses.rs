@@ -5,12 +5,12 @@ use std::time::Instant;
 use redis_commands::internal::{NOT_BEGUN, first_len};
 use transport::{Ends, NodeId};
 
-use super::Front;
+use super::EventLoop;
 use super::long_replies::Answer;
 use crate::node::ANNOUNCEMENT;
 use crate::server::channels;
 use crate::server::commands::sentinel;
-use crate::server::connection::{Activity, Addition, Next, Part, Question, Stage};
+use crate::server::connection::{Activity, Addition, Next, Part, Pending, Stage};
 use crate::server::counters::Failure;
 use crate::server::shared::Shared;
 use crate::server::subscribers;
@@ -25,7 +25,7 @@ const EARLY_REPLIES: [&[u8]; 2] =
 /// A subscriber that has not read so many bytes loses its connection.
 const SUBSCRIBER_BYTES_MAX: usize = 8 << 20;
 
-impl Front {
+impl EventLoop {
     /// Gives an answer to its connection, and returns the place of that.
     pub(super) fn settle(&mut self, event: Event) -> Option<usize> {
         if event.ends() == Some(subscribers::REPORT) {
@@ -34,7 +34,7 @@ impl Front {
         }
         let (id, outcome) = match event {
             Event::Done { id: ANNOUNCEMENT, .. } => {
-                self.shared.silence.count_round(Instant::now());
+                self.shared.liveness.count_round(Instant::now());
                 return None;
             }
             Event::Done { id, replies } => (id, Ok(replies)),
@@ -55,7 +55,7 @@ impl Front {
                 return None;
             }
             Event::Address(member) => {
-                self.shared.silence.hear(member.id);
+                self.shared.liveness.hear(member.id);
                 let Shared { addresses, settings, runtime, mailbox, .. } = &mut self.shared;
                 addresses.hear_address(member, &mut settings.members, runtime, mailbox);
                 return None;
@@ -67,7 +67,7 @@ impl Front {
             // The node's thread has applied it.
             Event::Subscribers { .. } => return None,
             Event::Missed => {
-                self.part_from_subscribers();
+                self.close_subscribers();
                 return None;
             }
             Event::Ready { .. } => return None,
@@ -107,7 +107,7 @@ impl Front {
     /// Whether a connection waits for `CONFIG`, which has a reply under any cluster version.
     fn is_config(&self, at: usize) -> bool {
         let stage = self.connections[at].as_ref().map(|connection| &connection.stage);
-        matches!(stage, Some(Stage::Waiting(Question::Calls(_, additions)))
+        matches!(stage, Some(Stage::Waiting(Pending::Calls(_, additions)))
             if matches!(additions[..], [Addition { part: Part::Config(_), .. }]))
     }
 
@@ -123,25 +123,25 @@ impl Front {
         let begin = connection.output.len();
         let asked = connection.asked.take();
         let (question, replies) = connection.postpone(question, asked.as_ref(), replies);
-        if !matches!(question, Question::Pop(_)) {
+        if !matches!(question, Pending::Pop(_)) {
             let Activity { command, last, .. } = connection.activity;
             let time = last.elapsed();
-            self.shared.tallies.end(command, time, replies, question.replies());
+            self.shared.command_stats.end(command, time, replies, question.replies());
             let asked = asked.as_ref().filter(|_| self.shared.slow.wants(time));
             if let Some(call) = asked.and_then(|asked| asked.iter().last()) {
                 self.shared.slow.note(&call, time, connection);
             }
         }
         match question {
-            Question::Calls(_, additions) if additions.is_empty() => {
+            Pending::Calls(_, additions) if additions.is_empty() => {
                 connection.output.extend_from_slice(replies);
             }
-            Question::Calls(len, additions) => self.complete(at, replies, len, additions),
+            Pending::Calls(len, additions) => self.complete(at, replies, len, additions),
             // A watched key has changed, or nothing was executed for another reason.
-            Question::Exec(_) if !replies.starts_with(b"*") || replies.starts_with(b"*-1") => {
+            Pending::Exec(_) if !replies.starts_with(b"*") || replies.starts_with(b"*-1") => {
                 connection.output.extend_from_slice(replies);
             }
-            Question::Exec(additions) => {
+            Pending::Exec(additions) => {
                 let own = additions.iter().filter(|it| matches!(it.part, Part::Call(_))).count();
                 let head = replies.iter().position(|&byte| byte == b'\n').map_or(0, |end| end + 1);
                 let len = std::str::from_utf8(&replies[1..head]).unwrap_or_default();
@@ -149,7 +149,7 @@ impl Front {
                 connection.replies().array(len);
                 self.complete(at, &replies[head..], len, additions);
             }
-            Question::Watch(keys) => {
+            Pending::Watch(keys) => {
                 let text = String::from_utf8_lossy(replies);
                 let revisions = text.split("\r\n").skip(1).map(|line| {
                     let digits = line.trim_start_matches(':');
@@ -158,7 +158,7 @@ impl Front {
                 connection.watched.extend(keys.into_iter().zip(revisions));
                 connection.replies().ok();
             }
-            Question::Subscribe(kind, names) => {
+            Pending::Subscribe(kind, names) => {
                 let entry = replies
                     .strip_prefix(b":")
                     .and_then(|digits| std::str::from_utf8(digits).ok()?.trim_end().parse().ok());
@@ -170,10 +170,10 @@ impl Front {
                     None => connection.output.extend_from_slice(replies),
                 }
             }
-            Question::Pop(pop) => Self::popped(connection, pop, replies),
+            Pending::Pop(pop) => Self::popped(connection, pop, replies),
         }
         if let Some(Some(connection)) = self.connections.get_mut(at) {
-            connection.hush(begin);
+            connection.suppress_reply(begin);
         }
     }
 
@@ -250,18 +250,18 @@ impl Front {
                 let client = connection.stream.socket().peer_addr().ok();
                 self.shared.mailbox.warn(Warning::Subscriber { client });
             }
-            self.stirred.push(at);
+            self.woken.push(at);
         }
     }
 
     /// This node has loaded a snapshot in place of entries, and does not know their messages.
-    fn part_from_subscribers(&mut self) {
+    fn close_subscribers(&mut self) {
         for (at, connection) in self.connections.iter_mut().enumerate() {
             if let Some(connection) = connection
                 && !connection.subscriptions.is_empty()
             {
                 connection.stage = Stage::Lost;
-                self.stirred.push(at);
+                self.woken.push(at);
             }
         }
     }

@@ -19,7 +19,7 @@ use crate::{CommandSpec, Node, Request, find_command};
 const PATIENCE: Duration = Duration::from_secs(4);
 
 #[derive(Debug)]
-pub(super) struct Early {
+pub(super) struct StartupQueue {
     begin: Instant,
     /// One at most of each connection.
     requests: Vec<Request>,
@@ -27,7 +27,7 @@ pub(super) struct Early {
     is_newest: bool,
 }
 
-impl Early {
+impl StartupQueue {
     pub(super) fn new() -> Self {
         Self { begin: Instant::now(), requests: Vec::new(), is_newest: false }
     }
