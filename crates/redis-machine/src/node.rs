@@ -13,7 +13,9 @@ mod statistics;
 mod subscribers;
 
 use raft_core::{Index, Members, Raft, RecoverError};
-use redis_commands::internal::{AddressBook, Memory};
+use redis_commands::internal::AddressBook;
+#[cfg(feature = "server")]
+use redis_commands::internal::Memory;
 use replica::Routed;
 use transport::{
     Bytes, Context, Ends, Founding, Input, LimitError, Limits, NodeId, Process, Recover, RequestId,

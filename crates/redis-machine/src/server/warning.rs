@@ -34,8 +34,8 @@ pub enum Warning {
         /// The address of the client, if it was still connected.
         client: Option<SocketAddr>,
     },
-    /// A connection was rejected because [`ServerConfig::clients_max`] was reached. Reported at
-    /// most once a minute.
+    /// A connection was rejected because [`clients_max`](crate::ServerConfig::clients_max) was
+    /// reached. Reported at most once a minute.
     Clients {
         /// The number of connected clients.
         clients: usize,
