@@ -6,6 +6,7 @@ mod disks;
 mod limits;
 mod linearizable;
 mod quorums;
+mod rows;
 mod simplify;
 
 mod artefact;

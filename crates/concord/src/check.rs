@@ -106,11 +106,11 @@ fn decide(
     let start = Instant::now();
     let memory = Memory::of(options.memory);
     let read = |part: Option<&mut Part>| {
-        input::read(&candidate.path, options.format, options.order, memory.bytes_max, part)
+        input::read(&candidate.path, options.format, options, memory.bytes_max, part)
     };
     let mut input = read(part.as_deref_mut())?;
     if let (Some(log), Some(first), None) = (&candidate.log, &mut input, &part) {
-        input::prefer_log(first, log, options.order, memory.bytes_max);
+        input::prefer_log(first, log, options, memory.bytes_max);
     }
     if let Some(part) = &mut part
         && part.begin_again(&candidate.path)?
@@ -118,8 +118,10 @@ fn decide(
         input = read(Some(part))?;
     }
     let reading = start.elapsed().as_secs_f64();
+    let annotations = input.as_mut().map(|input| std::mem::take(&mut input.annotations));
     let mut finding = file::decide(options, &place.to_string(), input, memory, part.as_deref())
         .map_err(|error| BadInput::at(place, error))?;
     finding.seconds += reading;
+    finding.report.annotate(annotations.unwrap_or_default());
     Ok(finding)
 }

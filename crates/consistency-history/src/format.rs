@@ -1,5 +1,6 @@
 //! History file formats: parsers for seven formats, and a writer for JSON Lines.
 
+mod annotations;
 mod cursor;
 mod dbcop;
 mod detect;
@@ -26,6 +27,7 @@ mod timeless;
 mod whole;
 mod write;
 
+pub use annotations::{Annotations, FaultEvent};
 pub use parse::{parse, parse_recorded};
 pub use reader::{Reader, RecordedReader};
 pub use recorded::Recorded;

@@ -41,8 +41,8 @@ pub mod transactions;
 
 mod format;
 pub use format::{
-    Format, Reader, Recorded, RecordedReader, parse, parse_recorded, write_json_lines,
-    write_transactions,
+    Annotations, FaultEvent, Format, Reader, Recorded, RecordedReader, parse, parse_recorded,
+    write_json_lines, write_transactions,
 };
 
 pub mod generate;

@@ -14,17 +14,17 @@ extern crate std;
 
 #[doc(inline)]
 pub use consistency_history::{
-    Anomaly, Bank, BankInput, BankOutput, CasRegister, Completion, Consistency, Contents, Counter,
-    CounterCall, CounterInput, CounterOutput, Edge, Error, Event, EventKind, FifoQueue, Format,
-    Function, Held, History, InUse, Judgement, KeyPlace, KeyValue, KvInput, KvOutput, Limits,
-    Linearization, Lines, Model, Moment, MultiInput, MultiOutput, MultiRegister, MultiStep, Mutex,
-    MutexCall, MutexInput, Nondeterministic, NondeterministicModel, NotCheckable, Notation,
-    Operation, OperationId, Operations, OperationsBuilder, Outcomes, OwnedMutex, PoolCall,
-    PoolInput, PoolOutput, PriorityQueue, ProcessId, Reader, Reason, Recorded, RecordedReader,
-    Recorder, Refused, Register, RegisterCall, RegisterInput, RegisterOutput, Role, Rule, Set,
-    SetCall, SetInput, SetOutput, Shape, Stack, Tally, UniqueIds, UnknownReason, UnorderedQueue,
-    Value, Verdict, Violation, Whole, WholeState, generate, parse, parse_recorded,
-    write_json_lines, write_transactions,
+    Annotations, Anomaly, Bank, BankInput, BankOutput, CasRegister, Completion, Consistency,
+    Contents, Counter, CounterCall, CounterInput, CounterOutput, Edge, Error, Event, EventKind,
+    FaultEvent, FifoQueue, Format, Function, Held, History, InUse, Judgement, KeyPlace, KeyValue,
+    KvInput, KvOutput, Limits, Linearization, Lines, Model, Moment, MultiInput, MultiOutput,
+    MultiRegister, MultiStep, Mutex, MutexCall, MutexInput, Nondeterministic,
+    NondeterministicModel, NotCheckable, Notation, Operation, OperationId, Operations,
+    OperationsBuilder, Outcomes, OwnedMutex, PoolCall, PoolInput, PoolOutput, PriorityQueue,
+    ProcessId, Reader, Reason, Recorded, RecordedReader, Recorder, Refused, Register, RegisterCall,
+    RegisterInput, RegisterOutput, Role, Rule, Set, SetCall, SetInput, SetOutput, Shape, Stack,
+    Tally, UniqueIds, UnknownReason, UnorderedQueue, Value, Verdict, Violation, Whole, WholeState,
+    generate, parse, parse_recorded, write_json_lines, write_transactions,
 };
 use consistency_history::{indexed, intern, order, source, value};
 

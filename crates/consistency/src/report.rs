@@ -13,6 +13,7 @@ mod convergence;
 mod cycle;
 mod data;
 mod diagram;
+mod faults;
 mod html;
 mod misread;
 mod object;
@@ -30,7 +31,7 @@ use core::fmt::Write as _;
 pub use ::diagram::Finding;
 pub use object::describe;
 
-use crate::{Anomaly, Consistency, OperationId};
+use crate::{Annotations, Anomaly, Consistency, OperationId};
 use diagram::{Arrow, Bar, Order};
 use text::grouped;
 
@@ -80,6 +81,7 @@ pub struct Report {
     is_timed: bool,
     orders: Vec<Order>,
     arrows: Vec<Arrow>,
+    annotations: Annotations,
 }
 
 /// A heading, sentences, and preformatted lines.
@@ -160,6 +162,11 @@ impl Report {
         self.word = Some(word.into());
     }
 
+    /// Adds the faults and nodes of the history file to the HTML report.
+    pub fn annotate(&mut self, annotations: Annotations) {
+        self.annotations = annotations;
+    }
+
     /// The explanation as text.
     #[must_use]
     pub fn explain(&self) -> String {
@@ -185,6 +192,7 @@ impl Report {
             is_timed: true,
             orders: Vec::new(),
             arrows: Vec::new(),
+            annotations: Annotations::default(),
         }
     }
 
@@ -258,6 +266,7 @@ impl Report {
                 source: edge.source,
                 target: edge.target,
                 kind: edge.reason.kind(),
+                subject: cycle::subject(&edge.reason),
                 sentence,
             });
         }

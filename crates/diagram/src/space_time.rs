@@ -8,8 +8,15 @@
 //! counted, and [`SpaceTime::from_ns`] moves the window.
 
 mod data;
+mod guide;
 mod html;
+mod row;
+mod svg;
 mod text;
+
+pub use guide::{Event, EventId};
+pub use row::{Cell, Row};
+pub use svg::Excerpt;
 
 use alloc::{collections::VecDeque, string::String, vec::Vec};
 use core::mem;
@@ -57,6 +64,7 @@ pub struct SpaceTime {
     is_timed: bool,
     finding: Finding,
     headline: String,
+    guide: guide::Guide,
 }
 
 /// A node as the reader sees it at some moment.
@@ -64,6 +72,7 @@ pub struct SpaceTime {
 struct Node {
     name: String,
     state: NodeState,
+    rows: Vec<Row>,
     condition: Condition,
     /// The nodes that it does not reach.
     cut_from: Vec<usize>,
@@ -122,7 +131,7 @@ struct Moment {
     what: What,
     text: String,
     /// The state of the node after the moment, if it is another one.
-    state: Option<NodeState>,
+    state: Option<(NodeState, Vec<Row>)>,
     /// The other moments that were possible.
     others: Vec<String>,
 }
@@ -222,6 +231,7 @@ impl SpaceTime {
             is_timed: true,
             finding: Finding::Unknown,
             headline: String::new(),
+            guide: guide::Guide::default(),
         }
     }
 
@@ -349,9 +359,17 @@ impl SpaceTime {
 
     /// The state of a node after its step. A new role, a new round and other news become moments of their own.
     pub fn state(&mut self, at_ns: u64, node: usize, state: NodeState) {
-        let Some(known) = self.nodes.get_mut(node).filter(|known| known.state != state) else {
+        self.state_with_rows(at_ns, node, state, Vec::new());
+    }
+
+    /// Like [`state`](Self::state), with rows of boxes. The HTML report shows them instead of
+    /// [`NodeState::rest`].
+    pub fn state_with_rows(&mut self, at_ns: u64, node: usize, state: NodeState, rows: Vec<Row>) {
+        let known = self.nodes.get_mut(node);
+        let Some(known) = known.filter(|known| known.state != state || known.rows != rows) else {
             return;
         };
+        known.rows.clone_from(&rows);
         let before = mem::replace(&mut known.state, state.clone());
         let headline = match (state.role.as_str(), state.round.as_str()) {
             ("", _) => String::new(),
@@ -362,14 +380,14 @@ impl SpaceTime {
         let has_news = before.news != state.news && !state.news.is_empty();
         let news = state.news.clone();
         match self.cause(at_ns, node) {
-            Some(cause) => cause.state = Some(state),
+            Some(cause) => cause.state = Some((state, rows)),
             None => {
                 let (what, text) = match is_new && !headline.is_empty() {
                     true => (What::News { node }, headline.clone()),
                     false => (What::Step { node }, String::new()),
                 };
                 let is_told = what != What::Step { node };
-                self.push_with(at_ns, what, text, Some(state));
+                self.push_with(at_ns, what, text, Some((state, rows)));
                 if is_told {
                     return self.tell(at_ns, node, has_news, news);
                 }
@@ -476,7 +494,13 @@ impl SpaceTime {
         self.push_with(at_ns, what, text, None);
     }
 
-    fn push_with(&mut self, at_ns: u64, what: What, text: String, state: Option<NodeState>) {
+    fn push_with(
+        &mut self,
+        at_ns: u64,
+        what: What,
+        text: String,
+        state: Option<(NodeState, Vec<Row>)>,
+    ) {
         self.count = self.count.saturating_add(1);
         let moment = Moment { at_ns, what, text, state, others: Vec::new() };
         if at_ns < self.from_ns {
@@ -522,7 +546,8 @@ fn fold(nodes: &mut [Node], moment: &Moment) {
     if let What::Condition { condition, .. } = moment.what {
         node.condition = condition;
     }
-    if let Some(state) = &moment.state {
-        node.state = state.clone();
+    if let Some((state, rows)) = &moment.state {
+        node.state.clone_from(state);
+        node.rows.clone_from(rows);
     }
 }

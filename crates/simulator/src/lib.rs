@@ -52,7 +52,7 @@ mod queue;
 #[cfg(feature = "checker")]
 mod record;
 #[cfg(feature = "checker")]
-pub use record::record;
+pub use record::{Inspector, record};
 
 mod rng;
 

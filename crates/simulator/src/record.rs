@@ -1,11 +1,11 @@
 //! A run as a space-time diagram: the listener that draws it.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use diagram::Finding;
-use diagram::space_time::{self, NodeState, Point, SpaceTime};
-use transport::{Input, Summary, Words};
+use diagram::space_time::{self, NodeState, Point, Row, SpaceTime};
+use transport::{Input, NodeId, Summary, Words};
 
 use crate::network::Route;
 use crate::run::run_before;
@@ -79,22 +79,86 @@ impl<P: Simulated + Words> Environment<P> {
         tape: Tape,
         diagram: SpaceTime,
     ) -> Result<(Outcome, SpaceTime), SimulatorError> {
-        let scribe = Arc::new(Mutex::new(Scribe { diagram, under_way: BTreeMap::new() }));
-        let listener = Box::new(Shared(Arc::clone(&scribe)));
-        let outcome =
-            run_before(Some(listener), (settings, self), configs, workload, observer, tape)?;
-        let mut scribe = scribe.lock().unwrap_or_else(PoisonError::into_inner);
+        let shared = Shared::new(diagram);
+        let listener = Box::new(shared.clone());
+        run_before(Some(listener), (settings, self), configs, workload, observer, tape)
+            .map(|outcome| shared.finish(outcome))
+    }
+
+    /// Like [`record`](Self::record), with an [`Inspector`] that draws each node's state as rows
+    /// of boxes.
+    ///
+    /// # Errors
+    ///
+    /// The same as [`run`](Self::run).
+    pub fn record_with<W: Workload<P>, O: Observer<P>>(
+        self,
+        settings: &Settings,
+        configs: &[P::Config],
+        workload: &mut W,
+        observer: &mut O,
+        tape: Tape,
+        (diagram, inspector): (SpaceTime, Inspector<P>),
+    ) -> Result<(Outcome, SpaceTime), SimulatorError>
+    where
+        P: 'static,
+    {
+        let shared = Shared::new(diagram);
+        let listener = Box::new(Inspecting { shared: shared.clone(), inspector });
+        run_before(Some(listener), (settings, self), configs, workload, observer, tape)
+            .map(|outcome| shared.finish(outcome))
+    }
+}
+
+/// A function that [`Environment::record_with`] calls after each step of a node. It returns the
+/// rows that show the node's state, and may change the summary that the process gave.
+pub type Inspector<P> = Box<dyn FnMut(NodeId, &P, &mut NodeState) -> Vec<Row> + Send + Sync>;
+
+/// The listener of a run with an inspector.
+struct Inspecting<P> {
+    shared: Shared,
+    inspector: Inspector<P>,
+}
+
+impl<P: Simulated + Words> Listener<P> for Inspecting<P> {
+    fn hear(&mut self, at_ns: u64, happening: Happening<'_, P>) {
+        let Happening::Stepped { node, process } = happening else {
+            return self.shared.hear(at_ns, happening);
+        };
+        let mut state = node_state(process.summary());
+        let rows = (self.inspector)(NodeId(node), process, &mut state);
+        self.shared.lock().diagram.state_with_rows(at_ns, node as usize, state, rows);
+    }
+}
+
+fn node_state(Summary { role, rank, round, news, rest }: Summary) -> NodeState {
+    NodeState { role, rank, round, news, rest }
+}
+
+/// The listener that draws a run. The caller keeps a clone to get the diagram back.
+#[derive(Clone)]
+struct Shared(Arc<Mutex<Scribe>>);
+
+impl Shared {
+    fn new(diagram: SpaceTime) -> Self {
+        Self(Arc::new(Mutex::new(Scribe { diagram, under_way: BTreeMap::new() })))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Scribe> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn finish(&self, outcome: Outcome) -> (Outcome, SpaceTime) {
+        let mut scribe = self.lock();
         let mut diagram = std::mem::replace(&mut scribe.diagram, SpaceTime::new("", [""; 0]));
         match (&outcome.violation, &outcome.unknown) {
             (Some(violation), _) => diagram.end(Finding::Violated, violation.to_string()),
             (None, Some(reason)) => diagram.end(Finding::Unknown, reason),
             (None, None) => diagram.end(Finding::Holds, "every rule held to the end of the run"),
         }
-        Ok((outcome, diagram))
+        (outcome, diagram)
     }
 }
-
-struct Shared(Arc<Mutex<Scribe>>);
 
 struct Scribe {
     diagram: SpaceTime,
@@ -129,7 +193,7 @@ const fn met(fault: Fault) -> &'static str {
 
 impl<P: Simulated + Words> Listener<P> for Shared {
     fn hear(&mut self, at_ns: u64, happening: Happening<'_, P>) {
-        let scribe = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let scribe = &mut *self.lock();
         let places = |(from, to): (u32, u32)| (from as usize, to as usize);
         match happening {
             Happening::Takes { node, input: Input::Message { from, message } } => {
@@ -142,9 +206,7 @@ impl<P: Simulated + Words> Listener<P> for Shared {
             }
             Happening::Takes { .. } => {}
             Happening::Stepped { node, process } => {
-                let Summary { role, rank, round, news, rest } = process.summary();
-                let state = NodeState { role, rank, round, news, rest };
-                scribe.diagram.state(at_ns, node as usize, state);
+                scribe.diagram.state(at_ns, node as usize, node_state(process.summary()));
             }
             Happening::Sends { from, to, message, route } => {
                 let (link, sent) = ((from, to.0), scribe.diagram.point(at_ns));

@@ -55,17 +55,19 @@ pub struct Drawn {
     pub moments_max: usize,
     /// The virtual time at which the diagram begins.
     pub from_ns: u64,
+    /// Whether the diagram is for an HTML report, which also has rows of boxes and chapters.
+    pub is_report: bool,
 }
 
 impl Drawn {
     /// The limits for a text trace.
     pub const fn text(from_ms: u64) -> Self {
-        Self { moments_max: 100_000, from_ns: from_ms.saturating_mul(1_000_000) }
+        Self { moments_max: 100_000, from_ns: from_ms.saturating_mul(1_000_000), is_report: false }
     }
 
     /// The limits for an HTML report, which a browser redraws at each step.
     pub const fn page(from_ms: u64) -> Self {
-        Self { moments_max: 20_000, ..Self::text(from_ms) }
+        Self { moments_max: 20_000, is_report: true, ..Self::text(from_ms) }
     }
 }
 

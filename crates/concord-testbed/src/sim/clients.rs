@@ -239,6 +239,10 @@ impl<D: Dialogue> Clients<D> {
         (self.tally, self.dialogue)
     }
 
+    pub(crate) const fn dialogue(&self) -> &D {
+        &self.dialogue
+    }
+
     fn rest(&mut self, number: usize, later_ns: u64, cx: &mut WorkloadContext<'_, D::Process>) {
         let pause_ns = if cx.is_healed() {
             cx.choose(1_000_000)

@@ -5,12 +5,12 @@ use std::fmt;
 use std::time::Duration;
 
 use consistency::report::Finding;
-use consistency::space_time::SpaceTime;
+use consistency::space_time::{Row, SpaceTime};
 use consistency::{Consistency, History};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use simulator::{
-    Environment, Fault, FaultSet, Observer, Outcome, Settings, Simulated, Tape, Workload,
+    Environment, Fault, FaultSet, Inspector, Observer, Outcome, Settings, Simulated, Tape, Workload,
 };
 use transport::{Choose, NodeId, Process, Recover, Words};
 
@@ -32,6 +32,7 @@ const EVENTS_MAX: u64 = 20_000_000;
 pub(crate) trait System {
     /// The machine that is run on every node.
     type Process: Simulated
+        + 'static
         + Words
         + Process<Message: DeserializeOwned + Serialize, Record: DeserializeOwned + Serialize>;
     /// The limits of the nodes. A seed also draws small ones, because otherwise the code that
@@ -81,6 +82,14 @@ pub(crate) trait System {
 
     /// Checks the whole run, and adds a violation to the outcome unless there is one.
     fn verdict(outcome: Outcome, clients: Self::Clients, invariants: Self::Invariants) -> SeedRun;
+
+    /// The state of a node for the HTML report. Without rows, the report shows it as text.
+    fn rows(_: &Self::Process) -> Vec<Row> {
+        Vec::new()
+    }
+
+    /// Adds chapters to the HTML report of a run in which no invariant was violated.
+    fn annotate(_: &Self::Clients, _: &mut SpaceTime) {}
 }
 
 /// All faults, and lost disks.
@@ -200,10 +209,15 @@ fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedR
     let diagram = SpaceTime::new(S::ABOUT.name, nodes.iter().map(NodeId::to_string))
         .moments_max(drawn.moments_max)
         .from_ns(drawn.from_ns);
+    let inspector: Inspector<S::Process> =
+        Box::new(move |_, process, _| if drawn.is_report { S::rows(process) } else { Vec::new() });
     let (outcome, mut diagram) = environment
-        .record(&settings, &configs, &mut clients, &mut invariants, tape, diagram)
+        .record_with(&settings, &configs, &mut clients, &mut invariants, tape, (diagram, inspector))
         .map_err(TestbedError::new)?;
     diagram.reword(short_names);
+    if drawn.is_report && outcome.holds() {
+        S::annotate(&clients, &mut diagram);
+    }
     let run = S::verdict(outcome, clients, invariants);
     // The verdict on the clients' history comes after the run.
     if let Some(violation) = &run.outcome.violation {

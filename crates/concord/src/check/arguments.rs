@@ -213,6 +213,7 @@ impl Check {
             shard: self.shard,
             explain: self.explain,
             json: self.json,
+            has_report: self.report.is_some(),
         }
     }
 }

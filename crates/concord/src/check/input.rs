@@ -4,12 +4,13 @@ use std::fs::File;
 use std::io::{Cursor, ErrorKind, IsTerminal as _, Read};
 use std::path::{Path, PathBuf};
 
-use consistency::{EventKind, Format, Recorded, RecordedReader, Value};
+use consistency::{Annotations, EventKind, Format, Recorded, RecordedReader, Value};
 use flate2::read::MultiGzDecoder;
 use indicatif::{ProgressBar, ProgressStyle};
 
 use super::choices::Order;
 use super::encoding::{self, Decoded, Utf16};
+use super::options::Options;
 use super::part::Part;
 use crate::exit::BadInput;
 use crate::say::log;
@@ -47,6 +48,8 @@ pub(super) struct Input {
     pub(super) assumed: Vec<String>,
     /// Whether each line is an operation, so that the order of the lines says nothing.
     pub(super) has_whole_operations: bool,
+    /// Faults and nodes; collected only for an HTML report.
+    pub(super) annotations: Annotations,
 }
 
 /// The files to check, with each directory replaced by its files.
@@ -97,7 +100,7 @@ fn of_folder(folder: &Path) -> Result<Vec<Candidate>, BadInput> {
 }
 
 /// Replaces a history that lacks results by the log of its run, if that has all operations and more results.
-pub(super) fn prefer_log(input: &mut Input, log: &Path, order: Order, bytes_max: usize) {
+pub(super) fn prefer_log(input: &mut Input, log: &Path, options: &Options, bytes_max: usize) {
     let (operations, unrecorded) = counts(&input.recorded);
     if unrecorded == 0 {
         return;
@@ -108,7 +111,7 @@ pub(super) fn prefer_log(input: &mut Input, log: &Path, order: Order, bytes_max:
             && its_unrecorded < unrecorded
             && !has_nil_for_missing(&input.recorded, &other.recorded)
     };
-    match read(log, None, order, bytes_max.saturating_sub(input.bytes), None) {
+    match read(log, None, options, bytes_max.saturating_sub(input.bytes), None) {
         Ok(Some(other)) if has_more(&other) => {
             *input = other;
             input.assumed.push(format!(
@@ -171,7 +174,7 @@ type Source = Box<dyn Read>;
 pub(super) fn read(
     path: &Path,
     format: Option<Format>,
-    order: Order,
+    options: &Options,
     bytes_max: usize,
     mut part: Option<&mut Part>,
 ) -> Result<Option<Input>, BadInput> {
@@ -202,8 +205,11 @@ pub(super) fn read(
         .or_else(|| Format::detect(head))
         .ok_or_else(|| BadInput::at(&place, unknown(head)))?;
     let mut reader = RecordedReader::new(format).counting_steps();
-    if order == Order::Lines {
+    if options.order == Order::Lines {
         reader = reader.in_order_of_lines();
+    }
+    if options.has_report {
+        reader = reader.annotating();
     }
     while read > 0 {
         let bytes = &piece[..read];
@@ -231,7 +237,7 @@ pub(super) fn read(
         }
     }
     bar.finish_and_clear();
-    if order == Order::Lines && reader.has_whole_operations() {
+    if options.order == Order::Lines && reader.has_whole_operations() {
         let message =
             "each line is a whole operation, and only its timestamps show which were concurrent";
         return Err(BadInput::at(format_args!("--order lines: {place}"), message));
@@ -240,12 +246,20 @@ pub(super) fn read(
     let has_whole_operations = reader.has_whole_operations();
     let bytes = reader.bytes();
     let other_fields = reader.other_fields().to_vec();
-    let recorded = match part {
-        None => reader.finish().map_err(BadInput::new),
-        Some(part) => part.finish(reader),
+    let finished = match part {
+        None => reader.finish_annotated().map_err(BadInput::new),
+        Some(part) => part.finish(reader).map(|recorded| (recorded, Annotations::default())),
     };
-    let recorded = recorded.map_err(|error| BadInput::at(&place, error))?;
-    Ok(Some(Input { recorded, bytes, format, other_fields, assumed, has_whole_operations }))
+    let (recorded, annotations) = finished.map_err(|error| BadInput::at(&place, error))?;
+    Ok(Some(Input {
+        recorded,
+        bytes,
+        format,
+        other_fields,
+        assumed,
+        has_whole_operations,
+        annotations,
+    }))
 }
 
 /// The most clients whose names are printed.

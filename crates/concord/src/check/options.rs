@@ -25,6 +25,8 @@ pub(super) struct Options {
     pub(super) shard: Option<Share>,
     pub(super) explain: bool,
     pub(super) json: bool,
+    /// Whether an HTML report is written.
+    pub(super) has_report: bool,
 }
 
 /// The consistency models to check.

@@ -1,4 +1,4 @@
-//! One run to read: as lines of text, and as a page with its space-time diagram.
+//! Output of a single run: a text trace, and an HTML report with its space-time diagram.
 
 use concord_testbed::sim::{Drawn, Lesson, Scenario, SeedRun};
 use consistency::space_time::SpaceTime;
@@ -9,15 +9,15 @@ use crate::paint::{Tone, paint};
 use crate::report_file::ReportFile;
 use crate::say::say;
 
-/// The notation of the scripted runs.
-const LEGEND: &str = "3@2 is entry 3 of the log, from term 2. -> is a message, -x a lost one.\n";
+/// The notation of a trace.
+const LEGEND: &str = "-> is a delivered message, and -x a lost one.\n";
 
 /// How a run is shown.
 #[derive(Debug)]
 pub(crate) struct Shown {
     pub(crate) is_printed: bool,
     pub(crate) page: Option<ReportFile>,
-    /// Leaves out what happens earlier.
+    /// Earlier events are omitted.
     pub(crate) from_ms: u64,
 }
 
@@ -37,7 +37,7 @@ impl Shown {
         if self.page.is_some() { Drawn::page(self.from_ms) } else { Drawn::text(self.from_ms) }
     }
 
-    /// Shows a run that was drawn.
+    /// Shows a recorded run.
     fn run(&self, title: &str, run: &SeedRun) -> Result<Ending, BadInput> {
         let (tone, verdict, ending) = match (&run.outcome.violation, &run.outcome.unknown) {
             (Some(violation), _) => (Tone::Bad, format!("violated: {violation}"), Ending::Violated),
@@ -53,7 +53,7 @@ impl Shown {
         Ok(ending)
     }
 
-    /// Writes the page of a run that was drawn, if there is to be one.
+    /// Writes the HTML report of a recorded run, if one was requested.
     pub(crate) fn write(&self, title: &str, run: &SeedRun) -> Result<(), BadInput> {
         let (Some(page), Some(diagram)) = (&self.page, &run.diagram) else {
             return Ok(());
@@ -64,12 +64,12 @@ impl Shown {
         page.write(&diagram.html())
     }
 
-    /// Plays a script, and shows it.
+    /// Plays a scenario, and shows it.
     pub(super) fn lesson(&self, lesson: Lesson) -> Result<Ending, BadInput> {
         let diagram = lesson.play()?;
         if self.is_printed {
             let about = format!("{}. {}", diagram.title(), diagram.sentences().join(" "));
-            // A line for each sentence, as wide as a terminal.
+            // One line per sentence.
             print(&diagram, &format!("{}\n{LEGEND}", about.replace(". ", ".\n")));
         }
         if let Some(page) = &self.page {

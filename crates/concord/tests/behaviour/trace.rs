@@ -127,6 +127,28 @@ fn a_new_member_learns_and_then_takes_the_place_of_another() {
 }
 
 #[test]
+fn the_second_paxos_proposer_adopts_the_value_of_the_first() {
+    let text = scenario("paxos");
+    assert_eq!(count(&text, "accept    7 in ballot 2.n2"), 2);
+    assert_eq!(count(&text, "accept    9"), 0);
+    assert_eq!(count(&text, ": decided 7"), 2);
+}
+
+#[test]
+fn a_snapshot_has_a_marker_on_each_channel_and_one_message_in_transit() {
+    let text = scenario("snapshot");
+    assert_eq!(count(&text, "marker    of snapshot"), 6);
+    assert_eq!(count(&text, ", 1 messages on links"), 1);
+}
+
+#[test]
+fn concurrent_writes_are_read_as_siblings_and_then_merged() {
+    let text = scenario("eventual");
+    assert_eq!(count(&text, "answers r4: tea+jam | tea+rye"), 1);
+    assert_eq!(count(&text, "a replica         cart = tea+jam+rye"), 3);
+}
+
+#[test]
 fn a_trace_and_a_page_are_of_one_protocol() {
     for flags in [&["--trace"][..], &["--report", "run.html"]] {
         let ran = concord(&folder("trace"), &[&["sim", "--seed", "7"][..], flags].concat());

@@ -201,3 +201,35 @@ fn evidence_that_is_far_apart_is_shown_whole_at_first() {
     assert!(count(&found["first"], "drawn") < 100, "{found}");
     assert_eq!(count(&found["whole"], "drawn"), 4_000);
 }
+
+#[test]
+fn faults_are_drawn_and_operations_name_their_nodes() {
+    let here = folder("page-faults");
+    let text = r#"{"process":0,"type":"invoke","f":"write","value":1,"node":"n1"}
+{"process":0,"type":"ok","f":"write","value":1,"node":"n1"}
+{"process":"nemesis","type":"info","f":"start-partition","value":"<b>n2</b>"}
+{"process":0,"type":"invoke","f":"write","value":2,"node":"n1"}
+{"process":0,"type":"ok","f":"write","value":2,"node":"n1"}
+{"process":1,"type":"invoke","f":"read","value":null,"node":"n2"}
+{"process":1,"type":"ok","f":"read","value":1,"node":"n2"}
+{"process":"nemesis","type":"info","f":"stop-partition","value":null}
+{"process":1,"type":"invoke","f":"read","value":null,"node":"n1"}
+{"process":1,"type":"ok","f":"read","value":2,"node":"n1"}
+"#;
+    let page = page(&here, "h.jsonl", text, &["--model", "register"]);
+    assert!(page.contains("Faults during the evidence: partition &lt;b&gt;n2&lt;/b&gt;</p>"));
+    let Some(browser) = browser() else { return };
+    let hands = r#"
+      timeline.draw();
+      found.faults = picture.dataset.faults;
+      found.details = timeline.bars.map(() => {
+        picture.dispatchEvent(new KeyboardEvent("keydown", { key: "n" }));
+        const text = document.getElementById("detail").textContent;
+        return [/at node (\w+)/.exec(text)[1], text.includes("during a fault (line 3: start-partition")];
+      });
+    "#;
+    let found = look(browser, &here, &page, hands, &[]);
+    assert_eq!(found["faults"], "1");
+    let expected = serde_json::json!([["n1", false], ["n1", true], ["n2", true], ["n1", false]]);
+    assert_eq!(found["details"], expected);
+}

@@ -131,3 +131,113 @@ fn a_long_run_is_cut_to_a_window_and_says_so() {
     assert!(found["omitted"].as_str().is_some_and(|text| text.contains("after these")), "{found}");
     println!("a step through 20,000 moments takes {} ms", found["millis"]);
 }
+
+/// Steps through all chapters, and records the state that each shows.
+const CHAPTERS: &str = r##"
+  const node = (id) => document.getElementById(id);
+  const all = (from, selector) => [...from.querySelectorAll(selector)];
+  const see = () => ({
+    title: node("chapter-title").textContent, now: run.view.now, event: node("now").firstChild.textContent,
+    boxes: [...node("nodes").rows].map((row) => all(row, ".cell b").map((text) => {
+      const cell = text.parentElement.classList;
+      return text.textContent + (cell.contains("pending") ? "?" : cell.contains("commit") ? "|" : "");
+    }).join(" ")),
+    colours: new Set(all(node("nodes"), ".coloured:not(.pending)").map((cell) => getComputedStyle(cell).backgroundColor)).size,
+    fits: document.documentElement.scrollWidth <= document.documentElement.clientWidth
+      && node("nodes").parentElement.scrollWidth <= node("nodes").parentElement.clientWidth,
+  });
+  found.opened = see();
+  node("chapters").firstChild.click();
+  found.chapters = [see()];
+  while (node("next-chapter").getAttribute("aria-disabled") === "false" && found.chapters.length < 9) {
+    node("next-chapter").click();
+    found.chapters.push(see());
+  }
+  node("previous-chapter").click();
+  found.previous = see();
+  node("picture").dispatchEvent(new KeyboardEvent("keydown", { key: "]" }));
+  found.byKey = see();
+  // Playback runs on timers that the test fires itself.
+  const timers = new Map();
+  let ids = 0;
+  window.setTimeout = (action) => { timers.set(++ids, action); return ids; };
+  window.clearTimeout = (id) => timers.delete(id);
+  const fire = () => { for (const [id, action] of [...timers]) { timers.delete(id); action(); } };
+  node("chapters").firstChild.click();
+  node("play").click();
+  fire();
+  found.playing = [node("play").textContent, run.view.now];
+  node("play").click();
+  fire();
+  found.paused = [node("play").textContent, run.view.now];
+  node("play").click();
+  for (let turn = 0; turn < 1000 && timers.size > 0; turn++) fire();
+  found.ended = [node("play").textContent, see().title];
+"##;
+
+/// The chapters of a scenario at a width of 500 pixels, after checks that hold for every scenario.
+fn chapters(name: &str) -> Option<Vec<serde_json::Value>> {
+    let here = folder(&format!("run-chapters-{name}"));
+    let page = page(&here, &["--scenario", name]);
+    let found = look_narrow(browser()?, &here, &page, CHAPTERS, 500, &[]);
+    let chapters = found["chapters"].as_array().expect("chapters");
+    assert_eq!(chapters.len(), 6, "{found}");
+    assert!(chapters.is_sorted_by(|a, b| number(a, "now") < number(b, "now")), "{found}");
+    assert!(chapters.iter().all(|chapter| chapter["fits"] == true), "{found}");
+    assert_eq!(found["opened"], chapters[0]);
+    assert_eq!((&found["previous"], &found["byKey"]), (&chapters[4], &chapters[5]));
+    assert_eq!(found["playing"][0], "❚❚ Pause");
+    assert!(found["playing"][1].as_u64() > chapters[0]["now"].as_u64());
+    assert_eq!(found["paused"], json!(["▶ Play", found["playing"][1]]));
+    assert_eq!(found["ended"], json!(["▶ Play", chapters[5]["title"]]));
+    Some(chapters.clone())
+}
+
+// `?` is an uncommitted entry, and `|` the commit index.
+#[test]
+fn raft_logs_are_boxes_coloured_by_term_with_the_commit_index() {
+    let Some(chapters) = chapters("lost-leader") else { return };
+    assert_eq!(chapters[1]["boxes"], json!(["1 1|", "1 1|", "1 1| 1? 1?"]));
+    assert_eq!(chapters[5]["boxes"], json!(["1 1 2 2|", "1 1 2 2|", "1 1 2 2|"]));
+    assert_eq!((&chapters[1]["colours"], &chapters[5]["colours"]), (&json!(1), &json!(2)));
+}
+
+#[test]
+fn the_paxos_scenario_shows_promises_and_accepted_values() {
+    let Some(chapters) = chapters("paxos") else { return };
+    assert_eq!(chapters[4]["boxes"], json!(["2.n2 7 in 1.n0", "2.n2 –", "2.n2 7 in 2.n2"]));
+}
+
+#[test]
+fn the_snapshot_scenario_shows_recorded_balances_and_the_message_in_transit() {
+    let Some(chapters) = chapters("snapshot") else { return };
+    assert_eq!(chapters[5]["boxes"], json!(["110 100 30", "70 70", "120 100"]));
+}
+
+#[test]
+fn the_eventual_scenario_shows_siblings_and_vector_clocks() {
+    let Some(chapters) = chapters("eventual") else { return };
+    assert_eq!(chapters[2]["boxes"][0], "[2, 0, 0] tea+jam");
+    assert_eq!(chapters[2]["boxes"][2], "[1, 0, 1] tea+rye");
+    assert_eq!(chapters[3]["boxes"][1], "[2, 0, 1] tea+jam tea+rye");
+}
+
+#[test]
+fn the_report_of_the_eventual_store_opens_at_the_stale_read_that_the_terminal_names() {
+    let here = folder("run-stale");
+    let ran =
+        concord(&here, &["sim", "--protocol", "eventual", "--seed", "7", "--report", "r.html"]);
+    let page = std::fs::read_to_string(here.join("r.html")).expect("a page");
+    let read = "at 135 ms process 2 read \"k3\" -> ok null";
+    assert!(
+        ran.out.contains(read) && page.contains(&read.replace('"', "&quot;").replace('>', "&gt;"))
+    );
+    let Some(browser) = browser() else { return };
+    let opened = &look(browser, &here, &page, CHAPTERS, &[])["opened"];
+    assert_eq!(opened["title"], "2. The stale read");
+    assert_eq!(opened["event"], "n2  answers r2: nothing");
+    assert_eq!(
+        (&opened["boxes"][2], &opened["boxes"][3]),
+        (&json!(""), &json!("[0, 0, 0, 1, 0] v1"))
+    );
+}

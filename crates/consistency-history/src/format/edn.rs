@@ -97,7 +97,7 @@ fn entries<'a>(cursor: &mut Cursor<'a>, fields: &mut Fields<'a>) -> Result<(), E
             Some(slot) => *slot = Some(held),
             None => {
                 if let Tree::Keyword(name) = key.tree {
-                    fields.other(name);
+                    fields.other(name, held);
                 }
             }
         }

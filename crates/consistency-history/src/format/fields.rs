@@ -1,11 +1,11 @@
 //! Conversion of the fields of a parsed map to an event.
 
-use alloc::{format, vec::Vec};
+use alloc::{format, string::String, vec::Vec};
 
 use super::{
     cursor::{self, Cursor},
     memory::Memory,
-    node::{Node, Tree},
+    node::{Node, Texts, Tree},
     taken::{Part, Taken},
     whole,
 };
@@ -33,6 +33,8 @@ pub(super) struct Fields<'a> {
     /// In JSON the times of a whole operation.
     pub(super) start: Option<Node<'a>>,
     pub(super) end: Option<Node<'a>>,
+    /// The field `node`, which only [`Annotations`](super::Annotations) use.
+    pub(super) server: Option<Node<'a>>,
     /// The last fields that no event has.
     others: [&'a str; OTHERS_MAX],
 }
@@ -58,12 +60,16 @@ impl<'a> Fields<'a> {
             result: None,
             start: None,
             end: None,
+            server: None,
             others: [""; OTHERS_MAX],
         }
     }
 
     /// Notes a field that no event has.
-    pub(super) const fn other(&mut self, name: &'a str) {
+    pub(super) fn other(&mut self, name: &'a str, value: Node<'a>) {
+        if name == "node" {
+            self.server = Some(value);
+        }
         let [first, second, third, _] = self.others;
         self.others = [name, first, second, third];
     }
@@ -179,12 +185,21 @@ pub(super) fn taken(
         None if is_transaction => None,
         None => return Err(fields.missing(cursor, "an event with a process")),
         Some(process) => match &process.tree {
+            Tree::Keyword(_) | Tree::Text(_) if process.name() == Some("nemesis") => {
+                stage_fault(cursor, fields, line, memory);
+                return Ok(Taken::Skipped);
+            }
             Tree::Keyword(_) | Tree::Text(_) if !is_json => return Ok(Taken::Skipped),
-            Tree::Text(name) if name == "nemesis" => return Ok(Taken::Skipped),
             Tree::Nil if is_transaction => None,
             _ => Some(process_of(cursor, process, memory)?),
         },
     };
+    if let (Some(server), Some(annotations)) = (&fields.server, &mut memory.annotations) {
+        let name = text_of(cursor, server, &mut memory.texts);
+        if !name.is_empty() {
+            annotations.stage_node(line, process.unwrap_or_default(), &name);
+        }
+    }
     let is_whole = is_json && *memory.are_whole.get_or_insert_with(|| whole::is_whole(fields));
     fields.note(is_json, is_whole, memory);
     if is_whole {
@@ -310,6 +325,39 @@ pub(super) fn steps(
         steps.push(step(cursor, node, kind == EventKind::Ok, memory)?);
     }
     Ok(Some(steps))
+}
+
+/// Stages an event of the nemesis as an annotation. A malformed field is not an error.
+fn stage_fault(cursor: &Cursor<'_>, fields: &Fields<'_>, line: u64, memory: &mut Memory) {
+    if memory.annotations.is_none() {
+        return;
+    }
+    // Only the clients' events determine the unit of time.
+    let unit = memory.is_in_seconds;
+    let time = fields.time.as_ref().or(fields.start.as_ref());
+    let time_ns = time.and_then(|time| whole::time_ns(cursor, time, memory).ok()?);
+    memory.is_in_seconds = unit;
+    let [function, value, server] =
+        [&fields.function, &fields.value, &fields.server].map(|field| {
+            field.as_ref().map(|node| text_of(cursor, node, &mut memory.texts)).unwrap_or_default()
+        });
+    if let Some(annotations) = &mut memory.annotations {
+        annotations.stage_fault(
+            line,
+            time_ns,
+            &function,
+            if value.is_empty() { &server } else { &value },
+        );
+    }
+}
+
+/// A value for display: a name without quotes, and nothing for nil.
+fn text_of(cursor: &Cursor<'_>, node: &Node<'_>, texts: &mut Texts) -> String {
+    match (node.name(), &node.tree) {
+        (Some(name), _) => name.into(),
+        (None, Tree::Nil) => String::new(),
+        (None, _) => format!("{}", node.remark(cursor, texts)),
+    }
 }
 
 fn step(

@@ -110,7 +110,14 @@ pub(super) fn line(
         return Err(cursor.error(place, "a line break \\n, not \\r alone"));
     }
     let taken = match head(text) {
-        Some(head) if head.process.starts_with(':') => Taken::Skipped,
+        Some(head) if head.process.starts_with(':') => {
+            if let (":nemesis", Some(annotations)) = (head.process, &mut memory.annotations) {
+                let value = text.get(head.end..).unwrap_or_default().trim().trim_matches('"');
+                let value = if value == "nil" { "" } else { value };
+                annotations.stage_fault(cursor.line(cursor.offset()), None, head.function, value);
+            }
+            Taken::Skipped
+        }
         Some(head) if head.is_of_process() => event(cursor, head, memory)?,
         Some(head) if head.is_tabbed => {
             let place = cursor.offset().saturating_add(head.process_offset);

@@ -109,7 +109,7 @@ fn object_of_event<'a, const ON_LINE: bool>(
             Some(slot) => *slot = Some(held),
             None => {
                 if let Cow::Borrowed(name) = name {
-                    fields.other(name);
+                    fields.other(name, held);
                 }
             }
         }

@@ -2,7 +2,7 @@
 
 use alloc::{collections::BTreeMap, string::String, vec::Vec};
 
-use super::{cursor::Place, node::Texts};
+use super::{Annotations, cursor::Place, node::Texts};
 use crate::Function;
 
 /// The number of names of unknown fields that are kept.
@@ -30,6 +30,8 @@ pub(super) struct Memory {
     pub(super) are_whole: Option<bool>,
     /// Whether times are seconds with a decimal point. The first one decides.
     pub(super) is_in_seconds: Option<bool>,
+    /// Faults and nodes, if they are collected.
+    pub(super) annotations: Option<Annotations>,
 }
 
 impl Default for Memory {
@@ -45,6 +47,7 @@ impl Default for Memory {
             has_calls: false,
             are_whole: None,
             is_in_seconds: None,
+            annotations: None,
         }
     }
 }

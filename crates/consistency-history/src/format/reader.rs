@@ -9,7 +9,7 @@
 use alloc::{format, string::String, vec::Vec};
 
 use super::{
-    Format, Recorded,
+    Annotations, Format, Recorded,
     cursor::{self, Cursor, ELEMENT_BYTES_MAX, Place},
     dbcop, edn,
     fields::{self, Fields},
@@ -254,9 +254,27 @@ impl RecordedReader {
     ///
     /// # Errors
     /// As [`RecordedReader::feed`].
-    pub fn finish(mut self) -> Result<Recorded, Error> {
+    pub fn finish(self) -> Result<Recorded, Error> {
+        self.finish_annotated().map(|(recorded, _)| recorded)
+    }
+
+    /// Also collects the [`Annotations`] of the file. Events with a `node` field are then read
+    /// more slowly.
+    #[must_use]
+    pub fn annotating(mut self) -> Self {
+        self.pieces.state.memory.annotations.get_or_insert_default();
+        self
+    }
+
+    /// Like [`finish`](Self::finish), and returns the annotations. They are empty unless the
+    /// reader is [`annotating`](Self::annotating).
+    ///
+    /// # Errors
+    /// As [`finish`](Self::finish).
+    pub fn finish_annotated(mut self) -> Result<(Recorded, Annotations), Error> {
         self.pieces.finish(&mut self.gathering)?;
-        self.gathering.finish(self.pieces.state.read())
+        let annotations = self.pieces.state.memory.annotations.take().unwrap_or_default();
+        Ok((self.gathering.finish(self.pieces.state.read())?, annotations))
     }
 }
 
@@ -411,6 +429,9 @@ impl State {
                 break cursor.settled().max(start);
             }
             let taken = taken?;
+            if let Some(annotations) = &mut self.memory.annotations {
+                annotations.commit();
+            }
             if self.format == Format::JepsenLog {
                 self.log.note(&taken, cursor.since(start));
             }
@@ -492,7 +513,8 @@ impl State {
             json::end_event(cursor, &mut stage.json)?;
         }
         let taken = fields::taken(cursor, &fields, is_json, &mut stage.last_index, memory)?;
-        if memory.is_plain() {
+        // The fast path for known forms does not collect annotations.
+        if memory.is_plain() && (fields.server.is_none() || memory.annotations.is_none()) {
             self.forms.learn(text, is_json);
         }
         Ok(taken)

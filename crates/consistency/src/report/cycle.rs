@@ -3,12 +3,12 @@
 //! The ring has two rows. The first half of the operations runs to the right, the second half back to the left. All
 //! numbers are whole, so the drawing is the same on every platform.
 
-use alloc::{format, string::String, vec::Vec};
+use alloc::{format, string::String, vec, vec::Vec};
 use core::fmt::Write as _;
 
 use super::diagram::{Arrow, Bar, Mark};
-use crate::OperationId;
 use crate::page::escaped;
+use crate::{Annotations, OperationId, Reason, Value};
 
 /// Longer cycles are described in sentences only.
 const NODES_MAX: usize = 40;
@@ -24,6 +24,46 @@ const MARGIN: usize = 24;
 const LEFT: usize = 160;
 /// The width of two letters of the text in a box.
 const TWO_LETTERS: usize = 15;
+/// The number of characters of a label that fit between two boxes, and the height of its lines.
+const LABEL_LETTERS: usize = 19;
+const LINE: usize = 15;
+
+/// The key and the value that an edge concerns, a short line each.
+pub(super) fn subject(reason: &Reason) -> Vec<String> {
+    let one = |word: &str, value: &Value| shortened(&format!("{word} {value}"), LABEL_LETTERS);
+    // The shorter value leaves its room to the other, so that neither is cut off entirely.
+    let two = |before: &str, first: &Value, between: &str, second: &Value| {
+        let room = LABEL_LETTERS - before.len() - between.chars().count();
+        let (first, second) = (format!("{first}"), format!("{second}"));
+        let first = shortened(&first, room.saturating_sub(second.chars().count()).max(room / 2));
+        let second = shortened(&second, room - first.chars().count());
+        format!("{before}{first}{between}{second}")
+    };
+    let (key, value) = match reason {
+        Reason::ReadsFrom { key, value }
+        | Reason::ReadsAppend { key, value }
+        | Reason::ReadsAborted { key, value }
+        | Reason::ReadsIntermediate { key, value, .. } => (key, one("value", value)),
+        Reason::Overwrites { key, older, newer }
+        | Reason::AppendsBehind { key, older, newer, .. }
+        | Reason::AppendsBeyond { key, older, newer, .. }
+        | Reason::Hidden { key, older, newer, .. }
+        | Reason::Outdated { key, older, read: newer, .. } => {
+            (key, two("", older, ", then ", newer))
+        }
+        Reason::Misses { key, read, newer } | Reason::MissesLater { key, read, newer, .. } => {
+            (key, two("saw ", read, ", not ", newer))
+        }
+        Reason::MissesAppend { key, newer } | Reason::Replaces { key, newer } => {
+            (key, one("did not see", newer))
+        }
+        Reason::NoOverlap { key, .. } => (key, "both write it".into()),
+        Reason::OnlySource { value } => return vec![one("value", value)],
+        _ => return Vec::new(),
+    };
+    // A history of a single object has no key.
+    if *key == Value::Nil { vec![value] } else { vec![one("key", key), value] }
+}
 
 /// Whether each arrow begins at the end of the previous one, and the last ends where the first begins.
 pub(super) fn is_cycle(arrows: &[Arrow]) -> bool {
@@ -32,13 +72,14 @@ pub(super) fn is_cycle(arrows: &[Arrow]) -> bool {
 }
 
 /// The drawing, if the argument is a cycle of at least two operations that is short enough.
-pub(super) fn drawing(arrows: &[Arrow], bars: &[Bar]) -> Option<String> {
+pub(super) fn drawing(arrows: &[Arrow], bars: &[Bar], annotations: &Annotations) -> Option<String> {
     let count = arrows.len();
     if !is_cycle(arrows) || !(2..=NODES_MAX).contains(&count) {
         return None;
     }
-    let words: Vec<Words> = arrows.iter().map(|arrow| Words::of(arrow.source, bars)).collect();
-    let ring = Ring::of(&words);
+    let captions: Vec<Caption> =
+        arrows.iter().map(|arrow| Caption::of(arrow.source, bars, annotations)).collect();
+    let ring = Ring::of(&captions);
     let width = LEFT + LEFT + (ring.columns() - 1) * ring.column() + ring.box_width;
     let height = MARGIN + ROW + BOX_HEIGHT + MARGIN;
     let mut svg = format!(
@@ -50,8 +91,8 @@ pub(super) fn drawing(arrows: &[Arrow], bars: &[Bar]) -> Option<String> {
     for (place, arrow) in arrows.iter().enumerate() {
         draw_arrow(&mut svg, place, ring.shape(place), arrow);
     }
-    for (place, words) in words.iter().enumerate() {
-        draw_node(&mut svg, ring.corner(place), ring.box_width, words);
+    for (place, caption) in captions.iter().enumerate() {
+        draw_node(&mut svg, ring.corner(place), ring.box_width, caption);
     }
     svg.push_str("</svg>");
     Some(svg)
@@ -65,10 +106,10 @@ struct Ring {
 
 impl Ring {
     /// The boxes are as wide as their texts, if the window has room for that.
-    fn of(words: &[Words]) -> Self {
-        let count = words.len();
+    fn of(captions: &[Caption]) -> Self {
+        let count = captions.len();
         let columns = count.div_ceil(2);
-        let letters = words.iter().map(|words| words.text.chars().count()).max();
+        let letters = captions.iter().map(|it| it.text.chars().count()).max();
         let wanted = letters.unwrap_or(0).saturating_add(3) * TWO_LETTERS / 2;
         let room = WIDTH.saturating_sub(LEFT + LEFT + (columns - 1) * GAP) / columns.max(1);
         let box_width = wanted.min(room).max(BOX_WIDTH_MIN);
@@ -133,6 +174,7 @@ impl Ring {
         let (x, y) = (usize::midpoint(from.0, to.0), usize::midpoint(from_y, to_y));
         let is_left = (count == 2 && is_down) || (count != 2 && !is_down);
         // To the left of a slanted arrow, the label is below it.
+        let y = y - LINE;
         let below = if from.0 == to.0 { 4 } else { 20 };
         let (label, anchor) =
             if is_left { ((x - 10, y + below), "end") } else { ((x + 10, y + 4), "start") };
@@ -145,7 +187,7 @@ fn draw_arrow(svg: &mut String, place: usize, shape: Shape, arrow: &Arrow) {
     let _ = write!(
         svg,
         "<g class=\"arrow\"><title>{}</title><line x1=\"{}\" y1=\"{}\" x2=\"{}\" y2=\"{}\" \
-         marker-end=\"url(#tip)\"/><text x=\"{}\" y=\"{}\" text-anchor=\"{anchor}\">{} {}</text></g>",
+         marker-end=\"url(#tip)\"/><text x=\"{}\" y=\"{}\" text-anchor=\"{anchor}\">{} {}</text>",
         escaped(&arrow.sentence),
         from.0,
         from.1,
@@ -156,17 +198,29 @@ fn draw_arrow(svg: &mut String, place: usize, shape: Shape, arrow: &Arrow) {
         place + 1,
         escaped(arrow.kind),
     );
+    // A horizontal arrow runs between its kind and its subject.
+    let top = label.1 + if from.1 == to.1 { 10 } else { 0 };
+    for (line, text) in (1..).zip(&arrow.subject) {
+        let _ = write!(
+            svg,
+            "<text class=\"subject\" x=\"{}\" y=\"{}\" text-anchor=\"{anchor}\">{}</text>",
+            label.0,
+            top + line * LINE,
+            escaped(text),
+        );
+    }
+    svg.push_str("</g>");
 }
 
-/// The words in a box.
-struct Words {
+/// The texts in a box.
+struct Caption {
     name: String,
     process: String,
     text: String,
 }
 
-impl Words {
-    fn of(id: OperationId, bars: &[Bar]) -> Self {
+impl Caption {
+    fn of(id: OperationId, bars: &[Bar], annotations: &Annotations) -> Self {
         let bar = bars.iter().find(|bar| bar.id == id.0);
         let name = match bar.map(|bar| &bar.mark) {
             Some(Mark::Core(letter)) => letter.clone(),
@@ -178,14 +232,15 @@ impl Words {
                 None if bar.is_update => bar.call_text.clone(),
                 None => format!("{} → {}", bar.call_text, bar.end_text),
             };
-            (format!("process {}", bar.process), text)
+            let node = bar.node(annotations).map(|node| format!(", {}", shortened(node, 8)));
+            (format!("process {}{}", bar.process, node.unwrap_or_default()), text)
         });
         Self { name, process, text }
     }
 }
 
-fn draw_node(svg: &mut String, (x, y): (usize, usize), width: usize, words: &Words) {
-    let Words { name, process, text } = words;
+fn draw_node(svg: &mut String, (x, y): (usize, usize), width: usize, caption: &Caption) {
+    let Caption { name, process, text } = caption;
     let _ = write!(
         svg,
         "<g class=\"node\"><title>{}</title><rect x=\"{x}\" y=\"{y}\" width=\"{width}\" height=\"{BOX_HEIGHT}\" \

@@ -9,6 +9,7 @@ use core::fmt::Write as _;
 use super::{
     Report,
     diagram::{Bar, Fate, Mark},
+    faults::{Axis, Interval, Place},
 };
 use crate::order::{Arrange, map_of};
 use objects::write_json_text;
@@ -16,9 +17,11 @@ use objects::write_json_text;
 /// The most rows of one process, if its operations overlap.
 const ROWS_MAX: usize = 64;
 
+/// A fault with its ends on the time axis.
+pub(super) type Placed<'a> = (&'a Interval<'a>, [Place; 2]);
+
 /// The input of the script.
-pub(super) fn json(report: &Report) -> String {
-    let layout = Layout::of(&report.bars);
+pub(super) fn json(report: &Report, layout: &Layout, faults: &[Placed<'_>]) -> String {
     let mut out = String::from("{\"lanes\":[");
     list(&mut out, &layout.lanes, |out, lane| {
         let _ = write!(out, "[{},{},{}]", text(&lane.name), lane.first_row, lane.rows);
@@ -35,7 +38,7 @@ pub(super) fn json(report: &Report) -> String {
     list(&mut out, &keys, |out, key| out.push_str(&text(key)));
     out.push_str("],\n\"bars\":[");
     let drawn: Vec<(&Bar, &usize)> = report.bars.iter().zip(&layout.rows).collect();
-    list(&mut out, &drawn, |out, (bar, row)| write_bar(out, bar, **row, &layout, &keys));
+    list(&mut out, &drawn, |out, (bar, row)| write_bar(out, bar, **row, layout, &keys));
     out.push_str("],\n\"orders\":[");
     let bars = report.bars.iter().enumerate();
     let places = map_of(bars.map(|(place, bar)| (bar.id, place)));
@@ -62,14 +65,24 @@ pub(super) fn json(report: &Report) -> String {
         let (kind, sentence) = (text(arrow.kind), text(&arrow.sentence));
         let _ = write!(out, "[{source},{target},{kind},{sentence}]");
     });
+    out.push_str("],\n\"faults\":[");
+    list(&mut out, faults, |out, (fault, ends)| {
+        let [from_ns, to_ns] = ends.map(|end| end.time_ns.saturating_sub(layout.first_time_ns));
+        let (label, description) = (text(&fault.label()), text(&fault.description()));
+        let [from, to] = ends.map(|end| end.events);
+        let _ = write!(out, "[{from},{to},{from_ns},{to_ns},{label},{description}]");
+    });
+    out.push_str("],\n\"nodes\":[");
+    let nodes: Vec<_> = report.bars.iter().map(|bar| bar.node(&report.annotations)).collect();
+    if nodes.iter().any(Option::is_some) {
+        list(&mut out, &nodes, |out, node| out.push_str(&text(node.unwrap_or_default())));
+    }
     out.push_str("]}");
     out
 }
 
 fn write_bar(out: &mut String, bar: &Bar, row: usize, layout: &Layout, keys: &[&String]) {
-    let rank = |position: u64| layout.ranks.binary_search(&position).unwrap_or(0);
-    let start = rank(bar.call.position);
-    let end = bar.end.map_or(start, |end| rank(end.position).max(start));
+    let [start, end] = layout.ranks_of(bar);
     let fate = match bar.fate {
         Fate::Happened => 0,
         Fate::Failed => 1,
@@ -128,7 +141,7 @@ struct Lane {
 }
 
 /// The positions of the bars. Every process has a lane with as many rows as its operations overlap.
-struct Layout {
+pub(super) struct Layout {
     lanes: Vec<Lane>,
     /// The row of each bar.
     rows: Vec<usize>,
@@ -138,7 +151,7 @@ struct Layout {
 }
 
 impl Layout {
-    fn of(bars: &[Bar]) -> Self {
+    pub(super) fn of(bars: &[Bar]) -> Self {
         let ends = bars.iter().filter_map(|bar| bar.end);
         let moments = || bars.iter().map(|bar| bar.call).chain(ends.clone());
         let mut ranks: Vec<u64> = moments().map(|moment| moment.position).collect();
@@ -159,6 +172,28 @@ impl Layout {
             first_row = first_row.saturating_add(used);
         }
         Self { lanes, rows, ranks, first_time_ns }
+    }
+
+    /// The ranks of the operation's invocation and completion.
+    pub(super) fn ranks_of(&self, bar: &Bar) -> [usize; 2] {
+        let rank = |position: u64| self.ranks.binary_search(&position).unwrap_or(0);
+        let start = rank(bar.call.position);
+        [start, bar.end.map_or(start, |end| rank(end.position).max(start))]
+    }
+
+    /// The faults that overlap these bars, with their places.
+    pub(super) fn place<'a>(&self, bars: &[Bar], faults: &'a [Interval<'a>]) -> Vec<Placed<'a>> {
+        if faults.is_empty() {
+            return Vec::new();
+        }
+        let axis = Axis::new(bars.iter().flat_map(|bar| {
+            let [start, end] = self.ranks_of(bar);
+            [
+                (start, bar.line, bar.call.time_ns),
+                (end, bar.end_line, bar.end.and_then(|at| at.time_ns)),
+            ]
+        }));
+        faults.iter().filter_map(|fault| Some((fault, fault.place(&axis)?))).collect()
     }
 }
 

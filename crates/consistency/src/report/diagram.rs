@@ -2,7 +2,7 @@
 
 use alloc::{collections::BTreeSet, string::String, vec::Vec};
 
-use crate::{Moment, OperationId};
+use crate::{Annotations, Moment, OperationId, ProcessId};
 
 /// The most operations in a diagram. Of a longer history it shows those around the evidence.
 const BARS_MAX: usize = 50_000;
@@ -27,6 +27,14 @@ pub(super) struct Bar {
     pub(super) line: Option<u64>,
     pub(super) end_line: Option<u64>,
     pub(super) mark: Mark,
+}
+
+impl Bar {
+    /// The node that served the operation, according to its completion or else its invocation.
+    pub(super) fn node<'a>(&self, annotations: &'a Annotations) -> Option<&'a str> {
+        let mut lines = self.end_line.into_iter().chain(self.line);
+        lines.find_map(|line| annotations.node(ProcessId(self.process), line))
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,6 +69,8 @@ pub(super) struct Arrow {
     pub(super) target: OperationId,
     /// Its kind in one word.
     pub(super) kind: &'static str,
+    /// The key and the value that it concerns, as up to two short lines.
+    pub(super) subject: Vec<String>,
     pub(super) sentence: String,
 }
 

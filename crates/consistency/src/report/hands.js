@@ -61,13 +61,14 @@ const evidence = () => {
 
 const nanos = (value) => value >= 1e9 ? (value / 1e9).toFixed(3) + " s" : value >= 1e6 ? (value / 1e6).toFixed(3) + " ms" : value + " ns";
 const describe = (bar) => {
-  const parts = [`${bar.letter ? bar.letter + "  " : ""}${rows[bar.row].lane.name}: ${bar.call} → ${bar.answer}`];
+  const parts = [`${bar.letter ? bar.letter + "  " : ""}${rows[bar.row].lane.name}${bar.node ? " at node " + bar.node : ""}: ${bar.call} → ${bar.answer}`];
   if (bar.line !== null) parts.push(`line ${bar.line}` + (bar.endLine !== null ? ` to line ${bar.endLine}` : ""));
   if (bar.starts[1] !== null) parts.push(`from ${nanos(bar.starts[1])}` + (bar.fate === OPEN ? "" : ` to ${nanos(bar.ends[1])}`));
   for (const order of orders) {
     const point = order.points.find((point) => point.bar === bar);
     if (point) parts.push(`number ${point.number} of the order` + (order.label ? ` of ${order.label}` : ""));
   }
+  parts.push(...remarks.flatMap((remark) => remark(bar)));
   if (bar.mark === CORE) parts.push("part of the evidence");
   if (bar.mark === BLOCKED) parts.push("could not come next after the longest order");
   for (const [source, target, , sentence] of data.arrows) {
@@ -173,7 +174,7 @@ hideUnless(hasClock, byId("clock-label"));
 hideUnless(data.keys.length > 1, byId("key-label"));
 hideUnless(orders.length > 0, byId("ordered-label"));
 if (orders.length > 1) byId("ordered-label").append(" of the key");
-for (const [name, wanted] of [["core", marked.some((bar) => bar.mark === CORE)], ["blocked", marked.some((bar) => bar.mark === BLOCKED)], ["order", orders.length > 0], ["arrow", data.arrows.length > 0]]) {
+for (const [name, wanted] of [["core", marked.some((bar) => bar.mark === CORE)], ["blocked", marked.some((bar) => bar.mark === BLOCKED)], ["order", orders.length > 0], ["arrow", data.arrows.length > 0], ["fault", data.faults.length > 0]]) {
   hideUnless(wanted, document.querySelector(".if-" + name));
 }
 const option = (text, value) => { const it = document.createElement("option"); it.textContent = text; it.value = value; byId("key").append(it); };

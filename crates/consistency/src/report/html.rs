@@ -1,39 +1,45 @@
 //! The page: first the diagrams, then the text, which needs no script.
 
-use alloc::{format, string::String};
+use alloc::{format, string::String, vec::Vec};
 use core::fmt::Write as _;
 
-use super::{Report, cycle, data, text::grouped};
+use super::data::{self, Layout, Placed};
+use super::{Report, cycle, diagram::Mark, faults, text::grouped};
 use crate::page::{Page, escaped};
 
 const STYLE: &str = include_str!("style.css");
-const SCRIPT: &str = concat!(include_str!("view.js"), include_str!("hands.js"));
+const SCRIPT: &str =
+    concat!(include_str!("view.js"), include_str!("faults.js"), include_str!("hands.js"));
 
 /// The letters of a line for which half of an ordinary window has room.
 const COLUMN_LETTERS: usize = 76;
 
-const TOOLS: &str = r##"<div id="tools" role="toolbar" aria-label="The view">
+/// The number of faults that the header names.
+const FAULTS_NAMED_MAX: usize = 3;
+
+const TOOLS: &str = r##"<div id="tools" role="toolbar" aria-label="View">
 <button type="button" id="jump">Jump to the evidence</button>
 <button type="button" id="whole">Whole history</button>
 <button type="button" id="left" aria-label="Earlier">◀</button>
 <button type="button" id="right" aria-label="Later">▶</button>
-<button type="button" id="closer" aria-label="Closer">+</button>
-<button type="button" id="further" aria-label="Further away">−</button>
+<button type="button" id="closer" aria-label="Zoom in">+</button>
+<button type="button" id="further" aria-label="Zoom out">−</button>
 <label id="key-label">key <select id="key"></select></label>
-<label id="ordered-label"><input type="checkbox" id="ordered" checked> the order</label>
-<label id="clock-label"><input type="checkbox" id="clock"> by the clock</label>
+<label id="ordered-label"><input type="checkbox" id="ordered" checked> show the order</label>
+<label id="clock-label"><input type="checkbox" id="clock"> scale by time</label>
 <label id="only-label"><input type="checkbox" id="only"> only marked processes</label>
 </div>"##;
 
 const LEGEND: &str = r#"<ul id="legend">
 <li><i class="read"></i>reads</li>
 <li><i class="update"></i>updates</li>
-<li><i class="failed"></i>did not happen</li>
-<li><i class="open"></i>unknown: at any later time, or never</li>
+<li><i class="failed"></i>failed</li>
+<li><i class="open"></i>indeterminate: takes effect at any later time, or never</li>
 <li class="if-core"><i class="core"></i>the evidence</li>
 <li class="if-blocked"><i class="blocked"></i>could not come next</li>
-<li class="if-order"><i class="order">1</i>place in the order</li>
+<li class="if-order"><i class="order">1</i>position in the order</li>
 <li class="if-arrow"><i class="arrow">→</i>must come before</li>
+<li class="if-fault"><i class="fault"></i>injected fault</li>
 </ul>"#;
 
 impl Report {
@@ -50,12 +56,16 @@ impl Report {
         let because = because.map_or_else(String::new, |because| {
             format!("<p class=\"because\">{}</p>\n", escaped(because))
         });
+        let (layout, intervals) =
+            (Layout::of(&self.bars), faults::intervals(self.annotations.faults()));
+        let faults = layout.place(&self.bars, &intervals);
+        let during = self.faults_during_evidence(&layout, &faults);
         let mut out = format!(
             "<header>\n<h1>{title}</h1>\n\
-             <p class=\"finding {class}\"><strong>{word}</strong> {}</p>\n{because}</header>\n<main>\n",
+             <p class=\"finding {class}\"><strong>{word}</strong> {}</p>\n{because}{during}</header>\n<main>\n",
             escaped(&self.headline)
         );
-        if let Some(drawing) = cycle::drawing(&self.arrows, &self.bars) {
+        if let Some(drawing) = cycle::drawing(&self.arrows, &self.bars, &self.annotations) {
             let _ = writeln!(out, "<div class=\"ring\">{drawing}</div>");
         }
         if !self.bars.is_empty() {
@@ -78,16 +88,40 @@ impl Report {
             }
             out.push_str("</section>\n");
         }
+        if !intervals.is_empty() {
+            out.push_str("<section class=\"wide\"><h2>Injected faults</h2>\n<pre>");
+            for fault in &intervals {
+                let _ = writeln!(out, "{}", escaped(&fault.description()));
+            }
+            out.push_str("</pre>\n</section>\n");
+        }
         out.push_str("</div>\n</main>\n");
         let (title, has_picture) = (format!("{name}: {}", self.title), !self.bars.is_empty());
         Page {
             title: &title,
             style: STYLE,
             body: &out,
-            data: &if has_picture { data::json(self) } else { "null".into() },
+            data: &if has_picture { data::json(self, &layout, &faults) } else { "null".into() },
             script: if has_picture { SCRIPT } else { "" },
         }
         .html()
+    }
+
+    /// A paragraph that names the faults that overlap an operation of the evidence, if any do.
+    fn faults_during_evidence(&self, layout: &Layout, faults: &[Placed<'_>]) -> String {
+        let evidence = self.bars.iter().filter(|bar| matches!(bar.mark, Mark::Core(_)));
+        let evidence: Vec<[usize; 2]> = evidence.map(|bar| layout.ranks_of(bar)).collect();
+        let overlaps = |(_, [from, to]): &&Placed<'_>| {
+            evidence.iter().any(|[start, end]| from.events <= *end && to.events > *start)
+        };
+        let mut labels = faults.iter().filter(overlaps).map(|(fault, _)| fault.label());
+        let mut named: Vec<String> = labels.by_ref().take(FAULTS_NAMED_MAX).collect();
+        named.extend(labels.next().map(|_| "…".into()));
+        if named.is_empty() {
+            return String::new();
+        }
+        let named = escaped(&named.join("; "));
+        format!("<p class=\"during\">Faults during the evidence: {named}</p>\n")
     }
 }
 
@@ -100,18 +134,18 @@ fn picture(out: &mut String, report: &Report) {
         format!("All {} {noun}.", grouped(count))
     };
     let axis = if report.is_timed {
-        "Time runs right, a lane for each process, a bar from call to return."
+        "Time runs to the right. Each process has a lane, and each bar spans from invocation to completion."
     } else {
-        "The file tells no times: a lane for each session, its transactions in their order."
+        "The file has no timestamps. Each session has a lane with its transactions in order."
     };
     let _ = write!(
         out,
-        "<figure>\n<figcaption>{caption} {axis}</figcaption>\n<noscript><p>The picture needs a script; everything that decides stands in the text \
+        "<figure>\n<figcaption>{caption} {axis}</figcaption>\n<noscript><p>The diagram needs JavaScript. The complete evidence is in the text \
          below.</p></noscript>\n{TOOLS}\n{LEGEND}\n<canvas id=\"map\" height=\"34\" aria-hidden=\"true\"></canvas>\n\
          <canvas id=\"picture\" tabindex=\"0\" role=\"application\" aria-label=\"Timeline of the \
          operations. Arrows move, plus and minus zoom, 0 shows all, v the evidence, n and p the next and the previous \
          operation.\"></canvas>\n\
-         <p id=\"detail\" aria-live=\"polite\">Drag to move, turn the wheel to zoom, point at a bar for its details, \
-         click to keep them. Keys: arrows, + − 0, v evidence, n p next and previous operation.</p>\n</figure>\n"
+         <p id=\"detail\" aria-live=\"polite\">Drag to pan, scroll to zoom, hover over a bar for its details, \
+         click to pin them. Keys: arrows, + − 0, v evidence, n p next and previous operation.</p>\n</figure>\n"
     );
 }

@@ -1,13 +1,14 @@
 // Lays out the data and draws the visible part. `view` is the visible range; hands.js changes it.
 const picture = byId("picture"), map = byId("map");
-const GUTTER = 92, AXIS = 26, ROW_MAX = 36, ROW_MIN = 15;
+const TICKS = 26, FAULT_ROW = data.faults.length > 0 ? 20 : 0;
+const GUTTER = data.nodes.length > 0 ? 124 : 92, AXIS = TICKS + FAULT_ROW, ROW_MAX = 36, ROW_MIN = 15;
 const HAPPENED = 0, FAILED = 1, OPEN = 2, CORE = 1, BLOCKED = 2;
 // The three scales of the time axis: all events at equal distances, the clock, and the evidence with the events between its
 // operations folded.
 const EVENTS = 0, CLOCK = 1, FOLDED = 2;
 
 const bars = data.bars.map(([id, row, start, end, fate, update, mark, letter, key, line, endLine, from, to, call, answer, short], place) => ({
-  place, id, row, fate, update: update === 1, mark, letter, key, line, endLine, call, answer, short,
+  place, id, row, fate, update: update === 1, mark, letter, key, line, endLine, call, answer, short, node: data.nodes[place] ?? "",
   // By scale. A bar without a time has the place of the previous one.
   starts: [start, from, 0], ends: [end + (end === start ? 0.6 : 0), to ?? from, 0], cut: [Infinity, Infinity, Infinity],
 }));
@@ -78,7 +79,12 @@ for (const row of rows) {
 }
 for (const lane of lanes) {
   lane.isMarked = rows.slice(lane.first, lane.first + lane.count).some((row) => row.isMarked);
+  // A process that always uses one node shows it once, in the name of its lane.
+  const nodes = new Set(rows.slice(lane.first, lane.first + lane.count).flatMap((row) => row.bars.map((bar) => bar.node)));
+  lane.node = nodes.size === 1 ? [...nodes][0] : "";
 }
+/** Extension points: functions that draw behind the bars, and functions that add lines to the details of a bar. */
+const overlays = [], remarks = [];
 
 // Points of an order: at or after every call before it, so within each bar. Several at one call share the space up to the
 // next event.
@@ -150,7 +156,7 @@ const firstVisible = (row) => {
 };
 /** The texts of a bar, the longest first. The last ones have only the value. */
 const labelsOf = (bar) => {
-  const name = bar.letter ? bar.letter + "  " : "";
+  const name = (bar.letter ? bar.letter + "  " : "") + (bar.node && !rows[bar.row].lane.node ? `@${bar.node} ` : "");
   if (bar.short !== null) return [name + bar.short];
   const bare = bar.key === null ? bar.call : bar.call.replace(" " + data.keys[bar.key], "");
   const call = data.keys.length < 2 || view.key !== null ? bare : bar.call;
@@ -232,7 +238,7 @@ const drawFolds = (pen) => {
     const text = data.isTimed ? tickOf(from) : "";
     if (text && x >= GUTTER && x + 4 > free && x + pen.measureText(text).width + 8 < width) {
       pen.fillStyle = colours.quiet;
-      pen.fillText(text, x + 4, AXIS / 2);
+      pen.fillText(text, x + 4, TICKS / 2);
       free = x + 12 + pen.measureText(text).width;
     }
   });
@@ -258,7 +264,7 @@ const drawTicks = (pen) => {
     const text = !data.isTimed ? "" : clock ? (at / size).toLocaleString("en", { maximumFractionDigits: 3 }) + " " + unit : tickOf(at);
     if (x + pen.measureText(text).width + 8 < width) {
       pen.fillStyle = colours.quiet;
-      pen.fillText(text, x + 4, AXIS / 2);
+      pen.fillText(text, x + 4, TICKS / 2);
     }
   }
 };
@@ -278,7 +284,7 @@ const drawLanes = (pen) => {
         labelled = y;
         pen.font = (row.lane.isMarked ? "bold " : "") + "12px system-ui, sans-serif";
         pen.fillStyle = row.lane.isMarked ? colours.core : colours.ink;
-        pen.fillText(shorten(pen, row.lane.name, GUTTER - 14), 8, y + rowHeight / 2 + (rowHeight >= 24 ? 5 : 0));
+        pen.fillText(shorten(pen, row.lane.name + (row.lane.node ? " @" + row.lane.node : ""), GUTTER - 10), 8, y + rowHeight / 2 + (rowHeight >= 24 ? 5 : 0));
       }
     }
     before = row.lane;
@@ -409,6 +415,7 @@ const draw = () => {
   pen.textBaseline = "middle";
   drawLanes(pen);
   drawTicks(pen);
+  overlays.forEach((overlay) => overlay(pen, w, h));
   pen.save();
   pen.beginPath();
   pen.rect(GUTTER, AXIS, w - GUTTER, h - AXIS);

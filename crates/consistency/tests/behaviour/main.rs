@@ -8,6 +8,7 @@ mod causal;
 mod causal_sessions;
 mod common;
 mod fast;
+mod faults;
 mod formats;
 mod isolation;
 mod map;

@@ -210,6 +210,9 @@ fn a_cycle_of_transactions_is_told_edge_by_edge_and_drawn() {
     assert_eq!(page.matches("<g class=\"node\">").count(), 2);
     assert_eq!(page.matches("<g class=\"arrow\">").count(), 2);
     assert!(page.contains("2 rw: missed") && !page.contains("<y>"));
+    for label in ["key &quot;x&quot;", "value 1", "key &quot;&lt;y&gt;&quot;"] {
+        assert!(page.contains(&format!(">{label}</text>")), "{label}");
+    }
     assert_eq!(data(&page)["arrows"].as_array().map(Vec::len), Some(2));
 }
 

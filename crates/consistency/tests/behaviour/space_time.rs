@@ -1,7 +1,7 @@
-//! Space-time diagrams: the text, the window of a long run, and a page that is safe.
+//! Space-time diagrams: the text trace, the window of a long run, chapters, and HTML escaping.
 
 use consistency::report::Finding;
-use consistency::space_time::{Condition, NodeState, SpaceTime};
+use consistency::space_time::{Cell, Condition, Event, Excerpt, NodeState, Row, SpaceTime};
 use serde_json::{Value, json};
 
 fn leads(term: u64) -> NodeState {
@@ -150,4 +150,37 @@ fn a_run_without_nodes_or_moments_has_a_page() {
     let run = SpaceTime::new("nothing", [""; 0]);
     assert_eq!(run.text(), "");
     assert_eq!(data(&run)["moments"], json!([]));
+}
+
+#[test]
+fn chapters_follow_their_events_into_the_window() {
+    let mut run = reigns(100, 10);
+    let early = run.find(None, &|event| event.text() == "question 3").expect("in the window");
+    run.chapter(early, "Early", "");
+    // A violation moves the window to the end of the run.
+    run.end(Finding::Violated, "");
+    let has_log = |event: &Event<'_>| event.state().is_some_and(|state| state.rest == "log 95");
+    let late = run.find(None, &has_log).expect("in the window");
+    run.chapter(late, "Late", "A text.");
+    run.open_at(late);
+    assert_eq!(
+        (&data(&run)["chapters"], &data(&run)["opensAt"]),
+        (&json!([[4, "Late", "A text."]]), &json!(4))
+    );
+    assert!(run.text().contains("\nChapter 1: Late\n  A text.\n") && !run.text().contains("Early"));
+    assert_eq!(run.find(Some(late), &has_log), None);
+}
+
+#[test]
+fn no_text_of_a_chapter_or_a_box_becomes_markup() {
+    let evil = "</script><img src=x>";
+    let mut run = SpaceTime::new(evil, [evil]);
+    run.asked(1, 0, evil);
+    let row = Row::new(evil, vec![Cell::new(evil).caption(evil).round(evil)]).note(evil);
+    run.state_with_rows(1, 0, leads(1), vec![row]);
+    run.chapter(run.find(None, &|_| true).expect("an event"), evil, evil);
+    run.hide_messages(evil);
+    let svg = run.svg(&Excerpt { chapters: &[0], ..Excerpt::default() }).expect("a picture");
+    assert!(!run.html().contains("<img") && !svg.contains("<img") && svg.contains("&lt;img"));
+    assert_eq!(data(&run)["cells"].as_array().map(Vec::len), Some(1));
 }

@@ -3,7 +3,7 @@
 use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 use core::fmt::Write as _;
 
-use super::{Condition, Moment, Node, NodeState, SpaceTime, What};
+use super::{Condition, Moment, Node, NodeState, Row, SpaceTime, What, Window};
 use objects::write_json_text;
 
 impl SpaceTime {
@@ -16,14 +16,38 @@ impl SpaceTime {
             window.moments.iter().map(|it| moment(it, window.before, &mut texts)).collect();
         let names: Vec<String> = self.nodes.iter().map(|node| quoted(&node.name)).collect();
         format!(
-            "{{\"isTimed\":{},\"before\":{},\"after\":{},\"names\":[{}],\"start\":[{}],\n\"texts\":[{}],\n\"moments\":[\n{}]}}",
+            "{{{},\n\"cells\":[{}],\n\"rows\":[{}],\n\"isTimed\":{},\"before\":{},\"after\":{},\"names\":[{}],\"start\":[{}],\n\"texts\":[{}],\n\"moments\":[\n{}]}}",
+            self.guide_json(&window),
+            texts.cells.list.join(","),
+            texts.rows.list.join(","),
             self.is_timed,
             window.before,
             window.after,
             names.join(","),
             start.join(","),
-            texts.list.join(","),
+            texts.texts.list.join(","),
             moments.join(",\n"),
+        )
+    }
+
+    /// The fields for the annotations.
+    fn guide_json(&self, window: &Window<'_>) -> String {
+        let guide = &self.guide;
+        let chapters = guide.chapters(window).into_iter();
+        let chapters: Vec<String> = chapters
+            .map(|(at, chapter)| {
+                format!("[{at},{},{}]", quoted(&chapter.title), quoted(&chapter.text))
+            })
+            .collect();
+        let position = |event| window.position(event).map(|position| format!("{position}"));
+        let cut: Vec<String> = guide.cut.iter().copied().filter_map(position).collect();
+        let hidden: Vec<String> = guide.hidden_kinds.iter().map(|kind| quoted(kind)).collect();
+        format!(
+            "\"chapters\":[{}],\"opensAt\":{},\"cut\":[{}],\"hidden\":[{}]",
+            chapters.join(","),
+            guide.opens_at.and_then(position).as_deref().unwrap_or("null"),
+            cut.join(","),
+            hidden.join(","),
         )
     }
 }
@@ -32,7 +56,8 @@ impl SpaceTime {
 fn moment(moment: &Moment, before: u64, texts: &mut Texts) -> String {
     let Moment { at_ns, what, text, state, others } = moment;
     let text = texts.place(text);
-    let state = state.as_ref().map_or_else(|| "null".into(), |state| texts.state(state));
+    let state =
+        state.as_ref().map_or_else(|| "null".into(), |(state, rows)| texts.state(state, rows));
     let node = what.node().map_or_else(|| "null".into(), |node| format!("{node}"));
     let mut out = format!("[{at_ns},{},{node},{text},{state}", kind(what));
     let relative = |place: u64| i128::from(place).saturating_sub(before.into());
@@ -85,33 +110,63 @@ const fn number_of(condition: Condition) -> u8 {
     }
 }
 
-/// Every text once, with its place.
+/// Interned JSON values.
+#[derive(Default)]
+struct Table {
+    indexes: BTreeMap<String, usize>,
+    list: Vec<String>,
+}
+
+impl Table {
+    fn index(&mut self, json: String) -> usize {
+        if let Some(index) = self.indexes.get(&json) {
+            return *index;
+        }
+        let index = self.list.len();
+        self.indexes.insert(json.clone(), index);
+        self.list.push(json);
+        index
+    }
+}
+
+/// The texts, boxes and rows to which events refer by index.
 #[derive(Default)]
 struct Texts {
-    places: BTreeMap<String, usize>,
-    list: Vec<String>,
+    texts: Table,
+    cells: Table,
+    rows: Table,
 }
 
 impl Texts {
     fn place(&mut self, text: &str) -> usize {
-        if let Some(place) = self.places.get(text) {
-            return *place;
-        }
-        let place = self.list.len();
-        self.places.insert(text.into(), place);
-        self.list.push(quoted(text));
-        place
+        self.texts.index(quoted(text))
     }
 
-    fn state(&mut self, state: &NodeState) -> String {
+    /// Interns `[label, note, first index, cells]`. A cell is `[text, caption, round, is pending]`.
+    fn row(&mut self, row: &Row) -> usize {
+        let mut cells = Vec::with_capacity(row.cells.len());
+        for cell in &row.cells {
+            let [text, caption, round] =
+                [&cell.text, &cell.caption, &cell.round].map(|it| self.place(it));
+            let json = format!("[{text},{caption},{round},{}]", u8::from(cell.is_pending));
+            cells.push(format!("{}", self.cells.index(json)));
+        }
+        let (label, note) = (self.place(&row.label), self.place(&row.note));
+        let first = row.first_index.map_or_else(|| "null".into(), |index| format!("{index}"));
+        self.rows.index(format!("[{label},{note},{first},[{}]]", cells.join(",")))
+    }
+
+    /// `[role, rank, round, rest, rows…]`.
+    fn state(&mut self, state: &NodeState, rows: &[Row]) -> String {
         let NodeState { role, rank, round, rest, .. } = state;
         let [role, round, rest] = [role, round, rest].map(|text| self.place(text));
-        format!("[{role},{rank},{round},{rest}]")
+        let rows: String = rows.iter().map(|row| format!(",{}", self.row(row))).collect();
+        format!("[{role},{rank},{round},{rest}{rows}]")
     }
 
     fn node(&mut self, node: &Node) -> String {
         let cut: Vec<String> = node.cut_from.iter().map(|other| format!("{other}")).collect();
-        let state = self.state(&node.state);
+        let state = self.state(&node.state, &node.rows);
         format!("[{state},{},[{}]]", number_of(node.condition), cut.join(","))
     }
 }

@@ -2,17 +2,35 @@
 const picture = byId("picture");
 const NOTES = 24, CLIENTS = 30, HEIGHTS = [7, 13, 19, 26];
 const hasClients = moments.some((moment) => moment.kind === ASKED || moment.kind === TOLD);
-let width = 0, height = 0, gutter = 90, lane = 60, colours = {}, shownNodes = [], rowOf = [];
+let width = 0, height = 0, gutter = 90, lane = 60, colours = {}, shownNodes = [], rowOf = [], labels = [];
 
 const above = () => NOTES + (hasClients ? CLIENTS : 0);
+const below = () => (view.isClock ? 22 : 6) + (chapters.length > 0 ? 22 : 0);
+/** Writes a label unless it overlaps an earlier one, and returns whether it did. */
+const drawLabel = (pen, text, x, y) => {
+  const end = x + pen.measureText(text).width;
+  if (end > width || labels.some((other) => Math.abs(other.y - y) < 11 && x < other.end + 5 && other.x < end + 5)) return false;
+  labels.push({ x, y, end, text, font: pen.font, colour: pen.fillStyle });
+  return true;
+};
+/** The labels, above all lines. */
+const flushLabels = (pen) => {
+  Object.assign(pen, { strokeStyle: colours.panel, lineWidth: 3, lineJoin: "round" });
+  for (const { x, y, text, font, colour } of labels) {
+    Object.assign(pen, { font, fillStyle: colour });
+    pen.strokeText(text, x, y);
+    pen.fillText(text, x, y);
+  }
+  pen.lineWidth = 1;
+};
 const arrange = () => {
   shownNodes = [...view.nodes].sort((a, b) => a - b);
   rowOf = names.map((_, node) => shownNodes.indexOf(node));
   gutter = innerWidth < 640 ? 44 : 72;
-  lane = Math.max(40, Math.min(74, Math.floor((Math.max(innerHeight, 500) * 0.55 - above()) / Math.max(shownNodes.length, 1))));
+  lane = Math.max(54, Math.min(74, Math.floor((Math.max(innerHeight, 500) * (chapters.length > 0 ? 0.42 : 0.55) - above()) / Math.max(shownNodes.length, 1))));
 };
 const readColours = () => {
-  colours = palette(["ink", "quiet", "line", "faint", "panel", "accent", "bad", "down", "paused", "cut", "r0", "r1", "r2", "r3", "r4", "r5", "r6"]);
+  colours = palette(["ink", "quiet", "line", "faint", "panel", "accent", "bad", "warn", "ground", "snapshot", "down", "paused", "cut", "r0", "r1", "r2", "r3", "r4", "r5", "r6"]);
 };
 const toX = (value) => gutter + (value - view.left) / (view.right - view.left) * (width - gutter);
 const toValue = (x) => view.left + (x - gutter) / (width - gutter) * (view.right - view.left);
@@ -41,7 +59,7 @@ const drawLane = (pen, node) => {
     if (to <= gutter || from >= width || to - from < 0.2) return;
     const part = names.length > 1 ? phase.cutFrom.length / (names.length - 1) : 0;
     if (part > 0) {
-      pen.globalAlpha = 0.06 + 0.2 * part;
+      pen.globalAlpha = part > 0.5 ? 0.2 : 0.05;
       pen.fillStyle = colours.cut;
       pen.fillRect(from, y - lane / 2 + 1, to - from, lane - 2);
       pen.globalAlpha = 1;
@@ -69,7 +87,7 @@ const drawLane = (pen, node) => {
     const shown = room > 26 ? shorten(pen, label, room) : "";
     if (shown.length < 4) return;
     pen.fillStyle = colours.quiet;
-    pen.fillText(shown, from + 3, y - lane / 2 + 8);
+    drawLabel(pen, shown, from + 3, y - lane / 2 + 8);
     free = from + pen.measureText(shown).width + 8;
   });
 };
@@ -84,9 +102,9 @@ const drawArrow = (pen, moment, isNow) => {
   const [x1, y1, ex, ey] = endsOf(moment), isLost = moment.kind === LOST;
   if (Math.max(x1, ex) < gutter || Math.min(x1, ex) > width) return;
   const angle = Math.atan2(ey - y1, ex - x1);
-  pen.strokeStyle = pen.fillStyle = isNow ? colours.accent : isLost ? colours.bad : colours.ink;
-  pen.globalAlpha = isNow ? 1 : isLost ? 0.75 : 0.5;
-  pen.lineWidth = isNow ? 3 : 1.2;
+  pen.strokeStyle = pen.fillStyle = isNow ? colours.accent : isLost ? colours.bad : crossesCut(moment) ? colours.warn : colours.ink;
+  pen.globalAlpha = isNow || crossesCut(moment) ? 1 : isLost ? 0.75 : 0.6;
+  pen.lineWidth = isNow || crossesCut(moment) ? 3 : 1.2;
   pen.setLineDash(moment.kind === RECEIVED ? [] : [4, 3]);
   pen.beginPath();
   pen.moveTo(x1, y1);
@@ -125,20 +143,50 @@ const drawLines = (pen, arrows) => {
   pen.globalAlpha = 1;
 };
 /** The kind of a message beside its arrival, where no other word stands. */
-const drawWord = (pen, moment, free) => {
-  const [, from, x, y] = endsOf(moment), isLost = moment.kind === LOST, isBelow = y < from, key = isLost ? Math.round(y / 9) + 1e4 : moment.node * 2 + isBelow;
-  if (x < gutter + 4 || x < (free.get(key) ?? 0)) return;
-  const room = pen.measureText(moment.word).width;
-  if (x + room > width) return;
-  free.set(key, x + room + 6);
+const drawWord = (pen, moment) => {
+  const [, from, x, y] = endsOf(moment), isLost = moment.kind === LOST, isBelow = y < from;
+  if (x < gutter + 4) return;
+  const brief = moment.text.split(" (")[0].replace(/\s+/g, " "), text = brief.length <= 14 ? brief : moment.word + (/: (yes|no)$/.exec(brief)?.[0] ?? "");
   pen.fillStyle = isLost ? colours.bad : colours.ink;
-  pen.fillText(moment.word, x + (isLost ? 8 : 3), y + (isLost ? 0 : isBelow ? 21 : -19));
+  (isLost ? [0] : isBelow ? [19, 31] : [-17, -29]).some((by) => drawLabel(pen, text, x + (isLost ? 8 : 3), y + by));
+};
+
+const drawCut = (pen) => {
+  const points = shownNodes.filter((node) => cutAt.has(node)).map((node) => [toX(valueOf(moments[cutAt.get(node)])), toY(node)]);
+  if (points.length === 0) return;
+  const [[topX, top], [x, y]] = [points[0], points[points.length - 1]];
+  Object.assign(pen, { strokeStyle: colours.snapshot, fillStyle: colours.snapshot, lineWidth: 2.5 });
+  pen.setLineDash([7, 4]);
+  pen.beginPath();
+  for (const point of [[topX, top - lane / 2], ...points, [x, y + lane / 2]]) pen.lineTo(...point);
+  pen.stroke();
+  pen.setLineDash([]);
+  pen.lineWidth = 1;
+  drawLabel(pen, "consistent cut", x + 6, y + lane / 2 - 6);
+};
+/** Fades what has not happened yet, and marks the event of each chapter with its number. */
+const drawChapters = (pen, nowX) => {
+  const y = above() + shownNodes.length * lane + 12;
+  Object.assign(pen, { fillStyle: colours.panel, globalAlpha: 0.45 });
+  pen.fillRect(nowX + 8, 0, width, y - 12);
+  Object.assign(pen, { globalAlpha: 1, font: "600 12px system-ui, sans-serif", textAlign: "center" });
+  chapters.forEach(({ place }, index) => {
+    const x = toX(valueOf(moments[place]));
+    pen.fillStyle = place <= view.now ? colours.accent : colours.quiet;
+    pen.beginPath();
+    pen.arc(x, y, 9, 0, 7);
+    pen.fill();
+    pen.fillStyle = colours.ground;
+    pen.fillText(index + 1, x, y + 1);
+  });
+  pen.textAlign = "left";
 };
 
 /** Requests and answers above the lanes, and what happens to the whole cluster above those. */
 const drawAbove = (pen, seen) => {
   pen.font = "11px system-ui, sans-serif";
-  const texts = [[], []];
+  // Faults and notes, requests, responses.
+  const texts = [[], [], []];
   for (const moment of seen) {
     const isClient = moment.kind === ASKED || moment.kind === TOLD;
     if (!isClient && !(isNews(moment) && moment.kind !== NEWS)) continue;
@@ -147,15 +195,15 @@ const drawAbove = (pen, seen) => {
     if (isClient) {
       pen.strokeStyle = moment.place === view.now ? colours.accent : colours.line;
       pen.beginPath();
-      pen.moveTo(x, NOTES + 20);
+      pen.moveTo(x, NOTES + (moment.kind === ASKED ? 12 : 27));
       pen.lineTo(x, toY(moment.node));
       pen.stroke();
     }
-    texts[+isClient].push({ x, moment, text: isClient ? (moment.kind === ASKED ? "▼ " : "▲ ") + moment.text.replace(/^answers /, "") : moment.text });
+    texts[moment.kind === TOLD ? 2 : +isClient].push({ x, moment, text: isClient ? (moment.kind === ASKED ? "▼ " : "▲ ") + moment.text.replace(/^(answers )?r[\w.]+: |^answers /, "") : moment.text });
   }
   texts.forEach((list, isClient) => {
     list.forEach(({ x, moment, text }, at) => {
-      const room = (list[at + 1]?.x ?? width) - x - 6, y = isClient ? NOTES + 12 : NOTES / 2;
+      const room = (list[at + 1]?.x ?? width) - x - 6, y = [NOTES / 2, NOTES + 6, NOTES + 21][isClient];
       pen.fillStyle = moment.place === view.now ? colours.accent : isClient ? colours.ink : moment.kind === NOTE ? colours.accent : colours.bad;
       pen.fillText(room > 34 ? shorten(pen, text, room) : isClient ? text[0] : "•", x - 4, y);
     });
@@ -177,7 +225,8 @@ const drawTime = (pen) => {
 const draw = () => {
   arrange();
   let pen;
-  [pen, width, height] = fit(picture, above() + shownNodes.length * lane + (view.isClock ? 22 : 6));
+  [pen, width, height] = fit(picture, above() + shownNodes.length * lane + below());
+  labels = [];
   readColours();
   pen.clearRect(0, 0, width, height);
   pen.textBaseline = "middle";
@@ -194,8 +243,12 @@ const draw = () => {
   if (arrows.length > MANY) drawLines(pen, arrows);
   else arrows.forEach((moment) => { if (moment !== now) drawArrow(pen, moment, false); });
   pen.font = "10.5px system-ui, sans-serif";
-  const free = new Map();
-  if (arrows.length < (width - gutter) / 9) arrows.filter((moment) => moment.kind !== UNDER_WAY).forEach((moment) => drawWord(pen, moment, free));
+  drawCut(pen);
+  // The current message gets its label first, and lost ones last.
+  const priority = (moment) => moment === now ? -1 : moment.kind;
+  if (arrows.length < (width - gutter) / 9) arrows.filter((moment) => moment.kind !== UNDER_WAY).sort((a, b) => priority(a) - priority(b)).forEach((moment) => drawWord(pen, moment));
+  flushLabels(pen);
+  if (now && chapters.length > 0) drawChapters(pen, toX(valueOf(now)));
   if (now) {
     const x = toX(valueOf(now));
     pen.fillStyle = colours.accent;

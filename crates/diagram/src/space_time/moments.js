@@ -2,7 +2,7 @@
 const [RECEIVED, LOST, UNDER_WAY, ASKED, TOLD, NEWS, STEP, CONDITION, LINKS, NOTE] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9];
 const [UP, PAUSED, DOWN] = [0, 1, 2];
 const names = data.names, wordsAt = (place) => data.texts[place];
-const stateFrom = ([role, rank, round, rest]) => ({ role: wordsAt(role), rank, round: wordsAt(round), rest: wordsAt(rest) });
+const stateFrom = ([role, rank, round, rest, ...rows]) => ({ role: wordsAt(role), rank, round: wordsAt(round), rest: wordsAt(rest), rows });
 const moments = data.moments.map((fields, place) => {
   const [at, kind, node, text, state, other, sentAt, sentPlace, why] = fields, last = fields[fields.length - 1];
   const moment = { place, at, kind, node, text: wordsAt(text), state: state && stateFrom(state), others: (last?.others ?? []).map(wordsAt) };
@@ -41,7 +41,7 @@ const phaseAt = (node, place) => {
   return list[Math.max(0, low - 1)];
 };
 
-const rounds = [...new Set(phases.flat().map((phase) => phase.state.round))].filter(Boolean);
+const rounds = [...new Set([...phases.flat().map((phase) => phase.state.round), ...data.cells.map((cell) => wordsAt(cell[2]))])].filter(Boolean);
 /** The name of the colour of a round; without rounds, that of the role. */
 const roundColour = (state) => state.round ? "r" + (1 + rounds.indexOf(state.round) % 6) : "r0";
 
@@ -49,7 +49,13 @@ const roundColour = (state) => state.round ? "r" + (1 + rounds.indexOf(state.rou
 const words = new Map();
 for (const moment of moments) if (isArrow(moment)) words.set(moment.word, (words.get(moment.word) ?? 0) + 1);
 
-const view = { isClock: false, left: 0, right: 1, now: 0, nodes: new Set(names.keys()), words: new Set(words.keys()) };
+const view = { isClock: false, left: 0, right: 1, now: 0, nodes: new Set(names.keys()), words: new Set([...words.keys()].filter((word) => !data.hidden.includes(word))) };
+const chapters = data.chapters.map(([place, title, text]) => ({ place, title, text }));
+/** Extension points: functions that draw a node's state, and functions that run after each move to another event. */
+const stateViews = [], onMove = [];
+/** The position of the cut at each node, and whether a message is sent before the cut and received after it. */
+const cutAt = new Map(data.cut.map((place) => [moments[place].node, place]));
+const crossesCut = (moment) => moment.kind === RECEIVED && moment.sentPlace <= cutAt.get(moment.from) && moment.place > cutAt.get(moment.node);
 const isVisible = (moment) => {
   if (moment.kind === STEP) return false;
   if (isArrow(moment)) return view.nodes.has(moment.node) && view.nodes.has(moment.from) && view.words.has(moment.word);
@@ -64,4 +70,4 @@ const who = (moment) => {
   return moment.kind === CONDITION || moment.node === null ? "" : names[moment.node];
 };
 const sentence = (moment) => [who(moment), (moment.kind === ASKED ? "is asked " : "") + moment.text].filter(Boolean).join("  ")
-  + (moment.kind === LOST ? ` (${moment.why})` : moment.kind === UNDER_WAY ? " (under way)" : "");
+  + (moment.kind === LOST ? ` (${moment.why})` : moment.kind === UNDER_WAY ? " (in flight)" : "");

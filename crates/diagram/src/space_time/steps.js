@@ -17,20 +17,21 @@ const zoom = (by, x = (width + gutter) / 2) => {
   limit(at + (view.left - at) * by, at + (view.right - at) * by);
 };
 /** Shows so many moments that their words have room, around this one. */
-const near = (moment) => {
+const near = (moment, before = 0.4) => {
   const size = Math.max(10, Math.round((picture.clientWidth - gutter) / 34));
-  if (!view.isClock) return limit(moment.place - size * 0.4, moment.place + size * 0.6);
+  if (!view.isClock) return limit(moment.place - size * before, moment.place + size * (1 - before));
   const [from, to] = [moments[Math.max(0, moment.place - size)], moments[Math.min(moments.length - 1, moment.place + size)]];
   limit(from.at, to.at);
 };
 
-const cell = (phase) => {
+const cell = (phase, node) => {
   if (phase.condition === DOWN) return [el("td", { colspan: 2 }, "is down")];
   const parts = [phase.state.role, phase.state.round].filter(Boolean).join(", ");
-  const notes = [phase.condition === PAUSED && "paused", phase.cutFrom.length > 0 && "does not reach " + phase.cutFrom.map((node) => names[node]).join(" ")].filter(Boolean);
+  const notes = [phase.condition === PAUSED && "paused", phase.cutFrom.length > 0 && "cannot reach " + phase.cutFrom.map((node) => names[node]).join(" ")].filter(Boolean);
   const mark = el("i", {});
   mark.style.background = `var(--${roundColour(phase.state)})`;
-  return [el("td", {}, mark, [parts, ...notes].filter(Boolean).join("; ")), el("td", { class: "rest" }, phase.state.rest)];
+  const boxes = stateViews.flatMap((stateView) => stateView(node));
+  return [el("td", { class: "role" }, mark, parts, notes.length > 0 && el("small", {}, notes.join("; "))), boxes.length > 0 ? el("td", { class: "rows" }, el("div", {}, boxes)) : el("td", { class: "rest" }, phase.state.rest)];
 };
 /** The number of a step before its first moment, and room before the others. */
 const stepText = (moment) => isStep(moment) ? (moments[moment.place - 1]?.at === moment.at ? "" : moment.at + ".").padStart(4) + "  " : "";
@@ -39,9 +40,9 @@ const drawTexts = () => {
   const now = moments[view.now];
   if (!now) { byId("now").textContent = "Nothing happened."; return; }
   const lasted = isArrow(now) && data.isTimed && now.sentAt < now.at ? `, sent at ${time(now.sentAt)}` : "";
-  const place = (isStep(now) ? `step ${now.at}, ` : "") + `moment ${(now.place + 1).toLocaleString("en")} of ${moments.length.toLocaleString("en")}`;
+  const place = (isStep(now) ? `step ${now.at}, ` : "") + `event ${(now.place + 1).toLocaleString("en")} of ${moments.length.toLocaleString("en")}`;
   byId("now").replaceChildren(el("b", {}, sentence(now)), el("small", {}, data.isTimed ? `${time(now.at)}${lasted}; ${place}` : place));
-  byId("nodes").replaceChildren(...shownNodes.map((node) => el("tr", { class: node === now.node && "now" }, el("th", { scope: "row" }, names[node]), cell(phaseAt(node, now.place)))));
+  byId("nodes").replaceChildren(...shownNodes.map((node) => el("tr", { class: node === now.node && "now" }, el("th", { scope: "row" }, names[node]), cell(phaseAt(node, now.place), node))));
   const log = byId("log"), seen = moments.filter((moment) => isVisible(moment) || moment === now), at = seen.indexOf(now);
   const lines = seen.slice(Math.max(0, at - LINES), at + LINES).map((moment) => el("li", { "aria-current": moment === now && "true", onclick: () => go(moment.place) },
     el("time", {}, data.isTimed ? (moment.at / 1e6).toFixed(3).padStart(9) + "  " : stepText(moment)), sentence(moment)));
@@ -61,6 +62,7 @@ const go = (place) => {
   }
   hideTip();
   drawTexts();
+  onMove.forEach((listener) => listener());
   changed();
 };
 /** The next moment, or the previous one, that is shown and meets the wish. */
@@ -72,7 +74,7 @@ const step = (by, wish = () => true) => {
 
 const chips = (host, options, shown, name) => {
   const buttons = options.map(([value, text, count]) => el("button", {
-    type: "button", class: "chip", title: "Click to hide or show, with shift to show it alone", onclick: (event) => {
+    type: "button", class: "chip", title: "Click to hide or show; shift-click to show only this", onclick: (event) => {
       if (event.shiftKey) { shown.clear(); shown.add(value); } else if (!shown.delete(value)) shown.add(value);
       say();
     },
@@ -80,7 +82,7 @@ const chips = (host, options, shown, name) => {
   const say = () => { buttons.forEach((button, at) => button.setAttribute("aria-pressed", shown.has(options[at][0]))); arrange(); drawTexts(); changed(); };
   const all = el("button", { type: "button", class: "chip", onclick: () => { options.forEach(([value]) => shown.add(value)); say(); } }, "all " + name);
   if (options.length > 1) host.append(...buttons, all);
-  buttons.forEach((button) => button.setAttribute("aria-pressed", "true"));
+  buttons.forEach((button, at) => button.setAttribute("aria-pressed", shown.has(options[at][0])));
 };
 
 const inside = (event) => { const box = picture.getBoundingClientRect(); return [event.clientX - box.left, event.clientY - box.top]; };
@@ -142,21 +144,21 @@ for (const place of [picture, byId("log")]) place.addEventListener("keydown", (e
 for (const [id, act] of Object.entries({ back: keys.ArrowLeft, next: keys.ArrowRight, news: keys.n, closer: keys["+"], further: keys["-"], whole })) byId(id).addEventListener("click", act);
 byId("place").max = Math.max(0, moments.length - 1);
 byId("place").addEventListener("input", (event) => go(+event.target.value));
-if (data.isTimed) byId("scale").append(choice("Distances", [["steps", "moment by moment"], ["clock", "by the clock"]], "steps", (value) => {
+if (data.isTimed) byId("scale").append(choice("Horizontal axis", [["steps", "by event"], ["clock", "by time"]], "steps", (value) => {
   view.isClock = value === "clock";
   if (moments.length > 0) near(moments[view.now]);
 }));
-const omitted = [data.before > 0 && plural(data.before, "moment") + " before", data.after > 0 && plural(data.after, "moment") + " after"].filter(Boolean);
-if (omitted.length > 0) byId("omitted").textContent = `A part of the run: ${omitted.join(" and ")} these are left out.`;
+const omitted = [data.before > 0 && plural(data.before, "event") + " before", data.after > 0 && plural(data.after, "event") + " after"].filter(Boolean);
+if (omitted.length > 0) byId("omitted").textContent = `Partial run: ${omitted.join(" and ")} these are omitted.`;
 
 arrange();
 chips(byId("by-node"), names.map((name, node) => [node, name]), view.nodes, "nodes");
 chips(byId("by-message"), [...words].sort((a, b) => b[1] - a[1]).map(([word, count]) => [word, word, count]), view.words, "messages");
-addEventListener("resize", changed);
+addEventListener("resize", () => { drawTexts(); changed(); });
 draw();
 // A run that violates a rule is read from its end, another one from its beginning. `run.html#81` begins at moment 81.
 const isViolated = document.querySelector(".finding.violated") !== null, wished = parseInt(location.hash.slice(1), 10) - 1;
-const first = moments[wished] ?? (isViolated ? moments.findLast((moment) => moment.kind !== UNDER_WAY) : moments.find(isVisible) ?? moments[0]);
+const first = moments[wished] ?? moments[data.opensAt] ?? (isViolated ? moments.findLast((moment) => moment.kind !== UNDER_WAY) : moments.find(isVisible) ?? moments[0]);
 if (first) { near(first); go(first.place); } else drawTexts();
 drawTheme(changed);
 draw();

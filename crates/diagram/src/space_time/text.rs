@@ -1,9 +1,12 @@
 //! The moments as lines of text, in the form of transcripts.
 
-use alloc::{format, string::String};
+use alloc::{format, string::String, vec::Vec};
 use core::fmt::Write as _;
 
 use super::{Moment, SpaceTime, What};
+
+/// The width at which the text of a chapter is wrapped.
+const COLUMNS: usize = 78;
 
 impl SpaceTime {
     /// The moments that are shown, a line each.
@@ -31,12 +34,17 @@ impl SpaceTime {
         let longest = self.nodes.iter().map(|node| node.name.chars().count()).max();
         let column = longest.unwrap_or(0).saturating_mul(2).saturating_add(7);
         let window = self.window();
-        let told = window
-            .moments
-            .iter()
-            .filter(|moment| !moment.text.is_empty() && is_wanted(&moment.what));
+        let told = window.moments.iter().enumerate();
+        let told = told.filter(|(_, moment)| !moment.text.is_empty() && is_wanted(&moment.what));
+        let mut chapters = (1..).zip(self.guide.chapters(&window)).peekable();
         let (mut text, mut step) = (String::new(), 0);
-        for (place, moment) in (1..).zip(told) {
+        for (place, (position, moment)) in (1..).zip(told) {
+            while let Some((number, (_, chapter))) = chapters.next_if(|(_, it)| it.0 <= position) {
+                let _ = writeln!(text, "\nChapter {number}: {}", chapter.title);
+                for line in wrapped(&chapter.text, COLUMNS) {
+                    let _ = writeln!(text, "  {line}");
+                }
+            }
             let time = match moment.at_ns {
                 at_ns if self.is_timed => time_text(at_ns),
                 0 => format!("{place:>3}."),
@@ -83,6 +91,21 @@ impl SpaceTime {
         };
         format!("{who:<column$}{text}")
     }
+}
+
+/// Breaks a text into lines at spaces. Only a single word can exceed `columns`.
+pub(super) fn wrapped(text: &str, columns: usize) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for word in text.split_whitespace() {
+        match lines.last_mut() {
+            Some(line) if line.chars().count() + word.chars().count() < columns => {
+                line.push(' ');
+                line.push_str(word);
+            }
+            _ => lines.push(word.into()),
+        }
+    }
+    lines
 }
 
 fn time_text(at_ns: u64) -> String {

@@ -4,6 +4,7 @@ mod clients;
 mod history;
 mod invariants;
 mod replies;
+mod stale_read;
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -12,6 +13,7 @@ use std::time::Duration;
 use consistency::Consistency;
 use consistency::eventual::invariants::Ledger;
 use consistency::eventual::{Config, EventualStore};
+use consistency::space_time::{Row, SpaceTime};
 use serde::{Deserialize, Serialize};
 use simulator::{Fault, Outcome};
 use transport::{Choose, NodeId};
@@ -23,6 +25,7 @@ use crate::error::TestbedError;
 use crate::sim::case::Case;
 use crate::sim::clients::Clients;
 use crate::sim::limits::{VALUE_BYTES_MAX, pick};
+use crate::sim::rows;
 use crate::sim::situations::Situations;
 use crate::sim::system::{About, SeedRun, System};
 
@@ -106,6 +109,16 @@ impl System for Eventual {
         (clients, Invariants::new(ledger))
     }
 
+    fn rows(store: &EventualStore) -> Vec<Row> {
+        rows::eventual(store)
+    }
+
+    fn annotate(clients: &Clients<Questions>, diagram: &mut SpaceTime) {
+        if let Some(stale) = clients.dialogue().stale_read() {
+            stale.annotate(diagram);
+        }
+    }
+
     fn verdict(
         mut outcome: Outcome,
         clients: Clients<Questions>,
@@ -139,7 +152,7 @@ impl System for Eventual {
             situations,
             evidence,
             history: None,
-            given_up: questions.stale_read(),
+            given_up: questions.stale_read().map(|stale| stale.evidence),
             diagram: None,
         }
     }

@@ -8,6 +8,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use consistency::space_time::Row;
 use paxos_core::invariants::Ledger;
 use paxos_core::{Config, Paxos as Node};
 use serde::{Deserialize, Serialize};
@@ -22,6 +23,7 @@ use crate::sim::case::Case;
 use crate::sim::clients::Clients;
 use crate::sim::limits::pick;
 use crate::sim::quorums::Quorums;
+use crate::sim::rows;
 use crate::sim::situations::Situations;
 use crate::sim::system::{About, SeedRun, System, faults_and_lost_disks};
 
@@ -106,6 +108,10 @@ impl System for Paxos {
         let clients = Clients::new(case, Self::CHAOS, proposals);
         let asked = Asked::new(clients, Rc::clone(&ledger));
         (asked, Invariants::new(ledger))
+    }
+
+    fn rows(node: &Node<u64>) -> Vec<Row> {
+        rows::paxos(node)
     }
 
     fn verdict(outcome: Outcome, asked: Asked, _: Invariants) -> SeedRun {

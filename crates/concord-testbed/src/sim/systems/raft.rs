@@ -6,6 +6,7 @@ mod operator;
 
 use std::time::Duration;
 
+use consistency::space_time::Row;
 use kv::Kv;
 use raft_core::Members;
 use serde::{Deserialize, Serialize};
@@ -20,6 +21,7 @@ use crate::sim::case::Case;
 use crate::sim::clients::Clients;
 use crate::sim::limits::pick;
 use crate::sim::quorums::Quorums;
+use crate::sim::rows;
 use crate::sim::system::{About, SeedRun, System};
 
 #[cfg(test)]
@@ -118,6 +120,10 @@ impl System for Raft {
         let members = members.filter(|_| limits.is_operated && case.nodes > 1);
         let operated = Operated::new(clients, members, Self::CHAOS);
         (operated, Invariants::new())
+    }
+
+    fn rows(kv: &Kv) -> Vec<Row> {
+        rows::raft(kv.raft(), |_| String::new())
     }
 
     fn verdict(outcome: Outcome, operated: Operated, invariants: Invariants) -> SeedRun {

@@ -82,6 +82,10 @@ impl System for Redis {
         (Clients::new(case, features, Rc::clone(&model)), Replicas::new(features, model))
     }
 
+    fn rows(node: &Node) -> Vec<consistency::space_time::Row> {
+        crate::sim::rows::raft(node.raft(), |_| String::new())
+    }
+
     fn verdict(outcome: Outcome, _: Clients, replicas: Replicas) -> SeedRun {
         let (tally, situations) = replicas.finish();
         SeedRun {

@@ -13,7 +13,8 @@ use transport::{Choose, NodeId, Recover};
 
 use self::clients::Clients;
 use self::invariants::Invariants;
-use self::node::{BALANCE, Node, TIMEOUT_MAX, UNACKNOWLEDGED_FEW, UNACKNOWLEDGED_MAX};
+pub(crate) use self::node::Node;
+use self::node::{BALANCE, TIMEOUT_MAX, UNACKNOWLEDGED_FEW, UNACKNOWLEDGED_MAX};
 use crate::error::TestbedError;
 use crate::sim::case::{Case, nanos};
 use crate::sim::limits::pick;

@@ -23,6 +23,7 @@ use transport::{Bytes, NodeId, RequestId, Time};
 
 use super::history::{Checked, Log};
 use super::replies::{check_refusal, check_reply};
+use super::stale_read::StaleRead;
 use crate::sim::clients::{Answer, Dialogue, Repetition};
 use crate::sim::limits::lengthen;
 
@@ -114,7 +115,7 @@ impl Questions {
     }
 
     /// The operations which show that the store is not linearizable, if this run has any.
-    pub(super) fn stale_read(&self) -> Option<Vec<String>> {
+    pub(super) fn stale_read(&self) -> Option<StaleRead> {
         self.seen.stale_read()
     }
 

@@ -26,6 +26,8 @@ use consistency::{
 use simulator::Violation;
 use transport::NodeId;
 
+use super::stale_read::{Response, StaleRead};
+
 type Line = Operation<ObjectInput, ObjectOutput>;
 
 /// Everything that was asked, in order.
@@ -147,7 +149,7 @@ impl Log {
 
     /// The first get that was asked after a put had returned, at a node that had not heard of it, and for which the
     /// checker finds no order: the operations that show it, in words.
-    pub(super) fn stale_read(&self) -> Option<Vec<String>> {
+    pub(super) fn stale_read(&self) -> Option<StaleRead> {
         let stale = |get: &&Entry| {
             get.shown().is_some() && self.of_key(get.key).any(|put| put.was_missed_by(get))
         };
@@ -159,7 +161,7 @@ impl Log {
     }
 
     /// All writes of its key, and this get: is there an order?
-    fn refute(&self, get: &Entry) -> Option<Vec<String>> {
+    fn refute(&self, get: &Entry) -> Option<StaleRead> {
         let is_told = |entry: &&Entry| !matches!(entry.asked, Asked::Get) || entry.call == get.call;
         let told: Vec<&Entry> = self.of_key(get.key).filter(is_told).collect();
         if told
@@ -176,7 +178,16 @@ impl Log {
         };
         let shown = violation.operations.iter();
         let shown = shown.filter_map(|&OperationId(place)| lines.get(place));
-        Some(shown.map(|line| in_words(&model, line)).collect())
+        let shown: Vec<&Line> = shown.collect();
+        // Prefer a missed put that the evidence names.
+        let missed = told.iter().filter(|put| put.was_missed_by(get));
+        let put = missed.max_by_key(|put| shown.iter().any(|line| line.call == put.call))?;
+        Some(StaleRead {
+            evidence: shown.iter().map(|line| in_words(&model, line)).collect(),
+            key: get.key,
+            write: put.response()?,
+            read: get.response()?,
+        })
     }
 }
 
@@ -249,6 +260,19 @@ impl Entry {
             (None, _) if versions.is_unwritten() && !self.is_purged => Some(Value::Nil),
             _ => None,
         }
+    }
+
+    /// The response to a successful put or get.
+    fn response(&self) -> Option<Response> {
+        let Answer::Done { at, dot, versions } = &self.answer else {
+            return None;
+        };
+        let value = match dot {
+            Some(dot) => versions.sibling(*dot).map(|sibling| &sibling.value),
+            None => versions.values().next(),
+        };
+        let value = value.map_or_else(|| "nothing".to_owned(), |it| it.escape_ascii().to_string());
+        Some(Response { node: self.node, at_ns: at.time_ns?, value })
     }
 
     /// Whether this put had returned when `get` was asked, and the node that showed it did not know of it.
@@ -379,14 +403,14 @@ mod tests {
         nodes.put(0, "v1");
         nodes.get(1);
         assert_eq!(nodes.rule(), None);
-        let shown = nodes.log.stale_read().expect("a witness");
+        let shown = nodes.log.stale_read().expect("a witness").evidence;
         assert_eq!(shown.len(), 2, "{shown:?}");
         // A node that has heard of the put gives no stale read.
         let mut nodes = Nodes::new();
         nodes.put(0, "v1");
         nodes.spread(0, 1);
         nodes.get(1);
-        assert_eq!(nodes.log.stale_read(), None);
+        assert!(nodes.log.stale_read().is_none());
     }
 
     #[test]

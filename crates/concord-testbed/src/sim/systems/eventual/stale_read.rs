@@ -1,0 +1,69 @@
+//! The stale read of a run of the eventual store, and the chapters that lead to it in the report.
+
+use consistency::space_time::{Event, SpaceTime};
+use transport::NodeId;
+
+/// A read that began after a write was acknowledged, at a replica that lacked the write.
+#[derive(Debug)]
+pub(super) struct StaleRead {
+    /// The operations that are not linearizable, as the terminal prints them.
+    pub(super) evidence: Vec<String>,
+    pub(super) key: u64,
+    pub(super) write: Response,
+    pub(super) read: Response,
+}
+
+/// The response to an operation.
+#[derive(Debug)]
+pub(super) struct Response {
+    pub(super) node: NodeId,
+    pub(super) at_ns: u64,
+    /// The value written or read, as the trace prints it.
+    pub(super) value: String,
+}
+
+impl Response {
+    /// Whether the event is a response of this node at this time that contains this value.
+    fn is(&self, event: &Event<'_>) -> bool {
+        event.at_ns() == self.at_ns
+            && event.node() == Some(self.node.0 as usize)
+            && event.text().starts_with("answers")
+            && event.text().split(' ').any(|word| word == self.value)
+    }
+}
+
+impl StaleRead {
+    /// Adds chapters for the write and the read, and opens the report at the read.
+    pub(super) fn annotate(&self, diagram: &mut SpaceTime) {
+        let Self { evidence, key, write, read } = self;
+        diagram.about(format!("Not linearizable, by design: {}.", evidence.join("; ")));
+        let (writer, reader) = (write.node, read.node);
+        if let Some(event) = diagram.find(None, &|event| write.is(event)) {
+            let text = format!(
+                "{writer} has stored k{key} = {} and responds to its client. It does not wait for \
+                 the other replicas.",
+                write.value
+            );
+            diagram.chapter(event, "The write is acknowledged", text);
+        }
+        let Some(event) =
+            diagram.find(None, &|event| read.is(event) && !event.text().contains(", now "))
+        else {
+            let from_ms = write.at_ns / 1_000_000;
+            return diagram.about(format!(
+                "The stale read is outside this part of the run. Use --from-ms {} to see it.",
+                from_ms.max((read.at_ns / 1_000_000).saturating_sub(100))
+            ));
+        };
+        let text = format!(
+            "{:.1} ms after {writer} acknowledged k{key} = {}, a read of k{key} at {reader} returns \
+             {}. The write has not reached {reader}: compare the key's vector clocks on the two \
+             nodes. A linearizable store would have to wait or reject the read.",
+            read.at_ns.saturating_sub(write.at_ns) as f64 / 1e6,
+            write.value,
+            read.value
+        );
+        diagram.chapter(event, "The stale read", text);
+        diagram.open_at(event);
+    }
+}
