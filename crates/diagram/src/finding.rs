@@ -8,16 +8,16 @@
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Finding {
-    /// The history keeps the model.
+    /// The history satisfies the model.
     Holds,
     /// The history violates the model.
     Violated,
-    /// Undecided. This is never success.
+    /// The check is inconclusive. This is never success.
     Unknown,
 }
 
 impl Finding {
-    /// `holds`, `violated` or `unknown`.
+    /// Returns `holds`, `violated` or `unknown`.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {

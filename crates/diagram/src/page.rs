@@ -1,18 +1,19 @@
-//! The kit of report pages: a page is one file, which loads nothing.
+//! Template for self-contained HTML reports: one file that loads no external resource.
 //!
-//! Every page has the same colours, buttons and tables (`kit.css`), and the same helpers in its script (`kit.js`): `byId`,
-//! `el` and `svg` make elements, whose strings are text whatever they contain; `colourOf` resolves a colour for a canvas;
-//! `showTip` and `hideTip` show a read-out; `choice` makes buttons of which one is pressed; `drawTheme` offers light and dark.
+//! All reports share the styles of `kit.css` and the JavaScript helpers of `kit.js`. `el` and `svg`
+//! create elements and never interpret strings as markup, `colourOf` resolves a theme colour for a
+//! canvas, `showTip` and `hideTip` control the tooltip, `choice` creates a group of toggle buttons,
+//! and `drawTheme` sets up the switch between light and dark.
 
 use alloc::{format, string::String};
 
 const STYLE: &str = include_str!("page/kit.css");
 const SCRIPT: &str = include_str!("page/kit.js");
 
-/// No external resource may be loaded. Inline styles and scripts may run.
+/// The content security policy: no external resources, only inline styles and scripts.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'";
 
-/// The parts of a page. Equal parts give equal bytes.
+/// The parts of an HTML report. The output is deterministic.
 ///
 /// ```
 /// # use diagram as consistency;
@@ -30,20 +31,20 @@ const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; script-src 
 /// ```
 #[derive(Clone, Copy, Debug)]
 pub struct Page<'a> {
-    /// The title of the window, as text.
+    /// The window title, as plain text.
     pub title: &'a str,
-    /// Styles beside those of the kit.
+    /// CSS in addition to the shared styles.
     pub style: &'a str,
-    /// Markup between the tags of the body. Text from elsewhere must be [`escaped`].
+    /// The markup of the body. Untrusted text in it must be [`escaped`].
     pub body: &'a str,
-    /// A value in JSON, which the script finds as `data`.
+    /// A JSON value, available to the script as `data`.
     pub data: &'a str,
-    /// The script, which runs after the helpers of the kit.
+    /// JavaScript that runs after the shared helpers.
     pub script: &'a str,
 }
 
 impl Page<'_> {
-    /// The file.
+    /// Renders the HTML document.
     #[must_use]
     pub fn html(&self) -> String {
         let Self { title, style, body, data, script } = self;
@@ -60,7 +61,7 @@ impl Page<'_> {
     }
 }
 
-/// Escapes text between tags or in an attribute.
+/// Escapes text for use in HTML content or in an attribute value.
 #[must_use]
 pub fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
@@ -77,7 +78,7 @@ pub fn escaped(text: &str) -> String {
     out
 }
 
-/// The same JSON without characters that could end the script element. In JSON they occur only inside strings.
+/// Escapes the characters that could end the script element. In JSON they occur only in strings.
 fn inert(json: &str) -> String {
     json.replace('<', "\\u003c")
         .replace('>', "\\u003e")

@@ -1,11 +1,12 @@
-//! Space-time diagrams: a run of a cluster as lanes and arrows, and as lines of text.
+//! Space-time diagrams of cluster runs, as an interactive HTML report, a text trace or an SVG
+//! image.
 //!
-//! The diagram of Lamport 1978: a lane for each node, time to the right, a message as an arrow between two lanes. An
-//! environment tells a [`SpaceTime`] each moment as it happens. [`SpaceTime::html`] draws them on a page, on which a reader
-//! steps from moment to moment, and [`SpaceTime::text`] prints them.
+//! The diagram follows Lamport (1978): each node has a lane, time runs to the right, and a message
+//! is an arrow between two lanes. A simulator or model checker reports each event to a
+//! [`SpaceTime`] as it happens. Some names in this API call an event a *moment*.
 //!
-//! A long run keeps a window of its moments: the first ones, or the last ones if the run violates a rule. The rest is
-//! counted, and [`SpaceTime::from_ns`] moves the window.
+//! Only a window of a long run is kept: its first events, or its last ones if the run has a
+//! violation. The other events are counted. [`SpaceTime::from_ns`] moves the window.
 
 mod data;
 mod guide;
@@ -23,10 +24,10 @@ use core::mem;
 
 use crate::Finding;
 
-/// The moments that are kept unless the program says otherwise.
+/// The default number of events in the window.
 const MOMENTS_MAX: usize = 20_000;
 
-/// A run of a cluster as a diagram. Nodes are named by their places, from 0.
+/// The space-time diagram of one run. Nodes are identified by their index, from 0.
 ///
 /// ```
 /// # mod consistency { pub use diagram::{self as report, *}; }
@@ -49,15 +50,16 @@ pub struct SpaceTime {
     title: String,
     about: Vec<String>,
     nodes: Vec<Node>,
-    /// The nodes at the first moment of the window.
+    /// The nodes before the first event of the window.
     start: Vec<Node>,
     first: Vec<Moment>,
-    /// The nodes at the first of the last moments, once a moment between them and the first ones was left out.
+    /// The nodes before the first event of `last`, once an event between `first` and `last` was
+    /// dropped.
     start_of_last: Option<Vec<Node>>,
     last: VecDeque<Moment>,
     moments_max: usize,
     from_ns: u64,
-    /// All moments so far.
+    /// The number of events so far.
     count: u64,
     omitted_before: u64,
     omitted_after: u64,
@@ -67,18 +69,18 @@ pub struct SpaceTime {
     guide: guide::Guide,
 }
 
-/// A node as the reader sees it at some moment.
+/// A node's displayed state at one event.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 struct Node {
     name: String,
     state: NodeState,
     rows: Vec<Row>,
     condition: Condition,
-    /// The nodes that it does not reach.
+    /// The nodes that it cannot reach.
     cut_from: Vec<usize>,
 }
 
-/// The state of a node in words, as `transport::Summary` has them. Every part may be empty.
+/// A summary of a node's state, with the fields of `transport::Summary`. Any field may be empty.
 ///
 /// ```
 /// # use diagram as consistency;
@@ -88,19 +90,19 @@ struct Node {
 /// ```
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct NodeState {
-    /// The present role of the node. Each role has a height in the diagram.
+    /// The node's current role, such as `the leader`.
     pub role: String,
-    /// That height, from 0 to 3.
+    /// The thickness of the lane for this role, from 0 to 3.
     pub rank: u8,
-    /// The round in which it has this role. Each round has a colour.
+    /// The term, ballot or other round of this role. Each round has its own colour.
     pub round: String,
-    /// Something else that the text tells whenever it changes.
+    /// A text that the trace prints whenever it changes, such as `commits 5`.
     pub news: String,
-    /// Everything else, on one short line.
+    /// The remaining state, on one short line.
     pub rest: String,
 }
 
-/// Whether a node works.
+/// Whether a node is running, paused or crashed.
 ///
 /// ```
 /// # use diagram as consistency;
@@ -108,20 +110,20 @@ pub struct NodeState {
 /// ```
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub enum Condition {
-    /// It takes part.
+    /// The node is running.
     #[default]
     Up,
-    /// It takes no input for now.
+    /// The node is paused: its inputs are queued.
     Paused,
-    /// It has crashed.
+    /// The node has crashed.
     Down,
 }
 
-/// A point of the diagram, from [`SpaceTime::point`]: the start of an arrow.
+/// The point at which a message was sent, from [`SpaceTime::point`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Point {
     at_ns: u64,
-    /// The moments before it.
+    /// The number of earlier events.
     place: u64,
 }
 
@@ -130,9 +132,9 @@ struct Moment {
     at_ns: u64,
     what: What,
     text: String,
-    /// The state of the node after the moment, if it is another one.
+    /// The node's state after the event, if it changed.
     state: Option<(NodeState, Vec<Row>)>,
-    /// The other moments that were possible.
+    /// The steps that were possible instead.
     others: Vec<String>,
 }
 
@@ -157,7 +159,7 @@ enum What {
     Told {
         node: usize,
     },
-    /// A step for a reason of the node itself.
+    /// A spontaneous step, such as a timeout.
     Acts {
         node: usize,
     },
@@ -179,7 +181,7 @@ enum What {
 }
 
 impl What {
-    /// The node in whose lane the moment is.
+    /// The node in whose lane the event is drawn.
     const fn node(&self) -> Option<usize> {
         match self {
             Self::Received { link, .. } | Self::Lost { link, .. } | Self::UnderWay { link, .. } => {
@@ -196,18 +198,18 @@ impl What {
     }
 }
 
-/// The moments that are shown.
+/// The events that are shown.
 struct Window<'a> {
-    /// The nodes before the first of them.
+    /// The nodes before the first event.
     start: Vec<Node>,
     moments: Vec<&'a Moment>,
-    /// The number of moments before them, and after them.
+    /// The number of omitted events before the window, and after it.
     before: u64,
     after: u64,
 }
 
 impl SpaceTime {
-    /// A diagram of these nodes, without a moment.
+    /// Creates an empty diagram with these node names.
     #[must_use]
     pub fn new<N: Into<String>>(
         title: impl Into<String>,
@@ -235,51 +237,51 @@ impl SpaceTime {
         }
     }
 
-    /// Keeps so many moments, at least one. Default: 20,000.
+    /// Sets the number of events in the window, at least one. The default is 20,000.
     #[must_use]
     pub fn moments_max(mut self, moments_max: usize) -> Self {
         self.moments_max = moments_max.max(1);
         self
     }
 
-    /// The window begins at this time. What happens earlier is only counted.
+    /// Starts the window at this time. Earlier events are only counted.
     #[must_use]
     pub const fn from_ns(mut self, from_ns: u64) -> Self {
         self.from_ns = from_ns;
         self
     }
 
-    /// The moments have an order, and no times. In place of a time, each one has the number of its step, from 1; with 0 it is a
-    /// step of its own.
+    /// Makes the diagram untimed, as for a counterexample trace of a model checker. The time of an
+    /// event is then the number of its step, from 1. An event with the time 0 is a step of its own.
     #[must_use]
     pub const fn untimed(mut self) -> Self {
         self.is_timed = false;
         self
     }
 
-    /// Gives the diagram another title.
+    /// Sets the title.
     pub fn call(&mut self, title: impl Into<String>) {
         self.title = title.into();
     }
 
-    /// The title.
+    /// Returns the title.
     #[must_use]
     pub fn title(&self) -> &str {
         &self.title
     }
 
-    /// The sentences about the run.
+    /// Returns the sentences that [`about`](Self::about) added.
     #[must_use]
     pub fn sentences(&self) -> &[String] {
         &self.about
     }
 
-    /// Adds a sentence about the run, which stands above the diagram.
+    /// Adds a sentence about the run, which is shown above the diagram.
     pub fn about(&mut self, sentence: impl Into<String>) {
         self.about.push(sentence.into());
     }
 
-    /// The state of a node before the first moment.
+    /// Sets the state of a node before the first event.
     ///
     /// ```
     /// # use diagram as consistency;
@@ -294,13 +296,13 @@ impl SpaceTime {
         nodes.into_iter().flatten().for_each(|it| it.state = state.clone());
     }
 
-    /// The present point, from which a message leaves its sender.
+    /// Returns the current point, for a message that is sent now.
     #[must_use]
     pub const fn point(&self, at_ns: u64) -> Point {
         Point { at_ns, place: self.count }
     }
 
-    /// A message arrives. `link` is its sender and its receiver.
+    /// Records the delivery of a message. `link` is its sender and its receiver.
     pub fn received(
         &mut self,
         at_ns: u64,
@@ -311,7 +313,7 @@ impl SpaceTime {
         self.push(at_ns, What::Received { link, sent }, text.into());
     }
 
-    /// A message is lost, and why.
+    /// Records the loss of a message, with the reason.
     pub fn lost(
         &mut self,
         at_ns: u64,
@@ -324,7 +326,7 @@ impl SpaceTime {
         self.push(at_ns, What::Lost { link, sent, why }, text.into());
     }
 
-    /// A message that is under way when the run ends.
+    /// Records a message that is still in flight when the run ends.
     pub fn under_way(
         &mut self,
         at_ns: u64,
@@ -335,17 +337,18 @@ impl SpaceTime {
         self.push(at_ns, What::UnderWay { link, sent }, text.into());
     }
 
-    /// The client of a node asks something.
+    /// Records a client request to a node.
     pub fn asked(&mut self, at_ns: u64, node: usize, text: impl Into<String>) {
         self.push(at_ns, What::Asked { node }, text.into());
     }
 
-    /// A node tells its client something.
+    /// Records a response or notification from a node to its client.
     pub fn told(&mut self, at_ns: u64, node: usize, text: impl Into<String>) {
         self.push(at_ns, What::Told { node }, text.into());
     }
 
-    /// A node takes a step that no message and no client asked for, as when its timer runs out. The text is a predicate.
+    /// Records a spontaneous step of a node, such as a timeout. The text follows the node's name,
+    /// as in `wakes`.
     ///
     /// ```
     /// # use diagram as consistency;
@@ -357,7 +360,8 @@ impl SpaceTime {
         self.push(at_ns, What::Acts { node }, text.into());
     }
 
-    /// The state of a node after its step. A new role, a new round and other news become moments of their own.
+    /// Records the state of a node after a step. A change of its role, its round or its
+    /// [`news`](NodeState::news) becomes an event of its own.
     pub fn state(&mut self, at_ns: u64, node: usize, state: NodeState) {
         self.state_with_rows(at_ns, node, state, Vec::new());
     }
@@ -397,7 +401,7 @@ impl SpaceTime {
         self.tell(at_ns, node, has_news, news);
     }
 
-    /// A node crashes, pauses, or works again.
+    /// Records that a node crashes, pauses or resumes.
     pub fn condition(
         &mut self,
         at_ns: u64,
@@ -411,17 +415,18 @@ impl SpaceTime {
         self.push(at_ns, What::Condition { node, condition }, text.into());
     }
 
-    /// From now on exactly these links lose every message, each from its sender to its receiver.
+    /// Records the directed links, each as sender and receiver, that drop all messages from this
+    /// event on. All other links work.
     pub fn links(&mut self, at_ns: u64, cut: Vec<(usize, usize)>, text: impl Into<String>) {
         self.push(at_ns, What::Links { cut }, text.into());
     }
 
-    /// Anything else that is worth a line.
+    /// Records an event that belongs to no node.
     pub fn note(&mut self, at_ns: u64, text: impl Into<String>) {
         self.push(at_ns, What::Note, text.into());
     }
 
-    /// Changes the texts of what clients ask and hear, for example to give requests shorter names.
+    /// Rewrites the texts of all requests and responses, for example to shorten request IDs.
     pub fn reword(&mut self, reword: impl Fn(&str) -> String) {
         for moment in self.first.iter_mut().chain(&mut self.last) {
             if matches!(moment.what, What::Asked { .. } | What::Told { .. }) {
@@ -430,19 +435,20 @@ impl SpaceTime {
         }
     }
 
-    /// The other moments that were possible in place of the last one.
+    /// Sets the steps that were possible instead of the last event.
     pub fn others(&mut self, others: Vec<String>) {
         if let Some(last) = self.newest() {
             last.others = others;
         }
     }
 
-    /// The verdict on the run, which stands above the diagram. A run that violates a rule shows its last moments.
+    /// Sets the verdict, which is shown above the diagram. After a violation, the window holds the
+    /// last events of the run. [`Finding::Holds`] with an empty headline shows no verdict.
     pub fn end(&mut self, finding: Finding, headline: impl Into<String>) {
         (self.finding, self.headline) = (finding, headline.into());
     }
 
-    /// How many moments are left out before and after those that are shown.
+    /// Returns the number of omitted events before and after the window.
     #[must_use]
     pub fn omitted(&self) -> (u64, u64) {
         let window = self.window();
@@ -474,7 +480,7 @@ impl SpaceTime {
         }
     }
 
-    /// The last moment, if it is the input with which the node has just taken a step.
+    /// The last event, if it is the input of the step that the node has just taken.
     fn cause(&mut self, at_ns: u64, node: usize) -> Option<&mut Moment> {
         self.newest().filter(|last| {
             let is_input =
@@ -516,7 +522,7 @@ impl SpaceTime {
         }
     }
 
-    /// Leaves the first of the last moments out.
+    /// Drops the oldest event of `last`.
     fn leave_out(&mut self) {
         let Some(moment) = self.last.pop_front() else {
             return;
@@ -531,7 +537,7 @@ impl SpaceTime {
     }
 }
 
-/// The nodes after this moment.
+/// Applies an event to the state of the nodes.
 fn fold(nodes: &mut [Node], moment: &Moment) {
     if let What::Links { cut } = &moment.what {
         for (place, node) in nodes.iter_mut().enumerate() {

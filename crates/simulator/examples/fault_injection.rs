@@ -8,10 +8,10 @@
 use std::error::Error;
 
 use paxos_core::{Config, Event, Paxos, QuorumSystem, Request};
-use simulator::{Proof, SimulatorError, Specification};
+use simulator::{SimulationReport, SimulatorError, Specification};
 use transport::{Choose, Ended, NodeId, RequestId};
 
-fn campaign(configs: &[Config]) -> Result<Proof, SimulatorError> {
+fn campaign(configs: &[Config]) -> Result<SimulationReport, SimulatorError> {
     // The specification: the first proposal wins, and every proposal returns the winner.
     let consensus = Specification::new(None, |chosen, &value: &u64| *chosen.get_or_insert(value));
     // An operation, as the input of the specification and as the request to a node.
@@ -22,7 +22,7 @@ fn campaign(configs: &[Config]) -> Result<Proof, SimulatorError> {
         Event::Unknown { .. } => Some(Ended::Unknown),
         _ => None,
     };
-    simulator::prove::<Paxos<u64>, _>(configs, &consensus, propose, outcome, 0..50)
+    simulator::simulate::<Paxos<u64>, _>(configs, &consensus, propose, outcome, 0..50)
 }
 
 fn main() -> Result<(), Box<dyn Error>> {

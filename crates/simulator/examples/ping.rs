@@ -1,4 +1,4 @@
-//! How many messages the simulator delivers per second of processor time, faults off and on.
+//! Measures the messages that the simulator delivers per second of CPU time, with and without faults.
 //!
 //! `cargo run --release -p simulator --example ping`
 

@@ -1,8 +1,8 @@
-//! Recorded choices, compactly: one to nine bytes an entry.
+//! Compact encoding of a run's random choices, in one to nine bytes each.
 //!
-//! An entry of `k` bytes (`k <= 8`) holds `7 k` bits of value above `k - 1` zero bits and a one, in
-//! little-endian order; a first byte of zero stands before eight plain bytes. The length shows in
-//! the first byte, so writing and reading take no loop.
+//! An entry of `k` bytes (`k <= 8`) holds `7 k` value bits above `k - 1` zero bits and a one bit,
+//! in little-endian order. A first byte of zero is followed by eight plain bytes. The first byte
+//! determines the length, so encoding and decoding need no loop.
 
 use core::fmt;
 use core::str::FromStr;
@@ -11,9 +11,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::SimulatorError;
 
-/// A sequence of choices.
+/// The recorded random choices of a run.
 ///
-/// As text, and in serde, it is a string of hexadecimal digits, without the zeros at its end.
+/// As text and in serde, this is a string of hexadecimal digits without the trailing zero choices.
 ///
 /// ```
 /// use simulator::Choices;
@@ -30,7 +30,7 @@ pub struct Choices {
 }
 
 impl Choices {
-    /// No choices.
+    /// Creates an empty sequence.
     #[must_use]
     pub const fn new() -> Self {
         Self { bytes: Vec::new(), entries: 0 }
@@ -58,31 +58,31 @@ impl Choices {
         self.bytes.extend_from_slice(&value.to_le_bytes());
     }
 
-    /// How many choices there are.
+    /// Returns the number of choices.
     #[must_use]
     pub const fn len(&self) -> usize {
         self.entries
     }
 
-    /// Whether there is none.
+    /// Returns `true` if there are no choices.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.entries == 0
     }
 
-    /// How many bytes they take.
+    /// Returns the encoded size in bytes.
     #[must_use]
     pub const fn byte_len(&self) -> usize {
         self.bytes.len()
     }
 
-    /// How many of them are not zero: how far they are from a benign run.
+    /// Returns the number of nonzero choices, which measures the distance from a fault-free run.
     #[must_use]
     pub fn nonzero(&self) -> usize {
         self.iter().filter(|&value| value != 0).count()
     }
 
-    /// The choices, in order.
+    /// Iterates over the choices in order.
     pub fn iter(&self) -> impl Iterator<Item = u64> + '_ {
         let mut position = 0;
         core::iter::from_fn(move || read(&self.bytes, &mut position))
@@ -111,7 +111,8 @@ impl Reader {
     }
 }
 
-/// Reads an entry at `position` and moves past it; `None` at the end, or where an entry is cut off.
+/// Reads the entry at `position` and advances past it. Returns `None` at the end or for a truncated
+/// entry.
 #[inline]
 fn read(bytes: &[u8], position: &mut usize) -> Option<u64> {
     let first = *bytes.get(*position)?;

@@ -1,13 +1,13 @@
-//! A node's clocks: how local time follows virtual time.
+//! Simulated node clocks: offset, drift and jumps relative to virtual time.
 //!
-//! 1. The monotonic clock starts anywhere, runs fast or slow by a constant drift, never goes back.
-//! 2. The wall clock runs beside it and may also jump.
-//! 3. `reached_at(deadline)` is the first virtual time at which the monotonic clock shows at least
-//!    `deadline`: a wake then is never early and never needlessly late.
+//! 1. The monotonic clock starts at any value, has a constant drift, and never goes back.
+//! 2. The wall clock advances with it, and may also jump.
+//! 3. `reached_at(deadline)` is the first virtual time at which the monotonic clock reads at least
+//!    `deadline`, so a timer is never early and never needlessly late.
 
 use transport::Time;
 
-/// Where wall clocks stand when the run starts: 14 November 2023, in nanoseconds since 1970.
+/// The wall clock at the start of a run: 14 November 2023, in nanoseconds since 1970.
 const WALL_START_NS: u64 = 1_700_000_000_000_000_000;
 const MILLION: i64 = 1_000_000;
 
@@ -19,7 +19,7 @@ pub(crate) struct Clock {
 }
 
 impl Clock {
-    /// A clock that shows `start_ns` at virtual time zero, and drifts by less than all its speed.
+    /// Creates a clock that reads `start_ns` at virtual time zero. The drift is below 100 %.
     pub(crate) const fn new(start_ns: u64, drift_ppm: i64, wall_ns: i64) -> Self {
         Self { start_ns, drift_ppm, wall_ns }
     }

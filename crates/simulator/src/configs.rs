@@ -1,8 +1,8 @@
-//! The configurations of the nodes.
+//! Node configurations during a run.
 
 use std::collections::BTreeMap;
 
-/// The configuration that each node started with, or the one that came with its new disk.
+/// Each node's initial configuration, or the one that replaced it at a restart.
 pub(crate) struct Configs<'a, C> {
     first: &'a [C],
     replaced: BTreeMap<usize, C>,

@@ -1,4 +1,4 @@
-//! How long things take: delay distributions in integer arithmetic, so equal on every platform.
+//! Latency distributions, sampled in integer arithmetic so that all platforms agree.
 
 use serde::{Deserialize, Serialize};
 
@@ -16,64 +16,63 @@ use crate::{SimulatorError, Tape};
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Delay {
-    /// Always the same.
+    /// A constant delay.
     Constant {
         /// The delay.
         ns: u64,
     },
-    /// Each delay between two bounds equally likely.
+    /// A uniform distribution between two bounds.
     Uniform {
-        /// The shortest.
+        /// The minimum.
         min_ns: u64,
-        /// The longest.
+        /// The maximum.
         max_ns: u64,
     },
-    /// A least delay and an exponential one on top: memoryless queueing.
+    /// A minimum plus an exponentially distributed delay, as from memoryless queueing.
     Exponential {
-        /// The shortest.
+        /// The minimum.
         min_ns: u64,
-        /// The mean of what comes on top.
+        /// The mean of the exponential part.
         mean_ns: u64,
     },
-    /// A Pareto distribution of shape 2, cut off: delays beyond `x` have probability
-    /// `(min_ns / x)^2`.
+    /// A capped Pareto distribution of shape 2: a delay above `x` has probability `(min_ns / x)^2`.
     LongTail {
-        /// The shortest, at least 1.
+        /// The minimum, at least 1.
         min_ns: u64,
-        /// The cut: longer delays count as this.
+        /// The cap: longer delays are reduced to it.
         max_ns: u64,
     },
-    /// Two kinds of messages, as fits of production latencies have them (Bailis and others 2012, table 3): a
-    /// share is exponential from zero, the rest Pareto, whose delays beyond `x` have probability
+    /// A mixture of an exponential and a Pareto distribution, as fitted to production latencies by
+    /// Bailis et al. (2012, table 3). In the Pareto part, a delay above `x` has probability
     /// `(min_ns / x)^exponent`.
     Mixture {
-        /// The share of the exponential part, of a million.
+        /// The weight of the exponential part, in parts per million.
         exponential_ppm: u32,
-        /// Its mean.
+        /// The mean of the exponential part.
         mean_ns: u64,
-        /// The shortest of the Pareto part, at least 1.
+        /// The minimum of the Pareto part, at least 1.
         min_ns: u64,
-        /// The exponent of its tail, from 2 to 64.
+        /// The exponent of the Pareto part, from 2 to 64.
         exponent: u32,
-        /// The cut of both: longer delays count as this.
+        /// The cap on both parts: longer delays are reduced to it.
         max_ns: u64,
     },
 }
 
 impl Delay {
-    /// No delay at all.
+    /// No delay.
     pub const ZERO: Self = Self::Constant { ns: 0 };
 
-    /// The longest delay that may be asked for: a day.
+    /// The longest permitted delay: one day.
     pub const LONGEST_NS: u64 = 86_400_000_000_000;
 
-    /// Whether it can be drawn from.
+    /// Validates the parameters.
     ///
     /// # Errors
     ///
-    /// [`SimulatorError::BadDelay`] when the bounds are in the wrong order, above
-    /// [`LONGEST_NS`](Self::LONGEST_NS), a long tail or mixture starts at zero, a share is above a
-    /// million, or an exponent is not from 2 to 64.
+    /// [`SimulatorError::BadDelay`] if the minimum exceeds the maximum, a bound exceeds
+    /// [`LONGEST_NS`](Self::LONGEST_NS), a Pareto minimum is zero, a weight exceeds one million, or
+    /// an exponent is outside 2 to 64.
     pub const fn check(&self) -> Result<(), SimulatorError> {
         let (least, most) = match *self {
             Self::Constant { ns } => (ns, ns),
@@ -96,7 +95,7 @@ impl Delay {
         };
         if least > most {
             return Err(SimulatorError::BadDelay {
-                reason: "must not be shortest above its longest",
+                reason: "must not have a minimum above its maximum",
             });
         }
         if most > Self::LONGEST_NS {
@@ -105,7 +104,7 @@ impl Delay {
         Ok(())
     }
 
-    /// Draws one delay.
+    /// Samples one delay.
     #[inline]
     pub fn draw(&self, tape: &mut Tape) -> u64 {
         match *self {
@@ -135,7 +134,7 @@ impl Delay {
         }
     }
 
-    /// The mean, rounded down.
+    /// Returns the mean, rounded down.
     #[must_use]
     pub const fn mean_ns(&self) -> u64 {
         match *self {
@@ -145,7 +144,7 @@ impl Delay {
             Self::LongTail { min_ns, max_ns } => {
                 2 * min_ns - (min_ns as u128 * min_ns as u128 / max_ns as u128) as u64
             }
-            // Without what the cut takes away.
+            // This ignores the cap.
             Self::Mixture { exponential_ppm, mean_ns, min_ns, exponent, .. } => {
                 let (share, exponent) = (exponential_ppm as u128, exponent as u128);
                 let pareto = min_ns as u128 * exponent / exponent.saturating_sub(1);
@@ -155,8 +154,8 @@ impl Delay {
         }
     }
 
-    /// The longest delay it gives. An exponential one is cut at 33 ln 2, about 22.9, means by the
-    /// resolution of its draws.
+    /// Returns the longest possible delay. The resolution of the samples caps an exponential
+    /// distribution at 33 ln 2, or about 22.9, times its mean.
     #[must_use]
     pub const fn max_ns(&self) -> u64 {
         match *self {
@@ -201,13 +200,13 @@ static ROOTS: [u64; 32] = {
     roots
 };
 
-/// `-ln(1 - u / 2^32)`, times 2^32. Zero at zero, and never falling.
+/// `-ln(1 - u / 2^32)`, times 2^32. It is zero at zero, and monotonic.
 #[inline]
 fn minus_ln(u: u64) -> u64 {
     const LN_2: u128 = 2_977_044_472; // ln 2 times 2^32
     let left = UNIT - u;
     let bits = 32 - (63 - left.leading_zeros());
-    // The mantissa in [1, 2), without its one, as 32 bits: eight choose a row, the rest go between.
+    // The fraction of the mantissa as 32 bits: eight select a table row, and the rest interpolate.
     let mantissa = (left << bits) - UNIT;
     let row = (mantissa >> 24) as usize;
     let low = u64::from(LOG2[row]);

@@ -1,11 +1,11 @@
-//! Determinism, checked rather than promised.
+//! Determinism check: runs a simulation twice and compares the traces.
 
 use crate::{Outcome, SimulatorError};
 
 /// Runs the same simulation twice and compares the hashes of their event streams.
 ///
-/// A source of nondeterminism (the order of a standard hash map, a real clock, an address) nearly always shows in
-/// a message, a record or an event, and so in the hash.
+/// A source of nondeterminism, such as hash map iteration order, a real clock or a memory address,
+/// almost always affects a message, record or event, and therefore the hash.
 ///
 /// ```
 /// use simulator::{Settings, Tape, check_determinism, run};
@@ -29,7 +29,7 @@ use crate::{Outcome, SimulatorError};
 ///
 /// # Errors
 ///
-/// [`SimulatorError::Nondeterministic`] when they differ, or what `run` fails with.
+/// [`SimulatorError::Nondeterministic`] if the hashes differ, or the error of `run`.
 pub fn check_determinism(
     mut run: impl FnMut() -> Result<Outcome, SimulatorError>,
 ) -> Result<Outcome, SimulatorError> {

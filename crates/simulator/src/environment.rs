@@ -1,4 +1,4 @@
-//! The environment of a run beyond its [`Settings`]: slow steps, the codec, and further behaviour of links.
+//! Environment options beyond [`Settings`]: slow steps, the codec, bandwidth and late duplicates.
 
 use core::fmt;
 use core::time::Duration;
@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transport::{Bincode, Codec, FrameError, Limits, Process, Time};
 
-use crate::run::run_before;
+use crate::run::run_traced;
 use crate::{
     Delay, Observer, Outcome, Settings, Simulated, SimulatorError, SlowSteps, Tape, Workload,
 };
@@ -18,7 +18,7 @@ const FRAME_BYTES_MAX: usize = 16 << 20;
 /// A link that is busy for longer than this drops further messages, as a full send queue does.
 pub(crate) const BACKLOG_MAX_NS: u64 = 2_000_000_000;
 
-/// What a run does besides its [`Settings`]. The default adds nothing.
+/// Optional features of a run in addition to its [`Settings`]. All are off by default.
 ///
 /// ```
 /// use simulator::{Environment, Settings, Tape};
@@ -64,7 +64,7 @@ pub(crate) struct RoundTrips<P: Process> {
 }
 
 impl<P: Process> Environment<P> {
-    /// An environment that adds nothing.
+    /// Creates an environment with all options off.
     #[must_use]
     pub fn new() -> Self {
         Self {
@@ -78,7 +78,7 @@ impl<P: Process> Environment<P> {
         }
     }
 
-    /// Lets steps take long.
+    /// Makes some steps slow.
     #[must_use]
     pub const fn slow_steps(mut self, slow: SlowSteps) -> Self {
         self.slow = slow;
@@ -118,8 +118,9 @@ impl<P: Process> Environment<P> {
         self
     }
 
-    /// Limits each directed link to so many bytes of encoded messages a second, at least one, while faults happen. A message waits for those
-    /// before it, and is dropped if they take more than two seconds.
+    /// Limits each directed link to this many bytes of encoded messages per second, at least one,
+    /// during the chaos phase. A message queues behind earlier ones, and is dropped if they need
+    /// more than two seconds.
     #[must_use]
     pub fn bandwidth(mut self, bytes_per_s: u64) -> Self
     where
@@ -129,9 +130,10 @@ impl<P: Process> Environment<P> {
         self
     }
 
-    /// Encodes and decodes each message and record with [`Bincode`], the codec of the crate `runtime`, and continues with the decoded
-    /// value. A value that does not decode, or exceeds the [frame limit](Self::frame_bytes_max), violates the rule `codec`. As in the runtime, each process learns
-    /// these limits through [`Process::fit`] and [`Process::fit_messages`].
+    /// Passes each message and record through [`Bincode`], the codec of the crate `runtime`, and
+    /// continues with the decoded value. A value that fails to decode or exceeds the [frame
+    /// limit](Self::frame_bytes_max) is a `codec` violation. As in the runtime, each process is
+    /// told these limits through [`Process::fit`] and [`Process::fit_messages`].
     #[must_use]
     pub fn codec(mut self) -> Self
     where
@@ -163,11 +165,11 @@ impl<P: Process> Environment<P> {
         Ok(process)
     }
 
-    /// As [`run`](crate::run), in this environment.
+    /// Like [`run`](crate::run), in this environment.
     ///
     /// # Errors
     ///
-    /// Those of [`run`](crate::run), and [`SimulatorError::BadPlan`] for slow steps of more than
+    /// The same as [`run`](crate::run), and [`SimulatorError::BadPlan`] for slow steps longer than
     /// [`Delay::LONGEST_NS`].
     pub fn run<W: Workload<P>, O: Observer<P>>(
         self,
@@ -180,7 +182,7 @@ impl<P: Process> Environment<P> {
     where
         P: Simulated,
     {
-        run_before(None, (settings, self), configs, workload, observer, tape)
+        run_traced(None, (settings, self), configs, workload, observer, tape)
     }
 }
 

@@ -2,50 +2,50 @@
 
 use transport::NodeId;
 
-/// Why a simulation could not be set up or trusted.
+/// An error in the setup of a simulation, or a failed determinism check.
 ///
-/// A process that breaks its rules is not an error: it is a [`Violation`](crate::Violation).
+/// A bug in the process under test is reported as a [`Violation`](crate::Violation) instead.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum SimulatorError {
-    /// A cluster has at least one node.
+    /// The cluster has no nodes.
     #[error("a cluster needs at least one node")]
     NoNodes,
-    /// A cluster has at most [`Settings::NODES_MAX`](crate::Settings::NODES_MAX) nodes.
+    /// The cluster has more than [`Settings::NODES_MAX`](crate::Settings::NODES_MAX) nodes.
     #[error("a cluster of {nodes} nodes is too large")]
     TooManyNodes {
-        /// Nodes asked for.
+        /// The requested number of nodes.
         nodes: u32,
     },
-    /// A chaos phase lasts at most [`Settings::CHAOS_MAX_NS`](crate::Settings::CHAOS_MAX_NS).
+    /// The chaos phase is longer than [`Settings::CHAOS_MAX_NS`](crate::Settings::CHAOS_MAX_NS).
     #[error("a chaos phase of {chaos_ns} ns is too long")]
     ChaosTooLong {
         /// The requested value, in nanoseconds.
         chaos_ns: u64,
     },
-    /// Each node has its own configuration.
+    /// The number of configurations differs from the number of nodes.
     #[error("{nodes} nodes need as many configurations, not {configs}")]
     ConfigCount {
-        /// Nodes asked for.
+        /// The number of nodes.
         nodes: u32,
-        /// Configurations given.
+        /// The number of configurations.
         configs: usize,
     },
-    /// A node could not be made, although its log is empty.
-    #[error("node {node} refuses its configuration: {reason}")]
+    /// A node failed to start from its configuration and an empty log.
+    #[error("node {node} rejects its configuration: {reason}")]
     ConfigRefused {
         /// The node.
         node: NodeId,
         /// The error of the process.
         reason: String,
     },
-    /// A delay distribution that cannot be drawn from.
+    /// A delay distribution has invalid parameters.
     #[error("a delay {reason}")]
     BadDelay {
         /// The reason.
         reason: &'static str,
     },
-    /// A fault plan that cannot be carried out.
+    /// A fault plan is invalid.
     #[error("the fault plan's {field} {reason}")]
     BadPlan {
         /// The field.
@@ -53,21 +53,21 @@ pub enum SimulatorError {
         /// The reason.
         reason: &'static str,
     },
-    /// A fault that does not exist.
-    #[error("no fault is called {name:?}; there are: {valid}")]
+    /// A fault name is unknown.
+    #[error("unknown fault {name:?}; the faults are: {valid}")]
     UnknownFault {
         /// The requested value.
         name: String,
-        /// Every name there is, separated by commas.
+        /// The valid names, separated by commas.
         valid: String,
     },
-    /// A text that is not a sequence of choices.
+    /// A text is not a valid encoding of [`Choices`](crate::Choices).
     #[error("the choices are malformed at character {offset}")]
     MalformedChoices {
-        /// The first character of the entry that cannot be read.
+        /// The offset of the first character of the invalid entry.
         offset: usize,
     },
-    /// The same run gave two different streams of events.
+    /// Two runs with the same inputs had different traces.
     #[error("the run is not deterministic: its hash was {first:016x}, then {second:016x}")]
     Nondeterministic {
         /// The hash of the first run.

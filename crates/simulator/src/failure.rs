@@ -1,22 +1,22 @@
-//! Failures of nodes: crashes, failing disks, and the way back.
+//! Node failures: crashes, disk failures and recovery.
 //!
-//! 1. A crash ends the process and drops what waited for it: held inputs, gated effects, the wake.
-//!    Messages already sent travel on.
-//! 2. The log keeps its durable records and a drawn first part of the others; the choice zero loses
-//!    none. A torn crash loses at least the record it was writing.
-//! 3. A failed sync is a crash. It is never retried.
-//! 4. A restart recovers from the log, and then takes [`Input::Start`].
-//! 5. A lost disk is a crash that leaves no record. The workload says whether a node can lose its disk
-//!    now, and gives the configuration for its return, which counts from then on.
+//! 1. A crash drops the process with its queued inputs, its effects that wait for an fsync, and its
+//!    timer. Messages that were already sent are still delivered.
+//! 2. The log keeps its durable records and a random prefix of the others; the choice zero keeps
+//!    all. A torn write loses at least the record that was being written.
+//! 3. A failed fsync is a crash, and is never retried.
+//! 4. A restart recovers from the log, and then delivers [`Input::Start`].
+//! 5. A lost disk is a crash that leaves no records. The workload decides whether a node may lose
+//!    its disk now, and supplies the configuration that it uses from then on.
 
 use transport::{Disk, Effects, Gate, Input, NodeId};
 
-use crate::trace::{Condition, Happening, Loss};
+use crate::trace::{Condition, Loss, TraceEvent};
 use crate::world::{DiskFaults, Event, Mark, NEVER};
 use crate::{Cluster, Fault, Simulated, WorkloadContext, run::Run};
 
 impl<P: Simulated> Run<'_, P> {
-    /// Stops a node that is up and brings it back after `away_ns`.
+    /// Crashes a running node, and schedules its restart after `away_ns`.
     pub(crate) fn crash(&mut self, node: u32, fault: Fault, away_ns: u64) {
         let state = &mut self.world.nodes[node as usize];
         let wire = &mut self.world.wire;
@@ -69,7 +69,7 @@ impl<P: Simulated> Run<'_, P> {
         }
     }
 
-    /// The crash that waited for this sync, unless the node crashed before.
+    /// Executes a crash that waited for this fsync, unless the node has crashed since.
     pub(crate) fn crash_in_sync(&mut self, node: u32, life: u32, fault: Fault) {
         if self.world.nodes[node as usize].life != life || self.world.wire.is_healed {
             return;
@@ -89,7 +89,7 @@ impl<P: Simulated> Run<'_, P> {
         }
     }
 
-    /// Takes the disk of a node that is up, unless the workload has no other for it now.
+    /// Destroys the disk of a running node, if the workload can replace it now.
     pub(crate) fn lose_disk(&mut self, node: u32) -> bool {
         let (world, configs) = (&self.world, &self.configs);
         let config = self.workload.replace_disk(NodeId(node), &Cluster { world, configs });
@@ -102,7 +102,7 @@ impl<P: Simulated> Run<'_, P> {
         true
     }
 
-    /// The sync that just ended has failed.
+    /// Handles the failure of the fsync that just ended.
     pub(crate) fn fail_disk(&mut self, node: u32) {
         self.world.nodes[node as usize].disk_faults.fails_next = false;
         let away_ns = self.draw_absence(Fault::DiskFailure);
@@ -131,7 +131,10 @@ impl<P: Simulated> Run<'_, P> {
             None => return,
             Some(Ok(process)) => state.process = Some(process),
             Some(Err(error)) => {
-                wire.violate("recovery", format!("n{node} refuses its own log: {error}"));
+                wire.violate(
+                    "recovery",
+                    format!("n{node} cannot recover from its own log: {error}"),
+                );
                 return;
             }
         }
@@ -156,7 +159,7 @@ impl<P: Simulated> Run<'_, P> {
             self.restart(node, life);
         } else if state.paused_by.is_some() {
             let (to, text) = (Condition::Up, &format!("n{node} goes on"));
-            self.world.wire.trace(Happening::Changes { node, to, text });
+            self.world.wire.trace(TraceEvent::Changes { node, to, text });
             self.resume(node);
         }
     }

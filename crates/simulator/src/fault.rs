@@ -1,4 +1,4 @@
-//! The faults: their names, sets of them, and how often each was delivered.
+//! Fault kinds, sets of them, and counts of injected faults.
 
 use core::fmt;
 use core::str::FromStr;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::SimulatorError;
 
-/// A kind of fault; its name is what [`FaultSet`] reads and [`FaultCounts`] writes.
+/// A kind of fault. [`FaultSet`] parses its [name](Self::name), and [`FaultCounts`] prints it.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Hash, Ord, PartialEq, PartialOrd, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fault {
@@ -16,40 +16,42 @@ pub enum Fault {
     Loss,
     /// A message arrives twice.
     Duplicate,
-    /// A message overtakes an earlier one of its link.
+    /// A message overtakes an earlier one on the same link.
     Reorder,
-    /// Messages take longer than the network's own delay ever is.
+    /// Messages take longer than the maximum latency of the healthy network.
     Delay,
-    /// Two groups of nodes cannot talk to each other.
+    /// A network partition: two groups of nodes cannot communicate.
     Partition,
-    /// One group cannot talk to another, which can talk to it.
+    /// An asymmetric partition: messages between two groups are lost in one direction.
     OneWay,
-    /// Some pairs of nodes cannot talk, though others that both can reach join them. Sometimes the only node that reaches
-    /// all others has been cut off before.
+    /// A partial partition: some pairs of nodes cannot communicate, although both reach a third
+    /// node. In one variant, the only node that reaches all others was isolated before, and lags
+    /// behind.
     Partial,
-    /// A node stops, loses some of what it has not synced, and comes back.
+    /// A node crashes, may lose records that were not fsynced, and restarts.
     Crash,
-    /// A node stops in the middle of writing a record; recovery discards the broken tail.
+    /// A torn write: a node crashes while writing a record, and recovery discards the incomplete
+    /// tail.
     Torn,
-    /// Syncs take long.
+    /// Fsyncs are slow.
     SlowDisk,
-    /// A sync fails: the node stops, and comes back.
+    /// An fsync fails. The node crashes and restarts.
     DiskFailure,
-    /// A node does nothing for a while; what reached it waits.
+    /// A node pauses, and its inputs are queued.
     Pause,
-    /// Clocks start apart.
+    /// Clocks start with an offset.
     ClockOffset,
-    /// Clocks run fast and slow.
+    /// Clocks run fast or slow.
     ClockDrift,
     /// A wall clock jumps.
     ClockJump,
-    /// A node stops and loses its disk. It comes back without any record, if the workload
+    /// A node crashes and loses its disk. It restarts without any records, if the workload
     /// [replaces the disk](crate::Workload::replace_disk).
     LostDisk,
 }
 
 impl Fault {
-    /// Every fault that can happen to any process, in order: all but [`LostDisk`](Self::LostDisk).
+    /// The faults that apply to any process: all except [`LostDisk`](Self::LostDisk).
     pub const ALL: [Self; 15] = [
         Self::Loss,
         Self::Duplicate,
@@ -68,7 +70,7 @@ impl Fault {
         Self::ClockJump,
     ];
 
-    /// As [`ALL`](Self::ALL), and then `LostDisk`.
+    /// [`ALL`](Self::ALL), followed by `LostDisk`.
     pub(crate) const EVERY: [Self; 16] = {
         let mut every = [Self::LostDisk; 16];
         let mut place = 0;
@@ -79,7 +81,7 @@ impl Fault {
         every
     };
 
-    /// The fault's name.
+    /// Returns the name of the fault.
     ///
     /// ```
     /// assert_eq!(simulator::Fault::OneWay.name(), "one-way");
@@ -125,7 +127,8 @@ impl FromStr for Fault {
     }
 }
 
-/// A set of faults, read from a list like `loss,crash,clock-drift`, or `all`, or `none`.
+/// A set of faults. It parses from a list such as `loss,crash,clock-drift`, or from `all` or
+/// `none`.
 ///
 /// ```
 /// use simulator::{Fault, FaultSet};
@@ -139,19 +142,20 @@ impl FromStr for Fault {
 pub struct FaultSet(u32);
 
 impl FaultSet {
-    /// No fault.
+    /// Returns the empty set.
     #[must_use]
     pub const fn none() -> Self {
         Self(0)
     }
 
-    /// The faults of [`Fault::ALL`]. Insert [`Fault::LostDisk`] where the workload replaces disks.
+    /// Returns the faults of [`Fault::ALL`]. Insert [`Fault::LostDisk`] if the workload replaces
+    /// disks.
     #[must_use]
     pub const fn all() -> Self {
         Self((1 << Fault::ALL.len()) - 1)
     }
 
-    /// Whether `fault` is in the set.
+    /// Returns `true` if `fault` is in the set.
     #[must_use]
     pub const fn contains(self, fault: Fault) -> bool {
         self.0 & (1 << fault as u32) != 0
@@ -162,18 +166,18 @@ impl FaultSet {
         self.0 |= 1 << fault as u32;
     }
 
-    /// Takes `fault` out.
+    /// Removes `fault`.
     pub const fn remove(&mut self, fault: Fault) {
         self.0 &= !(1 << fault as u32);
     }
 
-    /// Whether the set is empty.
+    /// Returns `true` if the set is empty.
     #[must_use]
     pub const fn is_empty(self) -> bool {
         self.0 == 0
     }
 
-    /// The faults in the set, in the order of [`Fault::ALL`]; [`Fault::LostDisk`] is the last.
+    /// Iterates over the faults in the order of [`Fault::ALL`], with [`Fault::LostDisk`] last.
     pub fn iter(self) -> impl Iterator<Item = Fault> {
         Fault::EVERY.into_iter().filter(move |&fault| self.contains(fault))
     }
@@ -213,7 +217,7 @@ impl fmt::Display for FaultSet {
     }
 }
 
-/// How often each fault was delivered. In serde: a map from name to count, without zeros.
+/// The number of times each fault was injected. In serde, a map from name to nonzero count.
 ///
 /// ```
 /// use simulator::{Fault, FaultCounts};
@@ -226,13 +230,13 @@ impl fmt::Display for FaultSet {
 pub struct FaultCounts([u64; Fault::EVERY.len()]);
 
 impl FaultCounts {
-    /// Counts `fault` `times` more.
+    /// Adds `times` to the count of `fault`.
     #[inline]
     pub const fn add(&mut self, fault: Fault, times: u64) {
         self.0[fault as usize] = self.0[fault as usize].saturating_add(times);
     }
 
-    /// How often `fault` was delivered.
+    /// Returns the number of times `fault` was injected.
     #[must_use]
     pub const fn get(&self, fault: Fault) -> u64 {
         self.0[fault as usize]
@@ -243,14 +247,14 @@ impl FaultCounts {
         Fault::EVERY.into_iter().for_each(|fault| self.add(fault, other.get(fault)));
     }
 
-    /// The faults delivered at least once, with their counts.
+    /// Iterates over the faults that were injected at least once, with their counts.
     pub fn iter(&self) -> impl Iterator<Item = (Fault, u64)> + '_ {
         let counted = Fault::EVERY.into_iter().map(|fault| (fault, self.get(fault)));
         counted.filter(|&(_, count)| count > 0)
     }
 
-    /// The faults of `enabled` that were never delivered: a campaign in which one remains has not
-    /// tested what it says.
+    /// Returns the faults of `enabled` that were never injected. If there are any, the campaign has
+    /// not tested what it claims to.
     #[must_use]
     pub fn silent(&self, enabled: FaultSet) -> Vec<Fault> {
         enabled.iter().filter(|&fault| self.get(fault) == 0).collect()

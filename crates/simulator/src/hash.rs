@@ -1,17 +1,18 @@
-//! The event-stream hash: one number for everything that happened in a run.
+//! Trace hash: a 64-bit digest of all events of a run.
 
 use core::hash::Hasher;
 
 use crate::rng::mix;
 
-/// A pinned 64-bit streaming hash.
+/// A 64-bit streaming hash whose output is stable across releases.
 ///
-/// Each word takes one xor, one multiplication and one rotation, all bijections of the state, so no
-/// word is ever forgotten; [`finish`](Hasher::finish) mixes the rest. Every integer is one 64-bit
-/// word, `usize` and `isize` too, so 32-bit and 64-bit machines agree. Only slices of integers wider
-/// than a byte go in as the machine stores them: they agree among little-endian machines.
+/// Each word costs one xor, one multiplication and one rotation. All three are bijections of the
+/// state, so every word affects the result; [`finish`](Hasher::finish) applies a final mix. Every
+/// integer is hashed as one 64-bit word, including `usize` and `isize`, so 32-bit and 64-bit
+/// machines agree. The exception is a slice of integers wider than a byte, which is hashed in its
+/// memory layout and agrees only among little-endian machines.
 ///
-/// It tells runs apart; it does not resist an attacker.
+/// This is not a cryptographic hash.
 ///
 /// ```
 /// use std::hash::{Hash, Hasher};
@@ -25,7 +26,7 @@ use crate::rng::mix;
 pub struct StreamHasher(u64);
 
 impl StreamHasher {
-    /// The hash of nothing yet.
+    /// Creates a hasher.
     #[must_use]
     pub const fn new() -> Self {
         Self(0x243f_6a88_85a3_08d3)
@@ -136,7 +137,7 @@ mod tests {
 
     #[test]
     fn the_hash_is_pinned() {
-        // Worked out apart from this code, from the definition.
+        // Computed independently of this code, from the definition.
         assert_eq!(hash(0_u64), 0xe216_6f5a_d8b5_db1d);
         assert_eq!(hash("simulator"), 0xe437_b85e_f760_3641);
     }

@@ -1,8 +1,9 @@
-//! Choices in lanes: one for each number of alternatives.
+//! Choices grouped into lanes by their number of alternatives, for shrinking.
 //!
-//! On a plain tape a choice that disappears moves all that follow, so that delays become clients' operations. In lanes it
-//! moves only those among as many alternatives: delays of messages, of syncs, pauses of clients and their questions
-//! keep apart, because each kind has its own range.
+//! On a flat tape, removing a choice shifts all later ones, so that a delay may be reread as a
+//! client operation. With lanes, it shifts only choices with the same number of alternatives.
+//! Message delays, fsync delays, client pauses and client operations stay separate, because each
+//! has its own range.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -23,7 +24,7 @@ impl Lanes {
         lanes
     }
 
-    /// The ranges whose choices are not all benign, those with most others first.
+    /// The ranges that have nonzero choices, those with the most first.
     pub(crate) fn busiest(&self) -> Vec<u64> {
         let mut counted: Vec<(usize, u64)> = self
             .0
@@ -39,7 +40,7 @@ impl Lanes {
         self.0.get(&range).map_or(0, Vec::len)
     }
 
-    /// The same with these choices of a lane benign; `None` if they are already.
+    /// A copy with these choices of a lane set to zero, or `None` if they are all zero already.
     pub(crate) fn without(&self, range: u64, places: core::ops::Range<usize>) -> Option<Self> {
         let chunk = self.0.get(&range)?.get(places.clone())?;
         if chunk.iter().all(|&value| value == 0) {
@@ -51,7 +52,7 @@ impl Lanes {
     }
 }
 
-/// Answers from lanes, or from a plain recording, and logs the answers.
+/// Replays lanes or a flat recording, and logs each choice.
 #[derive(Clone, Debug)]
 pub(crate) struct LaneReader {
     lanes: Option<BTreeMap<u64, std::vec::IntoIter<u64>>>,
@@ -59,7 +60,7 @@ pub(crate) struct LaneReader {
 }
 
 impl LaneReader {
-    /// Answers from `lanes`; without them the tape itself answers.
+    /// Replays `lanes`, or the tape's own recording if there are none.
     pub(crate) fn new(lanes: Option<Lanes>, log: Log) -> Self {
         let lanes = lanes.map(|lanes| {
             lanes.0.into_iter().map(|(range, values)| (range, values.into_iter())).collect()
@@ -67,7 +68,7 @@ impl LaneReader {
         Self { lanes, log }
     }
 
-    /// The next choice among `range` alternatives; `plain` is what the recording says.
+    /// The next choice among `range` alternatives. `plain` reads it from the flat recording.
     pub(crate) fn next(&mut self, range: u64, plain: impl FnOnce() -> u64) -> u64 {
         let value = match &mut self.lanes {
             Some(lanes) => lanes.get_mut(&range).and_then(Iterator::next).unwrap_or(0),

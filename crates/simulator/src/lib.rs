@@ -1,3 +1,9 @@
+//! [campaigns]: crate::docs::campaigns
+//! [diagrams]: crate::docs::diagrams
+//! [faults]: crate::docs::faults
+//! [guarantees]: crate::docs::guarantees
+//! [workloads]: crate::docs::workloads
+//!
 #![doc = include_str!("../README.md")]
 
 mod choices;
@@ -12,6 +18,9 @@ pub use delay::Delay;
 
 mod determinism;
 pub use determinism::check_determinism;
+
+#[cfg(any(doc, doctest))]
+pub mod docs;
 
 mod environment;
 pub use environment::Environment;
@@ -43,9 +52,14 @@ mod plan;
 pub use plan::{Episodes, FaultPlan};
 
 #[cfg(feature = "checker")]
-mod proof;
+mod simulation;
 #[cfg(feature = "checker")]
-pub use proof::{Campaign, Failure, OPERATOR_TIMER, Proof, Specification, Trial, prove};
+pub use simulation::{
+    Campaign, Failure, OPERATOR_TIMER, SimulationReport, Specification, Trial, simulate,
+};
+#[cfg(feature = "checker")]
+#[doc(hidden)]
+pub use simulation::{SimulationReport as Proof, simulate as prove};
 
 mod queue;
 

@@ -1,22 +1,23 @@
-//! The nemesis: when episodes of faults begin, whom they meet, and when they end.
+//! The nemesis: schedules fault episodes and selects their victims.
 //!
-//! 1. Each kind of episode in the plan is a chain: the first begins in the first three quarters of
-//!    the chaos phase, each later one after a gap. One number decides when: zero means never
-//!    again, one chance in `n + 1` among `n` moments; the least of the others means soonest, so that
-//!    a shrunk run fails early.
-//! 2. Whom it meets, how long it lasts and what shape it has are drawn when it begins. When it can
-//!    meet nobody, because every node is down, it comes later.
-//! 3. Disk faults and torn crashes wait for the node's next sync, so that they do happen.
-//! 4. The workload may refuse to replace a disk. Then it is not lost, and the episode comes later.
+//! 1. The episodes of each fault form a chain. The first begins in the first three quarters of the
+//!    chaos phase, and each later one after a gap. One choice determines the start among `n`
+//!    instants: zero, with probability `1 / (n + 1)`, means never again, and the lowest other value
+//!    means soonest, so that a shrunk run fails early.
+//! 2. The victim, duration and shape of an episode are drawn when it begins. If there is no victim
+//!    because all nodes are down, it is postponed.
+//! 3. Disk faults and torn writes wait for the node's next fsync, so that they take effect.
+//! 4. If the workload declines to replace a disk, the disk is not lost and the episode is
+//!    postponed.
 
 use crate::network::Block;
 use crate::trace::Condition;
 use crate::world::{ArmedCrash, Event, Mark, signed};
 use crate::{Episodes, Fault, Simulated, run::Run};
 
-/// A short absence is this part of a long one.
+/// The ratio of a long downtime to a short one.
 const SHORTER: u64 = 64;
-/// A star outlasts by this factor the time in which its centre was cut off.
+/// The ratio of a star partition's duration to the preceding isolation of its centre.
 const LONGER: u64 = 4;
 
 type Pairs = Vec<(usize, usize)>;
@@ -38,15 +39,15 @@ impl<P: Simulated> Run<'_, P> {
         }
     }
 
-    /// How long an episode lasts, or a node stays away; the choice zero is the shortest.
+    /// Draws the duration of an episode or downtime. The choice zero is the shortest.
     pub(crate) fn draw_length(&mut self, fault: Fault) -> u64 {
         let episodes = self.settings.plan.episodes(fault);
         let mean_ns = episodes.map_or(0, |episodes| episodes.length_ns);
         1 + self.world.wire.tape.draw(2 * mean_ns)
     }
 
-    /// How long a node stays away: every other time so shortly that its peers hardly notice, and
-    /// what they sent it before meets what it has become.
+    /// Draws a node's downtime. Half of them are so short that peers hardly notice, and messages
+    /// sent before the crash reach the restarted node.
     pub(crate) fn draw_absence(&mut self, fault: Fault) -> u64 {
         let length_ns = self.draw_length(fault);
         if self.world.wire.tape.draw(2) == 0 { 1 + length_ns / SHORTER } else { length_ns }
@@ -87,7 +88,7 @@ impl<P: Simulated> Run<'_, P> {
                     Some(ArmedCrash::Writing | ArmedCrash::Written)
                 ) =>
             {
-                // It never wrote anything: crash it as it stands.
+                // The node never wrote anything, so crash it without waiting for an fsync.
                 state.disk_faults.crashes_next = None;
                 if state.is_up() && !wire.is_healed {
                     let away_ns = self.draw_absence(Fault::Crash);
@@ -116,7 +117,7 @@ impl<P: Simulated> Run<'_, P> {
         }
     }
 
-    /// Begins an episode and returns its length; `None` when it can meet nobody now.
+    /// Begins an episode and returns its duration, or `None` if there is no victim now.
     fn begin(&mut self, fault: Fault) -> Option<u64> {
         let node = match fault {
             Fault::Partition | Fault::OneWay | Fault::Partial => 0,
@@ -182,7 +183,7 @@ impl<P: Simulated> Run<'_, P> {
         Some(length_ns)
     }
 
-    /// A node that this fault can meet now.
+    /// Draws a node that this fault can affect now.
     fn draw_victim(&mut self, fault: Fault) -> Option<u32> {
         let nodes = self.world.nodes.iter().enumerate();
         let can_meet = nodes.filter(|(_, state)| match fault {
@@ -201,7 +202,7 @@ impl<P: Simulated> Run<'_, P> {
         Some(candidates[choice as usize])
     }
 
-    /// Which links an episode blocks, perhaps others afterwards, and how to say so.
+    /// Draws the links that an episode blocks, those that it blocks afterwards, and a description.
     fn draw_block(&mut self, fault: Fault) -> (Pairs, Option<Pairs>, String) {
         let order = self.shuffled();
         let count = order.len();
@@ -215,7 +216,7 @@ impl<P: Simulated> Run<'_, P> {
                 }
             };
         }
-        // One node, a minority, or half: the minority is of a drawn size.
+        // One node, a minority of random size, or half of the cluster.
         let size = match tape.draw(3) {
             0 => 1,
             1 => 1 + tape.draw((count.saturating_sub(1) / 2).max(1) as u64) as usize,
@@ -233,7 +234,7 @@ impl<P: Simulated> Run<'_, P> {
         (pairs, None, format!("{} -x-> {}", names(from), names(to)))
     }
 
-    /// The nodes in a drawn order; all zeros keep theirs.
+    /// The nodes in random order. Choices of zero keep the original order.
     fn shuffled(&mut self) -> Vec<usize> {
         let mut order: Vec<usize> = (0..self.world.nodes.len()).collect();
         for index in 0..order.len() {
@@ -245,7 +246,8 @@ impl<P: Simulated> Run<'_, P> {
     }
 }
 
-/// One node is cut off. Then it alone sees the others: nobody else can lead, and it lacks what happened meanwhile.
+/// Isolates one node, and then makes it the only node that reaches the others: no other node can
+/// lead, and this one lags behind.
 fn star_that_lags(order: &[usize]) -> (Pairs, Option<Pairs>, String) {
     let (hub, others) = order.split_at(1);
     let (mut first, mut then) = (Vec::new(), Vec::new());
@@ -256,9 +258,9 @@ fn star_that_lags(order: &[usize]) -> (Pairs, Option<Pairs>, String) {
     (first, Some(then), format!("{} is cut off, then a star around it", names(hub)))
 }
 
-/// Links are blocked so that reaching is not transitive: a single link (and all that two nodes
-/// have), a bridge (two halves that only one node sees both of), or a ring (each node sees its
-/// neighbours, so majorities overlap).
+/// Blocks links so that connectivity is not transitive: a single link (the only shape for two
+/// nodes), a bridge (one node connects two halves), or a ring (each node reaches its neighbours, so
+/// majorities overlap).
 fn partial(order: &[usize], shape: u64) -> (Pairs, String) {
     let count = order.len();
     let mut pairs = Vec::new();
@@ -271,7 +273,7 @@ fn partial(order: &[usize], shape: u64) -> (Pairs, String) {
             (pairs, shape)
         }
         2 if count >= 4 => {
-            // Each node sees (count / 2) others around the circle, itself the middle of a majority.
+            // Each node is the middle of a majority: it reaches (count / 2) others around the ring.
             let reach = (count / 2).div_ceil(2);
             for (index, &from) in order.iter().enumerate() {
                 for (other, &to) in order.iter().enumerate() {

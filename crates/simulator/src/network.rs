@@ -1,12 +1,14 @@
-//! The network: what becomes of a message between two nodes.
+//! Simulated network: latency, loss, duplication, reordering and partitions.
 //!
-//! 1. A blocked link loses what is sent into it and what would arrive from it.
-//! 2. Otherwise a message is lost, delivered once, or delivered twice, each copy after a drawn delay.
-//! 3. A message that is to be overtaken is held back beyond its delay.
-//! 4. On a FIFO link no copy arrives before a message sent earlier on that link; nothing else waits.
-//!    Late duplicates are exempt.
-//! 5. A node's messages to itself take no time and meet no fault.
-//! 6. A link that the workload has cut stays blocked until the heal, whatever episodes come and go.
+//! 1. A blocked link drops a message both when it is sent and when it would arrive.
+//! 2. Otherwise a message is lost, delivered once or delivered twice, each copy after a random
+//!    delay.
+//! 3. A message that is to be reordered gets an additional delay.
+//! 4. On a FIFO link, no copy arrives before an earlier message of that link, and there is no other
+//!    queueing. Late duplicates are exempt.
+//! 5. A node's messages to itself take no time and are not subject to faults.
+//! 6. A link that the workload has cut stays blocked until the chaos phase ends, regardless of
+//!    episodes.
 
 use crate::environment::BACKLOG_MAX_NS;
 use crate::{Delay, Fault, FaultCounts, FaultPlan, Links, Settings, Tape};
@@ -38,17 +40,17 @@ pub(crate) struct Network {
     is_slowed: bool,
     links: Vec<Link>,
     blocks: Vec<Block>,
-    /// Whether any link is.
+    /// Whether the workload has cut any link.
     is_cut: bool,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Link {
     latest_arrival_ns: u64,
-    /// Until when it transmits earlier messages, if its bandwidth is limited.
+    /// The time at which it finishes transmitting earlier messages, if its bandwidth is limited.
     busy_until_ns: u64,
     blocked: [u16; 3],
-    /// By the workload, for good.
+    /// Whether the workload has cut it for the rest of the chaos phase.
     is_cut: bool,
 }
 
@@ -89,7 +91,7 @@ impl Network {
         Self { late_duplicate_ns: if self.duplicate_ppm > 0 { delay_max_ns } else { 0 }, ..self }
     }
 
-    /// The end of all faults; what is on its way arrives by `latest_ns`.
+    /// Ends all network faults. Messages in flight arrive by `latest_ns`.
     pub(crate) fn heal(&mut self, settings: &Settings, latest_ns: u64) {
         let links = core::mem::take(&mut self.links);
         *self = Self::new(&Settings { plan: FaultPlan::none(), ..settings.clone() });
@@ -98,7 +100,8 @@ impl Network {
         }
     }
 
-    /// Decides about a message sent now; `from` and `to` are nodes of the cluster.
+    /// Decides the fate of a message that is sent now. `from` and `to` must be nodes of the
+    /// cluster.
     #[inline(always)]
     pub(crate) fn route(
         &mut self,
@@ -173,7 +176,7 @@ impl Network {
         links.filter(|&(from, to)| self.blocked_by(from, to).is_some()).collect()
     }
 
-    /// Cuts a link until the heal; the nodes are two of the cluster.
+    /// Cuts a link until the chaos phase ends. Both nodes must be in the cluster.
     pub(crate) fn cut(&mut self, from: usize, to: usize) {
         self.is_cut = true;
         self.links[from * self.nodes + to].is_cut = true;

@@ -8,9 +8,9 @@ use crate::configs::Configs;
 use crate::world::World;
 use crate::{Simulated, Violation};
 
-/// Checks invariants. What it returns as an error ends the run.
+/// Checks invariants of the whole cluster. An error ends the run with that violation.
 ///
-/// `()` checks nothing; a pair checks both.
+/// `()` checks nothing, and a pair of observers runs both.
 ///
 /// ```
 /// use simulator::{Cluster, Observer, Simulated, Violation};
@@ -31,38 +31,38 @@ use crate::{Simulated, Violation};
 /// }
 /// ```
 pub trait Observer<P: Simulated> {
-    /// `node` has taken a step, and what could be released at once is.
+    /// Called after `node` has taken a step and its effects that need no fsync have been released.
     ///
     /// # Errors
     ///
-    /// The rule that does not hold.
+    /// The violated invariant.
     fn after_step(&mut self, node: NodeId, cluster: &Cluster<'_, P>) -> Result<(), Violation>;
 
-    /// `node` has crashed; its durable records are what it will recover.
+    /// Called after `node` has crashed. Its durable records are those that it will recover from.
     ///
     /// # Errors
     ///
-    /// The rule that does not hold.
+    /// The violated invariant.
     fn after_crash(&mut self, node: NodeId, cluster: &Cluster<'_, P>) -> Result<(), Violation> {
         let _ = (node, cluster);
         Ok(())
     }
 
-    /// `node` has recovered and not yet taken a step.
+    /// Called after `node` has recovered, before its first step.
     ///
     /// # Errors
     ///
-    /// The rule that does not hold.
+    /// The violated invariant.
     fn after_restart(&mut self, node: NodeId, cluster: &Cluster<'_, P>) -> Result<(), Violation> {
         let _ = (node, cluster);
         Ok(())
     }
 
-    /// The run has ended well.
+    /// Called at the end of a run that had no violation and stayed within its event limit.
     ///
     /// # Errors
     ///
-    /// The rule that does not hold.
+    /// The violated invariant.
     fn at_end(&mut self, cluster: &Cluster<'_, P>) -> Result<(), Violation> {
         let _ = cluster;
         Ok(())
@@ -98,52 +98,52 @@ impl<P: Simulated, A: Observer<P>, B: Observer<P>> Observer<P> for (A, B) {
     }
 }
 
-/// The cluster as an [`Observer`] sees it.
+/// A read-only view of the cluster for an [`Observer`].
 pub struct Cluster<'a, P: Recover> {
     pub(crate) world: &'a World<P>,
     pub(crate) configs: &'a Configs<'a, P::Config>,
 }
 
 impl<'a, P: Simulated> Cluster<'a, P> {
-    /// The names of all nodes.
+    /// Iterates over the IDs of all nodes.
     pub fn nodes(&self) -> impl Iterator<Item = NodeId> + use<P> {
         (0..self.world.wire.node_count).map(NodeId)
     }
 
-    /// The process of a node that is up.
+    /// Returns the process of a node, or `None` while the node is down.
     #[must_use]
     pub fn process(&self, node: NodeId) -> Option<&'a P> {
         self.world.nodes.get(node.0 as usize)?.process.as_ref()
     }
 
-    /// The records that survive a crash of the node in any case: the newest durable checkpoint, if there is one,
-    /// then the durable records from its `keep_from` on.
+    /// Returns the records that survive any crash of the node: the newest durable checkpoint, if
+    /// any, and then the durable records from its `keep_from` on.
     #[must_use]
     pub fn durable(&self, node: NodeId) -> &'a [Stored<P::Record>] {
         let state = self.world.nodes.get(node.0 as usize);
         state.map_or(&[], |state| state.disk.durable())
     }
 
-    /// A node's configuration: since its disk was lost, the one that [came with the new
-    /// disk](crate::Workload::replace_disk).
+    /// Returns the current configuration of a node. The workload may replace it [after a lost
+    /// disk](crate::Workload::replace_disk) or [at a restart](crate::Workload::reconfigure).
     #[must_use]
     pub fn config(&self, node: NodeId) -> Option<&'a P::Config> {
         self.configs.get(node.0 as usize)
     }
 
-    /// Whether a node is up, and neither paused nor in a slow step.
+    /// Returns `true` if a node is up, and neither paused nor in a slow step.
     #[must_use]
     pub fn is_idle(&self, node: NodeId) -> bool {
         self.world.nodes.get(node.0 as usize).is_some_and(|state| state.is_up() && !state.is_held())
     }
 
-    /// Virtual time.
+    /// Returns the virtual time.
     #[must_use]
     pub fn now(&self) -> Time {
         Time::from_nanos(self.world.wire.now_ns)
     }
 
-    /// Whether the chaos phase is over.
+    /// Returns `true` if the chaos phase is over.
     #[must_use]
     pub fn is_healed(&self) -> bool {
         self.world.wire.is_healed

@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Choices, Fault, FaultCounts, Timeline};
 
-/// A rule that did not hold, and the evidence.
+/// A violated invariant, with its evidence.
 ///
-/// The simulator itself reports `progress`, `recovery`, `panic`, `contract` and `gate`; observers
-/// and workloads add their own.
+/// The simulator itself reports `progress`, `recovery`, `panic`, `contract`, `codec` and `gate`.
+/// Observers and workloads add their own.
 ///
 /// ```
 /// use simulator::Violation;
@@ -18,14 +18,14 @@ use crate::{Choices, Fault, FaultCounts, Timeline};
 /// ```
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Violation {
-    /// The rule's name; a shrinker keeps it.
+    /// The name of the invariant. Shrinking should preserve it.
     pub rule: String,
-    /// The observation that broke the rule.
+    /// A description of what was observed.
     pub detail: String,
 }
 
 impl Violation {
-    /// A violation of `rule`.
+    /// Creates a violation of `rule`.
     pub fn new(rule: impl Into<String>, detail: impl Into<String>) -> Self {
         Self { rule: rule.into(), detail: detail.into() }
     }
@@ -40,30 +40,31 @@ impl fmt::Display for Violation {
 /// The result of a run.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Outcome {
-    /// Every choice of the run: replaying them gives the same run. Empty for an unrecorded tape.
+    /// All random choices of the run. Replaying them reproduces it. Empty for an unrecorded tape.
     pub choices: Choices,
-    /// Steps of processes.
+    /// The number of steps that processes took.
     pub events: u64,
-    /// Those of them that were messages.
+    /// The number of those steps that handled a message.
     pub messages: u64,
-    /// How long the run was in virtual time.
+    /// The duration of the run in virtual time.
     pub virtual_ns: u64,
-    /// How often each fault was delivered.
+    /// The number of times each fault was injected.
     pub faults: FaultCounts,
-    /// Faults of the plan that were never delivered although the whole chaos phase took place.
+    /// The faults of the plan that were never injected, although the chaos phase ran to its end.
     pub silent_faults: Vec<Fault>,
-    /// The hash of every input, effect, crash and restart.
+    /// The trace hash, which covers every input, effect, crash and restart.
     pub hash: u64,
-    /// The first rule that did not hold.
+    /// The first violation.
     pub violation: Option<Violation>,
-    /// Why the run was given up without a verdict.
+    /// The reason why the run was stopped without a verdict.
     pub unknown: Option<String>,
-    /// The faults that were delivered to the cluster.
+    /// The faults that were injected, in order of time.
     pub timeline: Timeline,
 }
 
 impl Outcome {
-    /// Whether every rule held, to the end of the run. A run without verdict does not hold.
+    /// Returns `true` if the run finished without a violation. A run without a verdict does not
+    /// hold.
     #[must_use]
     pub const fn holds(&self) -> bool {
         self.violation.is_none() && self.unknown.is_none()

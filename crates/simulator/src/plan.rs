@@ -1,22 +1,24 @@
-//! Fault plans: which faults a run meets, and how hard, as plain data.
+//! Fault plans: the faults of a run and their intensity, as plain data.
 
 use serde::{Deserialize, Serialize};
 use transport::Choose;
 
 use crate::{Delay, Fault, FaultSet, SimulatorError};
 
-/// Episodes of a fault during the chaos phase: at least one, then more after random gaps.
+/// The schedule of a recurring fault: at least one episode in the chaos phase, then more after
+/// random gaps.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Episodes {
-    /// Mean time from the end of one to the start of the next, in nanoseconds; at least 1.
+    /// The mean time from the end of an episode to the start of the next, in nanoseconds; at least
+    /// 1.
     pub gap_ns: u64,
-    /// Mean length of one, in nanoseconds.
+    /// The mean duration of an episode, in nanoseconds.
     pub length_ns: u64,
 }
 
-/// The faults of one run. Everything stops at the end of the chaos phase, except that clocks keep
-/// the offset and drift they have.
+/// The faults of one run. All of them end with the chaos phase, except that clocks keep their
+/// offset and drift.
 ///
 /// ```
 /// use simulator::{Episodes, Fault, FaultPlan};
@@ -30,61 +32,63 @@ pub struct Episodes {
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct FaultPlan {
-    /// Messages lost, in a million.
+    /// The probability that a message is lost, in parts per million.
     pub loss_ppm: u32,
-    /// Messages delivered twice, in a million.
+    /// The probability that a message is delivered twice, in parts per million.
     pub duplicate_ppm: u32,
-    /// Links stop keeping their order.
+    /// Whether links may reorder messages.
     pub reorder: bool,
-    /// Messages held back, in a million, so that others overtake them however seldom they are sent.
-    /// Needs `reorder`.
+    /// The probability that a message is held back, in parts per million, so that reordering also
+    /// happens on quiet links. Requires `reorder`.
     pub reorder_ppm: u32,
-    /// Mean time a message is held back, in nanoseconds.
+    /// The mean time for which a message is held back, in nanoseconds.
     pub reorder_hold_ns: u64,
-    /// Replaces the network's own delay.
+    /// A latency distribution that replaces that of the healthy network.
     pub delay: Option<Delay>,
-    /// Two groups cannot talk: one node, a minority or half of the nodes is cut off.
+    /// Partitions that isolate one node, a minority or half of the nodes.
     pub partition: Option<Episodes>,
-    /// A group is cut off in one direction only.
+    /// Partitions in one direction only.
     pub one_way: Option<Episodes>,
-    /// Pairs cannot talk though others join them: a bridge, a ring, a single link.
+    /// Partial partitions: a bridge, a ring, a star or a single link.
     pub partial: Option<Episodes>,
-    /// A node crashes, at any time, in the middle of a sync or right after one, and is away for an
-    /// episode, or for a small part of it.
+    /// Crashes at any time, including during an fsync and right after one. The node is down for the
+    /// episode, or for a small fraction of it.
     pub crash: Option<Episodes>,
-    /// The same in the middle of writing a record.
+    /// Crashes in the middle of writing a record.
     pub torn: Option<Episodes>,
-    /// Syncs of a node take `slow_sync_ns` longer, for an episode and at least for one sync.
+    /// Episodes in which a node's fsyncs take `slow_sync_ns` longer. At least one fsync is
+    /// affected.
     pub slow_disk: Option<Episodes>,
-    /// Mean additional time of a slow sync, in nanoseconds.
+    /// The mean additional duration of a slow fsync, in nanoseconds.
     pub slow_sync_ns: u64,
-    /// The next sync of a node fails; it is away for an episode.
+    /// Failures of a node's next fsync. The node is down for the episode.
     pub disk_failure: Option<Episodes>,
-    /// A node takes no input for an episode, then all that waited.
+    /// Pauses. The node handles no input during the episode, and all queued inputs afterwards.
     pub pause: Option<Episodes>,
-    /// Clocks start up to this far from where they should, in nanoseconds.
+    /// The maximum initial offset of a clock, in nanoseconds.
     pub clock_offset_ns: u64,
-    /// Monotonic clocks run up to this much fast or slow, in parts per million; below 500,000.
+    /// The maximum drift of a monotonic clock, in parts per million; below 500,000.
     pub clock_drift_ppm: u32,
-    /// A wall clock jumps.
+    /// Jumps of a wall clock.
     pub clock_jump: Option<Episodes>,
-    /// By up to this far, in nanoseconds.
+    /// The maximum size of a jump, in nanoseconds.
     pub clock_jump_ns: u64,
-    /// A node loses its disk, and is away as after a crash. It happens only when the workload
-    /// [replaces the disk](crate::Workload::replace_disk).
+    /// Crashes in which a node loses its disk. They happen only if the workload [replaces the
+    /// disk](crate::Workload::replace_disk).
     pub lost_disk: Option<Episodes>,
 }
 
 impl FaultPlan {
-    /// No faults at all.
+    /// Returns a plan without faults.
     #[must_use]
     pub fn none() -> Self {
         Self::default()
     }
 
-    /// Swarm testing (Groce, Zhang, Eide, Chen, Regehr: *Swarm testing*, ISSTA 2012): of the
-    /// `enabled` faults each run gets a random subset, each with a random strength, because a
-    /// fault that is always on hides the bugs that need it off. Episodes are scaled to `chaos_ns`.
+    /// Draws a plan with a random subset of the `enabled` faults, each with a random intensity.
+    ///
+    /// This is swarm testing (Groce, Zhang, Eide, Chen and Regehr, ISSTA 2012): a fault that is
+    /// always on hides the bugs that need it off. Episodes are scaled to `chaos_ns`.
     ///
     /// ```
     /// use simulator::{FaultPlan, FaultSet, Tape};
@@ -101,7 +105,7 @@ impl FaultPlan {
         plan
     }
 
-    /// Every fault of `faults` is on, with a random strength.
+    /// Draws a plan with all of `faults`, each with a random intensity.
     ///
     /// ```
     /// use simulator::{FaultPlan, FaultSet, Tape};
@@ -116,7 +120,7 @@ impl FaultPlan {
         plan
     }
 
-    /// The plan with one fault switched off: how a failing run is made simpler.
+    /// Returns the plan with one fault disabled, to simplify a failing run.
     ///
     /// ```
     /// use simulator::{Fault, FaultPlan};
@@ -149,7 +153,7 @@ impl FaultPlan {
         self
     }
 
-    /// The faults that are on.
+    /// Returns the enabled faults.
     #[must_use]
     pub fn enabled(&self) -> FaultSet {
         Fault::EVERY
@@ -166,7 +170,7 @@ impl FaultPlan {
             .collect()
     }
 
-    /// The episodes of a fault that comes in episodes.
+    /// Returns the schedule of a fault, if it is enabled and occurs in episodes.
     #[must_use]
     pub const fn episodes(&self, fault: Fault) -> Option<Episodes> {
         match fault {
@@ -189,11 +193,11 @@ impl FaultPlan {
         }
     }
 
-    /// Whether the plan can be carried out.
+    /// Validates the plan.
     ///
     /// # Errors
     ///
-    /// [`SimulatorError::BadPlan`] or [`SimulatorError::BadDelay`], naming what is wrong.
+    /// [`SimulatorError::BadPlan`] or [`SimulatorError::BadDelay`], with the reason.
     pub fn check(&self) -> Result<(), SimulatorError> {
         let bad = |field, reason| Err(SimulatorError::BadPlan { field, reason });
         let shares = [

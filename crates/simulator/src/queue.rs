@@ -1,22 +1,22 @@
-//! The event queue: a hierarchical timing wheel that is exact, stable and allocates only to grow.
+//! Event queue: an exact, stable hierarchical timing wheel that allocates only to grow.
 //!
-//! A time is eleven digits of six bits. An event waits at the level of the highest digit in which
-//! its time differs from the queue's time, in the slot of that digit. So:
+//! A time has eleven digits of six bits. An event is stored at the level of the highest digit in
+//! which its time differs from the queue's time, in the slot of that digit. Therefore:
 //!
-//! 1. Events on a lower level come before all events on a higher one, and within a level slots
-//!    come in order: the next event is found with two bit scans.
-//! 2. When the next slot is not on level 0, the queue's time moves to the earliest time in it, and
-//!    its events spread over lower levels. Each event moves at most once a level, and a slot with
-//!    one event is taken as it is.
-//! 3. Slots are first-in first-out and spreading keeps their order; nothing enters a lower slot
-//!    before the higher one is spread. So events of one time leave in the order they came.
+//! 1. Events on a lower level precede all events on a higher one, and the slots of a level are in
+//!    order. Two bit scans find the next event.
+//! 2. If the next slot is not on level 0, the queue's time advances to the earliest time in that
+//!    slot, and its events cascade to lower levels. An event moves at most once per level, and a
+//!    slot with a single event is popped directly.
+//! 3. Slots are FIFO, cascading preserves their order, and nothing enters a lower slot before the
+//!    higher one has cascaded. Events with equal times are thus popped in insertion order.
 
 const LEVELS: usize = 11;
 const DIGIT_BITS: u32 = 6;
 const SLOTS: usize = 1 << DIGIT_BITS;
 const NIL: u32 = u32::MAX;
 
-/// Events by time, then by arrival.
+/// A priority queue ordered by time, and then by insertion.
 #[derive(Debug)]
 pub(crate) struct Queue<T> {
     now: u64,
@@ -55,7 +55,7 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Adds an event; a time already past counts as now.
+    /// Adds an event. A time in the past counts as the current time.
     #[inline(always)]
     pub(crate) fn push(&mut self, time: u64, event: T) {
         let time = time.max(self.now);
@@ -75,7 +75,7 @@ impl<T> Queue<T> {
         self.link(index, time);
     }
 
-    /// Takes the earliest event with its time; among equals the one that came first.
+    /// Removes the earliest event, and returns it with its time.
     #[inline]
     pub(crate) fn pop(&mut self) -> Option<(u64, T)> {
         if self.levels == 0 {
@@ -90,7 +90,7 @@ impl<T> Queue<T> {
         Some(self.take(level, slot, list))
     }
 
-    /// How many events wait.
+    /// The number of queued events.
     #[cfg(test)]
     pub(crate) const fn len(&self) -> usize {
         self.len

@@ -1,4 +1,4 @@
-//! A run as a space-time diagram: the listener that draws it.
+//! Recording of a run as a space-time diagram.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -8,16 +8,18 @@ use diagram::space_time::{self, NodeState, Point, Row, SpaceTime};
 use transport::{Input, NodeId, Summary, Words};
 
 use crate::network::Route;
-use crate::run::run_before;
-use crate::trace::{Condition, Happening, Listener, Loss};
+use crate::run::run_traced;
+use crate::trace::{Condition, Listener, Loss, TraceEvent};
 use crate::{
     Environment, Fault, Observer, Outcome, Settings, Simulated, SimulatorError, Tape, Workload,
 };
 
-/// Runs a simulation as [`run`](crate::run) does, and draws it into `diagram`: the run is the same, and slower.
+/// Like [`run`](crate::run), and records the run in `diagram`. Recording is slower, but does not
+/// change the run.
 ///
-/// The process says in [`Words`] what its messages and states mean; an empty implementation shows their fields. The page
-/// of the diagram is one file, on which a reader steps from moment to moment.
+/// The process describes its messages and states by implementing `transport::Describe`. An empty
+/// implementation prints their `Debug` form. The diagram renders as a text trace or as a
+/// self-contained HTML report.
 ///
 /// ```
 /// use consistency::space_time::SpaceTime;
@@ -52,7 +54,7 @@ use crate::{
 ///
 /// # Errors
 ///
-/// Those of [`run`](crate::run).
+/// The same as [`run`](crate::run).
 pub fn record<P: Simulated + Words, W: Workload<P>, O: Observer<P>>(
     settings: &Settings,
     configs: &[P::Config],
@@ -65,11 +67,11 @@ pub fn record<P: Simulated + Words, W: Workload<P>, O: Observer<P>>(
 }
 
 impl<P: Simulated + Words> Environment<P> {
-    /// As [`record`], in this environment. A busy node is drawn like a paused one.
+    /// Like [`record`], in this environment. A node in a slow step is drawn as paused.
     ///
     /// # Errors
     ///
-    /// Those of [`run`](Self::run).
+    /// The same as [`run`](Self::run).
     pub fn record<W: Workload<P>, O: Observer<P>>(
         self,
         settings: &Settings,
@@ -81,7 +83,7 @@ impl<P: Simulated + Words> Environment<P> {
     ) -> Result<(Outcome, SpaceTime), SimulatorError> {
         let shared = Shared::new(diagram);
         let listener = Box::new(shared.clone());
-        run_before(Some(listener), (settings, self), configs, workload, observer, tape)
+        run_traced(Some(listener), (settings, self), configs, workload, observer, tape)
             .map(|outcome| shared.finish(outcome))
     }
 
@@ -105,7 +107,7 @@ impl<P: Simulated + Words> Environment<P> {
     {
         let shared = Shared::new(diagram);
         let listener = Box::new(Inspecting { shared: shared.clone(), inspector });
-        run_before(Some(listener), (settings, self), configs, workload, observer, tape)
+        run_traced(Some(listener), (settings, self), configs, workload, observer, tape)
             .map(|outcome| shared.finish(outcome))
     }
 }
@@ -121,9 +123,9 @@ struct Inspecting<P> {
 }
 
 impl<P: Simulated + Words> Listener<P> for Inspecting<P> {
-    fn hear(&mut self, at_ns: u64, happening: Happening<'_, P>) {
-        let Happening::Stepped { node, process } = happening else {
-            return self.shared.hear(at_ns, happening);
+    fn on_trace(&mut self, at_ns: u64, traced: TraceEvent<'_, P>) {
+        let TraceEvent::Stepped { node, process } = traced else {
+            return self.shared.on_trace(at_ns, traced);
         };
         let mut state = node_state(process.summary());
         let rows = (self.inspector)(NodeId(node), process, &mut state);
@@ -137,44 +139,45 @@ fn node_state(Summary { role, rank, round, news, rest }: Summary) -> NodeState {
 
 /// The listener that draws a run. The caller keeps a clone to get the diagram back.
 #[derive(Clone)]
-struct Shared(Arc<Mutex<Scribe>>);
+struct Shared(Arc<Mutex<Recorder>>);
 
 impl Shared {
     fn new(diagram: SpaceTime) -> Self {
-        Self(Arc::new(Mutex::new(Scribe { diagram, under_way: BTreeMap::new() })))
+        Self(Arc::new(Mutex::new(Recorder { diagram, under_way: BTreeMap::new() })))
     }
 
-    fn lock(&self) -> MutexGuard<'_, Scribe> {
+    fn lock(&self) -> MutexGuard<'_, Recorder> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn finish(&self, outcome: Outcome) -> (Outcome, SpaceTime) {
-        let mut scribe = self.lock();
-        let mut diagram = std::mem::replace(&mut scribe.diagram, SpaceTime::new("", [""; 0]));
+        let mut recorder = self.lock();
+        let mut diagram = std::mem::replace(&mut recorder.diagram, SpaceTime::new("", [""; 0]));
         match (&outcome.violation, &outcome.unknown) {
             (Some(violation), _) => diagram.end(Finding::Violated, violation.to_string()),
             (None, Some(reason)) => diagram.end(Finding::Unknown, reason),
-            (None, None) => diagram.end(Finding::Holds, "every rule held to the end of the run"),
+            (None, None) => diagram.end(Finding::Holds, "no invariant was violated"),
         }
         (outcome, diagram)
     }
 }
 
-struct Scribe {
+struct Recorder {
     diagram: SpaceTime,
-    /// The messages of each link that have not arrived: when they will, and where they were sent. A link delivers them in
-    /// the order of their arrival.
+    /// The messages in flight on each link, ordered by arrival: the time of arrival, and the point
+    /// at which each was sent.
     under_way: BTreeMap<(u32, u32), VecDeque<(u64, Point)>>,
 }
 
-impl Scribe {
+impl Recorder {
     fn send(&mut self, link: (u32, u32), arrival_ns: u64, sent: Point) {
         let waiting = self.under_way.entry(link).or_default();
         let place = waiting.partition_point(|(earlier_ns, _)| *earlier_ns <= arrival_ns);
         waiting.insert(place, (arrival_ns, sent));
     }
 
-    /// Where the message was sent that arrives now. One that a paused node holds has arrived before.
+    /// The point at which the arriving message was sent. A message that a paused node had queued
+    /// arrived earlier.
     fn arrive(&mut self, link: (u32, u32), at_ns: u64, is_held: bool) -> Point {
         let waiting = self.under_way.entry(link).or_default();
         let place = waiting.partition_point(|(arrival_ns, _)| !is_held && *arrival_ns < at_ns);
@@ -183,7 +186,7 @@ impl Scribe {
     }
 }
 
-/// What a message met that was lost.
+/// The reason that the trace gives for a message that this fault dropped.
 const fn met(fault: Fault) -> &'static str {
     match fault {
         Fault::Partition | Fault::OneWay | Fault::Partial => "the link is cut",
@@ -192,65 +195,65 @@ const fn met(fault: Fault) -> &'static str {
 }
 
 impl<P: Simulated + Words> Listener<P> for Shared {
-    fn hear(&mut self, at_ns: u64, happening: Happening<'_, P>) {
-        let scribe = &mut *self.lock();
+    fn on_trace(&mut self, at_ns: u64, traced: TraceEvent<'_, P>) {
+        let recorder = &mut *self.lock();
         let places = |(from, to): (u32, u32)| (from as usize, to as usize);
-        match happening {
-            Happening::Takes { node, input: Input::Message { from, message } } => {
+        match traced {
+            TraceEvent::Takes { node, input: Input::Message { from, message } } => {
                 let link = (from.0, node);
-                let sent = scribe.arrive(link, at_ns, true);
-                scribe.diagram.received(at_ns, places(link), sent, P::message(message));
+                let sent = recorder.arrive(link, at_ns, true);
+                recorder.diagram.received(at_ns, places(link), sent, P::message(message));
             }
-            Happening::Takes { node, input: Input::Request(request) } => {
-                scribe.diagram.asked(at_ns, node as usize, P::request(request));
+            TraceEvent::Takes { node, input: Input::Request(request) } => {
+                recorder.diagram.asked(at_ns, node as usize, P::request(request));
             }
-            Happening::Takes { .. } => {}
-            Happening::Stepped { node, process } => {
-                scribe.diagram.state(at_ns, node as usize, node_state(process.summary()));
+            TraceEvent::Takes { .. } => {}
+            TraceEvent::Stepped { node, process } => {
+                recorder.diagram.state(at_ns, node as usize, node_state(process.summary()));
             }
-            Happening::Sends { from, to, message, route } => {
-                let (link, sent) = ((from, to.0), scribe.diagram.point(at_ns));
+            TraceEvent::Sends { from, to, message, route } => {
+                let (link, sent) = ((from, to.0), recorder.diagram.point(at_ns));
                 match route {
-                    Some(Route::Once(first_ns)) => scribe.send(link, first_ns, sent),
+                    Some(Route::Once(first_ns)) => recorder.send(link, first_ns, sent),
                     Some(Route::Twice(first_ns, second_ns)) => {
-                        scribe.send(link, first_ns, sent);
-                        scribe.send(link, second_ns, sent);
+                        recorder.send(link, first_ns, sent);
+                        recorder.send(link, second_ns, sent);
                     }
                     Some(Route::Lost(fault)) => {
                         let (text, why) = (P::message(message), met(fault));
-                        scribe.diagram.lost(at_ns, places(link), sent, text, why);
+                        recorder.diagram.lost(at_ns, places(link), sent, text, why);
                     }
                     None => {}
                 }
             }
-            Happening::Loses { from, to, message, why } => {
+            TraceEvent::Loses { from, to, message, why } => {
                 let is_held = matches!(why, Loss::Crash);
-                let sent = scribe.arrive((from, to), at_ns, is_held);
+                let sent = recorder.arrive((from, to), at_ns, is_held);
                 let why = match why {
                     Loss::Fault(fault) => met(fault),
                     Loss::NoRoom => "too much waits for the disk",
                     Loss::Down => "the node is down",
                     Loss::Crash => "the node crashes",
                 };
-                scribe.diagram.lost(at_ns, places((from, to)), sent, P::message(message), why);
+                recorder.diagram.lost(at_ns, places((from, to)), sent, P::message(message), why);
             }
-            Happening::Tells { node, event } => {
+            TraceEvent::Tells { node, event } => {
                 if let Some(text) = P::event(event) {
-                    scribe.diagram.told(at_ns, node as usize, text);
+                    recorder.diagram.told(at_ns, node as usize, text);
                 }
             }
-            Happening::Changes { node, to, text } => {
+            TraceEvent::Changes { node, to, text } => {
                 let condition = match to {
                     Condition::Up => space_time::Condition::Up,
                     Condition::Paused => space_time::Condition::Paused,
                     Condition::Down => space_time::Condition::Down,
                 };
-                scribe.diagram.condition(at_ns, node as usize, condition, text);
+                recorder.diagram.condition(at_ns, node as usize, condition, text);
             }
-            Happening::Links { cut, text } => scribe.diagram.links(at_ns, cut, text),
-            Happening::Notes { text } => scribe.diagram.note(at_ns, text),
-            Happening::Hurries { latest_ns } => {
-                let waiting = scribe.under_way.values_mut().flatten();
+            TraceEvent::Links { cut, text } => recorder.diagram.links(at_ns, cut, text),
+            TraceEvent::Notes { text } => recorder.diagram.note(at_ns, text),
+            TraceEvent::Hurries { latest_ns } => {
+                let waiting = recorder.under_way.values_mut().flatten();
                 waiting.for_each(|(arrival_ns, _)| *arrival_ns = latest_ns.min(*arrival_ns));
             }
         }

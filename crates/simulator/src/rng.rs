@@ -1,8 +1,9 @@
-//! The random numbers behind a seed: small, ours, and pinned by test vectors.
+//! Pseudorandom number generator, pinned by test vectors.
 //!
 //! SplitMix64 (Steele, Lea, Flood: *Fast splittable pseudorandom number generators*, OOPSLA 2014)
-//! spreads a seed over the state of xoshiro256++ (Blackman, Vigna: *Scrambled linear pseudorandom
-//! number generators*, 2018). A library's stream may change between releases; this one may not.
+//! expands a seed into the state of xoshiro256++ (Blackman, Vigna: *Scrambled linear pseudorandom
+//! number generators*, 2018). A library's stream may change between releases, whereas a seed must
+//! always give the same run.
 
 /// The state of SplitMix64.
 #[derive(Clone, Debug)]
@@ -27,7 +28,7 @@ pub(crate) const fn mix(word: u64) -> u64 {
 pub(crate) struct Rng([u64; 4]);
 
 impl Rng {
-    /// The generator of `seed`, on its numbered `stream`: streams of one seed are unrelated.
+    /// Creates the generator for one of the independent streams of `seed`.
     pub(crate) const fn new(seed: u64, stream: u64) -> Self {
         let mut seeder = SplitMix64(seed ^ mix(stream));
         Self([seeder.next(), seeder.next(), seeder.next(), seeder.next()])

@@ -1,10 +1,13 @@
-//! A run: start, chaos, heal, progress.
+//! Event loop of a simulation, with its phases: start, chaos, heal and progress.
 //!
-//! 1. Every node is made from no records and takes [`Input::Start`]; then the workload starts.
-//! 2. *Chaos* lasts until `chaos_ns`, or until the workload asks for its end. Faults happen only here.
-//! 3. *Heal*: links and disks work, what is still on its way arrives soon, paused nodes go on, crashed
-//!    nodes restart, clocks keep their drift. From here the workload has `progress_ns` to be done.
-//! 4. The first violation ends the run; so does `events_max`, without a verdict.
+//! 1. Every node recovers from an empty log and receives [`Input::Start`]. Then the workload
+//!    starts.
+//! 2. The *chaos phase* lasts until `chaos_ns`, or until the workload ends it. Faults are injected
+//!    only in this phase.
+//! 3. *Healing* repairs links and disks, delivers messages in flight within the normal latency,
+//!    resumes paused nodes and restarts crashed ones. Clocks keep their drift. The workload must
+//!    then finish within `progress_ns`.
+//! 4. The first violation ends the run. Reaching `events_max` ends it without a verdict.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
@@ -12,18 +15,18 @@ use transport::{Input, NodeId};
 
 use crate::configs::Configs;
 use crate::queue::Queue;
-use crate::trace::{Happening, Listener};
+use crate::trace::{Listener, TraceEvent};
 use crate::world::{Event, EventOf, Mark, World};
 use crate::{
     Cluster, Environment, Observer, Outcome, Settings, Simulated, SimulatorError, SlowSteps, Tape,
     Workload, WorkloadContext,
 };
 
-/// Runs a simulation.
+/// Runs one deterministic simulation.
 ///
-/// `configs[i]` configures `NodeId(i)`. A process that panics violates the rule `panic`; panics of
-/// the workload or observer pass through. Memory: the durable records, the messages in flight and
-/// the recorded choices; a step allocates nothing but what its process does.
+/// `configs[i]` configures `NodeId(i)`. A panic in a process is a `panic` violation; a panic in the
+/// workload or observer propagates. Memory is needed for the durable records, the messages in
+/// flight and the recorded choices. The simulator itself does not allocate in a steady state.
 ///
 /// ```
 /// use simulator::{Settings, Tape, run};
@@ -46,8 +49,8 @@ use crate::{
 ///
 /// # Errors
 ///
-/// Settings that [`Settings::check`] refuses, a wrong number of configurations, or a process that
-/// refuses its configuration.
+/// Settings that [`Settings::check`] rejects, a wrong number of configurations, or a process that
+/// rejects its configuration.
 pub fn run<P: Simulated, W: Workload<P>, O: Observer<P>>(
     settings: &Settings,
     configs: &[P::Config],
@@ -58,8 +61,8 @@ pub fn run<P: Simulated, W: Workload<P>, O: Observer<P>>(
     Environment::new().run(settings, configs, workload, observer, tape)
 }
 
-/// [`run`], with a listener who hears every step.
-pub(crate) fn run_before<P: Simulated>(
+/// Like [`run`], with an optional listener for every step.
+pub(crate) fn run_traced<P: Simulated>(
     listener: Option<Box<dyn Listener<P> + Send + Sync>>,
     (settings, environment): (&Settings, Environment<P>),
     configs: &[P::Config],
@@ -120,13 +123,13 @@ pub(crate) struct Run<'a, P: Simulated> {
     pub(crate) observer: &'a mut dyn Observer<P>,
     pub(crate) world: World<P>,
     pub(crate) events: u64,
-    /// Whether the process itself is running now, so that a panic is its own.
+    /// Whether the process's code is running, so that a panic is attributed to it.
     pub(crate) is_stepping: bool,
     pub(crate) reached_chaos_end: bool,
     pub(crate) unknown: Option<String>,
-    /// Events of a step on their way to the workload; empty between steps.
+    /// The events of a step that the workload has yet to receive. Empty between steps.
     pub(crate) emitted: Vec<P::Event>,
-    /// How many episodes there were.
+    /// The number of episodes so far.
     pub(crate) episodes: u64,
 }
 
@@ -149,7 +152,7 @@ impl<P: Simulated> Run<'_, P> {
         }
     }
 
-    /// Takes events until the run ends.
+    /// Handles events until the run ends.
     fn turn(&mut self) {
         let mut turns = 0_u64;
         let mut deadline_ns = u64::MAX;
@@ -222,12 +225,12 @@ impl<P: Simulated> Run<'_, P> {
         }
         let latest_ns = self.hurry_messages();
         let wire = &mut self.world.wire;
-        wire.trace(Happening::Hurries { latest_ns });
+        wire.trace(TraceEvent::Hurries { latest_ns });
         let had_cut = !wire.network.cut_links().is_empty();
         wire.network.heal(self.settings, latest_ns);
         if had_cut {
             let text = "every link works again";
-            wire.trace(Happening::Links { cut: Vec::new(), text });
+            wire.trace(TraceEvent::Links { cut: Vec::new(), text });
         }
         for node in 0..self.settings.nodes {
             self.recover_from_faults(node);
@@ -236,9 +239,9 @@ impl<P: Simulated> Run<'_, P> {
         self.workload.on_heal(&mut WorkloadContext { world });
     }
 
-    /// Delivers messages that a fault delayed as soon as the healthy network would bring them at the latest:
-    /// else a link that keeps order would stay blocked behind it. The order stays. Returns that
-    /// latest time.
+    /// Reschedules delayed messages to arrive within the healthy network's maximum latency, in the
+    /// same order. Otherwise a FIFO link would stay blocked behind them. Returns the latest arrival
+    /// time.
     fn hurry_messages(&mut self) -> u64 {
         let wire = &mut self.world.wire;
         let latest_ns = wire.now_ns.saturating_add(self.settings.delay.max_ns());

@@ -1,4 +1,4 @@
-//! The settings of a run: the size of the cluster, its normal speeds, its faults and its bounds.
+//! Simulation settings: cluster size, normal latencies, fault plan and limits.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,11 +8,11 @@ use crate::{Delay, FaultPlan, SimulatorError};
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Links {
-    /// A message never arrives before an earlier one of its link, like on a TCP connection. It
-    /// waits only for that: a slow message does not slow down what is sent later than it arrives.
+    /// Messages arrive in order, as on a TCP connection. A message waits only for the earlier ones
+    /// on its link: a slow message does not delay those that are sent after it arrives.
     #[default]
     Fifo,
-    /// Each message takes its own time, like on UDP.
+    /// Each message has an independent delay, as with UDP.
     Reordering,
 }
 
@@ -31,39 +31,39 @@ pub enum Links {
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Settings {
-    /// How many nodes there are, named `NodeId(0)` onwards; 1 to [`Settings::NODES_MAX`].
+    /// The number of nodes, from 1 to [`Settings::NODES_MAX`]. Their IDs start at `NodeId(0)`.
     pub nodes: u32,
-    /// Whether links keep order when no fault disturbs them.
+    /// Whether links preserve order in the absence of faults.
     pub links: Links,
-    /// How long a message takes. Default: 0.1 to 1 ms, uniform.
+    /// The latency of a message. Default: 0.1 to 1 ms, uniform.
     pub delay: Delay,
-    /// How long a sync takes. Default: 0.1 to 2 ms, uniform.
+    /// The duration of an fsync. Default: 0.1 to 2 ms, uniform.
     pub sync: Delay,
     /// The faults of the chaos phase. Default: none.
     pub plan: FaultPlan,
-    /// How long the chaos phase lasts. Default: 0.
+    /// The duration of the chaos phase, in which faults are injected. Default: 0.
     pub chaos_ns: u64,
-    /// How long after it the workload may take until it is done. Default: 60 s.
+    /// The time after the chaos phase within which the workload must finish. Default: 60 s.
     pub progress_ns: u64,
-    /// How many events a run may have before it counts as a runaway. Default: 50 million.
+    /// The number of events after which the run stops without a verdict. Default: 50 million.
     pub events_max: u64,
-    /// How many effects of a node may wait for its disk before messages to it are lost. Default:
-    /// 65,536.
+    /// The number of a node's effects that may wait for an fsync. Beyond it, messages to the node
+    /// are dropped. Default: 65,536.
     pub gated_max: usize,
-    /// How many entries the timeline keeps. Default: 200.
+    /// The number of entries that the timeline keeps. Default: 200.
     pub timeline_max: usize,
-    /// Whether inputs and effects go into the timeline too; slow. Default: no.
+    /// Whether the timeline also records every input and effect, which is slow. Default: `false`.
     pub is_traced: bool,
 }
 
 impl Settings {
-    /// The largest cluster.
+    /// The maximum number of nodes.
     pub const NODES_MAX: u32 = 1_024;
 
-    /// The longest chaos phase: a year.
+    /// The maximum duration of the chaos phase: one year.
     pub const CHAOS_MAX_NS: u64 = 365 * Delay::LONGEST_NS;
 
-    /// The defaults for `nodes` nodes: a healthy local network, no faults.
+    /// Returns the defaults for `nodes` nodes: a healthy local network, and no faults.
     #[must_use]
     pub fn new(nodes: u32) -> Self {
         Self {
@@ -81,7 +81,7 @@ impl Settings {
         }
     }
 
-    /// Whether a run with these settings is possible.
+    /// Validates the settings.
     ///
     /// # Errors
     ///

@@ -1,10 +1,10 @@
-//! The shrinker: from a tape that fails to a small one that fails by the same rule.
+//! Shrinking: reduces a failing tape to a small one that violates the same invariant.
 //!
-//! Delta debugging (Zeller, Hildebrandt: *Simplifying and isolating failure-inducing input*, 2002)
-//! over the choices. First each kind of choice for itself: zero all of it, or ever smaller parts. Then the
-//! tape: cut the end off, zero chunks, take chunks out, lower what is left. A tape is simpler when fewer
-//! choices are not zero; of two with as many, the one whose run has fewer steps; then the shorter one; then
-//! the one with the smaller sum.
+//! This is delta debugging (Zeller, Hildebrandt: *Simplifying and isolating failure-inducing
+//! input*, 2002) over the choices. It first works on each kind of choice separately, and zeroes all
+//! of it or ever smaller parts. It then works on the whole tape: it truncates it, zeroes chunks,
+//! removes chunks, and lowers the remaining values. Tapes are compared by their number of nonzero
+//! choices, then the number of steps in their run, then their length, then their sum.
 
 use serde::{Deserialize, Serialize};
 
@@ -16,25 +16,25 @@ use crate::{Choices, Outcome, Tape};
 pub struct Shrunk {
     /// The simplest choices found that still fail.
     pub choices: Choices,
-    /// The run they give. Its timeline also has what clients asked and heard.
+    /// The run of these choices. Its timeline includes the clients' requests and responses.
     pub outcome: Outcome,
-    /// Runs made.
+    /// The number of runs that shrinking took.
     pub runs: usize,
-    /// Choices that were not zero, before and after.
+    /// The number of nonzero choices before shrinking.
     pub choices_before: usize,
-    /// Choices that are not zero now.
+    /// The number of nonzero choices after shrinking.
     pub choices_after: usize,
-    /// Steps of the failing run before.
+    /// The number of steps in the failing run before shrinking.
     pub events_before: u64,
-    /// Steps of the failing run now.
+    /// The number of steps in the failing run after shrinking.
     pub events_after: u64,
 }
 
-/// Makes `choices` as benign as it can within `runs_max` runs.
+/// Minimizes the choices of a failing run, using at most `runs_max` runs.
 ///
-/// `attempt` runs the simulation on a tape and returns the outcome if it *still fails by the same
-/// rule*. `None` when `choices` themselves do not fail. Each run costs what a run costs; the rest
-/// is linear in the number of choices per run.
+/// `attempt` runs the simulation on a tape, and returns the outcome if it *still violates the same
+/// invariant*. Returns `None` if `choices` themselves do not fail. Apart from the simulation, each
+/// attempt takes time linear in the number of choices.
 ///
 /// ```
 /// # use simulator::*;
@@ -117,7 +117,7 @@ struct Search<F> {
 }
 
 impl<F: FnMut(Tape) -> Option<Outcome>> Search<F> {
-    /// Runs the tape itself, which need only fail.
+    /// Runs the original tape, which only has to fail.
     fn begin(&mut self, tape: Tape) -> bool {
         self.runs += 1;
         let Some(outcome) = (self.attempt)(tape) else {
@@ -161,8 +161,8 @@ impl<F: FnMut(Tape) -> Option<Outcome>> Search<F> {
         self.runs >= self.runs_max
     }
 
-    /// Makes whole kinds of choices benign, and what is left of a kind in ever smaller chunks. Delays are by far the most
-    /// choices of a run, and few failures need theirs.
+    /// Zeroes whole kinds of choices, and then ever smaller chunks of each kind. Delays are by far
+    /// the most frequent choices, and few failures depend on them.
     fn calm_kinds(&mut self, mut lanes: Lanes) {
         for parts in [1, 2, 4, 8, 16] {
             for range in lanes.busiest() {
@@ -201,7 +201,7 @@ impl<F: FnMut(Tape) -> Option<Outcome>> Search<F> {
         true
     }
 
-    /// Looks for the shortest first part that fails when zeros follow it, by halving.
+    /// Bisects for the shortest prefix that fails when zeros follow it.
     fn cut_end(&mut self) {
         let (mut fails_not, mut fails) = (0, self.best.len());
         while fails_not < fails && !self.is_spent() {
@@ -221,7 +221,7 @@ impl<F: FnMut(Tape) -> Option<Outcome>> Search<F> {
             while end > 0 && !self.is_spent() {
                 let start = end.saturating_sub(length);
                 let chunk = &self.best[start..end];
-                // Small chunks are only taken out where something is in them.
+                // Remove a small chunk only if it has a nonzero choice.
                 if chunk.iter().any(|&value| value != 0) {
                     let mut candidate = self.best.clone();
                     match edit {
@@ -236,7 +236,7 @@ impl<F: FnMut(Tape) -> Option<Outcome>> Search<F> {
         }
     }
 
-    /// Lowers each value that is left, by halving.
+    /// Lowers each remaining value by bisection.
     fn lower(&mut self) {
         let mut index = 0;
         while index < self.best.len() && !self.is_spent() {

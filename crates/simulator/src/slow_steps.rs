@@ -1,12 +1,13 @@
-//! Slow steps: a node is busy for a while, and its keepalives are repeated as in the crate `runtime`.
+//! Slow steps: a node is busy for a while, and its keepalives are repeated as in the crate
+//! `runtime`.
 //!
-//! | a node | when | then |
+//! | state | event | result |
 //! |---|---|---|
-//! | is idle | it takes its first input after a drawn time of the chaos phase, or after [`WorkloadContext::slow_step`] | busy; the process is asked to yield |
-//! | is busy | an input comes | the input waits |
-//! | is busy, within the limit, and not paused | a keepalive is due | it is sent again |
-//! | is busy | the step's time is over, and the node is not paused | its effects are carried out; it takes the waiting inputs, and then a wake-up |
-//! | is busy | it crashes | the effects of the step are lost |
+//! | idle | first input after a random time in the chaos phase, or after [`WorkloadContext::slow_step`] | busy; the process is asked to yield |
+//! | busy | an input arrives | the input is queued |
+//! | busy, within the limit, not paused | a keepalive is due | the keepalive is resent |
+//! | busy, not paused | the step's time is over | its effects are executed; the node handles the queued inputs, and then a timer event |
+//! | busy | the node crashes | the effects of the step are lost |
 
 use core::sync::atomic::{AtomicU64, Ordering};
 use core::time::Duration;
@@ -19,7 +20,7 @@ use crate::trace::Condition;
 use crate::world::{Event, NEVER, Node};
 use crate::{Delay, Simulated, SimulatorError, Tape, WorkloadContext};
 
-/// The setting of a run in which steps can take long. The default has none, and no keepalives.
+/// The settings for slow steps. By default there are none, and no keepalives are repeated.
 ///
 /// ```
 /// use std::time::Duration;
@@ -51,14 +52,15 @@ pub struct SlowSteps {
 }
 
 impl SlowSteps {
-    /// Keepalives are repeated for `limit` at most. Only [`WorkloadContext::slow_step`] makes a step slow.
+    /// Creates settings that repeat a busy node's keepalives for at most `limit`. Only
+    /// [`WorkloadContext::slow_step`] makes a step slow.
     #[must_use]
     pub fn new(limit: Duration) -> Self {
         Self { limit_ns: nanos(limit), ..Self::default() }
     }
 
-    /// In the chaos phase, each node also has slow steps of up to `longest`, `gap` apart on average. A quarter of them follow
-    /// the previous one at once.
+    /// Adds random slow steps to the chaos phase. On each node they last up to `longest`, and are
+    /// `gap` apart on average. A quarter of them immediately follow the previous one.
     #[must_use]
     pub fn random(self, gap: Duration, longest: Duration) -> Self {
         Self { gap_ns: nanos(gap), longest_ns: nanos(longest), ..self }
@@ -86,7 +88,8 @@ impl SlowSteps {
 
 /// The slow steps of one node.
 pub(crate) struct Pace<M> {
-    /// Its first step from then on is slow, and takes this long if that is not drawn.
+    /// The time from which its next step is slow, and the duration of that step unless it is
+    /// random.
     pub(crate) next: (u64, Option<u64>),
     pub(crate) busy: Option<Busy>,
     pub(crate) keepalives: Keepalives<M>,
@@ -163,8 +166,9 @@ impl StepMonitor for Monitor {
 }
 
 impl<P: Simulated> WorkloadContext<'_, P> {
-    /// Makes the next step of `node` take `length`, at most [`Delay::LONGEST_NS`]. `false`: there is no such node. The limit for its
-    /// keepalives is that of the run's [`SlowSteps`].
+    /// Makes the next step of `node` take `length`, at most [`Delay::LONGEST_NS`]. Returns `false`
+    /// if there is no such node. The run's [`SlowSteps`] set the limit for repeating its
+    /// keepalives.
     pub fn slow_step(&mut self, node: NodeId, length: Duration) -> bool {
         let next = (self.world.wire.now_ns, Some(nanos(length).min(Delay::LONGEST_NS)));
         let state = self.world.nodes.get_mut(node.0 as usize);

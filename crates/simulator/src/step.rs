@@ -1,20 +1,20 @@
-//! Steps: a node takes an input, and its effects are carried out.
+//! Process steps: delivers an input to a node, and executes the resulting effects.
 //!
-//! 1. Effects are carried out in the order the step wrote them.
-//! 2. An effect whose records are durable leaves at once; another waits, and leaves when a sync has
-//!    made them so. Effects with the same gate keep their order.
-//! 3. After the step there is a sync under way if any record is buffered, and a wake on its way if
+//! 1. Effects are executed in the order in which the step produced them.
+//! 2. An effect whose records are durable is released at once. Any other waits at the durability
+//!    barrier until an fsync completes. Effects that wait for the same record keep their order.
+//! 3. After a step, an fsync is in progress if any record is buffered, and a timer is scheduled if
 //!    the process has a deadline.
-//! 4. What reaches a paused or busy node waits; what reaches a node that is down is gone.
-//! 5. A node for whose disk too many effects wait gets no messages: they are lost, so that what waits
-//!    stays bounded whatever its peers send.
+//! 4. Inputs for a paused or busy node are queued. Inputs for a node that is down are dropped.
+//! 5. While too many effects of a node wait for an fsync, messages to it are dropped. This bounds
+//!    its memory regardless of what its peers send.
 
 use core::hash::Hash;
 use std::collections::VecDeque;
 
 use transport::{Context, Disk, Effect, EffectOf, Input, NodeId, Token};
 
-use crate::trace::{Happening, Loss};
+use crate::trace::{Loss, TraceEvent};
 use crate::world::{ArmedCrash, Event, EventOf, Mark, NEVER, Node, Wire};
 use crate::{Cluster, Fault, Simulated, Tape, WorkloadContext, run::Run};
 
@@ -54,7 +54,7 @@ impl<P: Simulated> Run<'_, P> {
         self.step(node, Input::Request(request));
     }
 
-    /// A wake is due, unless the process has put its deadline off since.
+    /// Fires the node's timer, unless the process has postponed its deadline.
     #[inline]
     pub(crate) fn wake(&mut self, node: u32) {
         let now_ns = self.world.wire.now_ns;
@@ -71,7 +71,7 @@ impl<P: Simulated> Run<'_, P> {
         }
     }
 
-    /// A sync has ended: first what waited for it leaves, then the process hears of it.
+    /// Completes an fsync: releases the effects that waited for it, and then notifies the process.
     pub(crate) fn synced(&mut self, node: u32, life: u32) {
         let state = &mut self.world.nodes[node as usize];
         if state.life != life {
@@ -96,7 +96,7 @@ impl<P: Simulated> Run<'_, P> {
         }
     }
 
-    /// Gives a node that was paused or busy all that waited, until a step is slow.
+    /// Delivers the queued inputs of a node that was paused or busy, until a step is slow.
     pub(crate) fn resume(&mut self, node: u32) {
         self.world.nodes[node as usize].paused_by = None;
         self.end_slow_step(node);
@@ -147,7 +147,7 @@ impl<P: Simulated> Run<'_, P> {
         process.step(input, &mut context.with_monitor(&state.pace.monitor));
         self.is_stepping = false;
         if wire.is_traced {
-            wire.trace(Happening::Stepped { node, process });
+            wire.trace(TraceEvent::Stepped { node, process });
         }
         if state.pace.busy.is_none() {
             self.end_step(node);
@@ -211,7 +211,7 @@ fn shuffle_sources<M, Q>(
     groups.into_iter().flatten().collect()
 }
 
-/// Writes an input into the event stream.
+/// Adds an input to the trace hash.
 #[inline]
 fn witness<P: Simulated>(wire: &mut Wire<P>, node: u32, input: &Input<P>) {
     wire.hasher.word(wire.now_ns);
@@ -233,7 +233,7 @@ fn witness<P: Simulated>(wire: &mut Wire<P>, node: u32, input: &Input<P>) {
         Input::Wake => wire.mark(Mark::Wake, node, 0),
     }
     if wire.is_traced {
-        wire.trace(Happening::Takes { node, input });
+        wire.trace(TraceEvent::Takes { node, input });
     }
 }
 
@@ -311,12 +311,13 @@ fn emit<P: Simulated>(wire: &mut Wire<P>, node: u32, event: P::Event, emitted: &
     wire.mark(Mark::Emit, node, 0);
     event.hash(&mut wire.hasher);
     if wire.is_traced {
-        wire.trace(Happening::Tells { node, event: &event });
+        wire.trace(TraceEvent::Tells { node, event: &event });
     }
     emitted.push(event);
 }
 
-/// No effect leaves before its records are durable: asked of the disk's buffer, not of the gate.
+/// Checks that no effect is released before its records are durable. It consults the disk's buffer,
+/// to be independent of the durability barrier.
 #[inline]
 fn audit<P: Simulated>(disk: &Disk<P::Record>, wire: &mut Wire<P>, node: u32, after: Token) {
     if disk.has_unsynced_up_to(after) {
@@ -324,7 +325,7 @@ fn audit<P: Simulated>(disk: &Disk<P::Record>, wire: &mut Wire<P>, node: u32, af
     }
 }
 
-/// Starts a sync when records wait and none is under way.
+/// Starts an fsync if records are buffered and none is in progress.
 pub(crate) fn start_sync<P: Simulated>(state: &mut Node<P>, wire: &mut Wire<P>, node: u32) {
     if !state.disk.start_sync() {
         return;
@@ -348,7 +349,7 @@ pub(crate) fn start_sync<P: Simulated>(state: &mut Node<P>, wire: &mut Wire<P>, 
     }
 }
 
-/// Puts a wake on its way, unless an earlier or equal one is.
+/// Schedules the node's timer, unless an earlier or equal one is pending.
 #[inline]
 pub(crate) fn arm<P: Simulated>(state: &mut Node<P>, wire: &mut Wire<P>, node: u32) {
     let Some(deadline) = state.process.as_ref().and_then(|process| process.deadline()) else {

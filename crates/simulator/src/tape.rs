@@ -1,8 +1,9 @@
-//! The decision tape: every choice of a run, in order.
+//! Decision tape: the source and the record of all random choices in a run.
 //!
-//! A seed fills it, a recording replays it, the shrinker edits it. One entry is one choice among
-//! `n >= 2`; where there is nothing to choose there is no entry. Zero is the benign choice
-//! everywhere, and a recording that has ended answers zero.
+//! A tape is generated from a seed or replayed from a recording, which the shrinker edits. Each
+//! entry is one choice among `n >= 2` alternatives; a choice without alternatives has no entry.
+//! Zero is always the benign choice (no fault, the shortest delay), and a replay returns zero after
+//! the end of its recording.
 
 use transport::Choose;
 
@@ -11,7 +12,7 @@ use crate::choices::Reader;
 use crate::lanes::{LaneReader, Lanes, Log};
 use crate::rng::Rng;
 
-/// Where a run's choices come from, and what they were.
+/// The source of a run's random choices, which also records them.
 ///
 /// ```
 /// use simulator::Tape;
@@ -60,14 +61,14 @@ impl Recording {
 }
 
 impl Tape {
-    /// The tape that `seed` fills.
+    /// Creates a tape that generates its choices from `seed`.
     #[must_use]
     pub const fn seeded(seed: u64) -> Self {
         Self::seeded_stream(seed, 0)
     }
 
-    /// The tape that stream number `stream` of `seed` fills: streams of one seed are unrelated.
-    /// A campaign draws its fault plan from one and its run from another.
+    /// Creates a tape from one of the independent streams of `seed`. A campaign draws its fault
+    /// plan from one stream and its run from another.
     #[must_use]
     pub const fn seeded_stream(seed: u64, stream: u64) -> Self {
         Self {
@@ -78,8 +79,8 @@ impl Tape {
         }
     }
 
-    /// The tape that repeats `choices`, each reduced modulo what there is to choose from, and
-    /// answers zero after the last.
+    /// Creates a tape that replays `choices`, each modulo the number of alternatives, and then
+    /// returns zeros.
     #[must_use]
     pub fn replay(choices: Choices) -> Self {
         Self {
@@ -90,7 +91,7 @@ impl Tape {
         }
     }
 
-    /// The tape that repeats `lanes`, or else `choices`, and logs what it answers.
+    /// Creates a tape that replays `lanes`, or else `choices`, and logs each choice.
     pub(crate) fn logged(choices: Choices, lanes: Option<Lanes>, log: Log) -> Self {
         let lanes = Some(Box::new(LaneReader::new(lanes, log)));
         Self {
@@ -101,14 +102,14 @@ impl Tape {
         }
     }
 
-    /// The same tape, without keeping what it answers: for long runs whose seed is known.
+    /// Disables recording, for long runs whose seed is known.
     #[must_use]
     pub fn unrecorded(mut self) -> Self {
         self.is_recording = false;
         self
     }
 
-    /// The same tape, whose run has the requests and answers of clients in its timeline.
+    /// Adds the clients' requests and responses to the timeline of the run.
     ///
     /// ```
     /// # use simulator::*;
@@ -147,18 +148,18 @@ impl Tape {
         self.tells_clients
     }
 
-    /// Makes room for `bytes` bytes of recording.
+    /// Reserves capacity for `bytes` bytes of recorded choices.
     pub fn reserve(&mut self, bytes: usize) {
         self.written.reserve(bytes);
     }
 
-    /// The choices so far; empty when not recording.
+    /// Returns the choices so far. They are empty if recording is disabled.
     #[must_use]
     pub const fn choices(&self) -> &Choices {
         &self.written
     }
 
-    /// The choices; empty when not recording.
+    /// Consumes the tape and returns its choices. They are empty if recording is disabled.
     #[must_use]
     pub fn into_choices(self) -> Choices {
         self.written
@@ -180,8 +181,8 @@ impl Tape {
         value
     }
 
-    /// Whether something that happens `per_million` times in a million happens now. On the tape: a
-    /// one if it does, so that what did not happen is already as benign as it can be.
+    /// Draws an event with a probability of `per_million` in a million. The tape records one if it
+    /// happens and zero otherwise, so that the shrinker has nothing to do for the common case.
     #[inline]
     pub(crate) fn happens(&mut self, per_million: u32) -> bool {
         if per_million == 0 {

@@ -1,4 +1,4 @@
-//! The timeline: what happened to the cluster, in words a person can read.
+//! Timeline: a bounded, human-readable log of a run's faults.
 
 use core::fmt;
 use std::collections::VecDeque;
@@ -9,9 +9,9 @@ use transport::Time;
 /// One line of a [`Timeline`].
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct TimelineEntry {
-    /// When, in virtual time.
+    /// The virtual time of the event.
     pub at_ns: u64,
-    /// The event, in words.
+    /// The description of the event.
     pub text: String,
 }
 
@@ -21,8 +21,9 @@ impl fmt::Display for TimelineEntry {
     }
 }
 
-/// The first and the last fault events of a run, and, when the settings ask for a trace, every
-/// input and effect among them. What does not fit is counted.
+/// The first and last fault events of a run. With
+/// [`Settings::is_traced`](crate::Settings::is_traced), it also has every input and effect. Entries
+/// that do not fit are counted.
 ///
 /// ```
 /// use simulator::Timeline;
@@ -37,7 +38,7 @@ impl fmt::Display for TimelineEntry {
 pub struct Timeline {
     /// The first entries.
     pub first: Vec<TimelineEntry>,
-    /// How many entries between the first and the last were left out.
+    /// The number of omitted entries between `first` and `last`.
     pub omitted: u64,
     /// The last entries.
     pub last: VecDeque<TimelineEntry>,
@@ -45,7 +46,8 @@ pub struct Timeline {
 }
 
 impl Timeline {
-    /// A timeline that keeps half of `entries_max` entries from the start and half from the end.
+    /// Creates a timeline that keeps `entries_max` entries, half from the start and half from the
+    /// end.
     #[must_use]
     pub fn new(entries_max: usize) -> Self {
         Self { entries_max, ..Self::default() }
@@ -65,7 +67,7 @@ impl Timeline {
         }
     }
 
-    /// The entries that were kept, in order.
+    /// Iterates over the retained entries in order.
     pub fn entries(&self) -> impl Iterator<Item = &TimelineEntry> {
         self.first.iter().chain(&self.last)
     }

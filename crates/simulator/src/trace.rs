@@ -1,29 +1,29 @@
-//! Traces: what happens in a run, step by step, for the timeline or for a listener.
+//! Trace events of a run, for the timeline or a listener.
 
 use transport::{Input, NodeId, Process};
 
 use crate::network::Route;
 use crate::{Fault, Simulated};
 
-/// One thing that happens.
-pub(crate) enum Happening<'a, P: Process> {
-    /// A node takes an input.
+/// A trace event.
+pub(crate) enum TraceEvent<'a, P: Process> {
+    /// A node receives an input.
     Takes { node: u32, input: &'a Input<P> },
-    /// It has taken it, and its effects are not carried out yet.
+    /// The node has handled the input. Its effects are not executed yet.
     Stepped { node: u32, process: &'a P },
-    /// A message leaves. No route: there is no such node.
+    /// A message is sent. It has no route if the receiver does not exist.
     Sends { from: u32, to: NodeId, message: &'a P::Message, route: Option<Route> },
-    /// A message does not reach its receiver at the end of its way.
+    /// A message is dropped when it would arrive.
     Loses { from: u32, to: u32, message: &'a P::Message, why: Loss },
-    /// The local client hears something.
+    /// A node emits an event to its local client.
     Tells { node: u32, event: &'a P::Event },
-    /// A node changes its condition.
+    /// A node crashes, pauses or resumes.
     Changes { node: u32, to: Condition, text: &'a str },
-    /// Links fail or work again: these are the ones that fail now.
+    /// The set of blocked links changes to `cut`.
     Links { cut: Vec<(usize, usize)>, text: &'a str },
-    /// Anything else that the timeline tells.
+    /// Any other entry of the timeline.
     Notes { text: &'a str },
-    /// Every message under way arrives by this time.
+    /// All messages in flight are rescheduled to arrive by this time.
     Hurries { latest_ns: u64 },
 }
 
@@ -38,7 +38,7 @@ pub(crate) enum Loss {
     Crash,
 }
 
-/// What a fault makes of a node.
+/// Whether a node is running, paused or crashed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Condition {
     Up,
@@ -46,13 +46,13 @@ pub(crate) enum Condition {
     Down,
 }
 
-/// Hears everything that happens in a run.
+/// Receives every trace event of a run.
 pub(crate) trait Listener<P: Process> {
-    fn hear(&mut self, at_ns: u64, happening: Happening<'_, P>);
+    fn on_trace(&mut self, at_ns: u64, traced: TraceEvent<'_, P>);
 }
 
-impl<P: Simulated> Happening<'_, P> {
-    /// The lines of the timeline: of everything, or else of what clients ask and hear.
+impl<P: Simulated> TraceEvent<'_, P> {
+    /// The timeline entries for this event: of every step, or else only of requests and responses.
     pub(crate) fn lines(&self, has_every_step: bool) -> [Option<String>; 2] {
         match self {
             Self::Tells { node, event } => {

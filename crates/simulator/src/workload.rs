@@ -1,4 +1,4 @@
-//! The workload: the clients of the simulated nodes.
+//! Workloads: the clients of the simulated nodes.
 
 use core::fmt;
 use core::time::Duration;
@@ -8,9 +8,9 @@ use transport::{Choose, NodeId, Process, Time};
 use crate::world::{Event, World};
 use crate::{Cluster, Simulated, Violation};
 
-/// The clients: they ask, they hear answers, and they say when they are done.
+/// The clients of a run: they send requests, receive events, and report when they have finished.
 ///
-/// `()` asks nothing and is done at once.
+/// `()` sends nothing and is finished at once.
 ///
 /// ```
 /// use std::time::Duration;
@@ -45,27 +45,28 @@ use crate::{Cluster, Simulated, Violation};
 /// }
 /// ```
 pub trait Workload<P: Simulated> {
-    /// Every node has started.
+    /// Called once, after every node has started.
     fn start(&mut self, cx: &mut WorkloadContext<'_, P>);
 
-    /// A node tells its local client something.
+    /// Called when a node emits an event, such as a response, to its local client.
     fn on_event(&mut self, node: NodeId, event: P::Event, cx: &mut WorkloadContext<'_, P>);
 
-    /// A timer set with [`WorkloadContext::set_timer`] is due.
+    /// Called when a timer from [`WorkloadContext::set_timer`] fires.
     fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, P>) {
         let _ = (timer, cx);
     }
 
-    /// A node crashed: requests it held get no answer.
+    /// Called when a node crashes. Its pending requests get no response.
     fn on_crash(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, P>) {
         let _ = (node, cx);
     }
 
-    /// The disk of a node that is up is about to be lost: returns the configuration of its next lives.
-    /// The first of them recovers from no record. `None`: the node cannot lose its disk now.
+    /// Called before a running node loses its disk. Returns the configuration with which the node
+    /// restarts from an empty log, or `None` if the node must not lose its disk now.
     ///
-    /// Asked only if the plan has [`FaultPlan::lost_disk`](crate::FaultPlan::lost_disk). A node that has
-    /// lost its disk may need the others to return, so look at them before a second one loses its own.
+    /// This is called only if the plan has [`FaultPlan::lost_disk`](crate::FaultPlan::lost_disk). A
+    /// node without its disk may need the other nodes in order to rejoin, so check their state
+    /// before a second node loses its disk.
     ///
     /// ```
     /// use simulator::*;
@@ -88,24 +89,25 @@ pub trait Workload<P: Simulated> {
         None
     }
 
-    /// The configuration with which a node is about to restart, for an upgrade. `None`, the default: it keeps its own.
+    /// Called before a node restarts. Returns its new configuration, as for an upgrade, or by
+    /// default `None` to keep the current one.
     fn reconfigure(&mut self, node: NodeId) -> Option<P::Config> {
         let _ = node;
         None
     }
 
-    /// A node is back.
+    /// Called after a node has restarted.
     fn on_restart(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, P>) {
         let _ = (node, cx);
     }
 
-    /// The chaos phase is over: every node is up and every link works.
+    /// Called when the chaos phase ends. Every node is up and every link works.
     fn on_heal(&mut self, cx: &mut WorkloadContext<'_, P>) {
         let _ = cx;
     }
 
-    /// Whether everything asked was answered. Asked after each event of the healed phase, which
-    /// ends when it is true; if that takes too long the rule `progress` is violated.
+    /// Returns `true` if the workload has finished, which ends the run. It is called after each
+    /// event that follows the chaos phase. Not finishing in time is a `progress` violation.
     fn is_done(&self) -> bool;
 }
 
@@ -119,25 +121,27 @@ impl<P: Simulated> Workload<P> for () {
     }
 }
 
-/// The view and the actions of a [`Workload`].
+/// The interface through which a [`Workload`] observes and controls the run.
 pub struct WorkloadContext<'a, P: Process> {
     pub(crate) world: &'a mut World<P>,
 }
 
 impl<P: Simulated> WorkloadContext<'_, P> {
-    /// Virtual time: the clients have a perfect clock, as a history of operations needs one.
+    /// Returns the virtual time. Clients share a perfect clock, which a history of operations
+    /// needs.
     #[must_use]
     pub fn now(&self) -> Time {
         Time::from_nanos(self.world.wire.now_ns)
     }
 
-    /// A number in `0..n` from the run's tape; zero is the benign one.
+    /// Draws a number in `0..n` from the run's tape. Let zero stand for the benign alternative.
     pub fn choose(&mut self, n: u64) -> u64 {
         self.world.wire.tape.draw(n)
     }
 
-    /// Asks a node, which hears of it at once, or after its pause. `false` when the node is down:
-    /// then it never hears of it. When it crashes first, [`Workload::on_crash`] says so.
+    /// Sends a request to a node, which receives it at once, or when its pause ends. Returns
+    /// `false` and drops the request if the node is down. If the node crashes first,
+    /// [`Workload::on_crash`] is called.
     pub fn request(&mut self, node: NodeId, request: P::Request) -> bool {
         let Some(state) = self.world.nodes.get(node.0 as usize) else {
             return false;
@@ -152,32 +156,32 @@ impl<P: Simulated> WorkloadContext<'_, P> {
         true
     }
 
-    /// Asks for [`Workload::on_timer`] with `timer` after `delay`.
+    /// Schedules a call of [`Workload::on_timer`] with `timer` after `delay`.
     pub fn set_timer(&mut self, delay: Duration, timer: u64) {
         let wire = &mut self.world.wire;
         let at = Time::from_nanos(wire.now_ns) + delay;
         wire.queue.push(at.as_nanos(), Event::Timer { id: timer });
     }
 
-    /// Whether a node is up; a paused node is.
+    /// Returns `true` if a node is up. A paused node counts as up.
     #[must_use]
     pub fn is_up(&self, node: NodeId) -> bool {
         let state = self.world.nodes.get(node.0 as usize);
         state.is_some_and(crate::world::Node::is_up)
     }
 
-    /// The names of all nodes.
+    /// Iterates over the IDs of all nodes.
     pub fn nodes(&self) -> impl Iterator<Item = NodeId> + use<P> {
         (0..self.world.wire.node_count).map(NodeId)
     }
 
-    /// Whether the chaos phase is over.
+    /// Returns `true` if the chaos phase is over.
     #[must_use]
     pub fn is_healed(&self) -> bool {
         self.world.wire.is_healed
     }
 
-    /// Ends the chaos phase now: nothing is left that faults could disturb.
+    /// Ends the chaos phase now.
     pub fn heal(&mut self) {
         let wire = &mut self.world.wire;
         if !wire.is_healed {
@@ -185,10 +189,12 @@ impl<P: Simulated> WorkloadContext<'_, P> {
         }
     }
 
-    /// Cuts directed links, from and to, until the heal: what is on its way there is lost too, and counted as
-    /// [`Fault::Partial`](crate::Fault::Partial). For a state of the links that a test fixes, where the
-    /// plan's episodes draw theirs. `false`, and nothing is cut, after the heal (faults happen only
-    /// before it, so give the run a chaos phase), or if a node is none of the cluster.
+    /// Cuts directed links, each given as sender and receiver, until the chaos phase ends.
+    ///
+    /// Use this for a fixed partition instead of the plan's random ones. Messages in flight on
+    /// these links are dropped too. Drops count as [`Fault::Partial`](crate::Fault::Partial).
+    /// Returns `false` and cuts nothing if a node is not in the cluster, or if the chaos phase is
+    /// over, so the run needs a nonzero `chaos_ns`.
     ///
     /// ```
     /// # use simulator::*;
@@ -233,7 +239,8 @@ impl<P: Simulated> WorkloadContext<'_, P> {
         true
     }
 
-    /// Crashes a node, and restarts it after `downtime`, also after the faults have ended. It counts as a crash. `false`: the node is down.
+    /// Crashes a node and restarts it after `downtime`, even after the chaos phase. This counts as
+    /// a crash fault. Returns `false` if the node is down.
     pub fn restart(&mut self, node: NodeId, downtime: Duration) -> bool {
         let Some(state) = self.world.nodes.get(node.0 as usize).filter(|state| state.is_up())
         else {
@@ -245,12 +252,12 @@ impl<P: Simulated> WorkloadContext<'_, P> {
         true
     }
 
-    /// Ends the run now, without asking for progress.
+    /// Ends the run now, without the progress check.
     pub fn stop(&mut self) {
         self.world.wire.is_stopped = true;
     }
 
-    /// Reports a rule that did not hold for a client, and ends the run.
+    /// Reports a violation that a client observed, and ends the run.
     pub fn violate(&mut self, violation: Violation) {
         self.world.wire.violate(&violation.rule, violation.detail);
     }

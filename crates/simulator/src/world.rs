@@ -1,4 +1,4 @@
-//! The simulated world as data: nodes, the wire between them, and what is counted.
+//! Simulation state: the nodes, the network between them, and the counters.
 
 use core::fmt::Debug;
 use core::hash::Hash;
@@ -10,14 +10,15 @@ use crate::clock::Clock;
 use crate::network::{Network, Route};
 use crate::queue::Queue;
 use crate::slow_steps::Pace;
-use crate::trace::{Condition, Happening, Listener, Loss};
+use crate::trace::{Condition, Listener, Loss, TraceEvent};
 use crate::{
     Delay, Environment, Fault, FaultCounts, Settings, StreamHasher, Tape, Timeline, Violation,
 };
 
-/// A process that can be simulated: it recovers, and what it says can be hashed and shown.
+/// A process that can be simulated: it implements recovery, and its messages, requests, events and
+/// records can be cloned, hashed and printed.
 ///
-/// Implemented by every type that meets the bounds.
+/// This trait is implemented for every type that meets the bounds.
 pub trait Simulated:
     Recover<
         Message: Clone + Hash + Debug,
@@ -57,7 +58,7 @@ pub(crate) enum Event<M, Q> {
 
 pub(crate) type EventOf<P> = Event<<P as Process>::Message, <P as Process>::Request>;
 
-/// No wake is outstanding.
+/// No timer is pending.
 pub(crate) const NEVER: u64 = u64::MAX;
 
 pub(crate) struct Node<P: Process> {
@@ -66,9 +67,9 @@ pub(crate) struct Node<P: Process> {
     pub(crate) effects: Effects<P>,
     pub(crate) disk: Disk<P::Record>,
     pub(crate) clock: Clock,
-    /// When its one outstanding wake comes; [`NEVER`] without one.
+    /// The time of its single pending timer, or [`NEVER`].
     pub(crate) wake_at_ns: u64,
-    /// Counts crashes: what was meant for an earlier life is dropped.
+    /// The incarnation number. Events for an earlier incarnation are dropped.
     pub(crate) life: u32,
     pub(crate) gate: Gate<P>,
     /// The episode that pauses it.
@@ -88,16 +89,16 @@ pub(crate) struct DiskFaults {
     pub(crate) crashes_next: Option<ArmedCrash>,
 }
 
-/// When a node crashes.
+/// The point in an fsync at which a node crashes.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum ArmedCrash {
-    /// While it writes: it loses some of what was not synced, or nothing.
+    /// During the write. Any suffix of the buffered records is lost, possibly none.
     Writing,
-    /// While it writes: it loses at least the record it was writing.
+    /// During the write. At least the record being written is lost.
     Torn,
-    /// As soon as it has written, and said what waited for that.
+    /// Right after the fsync, once the effects that waited for it are released.
     Written,
-    /// The same, and the disk is lost.
+    /// Like `Written`, and the disk is lost.
     Lost,
 }
 
@@ -128,7 +129,7 @@ impl<P: Process> Node<P> {
     }
 }
 
-/// Everything but the nodes: so that a node's effects can be carried out while it is borrowed.
+/// All state except the nodes, so that a node's effects can be executed while it is borrowed.
 pub(crate) struct Wire<P: Process> {
     pub(crate) now_ns: u64,
     pub(crate) queue: Queue<EventOf<P>>,
@@ -139,10 +140,10 @@ pub(crate) struct Wire<P: Process> {
     pub(crate) sync: Delay,
     pub(crate) slow_sync_ns: u64,
     pub(crate) counts: FaultCounts,
-    /// Messages that a process took.
+    /// The number of delivered messages.
     pub(crate) messages: u64,
     pub(crate) timeline: Timeline,
-    /// Whether anyone wants to know what happens in steps: the listener, or else the timeline.
+    /// Whether steps are reported, to the listener or else to the timeline.
     pub(crate) is_traced: bool,
     /// Whether the timeline has every input and effect.
     pub(crate) has_every_step: bool,
@@ -153,7 +154,7 @@ pub(crate) struct Wire<P: Process> {
     pub(crate) violation: Option<Violation>,
 }
 
-/// First word of each entry of the event stream.
+/// The first word of each entry in the trace hash.
 #[derive(Clone, Copy)]
 #[repr(u8)]
 pub(crate) enum Mark {
@@ -175,7 +176,7 @@ pub(crate) enum Mark {
 }
 
 impl<P: Simulated> Wire<P> {
-    /// Writes one entry of the event stream up to its contents.
+    /// Adds the header of an entry to the trace hash.
     #[inline]
     pub(crate) fn mark(&mut self, mark: Mark, node: u32, other: u32) {
         // Nodes have ten bits, so the three never overlap.
@@ -190,7 +191,7 @@ impl<P: Simulated> Wire<P> {
         message.hash(&mut self.hasher);
         if to.0 >= self.node_count {
             if self.is_traced {
-                self.trace(Happening::Sends { from, to, message: &message, route: None });
+                self.trace(TraceEvent::Sends { from, to, message: &message, route: None });
             }
             return;
         }
@@ -205,7 +206,7 @@ impl<P: Simulated> Wire<P> {
         });
         if self.is_traced {
             let (message, route) = (&message, Some(route));
-            self.trace(Happening::Sends { from, to: receiver, message, route });
+            self.trace(TraceEvent::Sends { from, to: receiver, message, route });
         }
         match route {
             Route::Once(at_ns) => self.queue.push(at_ns, Event::Deliver { from, to, message }),
@@ -260,32 +261,32 @@ impl<P: Simulated> Wire<P> {
         delay_ns
     }
 
-    /// Tells a step, if there is anyone who wants to know.
+    /// Reports a trace event, if tracing is on.
     #[cold]
-    pub(crate) fn trace(&mut self, happening: Happening<'_, P>) {
+    pub(crate) fn trace(&mut self, traced: TraceEvent<'_, P>) {
         match &mut self.listener {
-            Some(listener) => listener.hear(self.now_ns, happening),
+            Some(listener) => listener.on_trace(self.now_ns, traced),
             None => {
-                let lines = happening.lines(self.has_every_step).into_iter().flatten();
+                let lines = traced.lines(self.has_every_step).into_iter().flatten();
                 lines.for_each(|line| self.timeline.push(self.now_ns, line));
             }
         }
     }
 
-    /// Tells that a message is lost at the end of its way.
+    /// Reports that a message is dropped on arrival.
     #[cold]
     pub(crate) fn lose(&mut self, from: u32, to: u32, message: &P::Message, why: Loss) {
-        self.trace(Happening::Loses { from, to, message, why });
+        self.trace(TraceEvent::Loses { from, to, message, why });
     }
 
     pub(crate) fn note(&mut self, text: String) {
-        self.trace(Happening::Notes { text: &text });
+        self.trace(TraceEvent::Notes { text: &text });
         self.timeline.push(self.now_ns, text);
     }
 
-    /// Notes what becomes of a node.
+    /// Notes that a node crashes, pauses or resumes.
     pub(crate) fn note_change(&mut self, node: u32, to: Condition, text: String) {
-        self.trace(Happening::Changes { node, to, text: &text });
+        self.trace(TraceEvent::Changes { node, to, text: &text });
         self.timeline.push(self.now_ns, text);
     }
 
@@ -293,7 +294,7 @@ impl<P: Simulated> Wire<P> {
     pub(crate) fn note_links(&mut self, text: String) {
         if self.listener.is_some() {
             let cut = self.network.cut_links();
-            self.trace(Happening::Links { cut, text: &text });
+            self.trace(TraceEvent::Links { cut, text: &text });
         }
         self.timeline.push(self.now_ns, text);
     }
@@ -307,7 +308,7 @@ impl<P: Simulated> Wire<P> {
     }
 }
 
-/// The whole world.
+/// The complete state of a simulation.
 pub(crate) struct World<P: Process> {
     pub(crate) wire: Wire<P>,
     pub(crate) nodes: Vec<Node<P>>,

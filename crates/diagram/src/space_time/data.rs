@@ -1,4 +1,4 @@
-//! The data of the page, as JSON. Texts and states occur once; moments name them by their places.
+//! JSON data of the HTML report. Texts and rows are interned, and events refer to them by index.
 
 use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 use core::fmt::Write as _;
@@ -52,7 +52,8 @@ impl SpaceTime {
     }
 }
 
-/// `[time, kind, node, text, state, other, sent at, sent place, why, others]`; the end may be missing.
+/// `[time, kind, node, text, state, other, sent at, sent index, reason, alternatives]`. Trailing
+/// fields may be absent.
 fn moment(moment: &Moment, before: u64, texts: &mut Texts) -> String {
     let Moment { at_ns, what, text, state, others } = moment;
     let text = texts.place(text);
@@ -80,7 +81,7 @@ fn moment(moment: &Moment, before: u64, texts: &mut Texts) -> String {
     if !others.is_empty() {
         let places: Vec<String> =
             others.iter().map(|text| format!("{}", texts.place(text))).collect();
-        // The script looks for them at the end, whatever stands before.
+        // The script reads the alternatives from the last field, whatever the kind of event.
         let _ = write!(out, ",{{\"others\":[{}]}}", places.join(","));
     }
     out.push(']');

@@ -1,4 +1,4 @@
-//! The page: a toolbar, the diagram, and beside each other the states of the nodes and the moments as text.
+//! HTML report of a run: chapters, the diagram, the state of the nodes and the list of events.
 
 use alloc::{format, string::String};
 
@@ -16,7 +16,7 @@ const SCRIPT: &str = concat!(
 );
 
 impl SpaceTime {
-    /// The diagram as one self-contained file. O(moments of the window).
+    /// Renders the diagram as a self-contained HTML document. O(events in the window).
     #[must_use]
     pub fn html(&self) -> String {
         let finding = self.finding.name();

@@ -1,4 +1,4 @@
-//! The moments as lines of text, in the form of transcripts.
+//! Text trace of a run: one line for each event.
 
 use alloc::{format, string::String, vec::Vec};
 use core::fmt::Write as _;
@@ -9,13 +9,13 @@ use super::{Moment, SpaceTime, What};
 const COLUMNS: usize = 78;
 
 impl SpaceTime {
-    /// The moments that are shown, a line each.
+    /// Returns the events of the window, one per line, with the chapters.
     #[must_use]
     pub fn text(&self) -> String {
         self.text_of(|_| true)
     }
 
-    /// The same without messages and news of single nodes: what clients ask and hear, and what happens to the cluster.
+    /// Like [`text`](Self::text), but only with requests, responses, faults and notes.
     #[must_use]
     pub fn outline(&self) -> String {
         self.text_of(|what| {
@@ -57,7 +57,7 @@ impl SpaceTime {
         text
     }
 
-    /// The states of all nodes at the end of the run, a line each.
+    /// Returns the state of each node at the end of the run, one per line.
     pub fn last_states(&self) -> impl Iterator<Item = String> + '_ {
         self.nodes.iter().map(|node| {
             let state = &node.state;

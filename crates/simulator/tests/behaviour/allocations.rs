@@ -1,4 +1,4 @@
-//! In a steady state the simulator allocates nothing.
+//! The simulator does not allocate in a steady state.
 
 use std::time::Duration;
 

@@ -29,7 +29,7 @@ pub(crate) enum Bug {
     AnswersEarly,
     /// Fails to recover what it wrote.
     ForgetsToRecover,
-    /// Refuses its own log.
+    /// Rejects its own log.
     RefusesItsLog,
     /// Panics at the third request.
     Panics,

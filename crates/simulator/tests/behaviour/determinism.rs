@@ -1,4 +1,4 @@
-//! One tape, one run: on every platform, in every build, in every process.
+//! Determinism: a tape gives the same run on every platform, in every build and process.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Each fault does what it says, is counted, and is silent about nothing.
+//! Each fault has its documented effect, and is counted.
 
 use crate::common::{
     Adders, Arrivals, Bug, Counter, CounterConfig, LogsArePrefixes, SECOND, count, count_observed,

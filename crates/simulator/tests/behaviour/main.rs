@@ -1,11 +1,11 @@
-//! The simulator's rules and faults, in one test program.
+//! Behaviour tests of the simulator.
 
 mod allocations;
 mod common;
 mod determinism;
 mod environment;
 mod faults;
-mod proof;
 mod record;
 mod rules;
 mod shrinking;
+mod simulation;

@@ -1,4 +1,4 @@
-//! Recorded runs: the run stays the same, and the diagram tells what happened to each message and node.
+//! Recording does not change a run, and the diagram shows the fate of each message and node.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The rules a world keeps, and what it says when a process breaks its own.
+//! The guarantees of the simulator, and its reports when a process violates the contract.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -369,13 +369,13 @@ fn a_trace_holds_inputs_and_effects() {
 
 /// Writes down every message, and answers it.
 #[derive(Default)]
-struct Scribe {
+struct Recorder {
     is_flooding: bool,
     heard: u64,
     next: Time,
 }
 
-impl Process for Scribe {
+impl Process for Recorder {
     type Message = ();
     type Request = ();
     type Event = ();
@@ -401,7 +401,7 @@ impl Process for Scribe {
     }
 }
 
-impl Recover for Scribe {
+impl Recover for Recorder {
     type Config = bool;
     type Error = std::convert::Infallible;
 
@@ -415,10 +415,10 @@ impl Recover for Scribe {
 #[derive(Default)]
 struct Taken(u64);
 
-impl Observer<Scribe> for Taken {
-    fn after_step(&mut self, _: NodeId, cluster: &Cluster<'_, Scribe>) -> Result<(), Violation> {
+impl Observer<Recorder> for Taken {
+    fn after_step(&mut self, _: NodeId, cluster: &Cluster<'_, Recorder>) -> Result<(), Violation> {
         if cluster.durable(NodeId(1)).is_empty() {
-            self.0 = cluster.process(NodeId(1)).map_or(0, |scribe| scribe.heard);
+            self.0 = cluster.process(NodeId(1)).map_or(0, |recorder| recorder.heard);
         }
         Ok(())
     }
@@ -436,7 +436,7 @@ fn a_node_whose_disk_hangs_takes_no_more_messages_than_effects_may_wait() {
         let mut taken = Taken::default();
         let mut waiting = Waiting;
         let tape = Tape::seeded(1);
-        run::<Scribe, _, _>(&settings, &[true, false], &mut waiting, &mut taken, tape)
+        run::<Recorder, _, _>(&settings, &[true, false], &mut waiting, &mut taken, tape)
             .expect("sound settings");
         assert_eq!(taken.0, taken_max);
     }
@@ -445,10 +445,10 @@ fn a_node_whose_disk_hangs_takes_no_more_messages_than_effects_may_wait() {
 /// Asks nothing and is never done.
 struct Waiting;
 
-impl Workload<Scribe> for Waiting {
-    fn start(&mut self, _: &mut WorkloadContext<'_, Scribe>) {}
+impl Workload<Recorder> for Waiting {
+    fn start(&mut self, _: &mut WorkloadContext<'_, Recorder>) {}
 
-    fn on_event(&mut self, _: NodeId, (): (), _: &mut WorkloadContext<'_, Scribe>) {}
+    fn on_event(&mut self, _: NodeId, (): (), _: &mut WorkloadContext<'_, Recorder>) {}
 
     fn is_done(&self) -> bool {
         false

@@ -1,4 +1,4 @@
-//! The shrinker: failing runs become small, and stay failures of the same rule.
+//! Shrinking makes failing runs small, and preserves the violation.
 
 use crate::common::{Bug, SECOND, count};
 use simulator::{FaultPlan, FaultSet, Outcome, Settings, Shrunk, Tape, shrink};

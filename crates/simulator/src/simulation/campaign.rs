@@ -1,4 +1,4 @@
-//! `Campaign`: the options of `prove`, and its loop over the seeds.
+//! `Campaign`: the options of `simulate`, and its loop over the seeds.
 
 use std::fmt::{self, Debug};
 use std::ops::Range;
@@ -9,11 +9,12 @@ use transport::{Choose, Ended, Ends, NodeId, Process, RequestId};
 use super::clients::{Clients, Reopen};
 use super::operator::{Operator, WithOperator};
 use super::replicas::{Comparison, Replicas};
-use super::{Proof, Trial};
+use super::{SimulationReport, Trial};
 use crate::{Environment, FaultPlan, Settings, Simulated, SimulatorError, Tape, Workload};
 
-/// [`prove`](crate::prove) with options: it can compare replicas and snapshots, retry requests, open each node anew, and run in an
-/// [`Environment`]. `S` is the state that it compares.
+/// A builder for [`simulate`](crate::simulate) with further options: comparing replicas and snapshots,
+/// retrying requests, a new configuration at each start, and an [`Environment`]. `S` is the type
+/// of the compared state.
 ///
 /// ```
 /// use simulator::{Campaign, Specification};
@@ -44,12 +45,12 @@ use crate::{Environment, FaultPlan, Settings, Simulated, SimulatorError, Tape, W
 /// # let ask = |id: RequestId, _: &mut dyn Choose| ((), id);
 /// # let hear = |Answer(_, count)| Some(Ended::Done(count));
 /// // The snapshot of this counter has only three bits.
-/// let proof = Campaign::<Counter>::new(&[()])
+/// let report = Campaign::<Counter>::new(&[()])
 ///     .compare_replicas(|counter| counter.count)
 ///     .compare_snapshots(|counter, _| counter.snapshot())
-///     .prove(&model, ask, hear, 0..20)?;
+///     .simulate(&model, ask, hear, 0..20)?;
 /// assert_eq!(
-///     proof.failure.unwrap().violation.detail,
+///     report.failure.unwrap().violation.detail,
 ///     "the snapshot of n0 after entry 8 does not restore its state\n  state: 8\n  restored: 0"
 /// );
 /// # Ok::<(), simulator::SimulatorError>(())
@@ -70,16 +71,17 @@ enum Nodes<'a, C> {
 }
 
 impl<'a, P: Simulated> Campaign<'a, P> {
-    /// A campaign in which `configs[i]` configures `NodeId(i)`, in every run and after every restart.
+    /// Creates a campaign in which `configs[i]` configures `NodeId(i)`, in every run and after every restart.
     pub fn new(configs: &'a [P::Config]) -> Self {
         Self::with_nodes(Nodes::Fixed(configs))
     }
 
-    /// A campaign that calls `open` for a new configuration whenever one of its nodes starts. Use it for a machine whose clones
-    /// share state, such as a database handle.
+    /// Creates a campaign that calls `open` for a new configuration whenever a node starts. Use it
+    /// for a state machine whose clones share state, such as a database handle.
     ///
-    /// `open` receives the node, and how often it has restarted in this run. At zero its log is empty, so its machine must be empty
-    /// too. Earlier configurations of the node may still exist during the call.
+    /// `open` receives the node and its number of restarts in this run. At zero restarts its log is
+    /// empty, so its state machine must be empty too.
+    /// Earlier configurations of the node may still exist during the call.
     pub fn open(nodes: u32, open: impl Fn(NodeId, u32) -> P::Config + 'a) -> Self {
         Self::with_nodes(Nodes::Opened(nodes, Box::new(open)))
     }
@@ -95,11 +97,13 @@ impl<'a, P: Simulated> Campaign<'a, P> {
         }
     }
 
-    /// Compares the nodes after each log entry. Two different states violate the rule `divergence`, which names the first such entry
-    /// and shows both. `state` returns a copy or a digest of the replicated state, which shares nothing mutable with the node.
+    /// Compares the nodes after each log entry. Different states are a `divergence` violation,
+    /// which names the first such entry and shows both states. `state` must return a copy or digest
+    /// of the replicated state that shares nothing mutable with the node.
     ///
-    /// The process has one log, and names each committed entry that it applies with
-    /// [`Context::applying`](transport::Context::applying), as the crate `replica` does. If it names none, the result is unknown.
+    /// The process must have one log, and report each committed entry that it applies with
+    /// [`Context::applying`](transport::Context::applying), as the crate `replica` does. If it
+    /// reports none, the result is unknown.
     /// [`Context::should_yield`](transport::Context::should_yield) is always true in these runs, so that a step applies one entry.
     pub fn compare_replicas<S>(self, state: impl Fn(&P) -> S + 'a) -> Campaign<'a, P, S> {
         let Self { nodes, trial, environment, has_retries, operator, .. } = self;
@@ -111,14 +115,14 @@ impl<'a, P: Simulated> Campaign<'a, P> {
 impl<'a, P: Simulated, S> Campaign<'a, P, S> {
     /// Checks a snapshot after each log entry; call [`compare_replicas`](Campaign::compare_replicas) first. `restored` receives a node
     /// and the index of the entry, loads a snapshot of the node into an empty machine, and returns that machine's state. A state that
-    /// differs from the node's violates the rule `snapshot`.
+    /// differs from the node's is a `snapshot` violation.
     pub fn compare_snapshots(mut self, restored: impl Fn(&P, u64) -> S + 'a) -> Self {
         self.comparison.restored = Some(Box::new(restored));
         self
     }
 
-    /// Lets a client whose request has an unknown outcome send the same request to the next node, up to eight times. While faults
-    /// happen, clients also lose one response in four. The history has one operation for all attempts, so a service that executes
+    /// Lets a client whose request has an unknown outcome send the same request to the next node, up to eight times. During the
+    /// chaos phase, clients also drop one response in four. The history has one operation for all attempts, so a service that executes
     /// a request twice is not linearizable.
     pub const fn retry_requests(mut self) -> Self {
         self.has_retries = true;
@@ -145,18 +149,18 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
         self
     }
 
-    /// As [`prove`](crate::prove), with these options.
+    /// Like [`simulate`](crate::simulate), with these options.
     ///
     /// # Errors
     ///
-    /// Those of [`Environment::run`].
-    pub fn prove<M: Model>(
+    /// The same as [`Environment::run`].
+    pub fn simulate<M: Model>(
         &self,
         model: &M,
         ask: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
         hear: impl Fn(P::Event) -> Option<Ended<M::Output>>,
         seeds: Range<u64>,
-    ) -> Result<Proof, SimulatorError>
+    ) -> Result<SimulationReport, SimulatorError>
     where
         P: Process<Event: Ends>,
         S: Debug + PartialEq,
@@ -167,7 +171,7 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
         let compares = self.comparison.state.is_some();
         let mut environment = self.environment.clone();
         environment.always_yields = compares;
-        let (mut proof, mut has_compared) = (Proof::default(), false);
+        let (mut report, mut has_compared) = (SimulationReport::default(), false);
         for seed in seeds.clone() {
             // Stream 1 of the seed draws the plan, so that the run's own tape holds only the run.
             let plan = FaultPlan::swarm(&mut Tape::seeded_stream(seed, 1), faults, chaos_ns);
@@ -201,21 +205,36 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
                 Ok::<_, SimulatorError>((outcome, workload.clients.into_recorder()))
             };
             let (outcome, recorder) = attempt(Tape::seeded(seed))?;
-            proof.add(seed, outcome, model, recorder);
-            if let Some(failure) = &mut proof.failure {
+            report.add(seed, outcome, model, recorder);
+            if let Some(failure) = &mut report.failure {
                 let (again, _) = attempt(Tape::seeded(seed).with_clients())?;
                 // The second run of a nondeterministic process would not explain the violation.
                 if again.violation == failure.outcome.violation {
                     failure.outcome = again;
                 }
-                return Ok(proof);
+                return Ok(report);
             }
         }
         if compares && !has_compared && !seeds.is_empty() {
             let reason = "no state was compared: no node named an entry with `Context::applying`";
-            proof.unknown.push((seeds.start, reason.to_owned()));
+            report.unknown.push((seeds.start, reason.to_owned()));
         }
-        Ok(proof)
+        Ok(report)
+    }
+
+    #[doc(hidden)]
+    pub fn prove<M: Model>(
+        &self,
+        model: &M,
+        ask: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
+        hear: impl Fn(P::Event) -> Option<Ended<M::Output>>,
+        seeds: Range<u64>,
+    ) -> Result<SimulationReport, SimulatorError>
+    where
+        P: Process<Event: Ends>,
+        S: Debug + PartialEq,
+    {
+        self.simulate(model, ask, hear, seeds)
     }
 }
 

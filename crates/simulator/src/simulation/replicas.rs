@@ -15,10 +15,10 @@ use transport::NodeId;
 
 use crate::{Cluster, Observer, Simulated, Violation};
 
-/// The most states that are kept. A node that is further behind is compared when it has caught up.
+/// The maximum number of retained states. A node that lags further is compared once it catches up.
 const STATES_MAX: usize = 4_096;
 
-/// The most characters of a state that a violation shows.
+/// The maximum number of characters of a state that a violation shows.
 const SHOWN_MAX: usize = 2_000;
 
 type State<'a, P, S> = Box<dyn Fn(&P) -> S + 'a>;

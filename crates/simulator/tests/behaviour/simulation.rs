@@ -1,11 +1,11 @@
-//! A service on trial: what `prove` finds, and what it must not find.
+//! What `simulate` reports as a violation, and what it must accept.
 #![cfg(feature = "checker")]
 
 use std::cell::RefCell;
 use std::convert::Infallible;
 use std::fmt::Debug;
 
-use simulator::{Campaign, Proof, Specification, Trial};
+use simulator::{Campaign, SimulationReport, Specification, Trial};
 use transport::{Choose, Context, Ended, Ends, Input, Process, Recover, RequestId, Stored, Time};
 
 /// Adds numbers on one node, in one of these ways.
@@ -14,9 +14,9 @@ enum Way {
     Right,
     /// Answers before the disk has the number.
     Early,
-    /// Refuses every third request, and executes it.
+    /// Rejects every third request, and executes it.
     RefusesAndExecutes,
-    /// Refuses every third request.
+    /// Rejects every third request.
     Refuses,
     /// Does not answer every third request.
     Silent,
@@ -80,11 +80,11 @@ impl Recover for Sum {
     }
 }
 
-fn prove(way: Way) -> Proof {
+fn simulate(way: Way) -> SimulationReport {
     prove_in(Campaign::new(&[way]))
 }
 
-fn prove_in<S: Debug + PartialEq>(campaign: Campaign<'_, Sum, S>) -> Proof {
+fn prove_in<S: Debug + PartialEq>(campaign: Campaign<'_, Sum, S>) -> SimulationReport {
     let right = Specification::new(0, |sum: &mut u64, (): &()| {
         *sum += 1;
         *sum
@@ -92,55 +92,58 @@ fn prove_in<S: Debug + PartialEq>(campaign: Campaign<'_, Sum, S>) -> Proof {
     let ask = |id: RequestId, _: &mut dyn Choose| ((), id);
     let hear = |Told(_, sum)| Some(sum.map_or(Ended::NotExecuted, Ended::Done));
     let trial = Trial { operations: 15, ..Trial::default() };
-    campaign.trial(trial).prove(&right, ask, hear, 0..20).unwrap()
+    campaign.trial(trial).simulate(&right, ask, hear, 0..20).unwrap()
 }
 
 #[test]
 fn a_right_service_holds_also_when_it_refuses_or_stays_silent() {
     for way in [Way::Right, Way::Refuses, Way::Silent] {
-        let proof = prove(way);
-        assert!(proof.holds() && proof.seeds == 20 && proof.operations > 300, "{way:?}: {proof}");
+        let report = simulate(way);
+        assert!(
+            report.holds() && report.seeds == 20 && report.operations > 300,
+            "{way:?}: {report}"
+        );
     }
 }
 
 #[test]
 fn a_lost_answer_and_a_false_refusal_are_found_and_shown() {
     for way in [Way::Early, Way::RefusesAndExecutes] {
-        let proof = prove(way);
-        let failure = proof.failure.as_ref().expect("it is wrong");
+        let report = simulate(way);
+        let failure = report.failure.as_ref().expect("it is wrong");
         assert_eq!(failure.violation.rule, "linearizability", "{way:?}");
-        let text = proof.to_string();
+        let text = report.to_string();
         assert!(text.contains("breaks linearizability") && text.contains("client"), "{text}");
-        assert!(!proof.holds());
+        assert!(!report.holds());
     }
 }
 
 #[test]
 fn a_service_that_never_answers_makes_no_progress() {
-    let failure = prove(Way::Mute).failure.expect("no answer came");
+    let failure = simulate(Way::Mute).failure.expect("no answer came");
     assert_eq!((failure.seed, failure.violation.rule.as_str()), (0, "progress"));
 }
 
 #[test]
 fn retries_find_a_service_that_executes_a_request_twice() {
-    let proof = prove_in(Campaign::new(&[Way::Right]).retry_requests());
-    assert_eq!(proof.failure.expect("it counts retries").violation.rule, "linearizability");
+    let report = prove_in(Campaign::new(&[Way::Right]).retry_requests());
+    assert_eq!(report.failure.expect("it counts retries").violation.rule, "linearizability");
 }
 
 #[test]
 fn a_comparison_without_any_entry_is_unknown() {
-    let proof = prove_in(Campaign::<Sum>::new(&[Way::Right]).compare_replicas(|node| node.sum));
-    assert!(!proof.holds() && proof.to_string().contains("no state was compared"), "{proof}");
+    let report = prove_in(Campaign::<Sum>::new(&[Way::Right]).compare_replicas(|node| node.sum));
+    assert!(!report.holds() && report.to_string().contains("no state was compared"), "{report}");
 }
 
 #[test]
 fn a_node_is_opened_for_each_run_and_each_restart() {
     let opened = RefCell::new(Vec::new());
-    let proof = prove_in(Campaign::open(1, |_, restarts| {
+    let report = prove_in(Campaign::open(1, |_, restarts| {
         opened.borrow_mut().push(restarts);
         Way::Right
     }));
-    assert!(proof.holds(), "{proof}");
+    assert!(report.holds(), "{report}");
     let opened = opened.into_inner();
     assert_eq!(opened.iter().filter(|restarts| **restarts == 0).count(), 20);
     assert!(opened.contains(&2), "{opened:?}");

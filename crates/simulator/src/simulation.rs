@@ -1,16 +1,18 @@
-//! One call that tries a whole service: clients, faults, a recorded history, and the verdict of `checker`.
+//! Simulation campaigns: run a service with clients under faults, and check each history for
+//! linearizability.
 //!
-//! A client does one operation after another. Its operation is
+//! Each client executes one operation at a time:
 //!
-//! | event | in the history | next |
+//! | outcome | in the history | next operation |
 //! |---|---|---|
-//! | executed | done, with its output | after a pause |
-//! | not executed | failed: it had no effect | at another node |
-//! | of unknown fate, at a node that crashes, or without an answer for two seconds | open: it may have its effect at any later time | at another node |
+//! | executed | succeeded, with its output | after a pause |
+//! | not executed | failed, without any effect | at another node |
+//! | unknown outcome, a crash of the node, or no response for two seconds | indeterminate: it may take effect at any later time | at another node |
 //!
-//! With [`Campaign::retry_requests`], an operation of unknown fate stays open while its request is sent again.
+//! With [`Campaign::retry_requests`], an operation with an unknown outcome stays pending while its
+//! request is resent.
 //!
-//! The clients stop when the faults have ended and each has been served once more.
+//! A client stops once it has completed an operation after the chaos phase.
 
 mod campaign;
 pub use campaign::Campaign;
@@ -35,38 +37,41 @@ use transport::{Choose, Ended, Ends, Process, RequestId};
 
 use crate::{FaultCounts, FaultSet, Outcome, Simulated, SimulatorError, Violation};
 
-/// How often the checker may ask whether to go on (every 64 steps of the model) before it gives up on a seed. A count, not
-/// a clock: the verdict must not depend on the machine.
+/// The checker's budget for a seed, in polls of its callback (one per 64 steps of the model). It is
+/// a count and not a timeout, so that the verdict does not depend on the machine.
 const QUESTIONS_MAX: u64 = 50_000;
 
-/// Tries a service with three clients under all faults, once for each seed, and checks that its clients see one
-/// linearizable object. It stops at the first seed that fails.
+/// Simulates a service with three clients under random faults, once per seed, and checks that
+/// each history is linearizable. It stops at the first failing seed.
 ///
 /// - `configs[i]` configures `NodeId(i)`.
-/// - `model` is the correct object: one of `checker`, or a [`Specification`].
-/// - `ask` draws an operation. It returns the input for the model, and the request of this name for a node.
-/// - `hear` reads an event: `None` if it ends no request.
+/// - `model` is the sequential specification: a model of the crate `consistency`, or a
+///   [`Specification`].
+/// - `ask` draws an operation. It returns the model's input, and a request with the given ID.
+/// - `hear` returns the outcome of the request that an event completes, or `None` for any other
+///   event.
 ///
-/// [`Trial`] has the settings, and [`Campaign`] also compares replicas and retries requests. The crate's page has an example.
+/// [`Trial`] changes the settings, and [`Campaign`] also compares replicas and retries requests.
+/// The [crate documentation](crate) has an example.
 ///
 /// # Errors
 ///
-/// Those of [`run`](crate::run).
-pub fn prove<P, M>(
+/// The same as [`run`](crate::run).
+pub fn simulate<P, M>(
     configs: &[P::Config],
     model: &M,
     ask: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
     hear: impl Fn(P::Event) -> Option<Ended<M::Output>>,
     seeds: Range<u64>,
-) -> Result<Proof, SimulatorError>
+) -> Result<SimulationReport, SimulatorError>
 where
     P: Simulated + Process<Event: Ends>,
     M: Model,
 {
-    Trial::default().prove::<P, M>(configs, model, ask, hear, seeds)
+    Trial::default().simulate::<P, M>(configs, model, ask, hear, seeds)
 }
 
-/// The settings of [`prove`].
+/// The settings of [`simulate`].
 ///
 /// ```
 /// use simulator::Trial;
@@ -76,13 +81,13 @@ where
 /// ```
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Trial {
-    /// How many clients there are. Default: 3.
+    /// The number of clients. Default: 3.
     pub clients: u32,
-    /// About how many operations each begins while there are faults. Default: 40.
+    /// The approximate number of operations per client in the chaos phase. Default: 40.
     pub operations: u32,
-    /// How long there are faults. Default: 4 s.
+    /// The duration of the chaos phase. Default: 4 s.
     pub chaos: Duration,
-    /// The faults that can happen; each seed has some of them. Default: all.
+    /// The enabled faults. Each seed uses a random subset. Default: all.
     pub faults: FaultSet,
 }
 
@@ -94,11 +99,27 @@ impl Default for Trial {
 }
 
 impl Trial {
-    /// [`prove`] with these settings.
+    /// Like [`simulate`], with these settings.
     ///
     /// # Errors
     ///
-    /// Those of [`run`](crate::run).
+    /// The same as [`run`](crate::run).
+    pub fn simulate<P, M>(
+        &self,
+        configs: &[P::Config],
+        model: &M,
+        ask: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
+        hear: impl Fn(P::Event) -> Option<Ended<M::Output>>,
+        seeds: Range<u64>,
+    ) -> Result<SimulationReport, SimulatorError>
+    where
+        P: Simulated + Process<Event: Ends>,
+        M: Model,
+    {
+        Campaign::<P>::new(configs).trial(self.clone()).simulate(model, ask, hear, seeds)
+    }
+
+    #[doc(hidden)]
     pub fn prove<P, M>(
         &self,
         configs: &[P::Config],
@@ -106,46 +127,46 @@ impl Trial {
         ask: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
         hear: impl Fn(P::Event) -> Option<Ended<M::Output>>,
         seeds: Range<u64>,
-    ) -> Result<Proof, SimulatorError>
+    ) -> Result<SimulationReport, SimulatorError>
     where
         P: Simulated + Process<Event: Ends>,
         M: Model,
     {
-        Campaign::<P>::new(configs).trial(self.clone()).prove(model, ask, hear, seeds)
+        self.simulate::<P, M>(configs, model, ask, hear, seeds)
     }
 }
 
-/// The result of [`prove`]. It prints as a short report.
+/// The result of [`simulate`]. Its `Display` form is a short report.
 #[derive(Clone, Debug, Default, PartialEq)]
 #[must_use]
-pub struct Proof {
-    /// How many seeds were tried.
+pub struct SimulationReport {
+    /// The number of seeds that were run.
     pub seeds: u64,
-    /// How many operations were executed, with an answer.
+    /// The number of successful operations.
     pub operations: u64,
-    /// How often each fault happened.
+    /// The number of times each fault was injected.
     pub faults: FaultCounts,
-    /// The seeds without a verdict, and why.
+    /// The seeds without a verdict, each with the reason.
     pub unknown: Vec<(u64, String)>,
-    /// The first seed that broke a rule.
+    /// The first failing seed.
     pub failure: Option<Box<Failure>>,
 }
 
-/// A seed that breaks a rule, with the reason.
+/// A failing seed, with its violation.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Failure {
-    /// The seed. The same call with this one alone gives the same run.
+    /// The seed. Running it alone reproduces the failure.
     pub seed: u64,
-    /// The rule: `linearizability`, `divergence`, `snapshot`, or one of the simulator.
+    /// The violation: `linearizability`, `divergence`, `snapshot`, or one of the simulator's own.
     pub violation: Violation,
-    /// The operations that no order explains, in words.
+    /// Descriptions of the operations that have no linearization.
     pub operations: Vec<String>,
-    /// The run. Its timeline has the faults, and what clients asked and heard.
+    /// The run. Its timeline has the faults, requests and responses.
     pub outcome: Outcome,
 }
 
-impl Proof {
-    /// Whether every seed had a verdict, and none broke a rule. A proof without an operation shows nothing.
+impl SimulationReport {
+    /// Returns `true` if every seed passed, and at least one operation succeeded.
     #[must_use]
     pub fn holds(&self) -> bool {
         self.failure.is_none() && self.unknown.is_empty() && self.operations > 0
@@ -199,7 +220,9 @@ fn check_history<M: Model>(
             let operations = operations.filter_map(|&OperationId(place)| history.get(place));
             Ok(Some(operations.map(describe).collect()))
         }
-        Verdict::Unknown { reason, .. } => Err(format!("too much for the checker: {reason}")),
+        Verdict::Unknown { reason, .. } => {
+            Err(format!("the checker exceeded its budget: {reason}"))
+        }
     }
 }
 
@@ -213,7 +236,7 @@ fn describe<I: Debug, O: Debug>(operation: &Operation<I, O>) -> String {
     }
 }
 
-impl fmt::Display for Proof {
+impl fmt::Display for SimulationReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { seeds, operations, faults, unknown, failure } = self;
         let Some(failure) = failure else {
@@ -226,7 +249,8 @@ impl fmt::Display for Proof {
     }
 }
 
-/// A correct object as a function: it changes the state, and returns the only right answer. All operations share one state.
+/// A sequential specification given as a function that updates the state and returns the only
+/// correct output. All operations share one state.
 ///
 /// ```
 /// use consistency::Model;
@@ -242,7 +266,7 @@ pub struct Specification<S, I, O> {
 }
 
 impl<S, I, O> Specification<S, I, O> {
-    /// An object that begins in this state.
+    /// Creates a specification with this initial state.
     pub const fn new(state: S, execute: fn(&mut S, &I) -> O) -> Self {
         Self { state, execute }
     }

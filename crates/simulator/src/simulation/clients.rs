@@ -1,4 +1,4 @@
-//! The clients of a service on trial, and their history.
+//! Clients of a campaign, and the history that they record.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,13 +8,13 @@ use transport::{Choose, Ended, Ends, NodeId, Process, RequestId};
 
 use crate::{Simulated, Violation, Workload, WorkloadContext};
 
-/// How long a client waits for an answer.
+/// The timeout of a request.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// How often a request is sent again before its operation is left open.
+/// The number of retries after which an operation is left indeterminate.
 const RETRIES_MAX: u32 = 8;
 
-/// A client that retries loses one in so many responses while faults happen.
+/// During the chaos phase, a client that retries drops one in this many responses.
 const RESPONSES_PER_LOSS: u64 = 4;
 
 pub(super) struct Clients<'a, P: Simulated, I, O, A, H> {
@@ -44,12 +44,12 @@ impl<'a, C> Reopen<'a, C> {
 }
 
 struct Client<Q> {
-    /// Where it asks: another node after each operation that was not executed.
+    /// The node that it sends to. It moves to another after each operation that was not executed.
     node: u32,
     open: Option<Open>,
     /// The request of its operation, if clients retry.
     retry: Option<Retry<Q>>,
-    /// Whether it was served after the faults.
+    /// Whether it has completed an operation after the chaos phase.
     is_done: bool,
 }
 

@@ -1,0 +1,16 @@
+//! Guides to the simulator.
+
+#[doc = include_str!("../docs/campaigns.md")]
+pub mod campaigns {}
+
+#[doc = include_str!("../docs/diagrams.md")]
+pub mod diagrams {}
+
+#[doc = include_str!("../docs/faults.md")]
+pub mod faults {}
+
+#[doc = include_str!("../docs/guarantees.md")]
+pub mod guarantees {}
+
+#[doc = include_str!("../docs/workloads.md")]
+pub mod workloads {}
