@@ -1,4 +1,4 @@
-//! The page of `--report`.
+//! HTML report of `check --report`.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use super::input::Candidate;
 use crate::exit::{BadInput, Ending};
 use crate::report_file::ReportFile;
 
-/// The page of this finding. Its text also says how the file was read.
+/// Renders a finding, with the assumptions under which the file was read.
 fn html(finding: &Finding) -> String {
     let mut report = finding.report.clone();
     if let Some(word) = &finding.word {
@@ -22,21 +22,21 @@ fn html(finding: &Finding) -> String {
     report.html()
 }
 
-/// The page to be written: of the worst file so far.
+/// The pending report, which shows the file with the worst verdict so far.
 pub(super) struct Page {
     file: ReportFile,
     worst: Option<(Ending, String)>,
 }
 
 impl Page {
-    /// Finds out before anything is checked whether the file can be written, and leaves what is there alone.
+    /// Verifies before any check that the file is writable, without changing an existing file.
     pub(super) fn prepare(path: &Path, histories: &[Candidate]) -> Result<Self, BadInput> {
         let histories = histories.iter().map(|history| history.path.as_path());
         let file = ReportFile::prepare(path, histories)?;
         Ok(Self { file, worst: None })
     }
 
-    /// Keeps the page of this file if it is worse than all before.
+    /// Keeps the report of this file if its verdict is worse than all earlier ones.
     pub(super) fn offer(&mut self, finding: &Finding) {
         let is_worse = |(worst, _): &(Ending, String)| finding.verdict > *worst;
         if self.worst.as_ref().is_none_or(is_worse) {
@@ -44,7 +44,7 @@ impl Page {
         }
     }
 
-    /// Writes it; of no usable file there is none.
+    /// Writes the report, unless no file was usable.
     pub(super) fn write(self) -> Result<(), BadInput> {
         let Some((_, html)) = self.worst else {
             return Ok(());

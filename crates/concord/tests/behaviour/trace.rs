@@ -1,7 +1,7 @@
-//! `concord sim --trace` and `--scenario`: runs as conversations, in the words of their protocols.
+//! Text traces of `concord sim --trace` and `--scenario`.
 //!
-//! The files of `tests/data/traces` are what the command prints. `CONCORD_TRACES=write cargo test -p concord --test behaviour
-//! trace` writes them anew; the difference then shows what a change did to the words or to the protocol.
+//! The files in `tests/data/traces` hold the expected output. To rewrite them, run
+//! `CONCORD_TRACES=write cargo test -p concord --test behaviour trace`, and review the diff.
 
 use std::path::Path;
 

@@ -1,7 +1,7 @@
-//! The page of `concord check --report`, opened in a real browser without a window.
+//! Browser tests of `concord check --report`, in headless Chromium.
 //!
-//! A script at its end does what people do (wheel, drag, pointer, keys, buttons), and writes what came of it where
-//! `--dump-dom` shows it. Where no browser is installed, the test says so and looks at the text of the page only.
+//! A script appended to the report simulates user input, and stores its observations where
+//! `--dump-dom` prints them. Without a browser, the tests check only the HTML text.
 
 use std::fmt::Write as _;
 use std::path::Path;

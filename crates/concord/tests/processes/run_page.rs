@@ -1,4 +1,4 @@
-//! The page of `concord sim --report`, opened in a real browser without a window.
+//! Browser tests of `concord sim --report`, in headless Chromium.
 
 use std::path::Path;
 

@@ -1,7 +1,8 @@
-//! Draws the cycle of an argument: its operations in a ring, with an arrow for each reason.
+//! SVG drawing of a dependency cycle: its operations in a ring, with a labelled arrow for each
+//! edge.
 //!
-//! The ring has two rows. The first half of the operations runs to the right, the second half back to the left. All
-//! numbers are whole, so the drawing is the same on every platform.
+//! The ring has two rows. The first half of the operations runs to the right, and the second half
+//! back to the left. All coordinates are integers, so the output is the same on every platform.
 
 use alloc::{format, string::String, vec, vec::Vec};
 use core::fmt::Write as _;
@@ -22,7 +23,7 @@ const ROW: usize = 140;
 const MARGIN: usize = 24;
 /// The space for a label to the left of the first column.
 const LEFT: usize = 160;
-/// The width of two letters of the text in a box.
+/// The width of two characters of the text in a box.
 const TWO_LETTERS: usize = 15;
 /// The number of characters of a label that fit between two boxes, and the height of its lines.
 const LABEL_LETTERS: usize = 19;
@@ -259,7 +260,7 @@ fn draw_node(svg: &mut String, (x, y): (usize, usize), width: usize, caption: &C
     );
 }
 
-/// The first letters of a text, at most so many.
+/// Truncates a text to at most `letters_max` characters.
 fn shortened(text: &str, letters_max: usize) -> String {
     if text.chars().count() <= letters_max {
         return text.into();

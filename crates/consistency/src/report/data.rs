@@ -1,7 +1,7 @@
-//! The data of the diagram, as JSON.
+//! JSON data of the timeline in the HTML report.
 //!
-//! Positions become ranks, because the diagram needs only their order, and a browser's numbers end at 2⁵³. Times are
-//! counted from the first.
+//! Positions become ranks, because the diagram needs only their order, and JavaScript integers are
+//! exact only up to 2⁵³. Times are relative to the first event.
 
 use alloc::{collections::BTreeMap, format, string::String, vec, vec::Vec};
 use core::fmt::Write as _;
@@ -197,8 +197,8 @@ impl Layout {
     }
 }
 
-/// Gives each bar of a lane the first free row, and returns the number of rows used. A bar that is open for ever ends
-/// at its successor, so it keeps no row.
+/// Assigns each bar of a lane to the first free row, and returns the number of rows used. The bar
+/// of an operation that never completes ends at its successor, so it reserves no row.
 fn stack(bars: &[Bar], places: &[usize], first_row: usize, rows: &mut [usize]) -> usize {
     let mut free_from: Vec<u64> = Vec::new();
     for place in places {

@@ -1,10 +1,10 @@
-//! The diagram: its bars, the orders through them, and the arrows between them.
+//! Model of the timeline: a bar for each operation, witness orders, and dependency arrows.
 
 use alloc::{collections::BTreeSet, string::String, vec::Vec};
 
 use crate::{Annotations, Moment, OperationId, ProcessId};
 
-/// The most operations in a diagram. Of a longer history it shows those around the evidence.
+/// The maximum number of operations drawn. A longer history is cut to those around the evidence.
 const BARS_MAX: usize = 50_000;
 
 /// One operation in the diagram.
@@ -13,7 +13,7 @@ pub(super) struct Bar {
     pub(super) id: usize,
     pub(super) process: u64,
     pub(super) call: Moment,
-    /// The moment at which its client learned its end, of any kind.
+    /// The completion event, whatever its type.
     pub(super) end: Option<Moment>,
     pub(super) fate: Fate,
     pub(super) is_update: bool,

@@ -1,4 +1,4 @@
-//! The page: first the diagrams, then the text, which needs no script.
+//! HTML report of a check: the diagrams, followed by the explanation, which needs no JavaScript.
 
 use alloc::{format, string::String, vec::Vec};
 use core::fmt::Write as _;
@@ -11,7 +11,7 @@ const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str =
     concat!(include_str!("view.js"), include_str!("faults.js"), include_str!("hands.js"));
 
-/// The letters of a line for which half of an ordinary window has room.
+/// The number of characters per line that fit half of an ordinary window.
 const COLUMN_LETTERS: usize = 76;
 
 /// The number of faults that the header names.
@@ -43,7 +43,7 @@ const LEGEND: &str = r#"<ul id="legend">
 </ul>"#;
 
 impl Report {
-    /// The page as one self-contained file. O(operations shown).
+    /// Renders the report as a self-contained HTML document. O(operations shown).
     #[must_use]
     pub fn html(&self) -> String {
         let title = escaped(&self.title);
