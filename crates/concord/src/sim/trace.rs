@@ -59,7 +59,8 @@ impl Shown {
             return Ok(());
         };
         let mut diagram = diagram.clone();
-        diagram.call(title);
+        // With spaces, a long list of faults can wrap.
+        diagram.call(title.replace(", ", ",").replace(',', ", "));
         run.evidence.iter().for_each(|line| diagram.about(line));
         page.write(&diagram.html())
     }

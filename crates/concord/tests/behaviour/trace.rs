@@ -129,7 +129,7 @@ fn a_new_member_learns_and_then_takes_the_place_of_another() {
 #[test]
 fn the_second_paxos_proposer_adopts_the_value_of_the_first() {
     let text = scenario("paxos");
-    assert_eq!(count(&text, "accept    7 in ballot 2.n2"), 2);
+    assert_eq!(count(&text, "accept    7 in ballot 2.n0"), 2);
     assert_eq!(count(&text, "accept    9"), 0);
     assert_eq!(count(&text, ": decided 7"), 2);
 }

@@ -1,5 +1,5 @@
-//! The tracing wrapper around the replicated store, in the simulator, under every fault: stamps stay
-//! true through crashes, and the store inside goes on.
+//! Simulation of the tracing wrapper around the replicated store, with all faults: vector timestamps
+//! stay correct across crashes, and the store makes progress.
 
 use std::time::Duration;
 

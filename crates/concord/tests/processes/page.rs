@@ -39,7 +39,7 @@ const HANDS: &str = r#"
   found.tip = tip.hidden ? null : tip.textContent;
   point("pointerleave", 0, 0);
   found.tipAfter = tip.hidden;
-  // The outline of what convicts is in its colour, which is no other bar's.
+  // The outline of the evidence has a colour that no other bar has.
   timeline.draw();
   const scale = picture.width / picture.clientWidth;
   const pixel = (x, y) => [...picture.getContext("2d").getImageData(Math.round(x * scale), Math.round(y * scale), 1, 1).data].slice(0, 3);

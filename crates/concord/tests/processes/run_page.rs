@@ -132,8 +132,8 @@ fn a_long_run_is_cut_to_a_window_and_says_so() {
     println!("a step through 20,000 moments takes {} ms", found["millis"]);
 }
 
-/// Steps through all chapters, and records the state that each shows.
-const CHAPTERS: &str = r##"
+/// Records the chapter and the state at which the report opens.
+const OPENED: &str = r#"
   const node = (id) => document.getElementById(id);
   const all = (from, selector) => [...from.querySelectorAll(selector)];
   const see = () => ({
@@ -147,6 +147,10 @@ const CHAPTERS: &str = r##"
       && node("nodes").parentElement.scrollWidth <= node("nodes").parentElement.clientWidth,
   });
   found.opened = see();
+"#;
+
+/// After [`OPENED`]: steps through all chapters, and plays the run.
+const CHAPTERS: &str = r#"
   node("chapters").firstChild.click();
   found.chapters = [see()];
   while (node("next-chapter").getAttribute("aria-disabled") === "false" && found.chapters.length < 9) {
@@ -173,13 +177,13 @@ const CHAPTERS: &str = r##"
   node("play").click();
   for (let turn = 0; turn < 1000 && timers.size > 0; turn++) fire();
   found.ended = [node("play").textContent, see().title];
-"##;
+"#;
 
 /// The chapters of a scenario at a width of 500 pixels, after checks that hold for every scenario.
 fn chapters(name: &str) -> Option<Vec<serde_json::Value>> {
     let here = folder(&format!("run-chapters-{name}"));
     let page = page(&here, &["--scenario", name]);
-    let found = look_narrow(browser()?, &here, &page, CHAPTERS, 500, &[]);
+    let found = look_narrow(browser()?, &here, &page, &[OPENED, CHAPTERS].concat(), 500, &[]);
     let chapters = found["chapters"].as_array().expect("chapters");
     assert_eq!(chapters.len(), 6, "{found}");
     assert!(chapters.is_sorted_by(|a, b| number(a, "now") < number(b, "now")), "{found}");
@@ -205,7 +209,7 @@ fn raft_logs_are_boxes_coloured_by_term_with_the_commit_index() {
 #[test]
 fn the_paxos_scenario_shows_promises_and_accepted_values() {
     let Some(chapters) = chapters("paxos") else { return };
-    assert_eq!(chapters[4]["boxes"], json!(["2.n2 7 in 1.n0", "2.n2 –", "2.n2 7 in 2.n2"]));
+    assert_eq!(chapters[4]["boxes"], json!(["2.n0 7 in 2.n0", "2.n0 –", "2.n0 7 in 1.n2"]));
 }
 
 #[test]
@@ -233,7 +237,7 @@ fn the_report_of_the_eventual_store_opens_at_the_stale_read_that_the_terminal_na
         ran.out.contains(read) && page.contains(&read.replace('"', "&quot;").replace('>', "&gt;"))
     );
     let Some(browser) = browser() else { return };
-    let opened = &look(browser, &here, &page, CHAPTERS, &[])["opened"];
+    let opened = &look(browser, &here, &page, OPENED, &[])["opened"];
     assert_eq!(opened["title"], "2. The stale read");
     assert_eq!(opened["event"], "n2  answers r2: nothing");
     assert_eq!(

@@ -55,9 +55,8 @@ pub(super) fn subject(reason: &Reason) -> Vec<String> {
         Reason::Misses { key, read, newer } | Reason::MissesLater { key, read, newer, .. } => {
             (key, two("saw ", read, ", not ", newer))
         }
-        Reason::MissesAppend { key, newer } | Reason::Replaces { key, newer } => {
-            (key, one("did not see", newer))
-        }
+        Reason::MissesAppend { key, newer } => (key, one("did not see", newer)),
+        Reason::Replaces { key, newer } => (key, one("next value", newer)),
         Reason::NoOverlap { key, .. } => (key, "both write it".into()),
         Reason::OnlySource { value } => return vec![one("value", value)],
         _ => return Vec::new(),
@@ -72,7 +71,7 @@ pub(super) fn is_cycle(arrows: &[Arrow]) -> bool {
     !arrows.is_empty() && arrows.iter().zip(nexts).all(|(arrow, next)| arrow.target == next.source)
 }
 
-/// The drawing, if the argument is a cycle of at least two operations that is short enough.
+/// The HTML of the drawing, if the argument is a cycle of at least two operations that is short enough.
 pub(super) fn drawing(arrows: &[Arrow], bars: &[Bar], annotations: &Annotations) -> Option<String> {
     let count = arrows.len();
     if !is_cycle(arrows) || !(2..=NODES_MAX).contains(&count) {
@@ -96,7 +95,25 @@ pub(super) fn drawing(arrows: &[Arrow], bars: &[Bar], annotations: &Annotations)
         draw_node(&mut svg, ring.corner(place), ring.box_width, caption);
     }
     svg.push_str("</svg>");
-    Some(svg)
+    Some(svg + &chain(arrows, &captions))
+}
+
+/// The same cycle as a vertical list, which replaces the ring in a narrow window.
+fn chain(arrows: &[Arrow], captions: &[Caption]) -> String {
+    let mut html = String::from("<ol class=\"chain\">");
+    for (number, (arrow, caption)) in (1..).zip(arrows.iter().zip(captions)) {
+        let [name, process, text, subject] =
+            [&caption.name, &caption.process, &caption.text, &arrow.subject.join(", ")]
+                .map(|text| escaped(text));
+        let _ = write!(
+            html,
+            "<li><div><b>{name}</b> <small>{process}</small><br>{text}</div>\
+             <p>↓ {number} {} <b>{subject}</b></p></li>",
+            arrow.kind
+        );
+    }
+    let first = captions.first().map(|caption| escaped(&caption.name)).unwrap_or_default();
+    html + &format!("<li><div>back to <b>{first}</b></div></li></ol>")
 }
 
 /// The positions of the boxes.

@@ -168,7 +168,7 @@ const drawCut = (pen) => {
 const drawChapters = (pen, nowX) => {
   const y = above() + shownNodes.length * lane + 12;
   Object.assign(pen, { fillStyle: colours.panel, globalAlpha: 0.45 });
-  pen.fillRect(nowX + 8, 0, width, y - 12);
+  pen.fillRect(nowX + 8, above(), width, y - 12 - above());
   Object.assign(pen, { globalAlpha: 1, font: "600 12px system-ui, sans-serif", textAlign: "center" });
   chapters.forEach(({ place }, index) => {
     const x = toX(valueOf(moments[place]));
@@ -247,8 +247,8 @@ const draw = () => {
   // The current message gets its label first, and lost ones last.
   const priority = (moment) => moment === now ? -1 : moment.kind;
   if (arrows.length < (width - gutter) / 9) arrows.filter((moment) => moment.kind !== UNDER_WAY).sort((a, b) => priority(a) - priority(b)).forEach((moment) => drawWord(pen, moment));
-  flushLabels(pen);
   if (now && chapters.length > 0) drawChapters(pen, toX(valueOf(now)));
+  flushLabels(pen);
   if (now) {
     const x = toX(valueOf(now));
     pen.fillStyle = colours.accent;

@@ -17,7 +17,7 @@ const LEFT: i64 = 42;
 const RIGHT: i64 = WIDTH - MARGIN;
 /// The upper edge of the first lane.
 const TOP: i64 = 58;
-const LANE: i64 = 62;
+const LANE: i64 = 70;
 /// The height of a lane's bar, by the rank of its role.
 const BARS: [i64; 4] = [6, 10, 14, 18];
 const CELL: i64 = 30;
@@ -212,8 +212,9 @@ impl<'a> Canvas<'a> {
         self.text((x, y + 4), "b m w", &format!("{number}"));
     }
 
-    /// Writes a text at the first of these positions where it overlaps no other label.
-    fn label(&mut self, positions: &[Xy], class: &str, text: &str) {
+    /// Writes a text at the first of these positions where it overlaps no other label. Returns
+    /// whether there was one.
+    fn label(&mut self, positions: &[Xy], class: &str, text: &str) -> bool {
         let wide = width(text, TEXT);
         let is_free = |&(x, y): &Xy| {
             let overlaps = |&((left, base), other): &(Xy, i64)| {
@@ -222,10 +223,10 @@ impl<'a> Canvas<'a> {
             !self.labels.iter().any(overlaps)
         };
         let mut inside = positions.iter().map(|(x, y)| ((*x).min(RIGHT - wide).max(LEFT), *y));
-        if let Some(position) = inside.find(is_free) {
-            self.labels.push((position, wide));
-            self.text(position, class, text);
-        }
+        let Some(position) = inside.find(is_free) else { return false };
+        self.labels.push((position, wide));
+        self.text(position, class, text);
+        true
     }
 
     /// The nodes after the first `count` events of the window.
@@ -303,11 +304,11 @@ impl<'a> Canvas<'a> {
             let (x2, y2) = (self.x(at(*position)), y(node));
             if let What::Asked { .. } = moment.what {
                 let _ = writeln!(self.out, "<circle cx=\"{x2}\" cy=\"{y2}\" r=\"4\"/>");
-                let text = moment.text.split_once(": ").map_or(&*moment.text, |(_, text)| text);
-                labels.insert(
-                    0,
-                    ([(x2 - 4, y2 - 13), (x2 - 4, y2 + 21), (x2 - 4, y2 - 25)], "h", text.into()),
-                );
+                // A request is labelled with its operation, or else with its ID.
+                let (id, text) = moment.text.split_once(": ").unwrap_or(("", &moment.text));
+                if !self.label(&[(x2 - 4, y2 - 13), (x2 - 4, y2 + 21)], "h", text) {
+                    self.label(&[(x2 - 8, y2 - 26)], "h", id);
+                }
             }
             let Some((sender, tick)) = sent(window, moment) else { continue };
             let (x1, y1) = (self.x(tick), y(sender));
@@ -328,9 +329,11 @@ impl<'a> Canvas<'a> {
                 let x = x2 - (x2 - x1) * distance / rise - width(&text, TEXT) / 2;
                 (x, y2 - (y2 - y1).signum() * distance + 4)
             };
-            labels.push(([along(30), along(18), along(42)], "h q", text));
+            labels.push(([along(35), along(23), along(47)], text));
         }
-        labels.iter().for_each(|(positions, class, text)| self.label(positions, class, text));
+        for (positions, text) in labels {
+            self.label(&positions, "h q", &text);
+        }
     }
 
     /// Draws the state of all nodes after an event, and returns the lower edge.

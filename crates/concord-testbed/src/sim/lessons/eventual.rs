@@ -75,7 +75,7 @@ type Context<'a, 'b> = &'a mut WorkloadContext<'b, EventualStore>;
 
 impl Workload<EventualStore> for Shoppers {
     fn start(&mut self, cx: Context<'_, '_>) {
-        for ms in [1, 15, 16, 30, 40, 200, 205, 220] {
+        for ms in [1, 15, 16, 30, 40, 320, 325, 340] {
             cx.set_timer(Duration::from_millis(ms), ms);
         }
     }
@@ -96,8 +96,8 @@ impl Workload<EventualStore> for Shoppers {
             16 => (0, put(2, "tea+jam")),
             30 => (2, put(3, "tea+rye")),
             40 => return cx.heal(),
-            200 => (1, Request::Get { id: RequestId(4), key: "cart".into() }),
-            205 => (1, put(5, "tea+jam+rye")),
+            320 => (1, Request::Get { id: RequestId(4), key: "cart".into() }),
+            325 => (1, put(5, "tea+jam+rye")),
             _ => return cx.stop(),
         };
         cx.request(NodeId(node), request);

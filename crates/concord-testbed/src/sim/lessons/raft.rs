@@ -5,7 +5,7 @@ use super::raft_driver::Act::{Change, CutOff, Elected, Heal, Propose, Wait};
 use super::raft_driver::run;
 use super::{Chapter, Script, all_hold, holds, says};
 
-const NOTATION: &str = "In messages, 3@2 is the log entry with index 3 and term 2.";
+const NOTATION: &str = "In messages, 3@2 is the log entry with index 3 and term 2. Section numbers refer to the Raft paper.";
 
 pub(super) const ELECTION: Script = Script {
     name: "election",

@@ -56,7 +56,9 @@ pub(super) const SCRIPT: Script = Script {
         },
         Chapter {
             title: "The snapshot adds up to 300",
-            when: |event| says(event, "answers r2"),
+            when: |event| {
+                says(event, "answers r2") && event.states().any(|it| it.rest == "balance 120")
+            },
             text: "The recorded balances are 100, 70 and 100, with 30 in transit. No message is received before the dashed cut and sent after it, so the cut is consistent. The banks never stopped: n0 sent 20 to n2 after its marker, and the snapshot includes neither end of that transfer.",
         },
     ],
@@ -129,7 +131,7 @@ type Context<'a, 'b> = &'a mut WorkloadContext<'b, Node>;
 impl Workload<Node> for Banks {
     fn start(&mut self, cx: Context<'_, '_>) {
         // The links are established by then.
-        [30, 31, 32, 90].into_iter().for_each(|ms| cx.set_timer(Duration::from_millis(ms), ms));
+        [30, 31, 43, 90].into_iter().for_each(|ms| cx.set_timer(Duration::from_millis(ms), ms));
     }
 
     fn on_timer(&mut self, ms: u64, cx: Context<'_, '_>) {
@@ -139,7 +141,7 @@ impl Workload<Node> for Banks {
         let (node, request) = match ms {
             30 => (1, transfer(1, 0, 30)),
             31 => (0, SnapshotRequest::Take { id: RequestId(2) }),
-            32 => (0, transfer(3, 2, 20)),
+            43 => (0, transfer(3, 2, 20)),
             _ => return cx.stop(),
         };
         cx.request(NodeId(node), request);

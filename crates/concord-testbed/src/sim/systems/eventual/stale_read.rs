@@ -57,8 +57,8 @@ impl StaleRead {
         };
         let text = format!(
             "{:.1} ms after {writer} acknowledged k{key} = {}, a read of k{key} at {reader} returns \
-             {}. The write has not reached {reader}: compare the key's vector clocks on the two \
-             nodes. A linearizable store would have to wait or reject the read.",
+             {}. The write had not reached {reader} when it served the read. \
+             A linearizable store would have to wait or reject the read.",
             read.at_ns.saturating_sub(write.at_ns) as f64 / 1e6,
             write.value,
             read.value
