@@ -43,8 +43,12 @@ pub(crate) fn raft<T: Command>(raft: &Raft<T>, name: fn(&T) -> String) -> Vec<Ro
     vec![row.indexed_from(first).note(notes.join(" · "))]
 }
 
-/// The acceptor's promise and accepted value, each in the colour of its ballot, and the decision.
+/// The acceptor's promise and accepted value, each in the colour of its ballot, or the decision.
 pub(crate) fn paxos(paxos: &Paxos<u64>) -> Vec<Row> {
+    // A node that knows the decision discards its acceptor's state.
+    if let Some(value) = paxos.decided() {
+        return vec![Row::new("", vec![Cell::new(value.to_string()).caption("decided")])];
+    }
     let short = |ballot: Ballot| format!("{}.{}", ballot.round, ballot.node);
     let promised = match paxos.acceptor().promised() {
         Some(ballot) => Cell::new(short(ballot)).round(ballot.to_string()),
@@ -56,9 +60,7 @@ pub(crate) fn paxos(paxos: &Paxos<u64>) -> Vec<Row> {
         }
         None => Cell::new("–"),
     };
-    let mut cells = vec![promised.caption("promised"), accepted.caption("accepted")];
-    cells.extend(paxos.decided().map(|value| Cell::new(value.to_string()).caption("decided")));
-    vec![Row::new("", cells)]
+    vec![Row::new("", vec![promised.caption("promised"), accepted.caption("accepted")])]
 }
 
 /// A row for each key: its vector clock, and its siblings in the colours of their writers.

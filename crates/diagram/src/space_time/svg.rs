@@ -357,9 +357,12 @@ impl<'a> Canvas<'a> {
     fn row(&mut self, (mut x, y): Xy, row: &Row) {
         let mut commit_x = None;
         for cell in &row.cells {
+            // Spaces and punctuation are narrower than letters.
+            let narrow = 5 * int(cell.text.matches([' ', ',', '.', '[', ']']).count()) / 2;
+            let text = width(&cell.text, CELL_TEXT) - narrow;
             let wide = match row.first_index {
                 Some(_) => 40,
-                None => width(&cell.text, CELL_TEXT).max(width(&cell.caption, CAPTION)) + 9,
+                None => text.max(width(&cell.caption, CAPTION)) + 9,
             };
             let fill = if cell.round.is_empty() { "#f3f4f2" } else { self.colour(&cell.round) };
             let class = if cell.is_pending { " class=\"p\"" } else { " class=\"c\"" };
