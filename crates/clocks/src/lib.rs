@@ -5,6 +5,7 @@
 //!
 // Rustdoc copies no images, so the plot is embedded. The first definition of a link wins.
 #![doc = concat!("[plot]: data:image/svg+xml;base64,", include_str!("../merge.svg.base64"), "\n")]
+#![doc = include_str!("../docs/scenario.rustdoc")]
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]

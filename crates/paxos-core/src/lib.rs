@@ -2,6 +2,7 @@
 //! [guarantees]: crate::docs::guarantees
 //! [guide]: crate::docs::guide
 //!
+#![doc = include_str!("../docs/scenario.rustdoc")]
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]

@@ -4,6 +4,7 @@
 //! [quorums]: crate::docs::quorums
 //! [tuning]: crate::docs::tuning
 //!
+#![doc = include_str!("../docs/scenario.rustdoc")]
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]

@@ -3,6 +3,7 @@
 //! [snapshots]: crate::docs::snapshots
 //! [tracing]: crate::docs::tracing
 //!
+#![doc = include_str!("../docs/scenario.rustdoc")]
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
