@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use consistency::strong::{Config, Event, Request, Store};
 use consistency::{
-    KeyValue, KvInput, KvOutput, Limits, ProcessId, Recorder, Value, Verdict, check_linearizable,
+    KeyValue, KvInput, KvOutput, Limits, Object, ObjectInput, ObjectOutput, ProcessId, Recorder,
+    Value, Verdict,
 };
 use explorer::{Clients, ExploreError, Explorer};
 use transport::{NodeId, RequestId};
@@ -135,7 +136,7 @@ fn is_linearizable(history: &[Moment], writers: u64) -> bool {
                 } else {
                     KvInput::get("x")
                 };
-                let begun = recorder.invoke(ProcessId(client), input, 0);
+                let begun = recorder.invoke(ProcessId(client), ObjectInput::Kv(input), 0);
                 begun
                     .map(|operation| {
                         open.insert(client, operation);
@@ -153,7 +154,9 @@ fn is_linearizable(history: &[Moment], writers: u64) -> bool {
                     Seen::Failed => None,
                 };
                 match output {
-                    Some(output) => recorder.ok(operation, output, 0).map_err(drop),
+                    Some(output) => {
+                        recorder.ok(operation, ObjectOutput::Kv(output), 0).map_err(drop)
+                    }
                     None => recorder.fail(operation, 0).map_err(drop),
                 }
             }
@@ -162,12 +165,9 @@ fn is_linearizable(history: &[Moment], writers: u64) -> bool {
             return false;
         }
     }
-    let verdict = check_linearizable(
-        &KeyValue::new(Value::Nil),
-        &recorder.finish(),
-        &Limits::default(),
-        &mut || true,
-    );
+    // The checker for `Object` is compiled anyway.
+    let model = Object::Kv(KeyValue::new(Value::Nil));
+    let verdict = model.check_linearizable(&recorder.finish(), &Limits::default(), &mut || true);
     matches!(verdict, Verdict::Holds(_))
 }
 
