@@ -1,4 +1,4 @@
-//! Servers as processes of this machine, on loopback and in a folder of their own.
+//! Servers as processes of this machine, on loopback and in a directory of their own.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};

@@ -4,13 +4,13 @@ use core::fmt::Debug;
 
 use diagram::Finding;
 use diagram::space_time::{Condition, NodeState, Point, SpaceTime};
-use transport::{Envelope, NodeId, Summary, Words};
+use transport::{Describe, Envelope, NodeId, Summary};
 
 use crate::{Cause, Ended, Explorable, Explored, Happening};
 
 impl<P> Explored<P>
 where
-    P: Explorable + Words<Message: Debug, Request: Debug, Event: Debug>,
+    P: Explorable + Describe<Message: Debug, Request: Debug, Event: Debug>,
 {
     /// Draws the counterexample as a space-time diagram, or the [`longest`](Self::longest) trace if
     /// there is none.
@@ -23,7 +23,7 @@ where
     ///
     /// ```
     /// use explorer::{Explorer, Requests};
-    /// use transport::Words;
+    /// use transport::Describe;
     /// # use core::convert::Infallible;
     /// # use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
     ///
@@ -44,7 +44,7 @@ where
     /// #     fn recover(_: &(), _: Vec<Stored<()>>) -> Result<Self, Infallible> { Ok(Self { sold: 0 }) }
     /// # }
     ///
-    /// impl Words for Office {
+    /// impl Describe for Office {
     ///     fn request(_: &()) -> String {
     ///         "sell a seat".into()
     ///     }
@@ -133,7 +133,7 @@ struct Drawing<P: Explorable> {
 
 impl<P> Drawing<P>
 where
-    P: Explorable + Words<Message: Debug, Request: Debug, Event: Debug>,
+    P: Explorable + Describe<Message: Debug, Request: Debug, Event: Debug>,
 {
     fn place(&self, node: NodeId) -> usize {
         self.nodes.iter().position(|other| *other == node).unwrap_or(usize::MAX)

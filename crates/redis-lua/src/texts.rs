@@ -40,10 +40,7 @@ struct Slot {
 #[derive(Debug)]
 enum Stored {
     Whole(Rc<[u8]>),
-    Prefix {
-        buffer: u32,
-        len: u32,
-    },
+    Prefix { buffer: u32, len: u32 },
 }
 
 /// The bytes of a string, held while the heap changes.

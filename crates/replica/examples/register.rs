@@ -12,7 +12,7 @@ use explorer::{Explorer, Requests};
 use raft_core::{Command, Index, Raft};
 use replica::{Config, Event, Machine, Plan, Replica, Request, Routed};
 use runtime::Runtime;
-use simulator::{Proof, SimulatorError, Specification};
+use simulator::{SimulationReport, SimulatorError, Specification};
 use transport::{Choose, Ended, NodeId, RequestId, Time};
 
 const NODES: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
@@ -73,7 +73,7 @@ fn config(node: NodeId, voters: &[NodeId], register: Register) -> Config<Registe
 }
 
 /// 100 runs with lost messages, crashes, partitions, slow disks, bad clocks, and a snapshot every 10 commands.
-fn simulate(register: &Register) -> Result<Proof, SimulatorError> {
+fn simulate(register: &Register) -> Result<SimulationReport, SimulatorError> {
     let configs = NODES.map(|node| config(node, &NODES, register.clone()).snapshots(10, 1 << 20));
     let draw = |id: RequestId, choices: &mut dyn Choose| {
         let operation = if choices.choose(2) == 0 { Operation::Get } else { Operation::Set(id.0) };
@@ -85,7 +85,7 @@ fn simulate(register: &Register) -> Result<Proof, SimulatorError> {
         }
         *value
     });
-    simulator::prove::<Routed<Register>, _>(&configs, &specification, draw, Event::ended, 0..100)
+    simulator::simulate::<Routed<Register>, _>(&configs, &specification, draw, Event::ended, 0..100)
 }
 
 /// Every order of messages, pauses and one timeout, for one request.

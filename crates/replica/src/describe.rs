@@ -5,12 +5,12 @@ use alloc::string::String;
 use core::fmt::Debug;
 
 use raft_core::{Raft, Term};
-use transport::{Summary, Time, Words};
+use transport::{Describe, Summary, Time};
 
 use crate::message::Wire;
 use crate::{Event, EventOf, Machine, Message, Replica, Request};
 
-impl<M, W> Words for Replica<M, W>
+impl<M, W> Describe for Replica<M, W>
 where
     M: Machine<Request: Debug, Command: Debug, Reply: Debug>,
     W: Wire<M> + Clone,

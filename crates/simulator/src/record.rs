@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use diagram::Finding;
 use diagram::space_time::{self, NodeState, Point, Row, SpaceTime};
-use transport::{Input, NodeId, Summary, Words};
+use transport::{Describe, Input, NodeId, Summary};
 
 use crate::network::Route;
 use crate::run::run_traced;
@@ -24,7 +24,7 @@ use crate::{
 /// ```
 /// use consistency::space_time::SpaceTime;
 /// use simulator::{Settings, Tape, record};
-/// use transport::Words;
+/// use transport::Describe;
 /// # use transport::*;
 /// # struct Greeter;
 /// # impl Process for Greeter {
@@ -39,7 +39,7 @@ use crate::{
 /// #     fn recover(_: &(), _: Vec<Stored<()>>) -> Result<Self, Self::Error> { Ok(Greeter) }
 /// # }
 ///
-/// impl Words for Greeter {}
+/// impl Describe for Greeter {}
 ///
 /// let diagram = SpaceTime::new("greetings", ["n0", "n1"]);
 /// let settings = Settings { chaos_ns: 5_000_000, ..Settings::new(2) };
@@ -55,7 +55,7 @@ use crate::{
 /// # Errors
 ///
 /// The same as [`run`](crate::run).
-pub fn record<P: Simulated + Words, W: Workload<P>, O: Observer<P>>(
+pub fn record<P: Simulated + Describe, W: Workload<P>, O: Observer<P>>(
     settings: &Settings,
     configs: &[P::Config],
     workload: &mut W,
@@ -66,7 +66,7 @@ pub fn record<P: Simulated + Words, W: Workload<P>, O: Observer<P>>(
     Environment::<P>::new().record(settings, configs, workload, observer, tape, diagram)
 }
 
-impl<P: Simulated + Words> Environment<P> {
+impl<P: Simulated + Describe> Environment<P> {
     /// Like [`record`], in this environment. A node in a slow step is drawn as paused.
     ///
     /// # Errors
@@ -122,7 +122,7 @@ struct Inspecting<P> {
     inspector: Inspector<P>,
 }
 
-impl<P: Simulated + Words> Listener<P> for Inspecting<P> {
+impl<P: Simulated + Describe> Listener<P> for Inspecting<P> {
     fn on_trace(&mut self, at_ns: u64, traced: TraceEvent<'_, P>) {
         let TraceEvent::Stepped { node, process } = traced else {
             return self.shared.on_trace(at_ns, traced);
@@ -194,7 +194,7 @@ const fn met(fault: Fault) -> &'static str {
     }
 }
 
-impl<P: Simulated + Words> Listener<P> for Shared {
+impl<P: Simulated + Describe> Listener<P> for Shared {
     fn on_trace(&mut self, at_ns: u64, traced: TraceEvent<'_, P>) {
         let recorder = &mut *self.lock();
         let places = |(from, to): (u32, u32)| (from as usize, to as usize);

@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use consistency::space_time::SpaceTime;
 use explorer::{Clients, Counts, Ended, Explorable, ExploreError, Explorer};
-use transport::{NodeId, Words};
+use transport::{Describe, NodeId};
 
 use super::text::wrap;
 
@@ -188,7 +188,7 @@ pub(super) fn search<P, C>(
     keep_going: KeepGoing<'_>,
 ) -> Result<Found, ExploreError>
 where
-    P: Explorable + Words<Message: Debug, Request: Debug, Event: Debug>,
+    P: Explorable + Describe<Message: Debug, Request: Debug, Event: Debug>,
     C: Clients<P>,
 {
     let mut explorer = explorer

@@ -14,7 +14,7 @@ mod snapshot;
 use consistency::report::Finding;
 use consistency::space_time::{Event, EventId, SpaceTime};
 use simulator::{Delay, Environment, Inspector, Settings, Simulated, Tape, Workload};
-use transport::{NodeId, Words};
+use transport::{Describe, NodeId};
 
 use crate::error::TestbedError;
 
@@ -158,7 +158,7 @@ impl Script {
 }
 
 /// Records a run on a network with 4 to 8 ms of latency and no random faults.
-fn record<P: Simulated + Words + 'static>(
+fn record<P: Simulated + Describe + 'static>(
     title: &str,
     seed: u64,
     configs: &[P::Config],

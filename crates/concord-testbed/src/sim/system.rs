@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use simulator::{
     Environment, Fault, FaultSet, Inspector, Observer, Outcome, Settings, Simulated, Tape, Workload,
 };
-use transport::{Choose, NodeId, Process, Recover, Words};
+use transport::{Choose, Describe, NodeId, Process, Recover};
 
 use super::case::{Case, Setup, nanos};
 use super::clients::short_names;
@@ -33,7 +33,7 @@ pub(crate) trait System {
     /// The machine that is run on every node.
     type Process: Simulated
         + 'static
-        + Words
+        + Describe
         + Process<Message: DeserializeOwned + Serialize, Record: DeserializeOwned + Serialize>;
     /// The limits of the nodes. A seed also draws small ones, because otherwise the code that
     /// handles a limit never runs.

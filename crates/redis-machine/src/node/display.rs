@@ -1,10 +1,10 @@
 //! Descriptions of a node's messages, requests and events for traces and reports.
 
-use transport::{Summary, Words};
+use transport::{Describe, Summary};
 
 use super::{Event, Message, Node, Request};
 
-impl Words for Node {
+impl Describe for Node {
     fn message(message: &Message) -> String {
         format!("{:.200}", <replica::Routed<super::Service>>::message(message))
     }

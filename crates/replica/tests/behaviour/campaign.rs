@@ -9,7 +9,9 @@ use std::time::{Duration, SystemTime};
 use raft_core::{Command, Index, Raft};
 use replica::{Config, Event, Machine, Plan, Request, Routed};
 use serde::{Deserialize, Serialize};
-use simulator::{Campaign, Environment, Proof, SlowSteps, Specification, Trial, Violation};
+use simulator::{
+    Campaign, Environment, SimulationReport, SlowSteps, Specification, Trial, Violation,
+};
 use transport::{Choose, NodeId, RequestId, Time};
 
 use crate::queue::IDS;
@@ -163,7 +165,7 @@ fn replicas_and_snapshots(bug: Option<Bug>) -> Campaign<'static, Routed<Shop>, B
     })
 }
 
-fn prove<M, S>(campaign: Campaign<'_, Routed<M>, S>, seeds: Range<u64>) -> Proof
+fn simulate<M, S>(campaign: Campaign<'_, Routed<M>, S>, seeds: Range<u64>) -> SimulationReport
 where
     M: Clone + Machine<Request = u64, Command = Entry, Reply = u64>,
     S: std::fmt::Debug + PartialEq,
@@ -174,13 +176,13 @@ where
     });
     let ask = |id: RequestId, _: &mut dyn Choose| ((), Request { id, ask: id.0 });
     let trial = Trial { operations: 15, ..Trial::default() };
-    campaign.trial(trial).prove(&model, ask, Event::ended, seeds).unwrap()
+    campaign.trial(trial).simulate(&model, ask, Event::ended, seeds).unwrap()
 }
 
 /// The entry that a violation of `rule` names, and the two states that it shows.
-fn difference(proof: Proof, rule: &str) -> (u64, [String; 2]) {
-    println!("{proof}");
-    let Violation { rule: broken, detail } = proof.failure.expect("the bug is found").violation;
+fn difference(report: SimulationReport, rule: &str) -> (u64, [String; 2]) {
+    println!("{report}");
+    let Violation { rule: broken, detail } = report.failure.expect("the bug is found").violation;
     assert_eq!(broken, rule);
     let (_, rest) = detail.split_once("after entry ").expect("an entry");
     let entry = rest.split([' ', ';', '\n']).next().unwrap().parse().unwrap();
@@ -196,8 +198,8 @@ fn a_correct_machine_holds_with_every_check() {
     let slow = SlowSteps::new(second / 4).random(second / 2, second / 3);
     for environment in [Environment::new(), Environment::new().slow_steps(slow).codec()] {
         let campaign = replicas_and_snapshots(None).retry_requests().environment(environment);
-        let proof = prove(campaign, 0..12);
-        assert!(proof.holds() && proof.operations > 100, "{proof}");
+        let report = simulate(campaign, 0..12);
+        assert!(report.holds() && report.operations > 100, "{report}");
     }
 }
 
@@ -205,8 +207,8 @@ fn a_correct_machine_holds_with_every_check() {
 fn a_difference_names_its_first_entry_although_nodes_receive_batches() {
     for seed in 0..12 {
         let first = 3 + seed / 2;
-        let proof = prove(replicas(Some(Bug::StampFrom(first))), seed..seed + 12);
-        let (entry, states) = difference(proof, "divergence");
+        let report = simulate(replicas(Some(Bug::StampFrom(first))), seed..seed + 12);
+        let (entry, states) = difference(report, "divergence");
         assert!(states.iter().any(|it| it.contains(&format!("stamp: {entry},"))), "seed {seed}");
     }
 }
@@ -214,7 +216,7 @@ fn a_difference_names_its_first_entry_although_nodes_receive_batches() {
 #[test]
 fn hash_order_and_the_wall_clock_make_replicas_differ() {
     for bug in [Bug::HashOrder, Bug::WallClock] {
-        difference(prove(replicas(Some(bug)), 0..5), "divergence");
+        difference(simulate(replicas(Some(bug)), 0..5), "divergence");
     }
 }
 
@@ -224,26 +226,26 @@ fn a_snapshot_that_omits_state_is_found_at_the_first_command() {
         (Bug::SnapshotWithoutCounter, "fees: 2", "fees: 0"),
         (Bug::SnapshotWithoutKeys, ": 1}", "keys: {}"),
     ] {
-        let proof = prove(replicas_and_snapshots(Some(bug)), 0..1);
-        let (_, [state, restored]) = difference(proof, "snapshot");
+        let report = simulate(replicas_and_snapshots(Some(bug)), 0..1);
+        let (_, [state, restored]) = difference(report, "snapshot");
         assert!(state.contains("sold: 1,") && state.contains(kept) && restored.contains(lost));
     }
 }
 
 #[test]
 fn a_node_that_differs_after_loading_a_snapshot_is_reported_as_such() {
-    let proof = prove(replicas(Some(Bug::SnapshotWithoutCounter)), 0..50);
-    assert!(proof.to_string().contains("from a snapshot"), "{proof}");
-    difference(proof, "divergence");
+    let report = simulate(replicas(Some(Bug::SnapshotWithoutCounter)), 0..50);
+    assert!(report.to_string().contains("from a snapshot"), "{report}");
+    difference(report, "divergence");
 }
 
 #[test]
 fn retries_show_clients_that_a_snapshot_omits_the_keys() {
     let configs = IDS.map(|node| config(node, shop(Some(Bug::SnapshotWithoutKeys))));
-    let proof = prove(Campaign::new(&configs).retry_requests(), 0..200);
-    let failure = proof.failure.expect("a ticket is sold twice");
+    let report = simulate(Campaign::new(&configs).retry_requests(), 0..200);
+    let failure = report.failure.expect("a ticket is sold twice");
     assert_eq!(failure.violation.rule, "linearizability");
-    assert!(prove(Campaign::new(&configs), failure.seed..failure.seed + 1).holds());
+    assert!(simulate(Campaign::new(&configs), failure.seed..failure.seed + 1).holds());
 }
 
 #[test]
@@ -252,8 +254,8 @@ fn a_machine_whose_clones_share_state_holds_only_if_it_is_opened_anew() {
     let state = |node: &Routed<Shared>| node.machine().0.borrow().books.clone();
     let configs = IDS.map(|node| open(node, 0));
     let campaign = Campaign::new(&configs).compare_replicas(state);
-    let proof = prove(campaign, 0..12);
-    difference(proof, "divergence");
-    let proof = prove(Campaign::open(3, open).compare_replicas(state), 0..12);
-    assert!(proof.holds(), "{proof}");
+    let report = simulate(campaign, 0..12);
+    difference(report, "divergence");
+    let report = simulate(Campaign::open(3, open).compare_replicas(state), 0..12);
+    assert!(report.holds(), "{report}");
 }

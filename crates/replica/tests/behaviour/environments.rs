@@ -11,7 +11,7 @@ use runtime::Runtime;
 use simulator::{Specification, Trial};
 use transport::cluster::Cluster;
 use transport::groups::{self, GroupId, Groups};
-use transport::{Choose, Ends, RequestId, Words};
+use transport::{Choose, Describe, Ends, RequestId};
 
 use crate::queue::{Ask, Entry, IDS, Queue, config};
 use crate::requests::request;
@@ -42,11 +42,11 @@ pub(crate) fn ask(id: RequestId, choices: &mut dyn Choose) -> (Ask, Request<Ask>
 fn clients_see_one_queue_whatever_fails() {
     let trial = Trial { operations: 20, ..Trial::default() };
     let alone = trial
-        .prove::<Replica<Queue>, _>(&IDS.map(config), &correct(), ask, Event::ended, 0..12)
+        .simulate::<Replica<Queue>, _>(&IDS.map(config), &correct(), ask, Event::ended, 0..12)
         .unwrap();
     assert!(alone.holds(), "{alone}");
     let routed = trial
-        .prove::<Routed<Queue>, _>(&IDS.map(config), &correct(), ask, Event::ended, 0..12)
+        .simulate::<Routed<Queue>, _>(&IDS.map(config), &correct(), ask, Event::ended, 0..12)
         .unwrap();
     assert!(routed.holds(), "{routed}");
     assert!(alone.operations > 200 && routed.operations > 200, "{alone}\n{routed}");
@@ -60,7 +60,7 @@ fn clients_see_one_queue_with_follower_reads() {
     };
     let trial = Trial { operations: 20, ..Trial::default() };
     let proof = trial
-        .prove::<Routed<Queue>, _>(&IDS.map(config), &correct(), ask, Event::ended, 0..24)
+        .simulate::<Routed<Queue>, _>(&IDS.map(config), &correct(), ask, Event::ended, 0..24)
         .unwrap();
     assert!(proof.holds() && proof.operations > 400, "{proof}");
 }

@@ -225,7 +225,7 @@ fn clients_see_one_queue_with_slow_steps_and_faults() {
     let proof = Campaign::<Node>::new(&IDS.map(config))
         .trial(trial)
         .environment(Environment::new().slow_steps(slow))
-        .prove(&correct(), ask, Event::ended, 0..24)
+        .simulate(&correct(), ask, Event::ended, 0..24)
         .unwrap();
     assert!(proof.holds() && proof.operations > 200, "{proof}");
 }

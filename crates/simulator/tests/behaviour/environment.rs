@@ -12,7 +12,7 @@ use simulator::{
     Cluster, Environment, Fault, FaultPlan, Observer, Outcome, Settings, Tape, Violation, Workload,
     WorkloadContext,
 };
-use transport::{Context, Input, NodeId, Process, Recover, Stored, Time, Words};
+use transport::{Context, Describe, Input, NodeId, Process, Recover, Stored, Time};
 
 const MS: Duration = Duration::from_millis(1);
 const NODES: [NodeId; 2] = [NodeId(0), NodeId(1)];
@@ -72,7 +72,7 @@ impl<T: Payload> Recover for Relay<T> {
     }
 }
 
-impl<T: Payload> Words for Relay<T> {}
+impl<T: Payload> Describe for Relay<T> {}
 
 /// Gives node 0 its requests at once. After a second, it restarts that node with version 2, which takes 100 ms.
 struct Script<T> {

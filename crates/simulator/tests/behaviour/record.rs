@@ -5,9 +5,9 @@ use std::time::Duration;
 use crate::common::{Adders, Bug, Counter, CounterConfig, SECOND, count, episodes};
 use consistency::space_time::SpaceTime;
 use simulator::{FaultPlan, FaultSet, Outcome, Settings, Tape, record};
-use transport::{Summary, Words};
+use transport::{Describe, Summary};
 
-impl Words for Counter {
+impl Describe for Counter {
     fn message(message: &u64) -> String {
         format!("total     {message}")
     }

@@ -1,6 +1,6 @@
 //! Descriptions of witnesses, with the plan's node names.
 
-use cap_model::pacelc::{Broken, Claim, Early};
+use cap_model::pacelc::{Claim, Early, InvariantViolation};
 use cap_model::{Answered, Availability, Cell, Measurement, Operation, Subject};
 use planner::Names;
 
@@ -15,7 +15,7 @@ impl Describer<'_> {
     pub(super) fn partition(self, subject: &AnySubject, claim: &Claim<AnyObject>) -> String {
         let (answered, asked) = claim.partition.answered_within(u64::MAX);
         let mut parts = Vec::new();
-        if let Some(Broken { update_side, splice }) = &claim.partition.broken {
+        if let Some(InvariantViolation { update_side, splice }) = &claim.partition.broken {
             let other = update_side.complement(subject.nodes());
             parts.push(format!(
                 "split {update_side} | {other}: {}; then {}; no order explains both",

@@ -11,7 +11,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use consistency::Consistency;
-use consistency::eventual::invariants::Ledger;
+use consistency::eventual::invariants::InvariantChecker;
 use consistency::eventual::{Config, EventualStore};
 use consistency::space_time::{Row, SpaceTime};
 use serde::{Deserialize, Serialize};
@@ -103,7 +103,7 @@ impl System for Eventual {
 
     /// Clients and observer share one invariant checker.
     fn players(case: &Case, _: &Limits) -> (Clients<Questions>, Invariants) {
-        let ledger: Rc<RefCell<Ledger>> = Rc::default();
+        let ledger: Rc<RefCell<InvariantChecker>> = Rc::default();
         let questions = Questions::new(Rc::clone(&ledger));
         let clients = Clients::new(case, Self::CHAOS, questions);
         (clients, Invariants::new(ledger))

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use consistency::space_time::Row;
-use paxos_core::invariants::Ledger;
+use paxos_core::invariants::InvariantChecker;
 use paxos_core::{Config, Paxos as Node};
 use serde::{Deserialize, Serialize};
 use simulator::{FaultSet, Outcome};
@@ -103,7 +103,7 @@ impl System for Paxos {
 
     /// Nodes may accept and decide only the values that clients have proposed.
     fn players(case: &Case, _: &Limits) -> (Asked, Invariants) {
-        let ledger: Rc<RefCell<Ledger<u64>>> = Rc::default();
+        let ledger: Rc<RefCell<InvariantChecker<u64>>> = Rc::default();
         let proposals = Proposals::new(case, Self::CHAOS, Rc::clone(&ledger));
         let clients = Clients::new(case, Self::CHAOS, proposals);
         let asked = Asked::new(clients, Rc::clone(&ledger));

@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use consistency::strong::invariants::Ledger;
+use consistency::strong::invariants::InvariantChecker;
 use consistency::strong::{Config, Store};
 use serde::{Deserialize, Serialize};
 use simulator::{FaultSet, Outcome};
@@ -95,7 +95,7 @@ impl System for Strong {
 
     /// The disks must hold every acknowledged write.
     fn players(case: &Case, _: &Limits) -> (Clients<Registers>, Invariants) {
-        let ledger: Rc<RefCell<Ledger>> = Rc::default();
+        let ledger: Rc<RefCell<InvariantChecker>> = Rc::default();
         let registers = Registers::new(case, Rc::clone(&ledger));
         let clients = Clients::new(case, Self::CHAOS, registers);
         (clients, Invariants::new(ledger))

@@ -16,7 +16,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use clocks::VectorClock;
-use consistency::eventual::invariants::Ledger;
+use consistency::eventual::invariants::InvariantChecker;
 use consistency::eventual::{CausalContext, Event, EventualStore, Request, Versions};
 use simulator::{Violation, WorkloadContext};
 use transport::{Bytes, NodeId, RequestId, Time};
@@ -37,7 +37,7 @@ const EVIDENCE_MAX: usize = 40;
 
 /// The requests of all clients, and the versions that the nodes showed.
 pub(crate) struct Questions {
-    ledger: Rc<RefCell<Ledger>>,
+    ledger: Rc<RefCell<InvariantChecker>>,
     /// For each key every context that a node has shown, oldest first.
     contexts: Vec<Vec<CausalContext>>,
     /// The last context that each node showed of each key.
@@ -84,7 +84,7 @@ pub(crate) struct Open {
 }
 
 impl Questions {
-    pub(super) fn new(ledger: Rc<RefCell<Ledger>>) -> Self {
+    pub(super) fn new(ledger: Rc<RefCell<InvariantChecker>>) -> Self {
         Self {
             ledger,
             contexts: (0..KEYS).map(|_| Vec::new()).collect(),

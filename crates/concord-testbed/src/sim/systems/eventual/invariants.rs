@@ -10,7 +10,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use consistency::eventual::EventualStore;
-use consistency::eventual::invariants::{Broken, Ledger, converged};
+use consistency::eventual::invariants::{InvariantChecker, InvariantViolation, converged};
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 
@@ -18,12 +18,12 @@ use crate::sim::disks::{STEPS_PER_CHECK, recovered};
 
 /// Updates the invariant checker, to which the clients add requests and responses.
 pub(crate) struct Invariants {
-    ledger: Rc<RefCell<Ledger>>,
+    ledger: Rc<RefCell<InvariantChecker>>,
     steps: u64,
 }
 
 impl Invariants {
-    pub(crate) const fn new(ledger: Rc<RefCell<Ledger>>) -> Self {
+    pub(crate) const fn new(ledger: Rc<RefCell<InvariantChecker>>) -> Self {
         Self { ledger, steps: 0 }
     }
 
@@ -39,7 +39,7 @@ impl Invariants {
     }
 }
 
-fn broken(broken: Broken) -> Violation {
+fn broken(broken: InvariantViolation) -> Violation {
     Violation::new(broken.rule(), broken.to_string())
 }
 

@@ -12,7 +12,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use consistency::{KvInput, KvOutput, OperationId, Value};
-use paxos_core::invariants::Ledger;
+use paxos_core::invariants::InvariantChecker;
 use paxos_core::{Config, Event, Paxos, Phase, Request};
 use simulator::{Cluster, Violation, WorkloadContext};
 use transport::{NodeId, RequestId, Time};
@@ -35,7 +35,7 @@ type Cx<'a> = WorkloadContext<'a, Paxos<u64>>;
 pub(crate) struct Proposals {
     pub(super) history: KvHistory,
     /// The values proposed, for the check of validity.
-    ledger: Rc<RefCell<Ledger<u64>>>,
+    ledger: Rc<RefCell<InvariantChecker<u64>>>,
     chaos_ns: u64,
     next_value: u64,
     /// The nodes that have learned the decision since their last restart.
@@ -52,7 +52,11 @@ pub(crate) struct Busy {
 }
 
 impl Proposals {
-    pub(super) fn new(case: &Case, chaos: Duration, ledger: Rc<RefCell<Ledger<u64>>>) -> Self {
+    pub(super) fn new(
+        case: &Case,
+        chaos: Duration,
+        ledger: Rc<RefCell<InvariantChecker<u64>>>,
+    ) -> Self {
         Self {
             history: KvHistory::new(case),
             ledger,

@@ -14,7 +14,9 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use paxos_core::Paxos;
-use paxos_core::invariants::{Broken, Ledger, decided_is_durable, nothing_forgotten};
+use paxos_core::invariants::{
+    InvariantChecker, InvariantViolation, decided_is_durable, nothing_forgotten,
+};
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 
@@ -23,12 +25,12 @@ use crate::sim::disks::recovered;
 /// Fills a ledger with the accepted and decided values, and checks the disks.
 pub(crate) struct Invariants {
     /// The clients add their proposals.
-    ledger: Rc<RefCell<Ledger<u64>>>,
+    ledger: Rc<RefCell<InvariantChecker<u64>>>,
     is_decided: bool,
 }
 
 impl Invariants {
-    pub(crate) const fn new(ledger: Rc<RefCell<Ledger<u64>>>) -> Self {
+    pub(crate) const fn new(ledger: Rc<RefCell<InvariantChecker<u64>>>) -> Self {
         Self { ledger, is_decided: false }
     }
 
@@ -43,7 +45,7 @@ impl Invariants {
     }
 }
 
-fn broken(broken: Broken) -> Violation {
+fn broken(broken: InvariantViolation) -> Violation {
     Violation::new(broken.rule(), broken.to_string())
 }
 
@@ -114,7 +116,7 @@ mod tests {
         let ledger = Rc::default();
         let invariants = Invariants::new(Rc::clone(&ledger));
         let early = invariants.ledger.borrow_mut().observe(&paxos);
-        assert_eq!(early, Err(Broken::Validity { node }));
+        assert_eq!(early, Err(InvariantViolation::Validity { node }));
         ledger.borrow_mut().propose(value);
         assert_eq!(invariants.ledger.borrow_mut().observe(&paxos), Ok(()));
     }

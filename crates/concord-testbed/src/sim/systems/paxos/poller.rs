@@ -8,7 +8,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use paxos_core::invariants::Ledger;
+use paxos_core::invariants::InvariantChecker;
 use paxos_core::{Config, Event, Paxos, Request};
 use simulator::{Cluster, Violation, Workload, WorkloadContext};
 use transport::{Ends, NodeId, RequestId};
@@ -28,7 +28,7 @@ type Cx<'a> = WorkloadContext<'a, Paxos<u64>>;
 pub(crate) struct Asked {
     clients: Clients<Proposals>,
     /// The first decision that any node knows.
-    ledger: Rc<RefCell<Ledger<u64>>>,
+    ledger: Rc<RefCell<InvariantChecker<u64>>>,
     answers: Answers,
     has_begun: bool,
     /// Whether a decision preceded the open question.
@@ -37,7 +37,10 @@ pub(crate) struct Asked {
 }
 
 impl Asked {
-    pub(super) fn new(clients: Clients<Proposals>, ledger: Rc<RefCell<Ledger<u64>>>) -> Self {
+    pub(super) fn new(
+        clients: Clients<Proposals>,
+        ledger: Rc<RefCell<InvariantChecker<u64>>>,
+    ) -> Self {
         Self {
             clients,
             ledger,

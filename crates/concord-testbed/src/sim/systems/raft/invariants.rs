@@ -11,7 +11,9 @@ use std::collections::BTreeMap;
 
 use kv::{Command, Kv};
 use raft_core::Position;
-use raft_core::invariants::{Broken, Ledger, last_batch_matches, log_matching};
+use raft_core::invariants::{
+    InvariantChecker, InvariantViolation, last_batch_matches, log_matching,
+};
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 
@@ -20,7 +22,7 @@ use crate::sim::situations::Situations;
 
 /// Feeds leaders and committed entries to the invariant checker, and compares disks and stores.
 pub(crate) struct Invariants {
-    ledger: Ledger<Command>,
+    ledger: InvariantChecker<Command>,
     /// Where each node's log ended when it was last compared.
     ends: BTreeMap<NodeId, Position>,
     /// How many snapshots each node has taken and loaded since its last restart.
@@ -32,7 +34,7 @@ pub(crate) struct Invariants {
 impl Invariants {
     pub(crate) fn new() -> Self {
         Self {
-            ledger: Ledger::new(),
+            ledger: InvariantChecker::new(),
             ends: BTreeMap::new(),
             snapshots: BTreeMap::new(),
             situations: Situations::default(),
@@ -87,7 +89,7 @@ impl Invariants {
     }
 }
 
-fn broken(broken: Broken) -> Violation {
+fn broken(broken: InvariantViolation) -> Violation {
     Violation::new(broken.rule(), broken.to_string())
 }
 

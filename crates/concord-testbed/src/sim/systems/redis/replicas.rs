@@ -10,7 +10,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use raft_core::invariants::{Broken, Ledger};
+use raft_core::invariants::{InvariantChecker, InvariantViolation};
 use raft_core::{Index, Log, Members, Position, Term};
 use redis_machine::{Command, Machine, Node};
 use simulator::{Cluster, Observer, Violation};
@@ -29,7 +29,7 @@ const CHANGES_PER_CHECK: u64 = 8;
 const STATES_MAX: usize = 8;
 
 pub(crate) struct Replicas {
-    ledger: Ledger<Command>,
+    ledger: InvariantChecker<Command>,
     model: Rc<RefCell<Model>>,
     past: Past,
     leases: Leases,
@@ -91,7 +91,7 @@ fn difference(state: &Machine, expected: &Machine) -> String {
     format!("it has `{}`, the model `{}`", only(&own, &right), only(&right, &own))
 }
 
-fn broken(broken: Broken) -> Violation {
+fn broken(broken: InvariantViolation) -> Violation {
     Violation::new(broken.rule(), broken.to_string())
 }
 
@@ -99,7 +99,7 @@ impl Replicas {
     pub(super) fn new(features: &Features, model: Rc<RefCell<Model>>) -> Self {
         let (past, leases, nodes) = Default::default();
         Self {
-            ledger: Ledger::new().any_snapshot_layout(),
+            ledger: InvariantChecker::new().any_snapshot_layout(),
             model,
             past,
             leases,

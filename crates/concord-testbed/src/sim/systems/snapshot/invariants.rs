@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use simulator::{Cluster, Observer, Violation};
-use snapshot::{Broken, JournalEntry, NodeCut, verify_channels};
+use snapshot::{InvariantViolation, JournalEntry, NodeCut, verify_channels};
 use transport::{NodeId, Time};
 
 use super::clients::Clients;
@@ -27,7 +27,11 @@ pub(crate) struct Invariants {
 
 impl Invariants {
     /// The rule that a cut's channels break, among the nodes that never crashed and lost nothing.
-    pub(super) fn channels(&self, cut: &Cut, lossy: &BTreeSet<NodeId>) -> Option<Broken> {
+    pub(super) fn channels(
+        &self,
+        cut: &Cut,
+        lossy: &BTreeSet<NodeId>,
+    ) -> Option<InvariantViolation> {
         let journals = self.journals.iter();
         let journals = journals.filter(|(node, _)| !lossy.contains(node));
         let places = journals.filter_map(|(&node, journal)| {

@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use consistency::strong::invariants::Ledger;
+use consistency::strong::invariants::InvariantChecker;
 use consistency::strong::{Config, Event, Refusal, Request, Standing, Store};
 use consistency::{KvInput, KvOutput, OperationId, Value};
 use simulator::{Cluster, Violation, WorkloadContext};
@@ -27,7 +27,7 @@ const KEYS: u64 = 4;
 pub(crate) struct Registers {
     pub(super) history: KvHistory,
     /// The disks are compared with it.
-    ledger: Rc<RefCell<Ledger>>,
+    ledger: Rc<RefCell<InvariantChecker>>,
     next_value: u64,
     /// How many values were as long as the store allows.
     pub(super) full_values: u64,
@@ -48,7 +48,7 @@ enum Call {
 }
 
 impl Registers {
-    pub(super) fn new(case: &Case, ledger: Rc<RefCell<Ledger>>) -> Self {
+    pub(super) fn new(case: &Case, ledger: Rc<RefCell<InvariantChecker>>) -> Self {
         Self {
             history: KvHistory::new(case),
             ledger,

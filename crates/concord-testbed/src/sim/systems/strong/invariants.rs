@@ -10,7 +10,9 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use consistency::strong::Store;
-use consistency::strong::invariants::{Broken, Ledger, one_value_per_timestamp};
+use consistency::strong::invariants::{
+    InvariantChecker, InvariantViolation, one_value_per_timestamp,
+};
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 
@@ -19,12 +21,12 @@ use crate::sim::disks::{STEPS_PER_CHECK, recovered};
 /// Fills a ledger with the states of the nodes, and compares the disks with the acknowledged writes.
 pub(crate) struct Invariants {
     /// The clients add the answers.
-    ledger: Rc<RefCell<Ledger>>,
+    ledger: Rc<RefCell<InvariantChecker>>,
     steps: u64,
 }
 
 impl Invariants {
-    pub(crate) const fn new(ledger: Rc<RefCell<Ledger>>) -> Self {
+    pub(crate) const fn new(ledger: Rc<RefCell<InvariantChecker>>) -> Self {
         Self { ledger, steps: 0 }
     }
 
@@ -41,7 +43,7 @@ impl Invariants {
     }
 }
 
-pub(super) fn broken(broken: Broken) -> Violation {
+pub(super) fn broken(broken: InvariantViolation) -> Violation {
     Violation::new(broken.rule(), broken.to_string())
 }
 
