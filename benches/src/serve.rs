@@ -1,7 +1,9 @@
-//! `concord serve` and `service::Node` beside etcd and Redis: the CPU time of the servers for an operation, and what clients see.
+//! Server benchmark: compares `concord serve` and `service::Node` with etcd and Redis, by the
+//! servers' CPU time per operation and by what clients observe.
 //!
-//! Real processes on this machine, on a real disk. Every put is durable before its answer: on a majority of three nodes,
-//! or on the one. The servers take turns, and all clients ask the leader.
+//! The servers are real processes on this machine, with a real disk. Every put is durable before
+//! its response: on a majority of three nodes, or on the single node. The servers are measured in
+//! turn, and all clients send to the leader.
 
 mod client;
 mod etcd;
@@ -50,7 +52,7 @@ pub struct Outcome {
 ///
 /// # Errors
 ///
-/// A server ended, or refused an operation.
+/// A server exited, or rejected an operation.
 pub fn measure(
     servers: &Servers,
     work: Work,

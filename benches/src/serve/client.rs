@@ -1,4 +1,4 @@
-//! A client of any of the servers.
+//! Benchmark client for any of the servers.
 
 use std::io;
 

@@ -1,4 +1,5 @@
-//! Two calls of etcd's gRPC interface, written by hand: a client with all of them takes longer to build than the rest.
+//! Minimal etcd gRPC client with two calls. A complete client would take longer to build than the
+//! rest of the benchmark.
 
 use std::io::{self, Error};
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! Servers as processes of this machine, on loopback and in a directory of their own.
+//! Server processes for the benchmark: local, on loopback, and in their own directory.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};

@@ -9,9 +9,12 @@
 //! | the cluster is quiescent, and every available node holds the request | give up: no response can ever arrive |
 //! | `horizon_ns` passes | give up |
 //!
+//! An operation is *repeatable* if it is safe to retry at a second node while the first may still
+//! execute it.
+//!
 //! A sticky client reaches only one node, and retries it after each rejection. A rejection never
-//! proves unavailability, because a process that reads the clock only on requests may accept the
-//! next one.
+//! proves unavailability, even in a quiescent cluster: a process may check its clock only when a
+//! request arrives, and so accept a later request.
 
 use alloc::string::ToString;
 use alloc::vec::Vec;

@@ -11,12 +11,12 @@
 //! | whole | all | |
 //! | split | those within one of two halves | Gilbert and Lynch 2002 |
 //! | one-way | all except those into one side, which can send but not receive | |
-//! | bridge | those within two halves, and all of one node in the middle | Jepsen |
-//! | star | those of one node: *quorum loss* | Omni-Paxos 2023 |
-//! | constrained election | those of one node, but one other node has none | Omni-Paxos 2023 |
-//! | lagging star | the same, after the one node was cut off | |
-//! | chain | those between neighbours: *chained* | Omni-Paxos 2023 |
-//! | ring | each node's with its nearest on a circle, a majority: *ring of majorities* | Jepsen |
+//! | bridge | those within each of two halves, and all links of one middle node | Jepsen |
+//! | star | only the links of one node, the centre (*quorum loss*) | Omni-Paxos 2023 |
+//! | constrained election | as in a star, but one node is also cut off from the centre | Omni-Paxos 2023 |
+//! | lagging star | as in a constrained election; the centre was isolated earlier, so its log is behind | |
+//! | chain | those between neighbours in a line (*chained*) | Omni-Paxos 2023 |
+//! | ring | those from each node to enough neighbours on a circle to form a majority (*ring of majorities*) | Jepsen |
 
 use alloc::string::{String, ToString};
 use alloc::vec;

@@ -1,6 +1,6 @@
-//! Sides: the sets of nodes on one side of a partition.
+//! Sides of a partition: sets of mutually reachable nodes.
 //!
-//! Invariant: a side is a set of at most [`NODES_MAX`] nodes, kept as one word.
+//! Invariant: a side has at most [`NODES_MAX`] nodes, and is stored as a bit set in one word.
 
 use core::fmt;
 

@@ -6,8 +6,9 @@
 //! specified by its program." Real time does not count: a read may be stale, as long as its process never returns to an
 //! older state.
 //!
-//! **Not local** (Herlihy and Wing 1990, section 3.3): two objects may each be sequentially consistent, and their
-//! combination not. So the history is never split by key, and the search works on the states of all objects at once.
+//! Sequential consistency is **not compositional** (not *local*, in Herlihy and Wing 1990, section
+//! 3.3): two objects may each be sequentially consistent although their combination is not. So the
+//! history is never split by key, and the search works on the states of all objects at once.
 
 mod budget;
 mod forced;

@@ -1,9 +1,9 @@
 //! The local state of a node: its process, clock, disk and durability barrier.
 //!
-//! 1. A step includes its immediate consequences: the acknowledgement of a fast disk, and the
-//!    wake-up for a deadline that has already passed.
-//! 2. Each node has its own clock. A timeout advances it to the deadline, and a pause to just
-//!    before it. Nodes therefore time out in every order.
+//! 1. A step includes its immediate consequences: the disk's acknowledgement, unless the disk is
+//!    modelled as slow, and the wake-up for a deadline that has already passed.
+//! 2. Each node has its own clock. A timeout advances the clock to the node's deadline, and a pause
+//!    advances it to just before the deadline. Nodes therefore time out in every order.
 //! 3. A crash and its recovery are one transition. A long outage is modelled by delayed or lost
 //!    messages.
 

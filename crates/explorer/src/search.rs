@@ -4,8 +4,8 @@
 //! 2. The order is deterministic: two searches of one model give the same result.
 //! 3. The search ends at a violation, at the state limit, or on the caller's request. Only a
 //!    complete search shows that a property holds.
-//! 4. If a property inspects the in-flight messages, the search restarts without the message
-//!    reductions.
+//! 4. If a property inspects the in-flight messages, the search restarts without the state-space
+//!    reductions for ignored and lost messages (see `moves.rs`).
 
 use crate::explored::{Counts, Ended, Explored, Untried, Violation};
 use crate::livelock::find_livelock;
@@ -30,7 +30,8 @@ struct Failure {
 }
 
 impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
-    /// Returns `None` if the search must restart without the message reductions.
+    /// Returns `None` if the search must restart without the reductions for ignored and lost
+    /// messages.
     pub(crate) fn run(mut self, clients: C) -> Result<Option<Explored<P>>, ExploreError> {
         let (mut seen, mut counts) = (Visited::new(), Counts::default());
         let (mut ended, mut broken) = (Ended::Complete, None);

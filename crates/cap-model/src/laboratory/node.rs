@@ -1,4 +1,5 @@
-//! One node of the test harness: its process, its durable token and its held effects.
+//! A node of the test harness: its process, its last durable log sequence number, and the effects
+//! that wait for durability.
 
 use alloc::vec::Vec;
 use core::fmt::Debug;

@@ -1,7 +1,8 @@
 //! Per-node random streams, derived from the seed and the node ID.
 //!
 //! The generator is SplitMix64 (Steele, Lea and Flood 2014), tested against its published output. A
-//! draw in `0..n` is the high word of a product, with a bias below n / 2^64.
+//! draw in `0..n` is the upper 64 bits of the product of `n` and a random 64-bit integer. Its bias
+//! is below n / 2^64.
 
 use transport::{Choose, NodeId};
 

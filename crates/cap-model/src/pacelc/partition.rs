@@ -1,4 +1,5 @@
-//! The partition half of PACELC: availability on every split, and blame for violations.
+//! The partition half of PACELC: measures availability on every two-sided split, and attributes
+//! each linearizability violation to an operation.
 //!
 //! [`pacelc`](crate::pacelc) defines the method.
 

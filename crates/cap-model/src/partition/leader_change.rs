@@ -8,22 +8,27 @@
 //! | part | duration |
 //! |---|---|
 //! | *detection* | each of the `k` nodes that can be elected waits, from the last heartbeat that it received, for a time drawn uniformly from the range `[a, b)` of the election timeout. The age of the last heartbeat is uniform over the interval `h` |
-//! | *stepping down* | if the nodes that can be elected hear the old leader, it must first detect that it has no quorum: every `a` it checks the responses of the last `a`. The ages of its last answer and of its last heartbeat are each uniform over `h` |
+//! | *stepping down* | if the nodes that can be elected still hear the old leader, that leader must first detect that it has no quorum. It checks with period `a`, counting the responses since its previous check. The ages of the last response that it received and of its last heartbeat are each uniform over `h` |
 //! | *election* | the first node whose timeout expires runs pre-vote, vote and the replication of its first entry: three round trips |
-//! | *split votes* | a node whose timeout expires within `d` of the first campaigns in the same term. The others vote for the first. If that loses more votes than it can spare, no node wins, and all draw new timeouts three delays after the first timeout |
+//! | *split votes* | any node that times out within `d` of the first candidate becomes a candidate in the same term. The other nodes vote for the first candidate. If that leaves it without a quorum, no node wins, and all draw new timeouts `3 d` after the first timeout |
 //! | *lease* | the new leader waits for the end of the lease that the old one may have from its last received heartbeat |
 //!
-//! So the time is `-A + max(6 d + Σ (wait + 3 d), lease + 2 d)`, and with stepping down
-//! `a (1 + U) - A' + d` more, where `A`, `A'` are uniform over `h` and `U` over 0 to 1.
+//! So the failover time is `-A + max(6 d + Σ (wait + 3 d), lease + 2 d)`, where the sum is over the
+//! election rounds. Stepping down adds `a (1 + U) - A' + d`. The ages `A` and `A'` are uniform over
+//! `h`, and `U` is uniform over 0 to 1.
 //!
 //! # Numerical method
 //!
-//! The joint density of the first of `k` waits and its victory has an integral in closed form: with
-//! `x` the share of the range, `k Σ C(k-1, j) δ^j (1-x-δ)^(k-1-j)` over `j` up to the votes to
-//! spare, for `x` below `1-δ`, `δ = d / (b - a)`. Shares are divided into cells. The mass of each
-//! cell is put at its lower edge and at its upper edge, which bounds the distribution from both
-//! sides. Lost rounds are added by convolution; the average over the uniform times is exact. Rounds
-//! beyond the last computed one count as "not yet over".
+//! Let `x` be the shortest of the `k` waits, as a fraction of the timeout range, and let
+//! `δ = d / (b - a)`. For `x` below `1-δ`, the density of the event that the first node times out
+//! at `x` and wins is `k Σ C(k-1, j) δ^j (1-x-δ)^(k-1-j)`. The sum is over the number `j` of rival
+//! candidates, up to the number of votes that the winner can spare. This density has an integral in
+//! closed form.
+//!
+//! The range of `x` is divided into cells. Putting the mass of each cell at its lower edge, and
+//! then at its upper edge, bounds the distribution from both sides. Rounds without a winner are
+//! added by convolution; the average over the uniform times is exact. Rounds beyond the last
+//! computed one count as "not yet over".
 
 use alloc::vec;
 use alloc::vec::Vec;

@@ -4,9 +4,9 @@
 //! only removes constraints ([`keep_only`]). So a violation in the remainder is a violation of the
 //! whole history, and after one pass every remaining transaction is needed.
 //!
-//! The remaining transactions often violate a weaker level too. The weakest one provides the name
-//! and the explanation, because its edges are valid for every stronger level. So an anomaly has the
-//! same name whichever level was requested.
+//! The remaining transactions often violate weaker levels too. The anomaly is named and explained
+//! at the weakest violated level, because that level's dependency edges are valid for every
+//! stronger one. So an anomaly has the same name whichever level was requested.
 
 use alloc::{boxed::Box, vec::Vec};
 

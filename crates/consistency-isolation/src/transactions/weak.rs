@@ -10,23 +10,27 @@
 //! - read atomic: `t3` reads from `t2`, or `t2` is an earlier transaction of the same session;
 //! - causal: `t2` is in the causal past of `t3`, the transitive closure of session order and reads-from.
 //!
-//! Read committed (Adya 1999: PL-2) has no axiom: it needs only the commit order. Parallel snapshot
-//! isolation is in [`parallel`].
+//! Read committed (Adya 1999: PL-2) has no axiom: it only requires that a commit order exists.
+//! Parallel snapshot isolation is in [`parallel`].
 //!
-//! The edges of the graph are session order, reads-from, the order of versions that lists show, and the edges that the
-//! axiom forces. The commit order exists exactly when this graph has no cycle. No premise of the axiom mentions the
-//! commit order, so any topological order is a witness. (From prefix consistency on this no longer holds, and the
-//! problem is NP-complete.)
+//! The checker builds a graph of the transactions. Its edges are session order, reads-from, the
+//! version order that reads of lists reveal, and the edges that the axiom forces. A commit order
+//! exists exactly when this graph has no cycle. No premise of the axiom mentions the commit order,
+//! so any topological order is a witness. For prefix consistency and stronger levels the premise
+//! does mention it, and the problem is NP-complete.
 //!
-//! Rules common to all levels of transactions:
+//! These rules apply to all isolation levels:
 //!
-//! - A committed transaction counts. An indeterminate one counts when its writes were read. It then follows the earlier
-//!   committed ones of its session, and precedes none of that session. An aborted one never counts.
-//! - Each value is written to a key once (by transactions that did not abort). Otherwise the question is not checkable,
-//!   because a read would not identify its writer. The initial state is a transaction before all others that wrote
-//!   every key: "never written", or the empty list.
-//! - The read of a list is a read of its last element that the reader did not append itself. Its elements are the
-//!   versions in their order. An append that is not in the list follows it.
+//! - Committed transactions are included in the check, and aborted ones never are. An indeterminate
+//!   transaction (one with an unknown outcome) is included if its writes were read. It then follows
+//!   the earlier committed transactions of its session, but session order puts nothing after it.
+//! - Transactions that did not abort must write each value to a key at most once. Otherwise the
+//!   history is not checkable, because a read would not identify its writer.
+//! - The initial state is an implicit first transaction that wrote every key, with the value "never
+//!   written" or the empty list.
+//! - A read of a list counts as a read of the last element that the reader did not append itself.
+//!   The elements of the list give the order of the key's versions. An append that is missing from
+//!   the list is ordered after them.
 
 mod arcs;
 mod causal;

@@ -1,21 +1,24 @@
-//! Log-linear checkers (*fast checks*) for objects of a known shape whose inserted values are
-//! distinct: O(n log n) time, O(n) memory, no search. The register algorithm is from Gibbons and
-//! Korach 1997. Deciding one value after another is from Lee and Mathur 2025, "Efficient
-//! decrease-and-conquer linearizability monitoring". The header of each submodule proves its
-//! algorithm.
+//! Log-linear checkers (*fast checks*) for specific data types whose inserted values are distinct.
+//! They take O(n log n) time and O(n) memory, and do not search. The register algorithm is from
+//! Gibbons and Korach 1997. The technique of deciding one value at a time is from Lee and Mathur
+//! 2025, "Efficient decrease-and-conquer linearizability monitoring". The header of each submodule
+//! proves its algorithm.
 //!
-//! All of them reason about linearization *points*. A history is linearizable exactly when every
-//! operation can be given a point between its call and its return, with an order among equal
-//! points, such that the object allows the outputs. Points are ranks of events; each proof shows
-//! that ranks suffice.
+//! All the proofs use linearization *points*. A history is linearizable exactly when every
+//! operation can be given a point between its call and its return, such that the resulting order
+//! explains the outputs. Operations may share a point, and are then ordered among themselves.
+//! Points are *ranks*: the positions of the calls and returns in the history. Each proof shows that
+//! no point between two ranks is needed.
 //!
-//! A failed operation is omitted. An indeterminate insert is included, without a return, if another
-//! operation observed its value. Otherwise it is omitted, which is safe because no operation needs
-//! the value. An indeterminate take falls back to the general search.
+//! An *insert* adds a value to the object, and a *take* removes and returns one. A failed operation
+//! is omitted. An indeterminate insert (one with an unknown outcome) is included, without a return,
+//! if another operation observed its value. Otherwise it is omitted, which is safe because no
+//! operation needs the value. A history with an indeterminate take is left to the general search.
 //!
-//! A violation is found as a small set of operations, which the general search then confirms. If
-//! the search disagrees, it decides the whole history itself. So two independent algorithms support
-//! each violation. A linearizable history yields an order that `replay` can verify.
+//! A checker reports a violation as a small set of operations, which the general search then
+//! confirms. If the search disagrees, it decides the whole history itself. So two independent
+//! algorithms support each violation. A linearizable history yields an order that `replay` can
+//! verify.
 
 mod cancellation;
 mod columns;

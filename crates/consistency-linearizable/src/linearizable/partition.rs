@@ -5,7 +5,7 @@ use alloc::{collections::BTreeSet, vec::Vec};
 use crate::order::Arrange;
 use crate::{Completion, Model, Operation, OperationId, Role, Shape, intern::Interner};
 
-/// An operation that returned ok. It needs a place between call and return.
+/// An operation that returned successfully. It must be linearized between its call and its return.
 #[derive(Debug)]
 pub(super) struct Required<'a, M: Model> {
     pub(super) id: OperationId,

@@ -1,18 +1,24 @@
 //! Backtracking search for a linearization: Wing and Gong 1993, with Lowe's memoization (2017).
 //!
-//! *Required* operations returned ok; *optional* ones are indeterminate. An operation may be next
-//! if no unplaced required operation returned before its call. The search places such operations
-//! depth first, on an explicit stack. Each pruning rule below preserves completeness: if a
-//! linearization exists from a pruned configuration, one also exists from a configuration that is
-//! explored and has no more operations left to place.
+//! *Required* operations returned successfully; *optional* ones are indeterminate (their outcome is
+//! unknown). The search *places* operations, that is, appends them to the linearization. It is
+//! depth-first, with an explicit stack. An operation can be placed next if no unplaced required
+//! operation returned before its call.
 //!
-//! 1. *Pure first*: a pure required operation that may be next and fits the state is placed at once. Any linearization
-//!    that places it later can place it here, because it changes nothing.
-//! 2. *Classes*: optional operations with equal inputs are taken in the order of their calls ([`super::partition`]).
-//! 3. *No effect*: an optional operation that does not change the state is left out.
-//! 4. *No unused update*: when an operation leads to the same state with and without the optional one just before it,
-//!    the optional one is left out.
-//! 5. *Memoization*: a configuration that a visited one covers is pruned ([`super::memo`]).
+//! Each pruning rule below preserves completeness: if a pruned configuration leads to a
+//! linearization, so does an explored configuration that has at most as many operations left to
+//! place.
+//!
+//! 1. *Pure first*: a pure (read-only) required operation is placed immediately if it can be next
+//!    and the current state explains its output. Any linearization that places it later can place
+//!    it here, because it changes nothing.
+//! 2. *Classes*: optional operations with equal inputs are placed in the order of their calls
+//!    ([`super::partition`]).
+//! 3. *No effect*: an optional operation that does not change the state is omitted.
+//! 4. *No unused update*: an optional operation is omitted if the next operation leads to the same
+//!    state with and without it.
+//! 5. *Memoization*: a configuration is pruned if a visited one allows all its continuations
+//!    ([`super::memo`]).
 //! 6. *Lookahead*: if every update that can precede a read only extends the state, and the state is
 //!    not a prefix of the result of that read, the configuration is pruned ([`super::lookahead`]).
 //!

@@ -1,15 +1,20 @@
-//! Shrinking of a linearizability violation to a 1-minimal core.
+//! Shrinking of a linearizability violation to a 1-minimal core: a set of operations that is no
+//! longer a violation if any one result is forgotten.
 //!
 //! Each step only removes constraints, so a violation in the remainder is a violation of the whole
 //! history:
-//! 1. *Cut*: the search never tried operations called after its horizon ([`Stuck`]), so they are left out at no cost.
-//! 2. *One part*: if a state consists of several objects ([`Model::part`]), one that is violated alone is enough
-//!    (Herlihy and Wing 1990, theorem 1). Updates of the other objects do not matter to it.
-//! 3. *Grow*: a large history is replaced by a small core that [`super::grow`] builds up.
-//! 4. *Forget* single operations: a pure one is dropped, an update becomes indeterminate.
 //!
-//! Forgetting more never turns a history that holds into a violated one. So one pass over the operations gives a
-//! 1-minimal core.
+//! 1. *Cut*: the search never tried the operations called after the furthest point that it reached
+//!    ([`Stuck`]), so they are omitted without another search.
+//! 2. *One part*: if a state consists of several objects ([`Model::part`]), a violation on one of
+//!    them suffices (Herlihy and Wing 1990, theorem 1). Updates of the other objects do not affect
+//!    it.
+//! 3. *Grow*: a large history is replaced by a small core that [`super::grow`] builds up.
+//! 4. *Forget* the results of single operations: a pure (read-only) operation is dropped, and an
+//!    update becomes indeterminate.
+//!
+//! Forgetting more results never turns a linearizable history into a violation. So one pass over
+//! the operations gives a 1-minimal core.
 
 use alloc::vec::Vec;
 

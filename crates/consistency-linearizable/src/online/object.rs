@@ -1,24 +1,30 @@
 //! Online check of one object: just-in-time linearization (Lowe 2017, section 5).
 //!
-//! The checker keeps a set of configurations ([`Configuration`]) that covers every possible effect of the operations so
-//! far. The object changes its state only when necessary: at the return of an operation, each configuration is extended
-//! by open operations until the returning one has taken effect. A configuration without such an extension is dropped.
-//! When none is left, the events so far have no linearization.
+//! The checker keeps a set of configurations ([`Configuration`]) that covers every possible effect
+//! of the operations so far. An operation is *pending* between its call and its return. Operations
+//! are linearized as late as possible: when one returns, each configuration is extended by
+//! linearizing pending operations until the returning one has taken effect. A configuration that
+//! has no such extension is dropped. When none is left, the events so far have no linearization.
 //!
-//! The outputs of open operations are unknown. So an open operation that takes effect records the state before it, and
-//! its output is checked at its return. Three rules keep the number of configurations small. Each leaves out only
-//! configurations that a kept one covers:
+//! The output of a pending operation is not yet known. So when one is linearized, the state before
+//! it is recorded, and its output is checked against that state at its return.
 //!
-//! 1. *No effect*: an operation needs no place of its own if its output fits a state that it leaves unchanged, and the
-//!    object was in that state since the call. For this rule, configurations record how long they were in each state.
-//!    So an open read is never placed, and neither is an update that would change nothing.
-//! 2. *Overwritten*: a blind write leads to the same state from every state, with an output that gives no information.
-//!    It may be placed just before any other blind write placed since its call, and then no operation needs to see it.
-//!    So blind writes are never placed directly one after the other, and a configuration records the last event at
-//!    which one was placed. A read that was open at that event may have seen such a write. Then the write is marked as
-//!    done.
-//! 3. *Indeterminate*: an indeterminate operation stays open, and is placed when another operation needs it. Of those
-//!    with equal inputs, the one called last is placed. Once all configurations have used it, it is forgotten.
+//! Three rules keep the number of configurations small. Each omits a configuration only if one that
+//! is kept allows all the same continuations.
+//!
+//! 1. *No effect*: an operation need not be linearized explicitly if, at some time since its call,
+//!    the object was in a state that explains its output and that it leaves unchanged. For this
+//!    rule, configurations record how long they were in each state. So a pending read is never
+//!    linearized explicitly, and neither is an update that would change nothing.
+//! 2. *Overwritten*: a *blind write* produces the same state from every state, and its output gives
+//!    no information. It can be linearized just before any other blind write that was linearized
+//!    since its call, and then no operation needs to observe it. So the checker never linearizes
+//!    two blind writes consecutively. Instead, a configuration records the last event at which it
+//!    linearized one. A read that was pending at that event may have observed an overwritten write,
+//!    which is then marked as done.
+//! 3. *Indeterminate*: an operation with an unknown outcome stays pending, and is linearized when
+//!    another operation needs its effect. Among those with equal inputs, the one called last is
+//!    chosen. It is forgotten once all configurations have linearized it.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
@@ -183,7 +189,7 @@ impl<M: Model> Object<M> {
         Ok(!self.configurations.is_empty())
     }
 
-    /// Whether the output fits the state in which the operation took effect earlier.
+    /// Whether the state in which the operation took effect earlier explains the output.
     fn confirms(
         &self,
         model: &M,

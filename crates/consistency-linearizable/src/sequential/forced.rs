@@ -1,11 +1,14 @@
 //! Preprocessing: derives the write order that the reads force, before any search.
 //!
-//! Beside the nodes of the graph, each version has a vertex for its *end*, which follows the write and its readers. One rule
-//! derives edges: if a write precedes the end of another version of its key, it is the older one, so its own end precedes that
-//! other write. A round sorts the vertices topologically and applies the rule. A cycle shows that no order exists.
+//! The graph has a vertex for each operation. Each version (written value) also gets an *end*
+//! vertex, which follows the write and all its readers. One rule derives new edges. Let `v` and `w`
+//! be writes of one key. If `v` precedes the end of `w`, then `v` is the older version, so the end
+//! of `v` precedes `w`. Each round sorts the vertices topologically and applies the rule. A cycle
+//! shows that no order exists.
 //!
-//! A round knows for each vertex which vertices of a *window*, those sorted just before it, precede it. So it takes
-//! O(n log n) time and O(n) memory for any number of processes. It may miss an edge, which the search then learns.
+//! A round computes reachability only within a *window*: for each vertex, among the vertices just
+//! before it in the topological order. So it takes O(n log n) time and O(n) memory for any number
+//! of processes. It may miss an edge, which the search then learns.
 
 use alloc::{
     collections::{BTreeSet, BinaryHeap, VecDeque},

@@ -35,7 +35,7 @@ pub(super) struct Access {
     pub(super) end: u64,
 }
 
-/// An access that needs a place in the order.
+/// An access that must appear in the order.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Node {
     pub(super) access: u32,

@@ -6,7 +6,7 @@ use crate::indexed::{IndexedMap, IndexedSet};
 use crate::order::Arrange;
 use crate::{Completion, Model, NotCheckable, Operation, OperationId, ProcessId, intern::Interner};
 
-/// An operation that returned ok. It needs a place after the earlier ones of its process.
+/// An operation that returned successfully. It must follow the earlier ones of its process.
 #[derive(Debug)]
 pub(super) struct Required<'a, M: Model> {
     pub(super) id: OperationId,

@@ -1,23 +1,27 @@
 //! Conflict-driven search, as in a SAT solver, for a total order of reads and writes with a known
 //! reads-from relation.
 //!
-//! The state is a prefix of the order. A node that is not placed may *wait*:
+//! The search state is a prefix of the order. A *node* is an operation in the reads-from graph, and
+//! it is *placed* once it is in the prefix. An unplaced node may have to *wait* for another:
 //!
-//! | wait | until this is placed | because these are placed |
+//! | kind of wait | node that must be placed first | placed nodes that cause the wait |
 //! |---|---|---|
-//! | process | the first unplaced node of its process | |
-//! | source | the write that it read | |
-//! | real time, if the plan assumes it | an operation that returned before this write was called | |
+//! | process | the first unplaced node of its process | none |
+//! | source | the write that it read | none |
+//! | real time, if the search assumes real-time order | an operation that returned before this write was called | none |
 //! | reader | another reader of the value that it would overwrite | the write of that value |
-//! | nogood | any one of the nogood's `unplaced` | the nogood's other `placed` |
+//! | nogood | any node in the nogood's `unplaced` set | the other nodes in the nogood's `placed` set |
 //!
-//! A *nogood* says that no valid order has a prefix with all nodes of `placed` and none of `unplaced`. With one node on each
-//! side it is a forced edge. The search begins with those of [`super::forced`].
+//! A *nogood* is a learned constraint: no valid order has a prefix that contains all nodes of
+//! `placed` and none of `unplaced`. A nogood with one node in each set is an ordering edge. The
+//! search begins with the edges that [`super::forced`] derives.
 //!
-//! The search takes the nodes in the order that those edges suggest. It follows the waits of a node to one that does not wait, and
-//! places that. If the waits lead to a *deadlock*, a set of nodes that wait only for each other, none of these can be the
-//! first of them while the third column is placed. That is a new nogood. The search learns it and undoes the prefix up to the
-//! last node of the third column. If that column is empty, no order exists.
+//! The search visits the nodes in the order that those edges suggest. From each node it follows the
+//! waits until it reaches a node that does not wait, and places that node. The waits may instead
+//! lead to a *deadlock*: a set of nodes that wait only for each other. None of them can be placed
+//! first as long as the causes of their waits (the third column) are placed. This is a new nogood.
+//! The search learns it, and backtracks to undo the most recently placed cause. If the waits have
+//! no causes, no valid order exists.
 //!
 //! Invariants:
 //! - every placed read follows its write with no other write of the key between;

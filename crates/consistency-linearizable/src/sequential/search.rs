@@ -1,26 +1,33 @@
-//! General search for a sequentially consistent order: depth first over the frontiers of the
-//! processes.
+//! General search for a sequentially consistent order: depth-first search over the interleavings of
+//! the processes.
 //!
-//! A configuration is the number of required operations that each process has placed (the
-//! frontier), the state of every object, and the number of indeterminate updates taken in each
-//! class. Each pruning rule below preserves completeness: if a witness exists from a pruned
-//! configuration, one also exists from a configuration that is explored and has no more operations
-//! left to place.
+//! The search *places* operations, that is, appends them to the order. An operation that returned
+//! successfully is *required*: it must be placed. An *indeterminate* update has an unknown outcome,
+//! and may be placed or omitted. Indeterminate updates with equal inputs form a *class*.
 //!
-//! 1. *Pure first*: the next operation of a process that is pure and fits the state is placed at once.
-//! 2. *Alone*: when one process has all remaining operations on an object, and no indeterminate update may touch it,
-//!    its next operation there commutes with every operation of other processes. It is placed at once, or the
+//! A configuration consists of the number of required operations placed for each process (the
+//! *frontier*), the state of every object, and the number of updates placed from each class. Each
+//! pruning rule below preserves completeness: if a pruned configuration leads to a witness, so does
+//! an explored configuration that has at most as many operations left to place.
+//!
+//! 1. *Pure first*: if the next operation of a process is pure (read-only) and the current state
+//!    explains its output, it is placed immediately.
+//! 2. *Alone*: suppose that all remaining operations on an object belong to one process, and that
+//!    no indeterminate update can affect the object. Then that process's next operation on it
+//!    commutes with every operation of other processes. It is placed immediately, or the
 //!    configuration fails.
-//! 3. *Classes*: indeterminate updates with equal inputs are counted ([`super::problem`]).
-//! 4. *No effect*: an indeterminate update that does not change its object is left out.
-//! 5. *No unused update*: an indeterminate update is directly followed by an operation on the same object that leads to
-//!    another state than without the update. (In any witness, each such update can move to just before the next
-//!    operation on its object, or be dropped: it is possible later too, and no operation in between reads the object.)
-//! 6. *Memoization*: a configuration that was visited before, or is covered by one that took fewer
-//!    indeterminate updates, is pruned.
+//! 3. *Classes*: the updates of a class are interchangeable, so they are only counted
+//!    ([`super::problem`]).
+//! 4. *No effect*: an indeterminate update that does not change its object is omitted.
+//! 5. *No unused update*: an indeterminate update must be directly followed by an operation on the
+//!    same object, and the resulting state must differ from the one without the update. In any
+//!    witness, such an update can be dropped, or moved to just before the next operation on its
+//!    object: it remains possible later, and no operation in between reads the object.
+//! 6. *Memoization*: a configuration is pruned if it was visited before, or if it is subsumed by
+//!    one that placed fewer indeterminate updates.
 //!
-//! The processes are tried in the order of the calls of their next operations, so a linearizable history leads to a
-//! witness with little backtracking.
+//! Processes are tried in the order in which their next operations were called, so a linearizable
+//! history leads to a witness with little backtracking.
 
 use alloc::{collections::VecDeque, vec::Vec};
 

@@ -5,17 +5,20 @@
 //! readers. The vector *clock* of a node gives, for each chain, the number of its nodes that
 //! precede the node. These nodes are always a prefix of the chain.
 //!
-//! A clock for each node would take nodes times chains (gigabytes for a million operations of a thousand sessions). So:
-//! - the walk keeps only the present clock of each chain, and a *snapshot* of it with each node that another chain has
-//!   yet to read. The last reader drops the snapshot. In the order of calls there is about one snapshot for each key;
-//! - a chain's own component is not in its clock (it is the node's place), so the writes of one session share one
-//!   snapshot until the session reads again;
-//! - clocks consist of pages of 64 components that are shared until written. Joining skips shared pages.
+//! Storing a clock for each node would take O(nodes × chains) memory: gigabytes for a million
+//! operations in a thousand sessions. The traversal (the *walk*) avoids this in three ways:
 //!
-//! Time is O(nodes × chains / 64) pages at worst, with a few instructions for each component. A read whose write the
-//! session already knew costs nothing.
+//! - It keeps only the current clock of each chain. A node keeps a *snapshot* of that clock only
+//!   until its last reader in another chain has been visited. If nodes are visited in the order of
+//!   their calls, about one snapshot per key exists at a time.
+//! - A clock omits the component of its own chain, which is the node's position in that chain. So
+//!   the writes of one session share a snapshot until the session reads again.
+//! - Clocks consist of copy-on-write pages of 64 components. A join skips shared pages.
 //!
-//! A node may have any number of sources, so checks of transactions can use the walk too.
+//! At worst, the walk processes O(nodes × chains / 64) pages, with a few instructions for each
+//! component. A read costs nothing if its write is already in the session's causal past.
+//!
+//! A node may have any number of incoming edges, so the transaction checkers can use the walk too.
 
 use alloc::{collections::BinaryHeap, rc::Rc, vec, vec::Vec};
 use core::{cell::Cell, cmp::Reverse, ops::ControlFlow};

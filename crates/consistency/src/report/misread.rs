@@ -225,7 +225,8 @@ struct Step {
 }
 
 impl Step {
-    /// `None` for an operation that is neither a read nor a write; inside, for one that shows and changes nothing.
+    /// `None` for an operation that is neither a read nor a write, and `Some(None)` for one that
+    /// shows and changes nothing.
     fn of<M: Notation>(view: &View<'_, M>, id: usize) -> Option<Option<Self>> {
         let operation = view.history.operation(id)?;
         let (function, _, argument) = view.model.write_call(&operation.input);

@@ -1,25 +1,32 @@
-//! Zones: they divide the history of a key into independent pieces, and decide each piece for k = 1
-//! and k = 2.
+//! Zones: they divide the history of a key into independent pieces, and decide k-atomicity of each
+//! piece for k = 1 and k = 2.
 //!
-//! The zone of a cluster lies between `first_end` and `last_call`. It is *forward* when `first_end` is the smaller one,
-//! else *backward*. Two clusters *conflict* when each has an operation that returned before the last one of the other
-//! was called. Then neither can be wholly before the other.
+//! A *cluster* is a write and the reads of its value. Its *zone* is the interval between its first
+//! return (`first_end`) and its last call (`last_call`). The zone is *forward* if `first_end` is
+//! the earlier of the two, and *backward* otherwise. Two clusters *conflict* when each has an
+//! operation that returned before the last call of the other. Then neither can be wholly before the
+//! other.
 //!
-//! **Pieces** (the chunks of Golab, Hurwitz and Li 2013, section 4). Forward zones that overlap in a chain form one
-//! piece, whose interval is their union. A backward zone strictly inside that interval belongs to the piece. Any other
-//! backward zone is a piece of its own. Sort the pieces by the left ends of their intervals (of equal ones a lone
-//! backward zone first). Then no operation of a later piece returns before one of an earlier piece is called. So an
-//! order of the whole history may be sorted piece by piece, which moves no read further from its write. The staleness
-//! of a key is that of its worst piece.
+//! **Pieces** (the chunks of Golab, Hurwitz and Li 2013, section 4). Forward zones that overlap in
+//! a chain form one piece, whose interval is their union. A backward zone strictly inside that
+//! interval belongs to the piece. Any other backward zone is a piece of its own. Sort the pieces by
+//! the left ends of their intervals; in a tie, a lone backward zone comes first. Then no operation
+//! of a later piece returns before one of an earlier piece is called. So any order of the whole
+//! history can be regrouped by piece, which moves no read further from its write. The staleness of
+//! a key is that of its worst piece.
 //!
-//! **k = 1.** A piece of several clusters contains two in conflict, and conflicting clusters have k >= 2.
+//! **k = 1.** A piece with several clusters contains two that conflict, and conflicting clusters
+//! have k >= 2.
 //!
-//! **k = 2.** Conflicting clusters are adjacent in the order. The forward zones of a piece overlap in a chain, so they
-//! form one unbroken row x1..xm, in which only neighbours overlap. For m >= 3 time determines its direction. Sorting by
-//! `first_end` gives that row, except that x1 and x2 may be swapped. For m = 2 the swap is the other direction. A
-//! backward cluster b of the piece cannot break the row. If b is before the row, it is adjacent to x1, because some
-//! forward zone's first end precedes the call of b. If it is after the row, it is adjacent to xm for the corresponding
-//! reason. So there are at most two backward clusters, and at most four orders to try.
+//! **k = 2.** Conflicting clusters must be adjacent in the order. The forward zones of a piece
+//! overlap in a chain, so they form one contiguous sequence x1..xm, in which only neighbours
+//! overlap. For m >= 3, real time determines its direction. Sorting by `first_end` gives that
+//! sequence, except that x1 and x2 may be swapped. For m = 2, the swap reverses the direction.
+//!
+//! A backward cluster b of the piece cannot interrupt the sequence. If b comes before it, b is
+//! adjacent to x1, because the first return of some forward zone precedes the call of b. If b comes
+//! after it, b is adjacent to xm, by symmetry. So there are at most two backward clusters, and at
+//! most four orders to try.
 
 use alloc::{vec, vec::Vec};
 

@@ -1,9 +1,8 @@
 //! Checker for Jepsen's `causal-reverse` workload (`tests/causal_reverse.clj`).
 //!
-//! A violation is a read that contains a write, but lacks another write that returned before the
-//! first was called. Strict serializability forbids this. Each value is written once; a history
-//! with keys has a set of values for each key. No read has to contain a write that failed or timed
-//! out.
+//! Suppose that write A returned before write B was called. A read that observes B but not A is a
+//! violation, because strict serializability forbids it. Each value is written once; a history with
+//! keys has a set of values for each key. No read has to observe a write that failed or timed out.
 
 use alloc::{format, vec::Vec};
 

@@ -1,4 +1,5 @@
-//! Every request ends exactly once: committed, lost, unknown, readable or rejected.
+//! Tests of request completion: every request ends exactly once, as committed, lost, unknown,
+//! readable or rejected.
 
 use std::time::Duration;
 

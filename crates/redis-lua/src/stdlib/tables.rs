@@ -1,4 +1,4 @@
-//! The library `table`.
+//! Lua's standard library `table`.
 
 use super::Native;
 use crate::heap::{Id, SLOT_BYTES, Value};

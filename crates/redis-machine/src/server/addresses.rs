@@ -1,9 +1,10 @@
 //! Address announcements: find a member whose address has changed.
 //!
 //! Such a member can dial its peers, but they still dial its old address. So each node announces
-//! its addresses every second over its own, authenticated links.
+//! its addresses every second over its own, authenticated links. When a member announces a new
+//! address, the receiver acts according to the state of its link to that member:
 //!
-//! | a member announces a new address, and the link to it | action |
+//! | the link | action |
 //! |---|---|
 //! | is up at the announced address | adopt that address |
 //! | is up at another address | none: a host may know itself by a name that others cannot use |

@@ -1,6 +1,7 @@
 //! `MONITOR`: shows the commands of this node's clients, and those that scripts call.
 //!
-//! Every node executes every script, so it shows the calls of all scripts of the cluster.
+//! Every node executes every script, so `MONITOR` on any node shows the commands that scripts call
+//! anywhere in the cluster.
 
 use std::fmt::Write;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

@@ -1,4 +1,4 @@
-//! What operators and their tools ask for, with the replies of redis-server 7.0.15.
+//! Tests of administrative and monitoring commands, with the replies of redis-server 7.0.15.
 
 use super::serve;
 

@@ -1,4 +1,4 @@
-//! Each fault has its documented effect, and is counted.
+//! Fault injection tests: each fault has its documented effect, and is counted.
 
 use crate::common::{
     Adders, Arrivals, Bug, Counter, CounterConfig, LogsArePrefixes, SECOND, count, count_observed,

@@ -1,4 +1,4 @@
-//! What `simulate` reports as a violation, and what it must accept.
+//! Tests of `simulate`: what it reports as a violation, and what it must accept.
 #![cfg(feature = "checker")]
 
 use std::cell::RefCell;

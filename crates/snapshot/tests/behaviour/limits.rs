@@ -1,4 +1,4 @@
-//! Every limit has a typed outcome, and every request one final event.
+//! Tests of resource limits: every limit has a typed outcome, and every request one final event.
 
 use snapshot::{AbortReason, SnapshotEvent, Snapshotting};
 use transport::{NodeId, Process, RequestId};

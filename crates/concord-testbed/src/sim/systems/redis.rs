@@ -1,4 +1,4 @@
-//! Redis: the node of `concord serve`, with everything but its sockets.
+//! Simulated system for the Redis server: the node of `concord serve`, without its sockets.
 //!
 //! | module | contents |
 //! |---|---|

@@ -1,20 +1,26 @@
 //! Derivation of the edges that the causal axiom forces, in memory linear in the history.
 //!
-//! Let a reader of x from `t1` have `t2` in its causal past (session order and reads-from, transitively), where `t2`
-//! wrote x too. Then `t2` precedes `t1` (Biswas and Enea 2019, axiom *causal*). The idea for O(n·k) is from AWDIT, PLDI
-//! 2025, section 4: of each of the k sessions only the last such writer matters, because the others precede it.
+//! Suppose that a transaction reads x from `t1`, and that `t2`, which also wrote x, is in the
+//! reader's causal past (the transitive closure of session order and reads-from). Then `t2`
+//! precedes `t1` (Biswas and Enea 2019, axiom *causal*). In each of the k sessions only the last
+//! such writer matters, because the others precede it. This gives O(n·k) time; the idea is from
+//! AWDIT, PLDI 2025, section 4.
 //!
-//! The causal past is a vector of counters, one for each session. Such vectors for all transactions at once would take
-//! transactions × sessions. So each pass computes a few *columns* (sessions) for all transactions, in topological
-//! order. A column needs no other column, so the passes give the same edges, and memory is transactions × columns of
-//! one pass.
+//! A causal past is a vector clock, with one counter for each session. Storing the clocks of all
+//! transactions would take O(transactions × sessions) memory. So each pass computes only a few
+//! *columns* (the counters of a few sessions) for all transactions, in topological order. Columns
+//! are independent, so the passes together give the same edges as whole clocks would. Memory is
+//! O(transactions × columns per pass).
 //!
-//! Only the part of the reader's past beyond the past of `t1` matters, because the rest precedes `t1` anyway. The same
-//! holds for the past of each transaction known to precede `t1`. The topologically latest of these is remembered as the
-//! *herald* of `t1`. Usually no part remains, and then the writers of that session are not visited.
+//! Writers in the causal past of `t1` can be skipped, because they already precede `t1`. So can
+//! writers in the past of any other transaction that is known to precede `t1`. For each `t1`, the
+//! checker remembers the *latest known predecessor* in topological order (`herald` in the code).
+//! Usually these two pasts contain all that the reader saw of a session, and then that session's
+//! writers are not visited.
 //!
-//! An indeterminate transaction follows earlier ones of its session and precedes none of it. The first such transaction
-//! ends its session's column if no other follows. Otherwise it has a column of its own.
+//! An indeterminate transaction follows the earlier transactions of its session, but session order
+//! puts nothing after it. The first such transaction shares its session's column, as the last
+//! entry, if no other transaction follows it. Otherwise it has a column of its own.
 
 use alloc::{vec, vec::Vec};
 
@@ -198,7 +204,7 @@ struct Columns<'a> {
     row: Vec<u32>,
     /// For each key its first run in this pass.
     cursors: Vec<u32>,
-    /// For each transaction the topologically latest one that is known to precede it.
+    /// For each transaction, its *herald*: its latest known predecessor in topological order.
     heralds: Vec<u32>,
     pairs: Pairs,
 }

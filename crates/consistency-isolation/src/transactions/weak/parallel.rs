@@ -1,16 +1,20 @@
 //! Checker for parallel snapshot isolation: no transaction misses a write that it depends on.
 //!
-//! Definition (Cerone and Gotsman 2018, theorem on GraphPSI). There are orders of the versions of each key such that no
-//! path of *wr*, *ww* and session order leads from a transaction to itself, or from one to a reader that missed it. So
-//! two transactions that replace one version miss each other (lost update), and two readers may disagree on the order of
-//! independent writes (long fork).
+//! Definition (Cerone and Gotsman 2018, theorem on GraphPSI). A transaction *depends on* another if
+//! a path of *wr* (reads-from), *ww* (version order) and session order edges leads from the other
+//! to it. A reader *misses* a transaction that wrote a later version than the one it read. The
+//! level holds if the versions of each key can be ordered so that no transaction depends on itself,
+//! or on a transaction that it missed. This forbids lost updates: two transactions that replace the
+//! same version miss each other. It allows long forks: two readers may disagree on the order of
+//! independent writes.
 //!
-//! Algorithm. The version orders of lists are known. For registers, the version orders of a
-//! candidate commit order are tried. If a reader of x from `t1` depends on `t2`, which wrote x
-//! after `t1`, the two are swapped: `t2` precedes `t1`. This edge is certain if the path from `t2`
-//! to the reader has only certain edges, and is otherwise a guess. A reader that replaced the
-//! version it read precedes all later writers, because it must not miss them. A cycle without
-//! guesses refutes the level. A cycle with guesses leaves it undecided.
+//! Algorithm. The version orders of lists are known. For registers, the checker tries the version
+//! orders of a candidate commit order. Suppose that a transaction reads x from `t1`, but depends on
+//! `t2`, which wrote x after `t1`. Then the two writers are swapped, by an edge from `t2` to `t1`.
+//! This edge is *certain* if the path from `t2` to the reader has only certain edges, and is
+//! otherwise a *guess*. A reader that replaced the version it read precedes all later writers,
+//! because it must not miss them. A cycle without guesses is a violation. A cycle with guesses
+//! leaves the level undecided.
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 

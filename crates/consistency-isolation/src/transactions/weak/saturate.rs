@@ -1,17 +1,18 @@
 //! Derivation of the edges that monotonic atomic view and read atomic force, omitting most
 //! transitive ones.
 //!
-//! Both levels look at a reader, at a transaction `seen` that it had seen, and at a key that `seen` wrote and the
-//! reader read from another writer. Then `seen` precedes that writer. The keys are found in the smaller of two sets
-//! (the writes of `seen`, the reads of the reader), which bounds the work by O(n^1.5) for n operations (AWDIT: Møldrup
-//! and Pavlogiannis, PLDI 2025, section 3).
+//! Both levels apply the same rule. Suppose that a reader has seen the transaction `seen`, and that
+//! it read a key that `seen` wrote, but from another writer. Then `seen` precedes that writer. To
+//! find such keys, the checker iterates over the smaller of two sets: the writes of `seen`, or the
+//! reads of the reader. This bounds the work by O(n^1.5) for n operations (AWDIT: Møldrup and
+//! Pavlogiannis, PLDI 2025, section 3).
 //!
-//! - Monotonic atomic view (*read committed* in AWDIT): the transactions seen are those read from
-//!   before, in program order. It suffices to take the earliest later read of a key, and for two
-//!   successive reads of one key to place the first writer before the second. The other edges
-//!   follow.
-//! - Read atomic: the transactions seen are all those read from, and the earlier ones of the session. Of the session,
-//!   the last writer of a key suffices.
+//! - Monotonic atomic view (*read committed* in AWDIT): a reader has seen the transactions that it
+//!   read from earlier in program order. Two kinds of edges suffice, and the others follow by
+//!   transitivity. For each key, `seen` precedes the writer of the first later read of that key.
+//!   For two successive reads of one key, the first writer precedes the second.
+//! - Read atomic: a reader has seen all transactions that it read from, and the earlier
+//!   transactions of its session. Among the latter, only the last writer of each key needs an edge.
 
 use alloc::{vec, vec::Vec};
 

@@ -1,4 +1,4 @@
-//! Cancellation of the log-linear checkers: periodic calls of `keep_going`.
+//! Cancellation of the O(n log n) checkers: periodic calls of the caller's `keep_going` closure.
 
 use crate::UnknownReason;
 

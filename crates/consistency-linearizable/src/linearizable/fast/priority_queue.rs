@@ -1,19 +1,26 @@
-//! Log-linear checker for max-priority queues. [`super::spans`] defines `a`, `b`, `c` and `d`.
+//! Log-linear checker for max-priority queues. A value is inserted during `[a, b]` and removed
+//! during `[c, d]`, so it is *certainly present* in `(b, c)` (see [`super::spans`]).
 //!
-//! A smaller value never hinders a greater one, so values are settled in descending order. A value needs a removal
-//! point in `[c, d]` at which no greater value is inside. Smaller values need it to be inside as briefly as possible:
-//! inserted as late and removed as early as its intervals allow. Both are possible at once. It is removed at the first
-//! point `q >= c` that is not strictly between insertion and removal of a greater value, and inserted at `min(b, q)`.
-//! If `q > d` there is no linearization: greater values are inside throughout `[c, d]` even when each of them is inside
-//! as briefly as possible.
+//! A smaller value never blocks the removal of a greater one, so values are processed in descending
+//! order. A value needs a removal point in `[c, d]` at which no greater value is present. For the
+//! sake of smaller values, it should be present as briefly as possible: inserted as late, and
+//! removed as early, as its intervals allow. Both are possible at once. Let `q` be the first point
+//! at or after `c` that is not strictly between the insertion and the removal of a greater value.
+//! The value is removed at `q`, and inserted at `min(b, q)`. If `q > d`, there is no linearization:
+//! greater values are present throughout `[c, d]`, even though each is present as briefly as
+//! possible.
 //!
-//! The value is then inside strictly between `b` and `q`. Greater values cover the part from `c` on. So a value and all
-//! greater ones together cover exactly the points at which they are *surely* inside, and only the intervals `(b, c)`
-//! have to be kept ([`Covered`]).
+//! The value is then present strictly between `b` and `q`. From `c` to `q`, greater values are
+//! present too. So the points at which this value or a greater one is present are exactly those at
+//! which one of them is certainly present. Therefore only the intervals `(b, c)` have to be stored
+//! ([`Covered`]).
 //!
-//! The operations of one point have this order. First come the removals of values that were inside before, the greatest
-//! first. Then follow, one by one, the values that are inserted and removed at this point, and takes that found
-//! nothing. The inserts of values that stay are last.
+//! Operations that share a point are ordered as follows:
+//!
+//! 1. removals of values that were inserted earlier, the greatest first;
+//! 2. values that are both inserted and removed at this point, one at a time, and takes that found
+//!    the queue empty;
+//! 3. insertions of values that remain in the queue.
 
 use alloc::vec::Vec;
 

@@ -1,22 +1,31 @@
 //! Log-linear checker for FIFO queues. Henzinger, Sezgin and Vafeiadis 2013 prove that the
-//! conditions below suffice; the proof here also constructs the order. [`super::spans`] defines
-//! `a`, `b`, `c` and `d`.
+//! conditions below suffice; the proof here also constructs the order. A value is inserted during
+//! `[a, b]` and removed during `[c, d]` (see [`super::spans`]).
 //!
-//! Values pass through a queue in one order. It must respect `x <E y` (`b` of x before `a` of y) and `x <D y` (`d` of x
-//! before `c` of y). By the second relation a value that is never taken follows all that are. Any total order of the
-//! values that respects both relations serves. Give the i-th value the point `max(a of the first i)` for its insertion
-//! and `max(c of the first i)` for its removal. Each point lies within its own interval: if an earlier value had an `a`
-//! above this value's `b`, then `<E` would order the two the other way round, and likewise for `c` and `d`. No removal
-//! precedes its insertion, because `c >= a`. At one point all insertions precede all removals.
+//! *Constraints.* Values enter and leave a queue in the same order. That order must respect two
+//! relations:
 //!
-//! Such an order exists exactly when the union of `<E` and `<D` has no cycle. To find it, repeatedly take a value that
-//! no remaining value must precede: its `a` is at most the least remaining `b`, and its `c` is at most the least
-//! remaining `d`. Both bounds only grow, so four sorted lists and two pointers find all values in O(n log n). If no
-//! value can be taken, let x have the least `b` and y the least `d` of the remaining ones. Since x cannot be taken, y
-//! `<D` x. Since y cannot be taken, x `<E` y. So these two values alone are a violation.
+//! - `x <E y`: x was enqueued before y, that is, `b` of x is before `a` of y;
+//! - `x <D y`: x was dequeued before y, that is, `d` of x is before `c` of y. So a value that is
+//!   never removed follows all values that are.
 //!
-//! Takes that found nothing cut the order into segments ([`super::spans`]). A value belongs to the left of the cut `t`
-//! exactly when `c <= t`.
+//! *Sufficiency.* Any total order of the values that respects both relations gives a linearization.
+//! Insert the i-th value at the greatest `a` of the first i values, and remove it at their greatest
+//! `c`. Each point lies within its own interval: if an earlier value had an `a` above this value's
+//! `b`, then `<E` would order the two the other way round, and likewise for `c` and `d`. No removal
+//! precedes its insertion, because `c >= a`. At a shared point, insertions precede removals.
+//!
+//! *Algorithm.* Such an order exists exactly when the union of `<E` and `<D` has no cycle. To find
+//! it, repeatedly select a value that no remaining value must precede: its `a` is at most the least
+//! remaining `b`, and its `c` is at most the least remaining `d`. Both bounds only grow, so four
+//! sorted lists and two pointers find all values in O(n log n).
+//!
+//! *Violations.* If no value can be selected, let x be the remaining value with the least `b`, and
+//! y the one with the least `d`. Since x cannot be selected, `y <D x`. Since y cannot be selected,
+//! `x <E y`. So these two values alone are a violation.
+//!
+//! *Empty queue.* Takes that found the queue empty cut the order into segments ([`super::spans`]).
+//! A value is to the left of the cut `t` exactly when `c <= t`.
 
 use alloc::{vec, vec::Vec};
 

@@ -8,13 +8,16 @@
 //!   each read at its call or at `f`, whichever is later;
 //! - if `s <= f`: any single point of `[s, f]` (*backward zone*), because all its operations are open there.
 //!
-//! Blocks must not interleave, and there is no other constraint. So the history is linearizable exactly when no two
-//! forward zones overlap (they may touch, and phases order them) and each backward zone has a point that is not
-//! strictly inside a forward zone. Forward zones are disjoint, so the second condition fails only when one of them
-//! contains the backward zone.
+//! Blocks must not interleave, and there is no other constraint. So the history is linearizable
+//! exactly when both of these conditions hold:
 //!
-//! Reads of the initial value are the cluster of a write that returned before every event, at rank 0. No operation may
-//! write that value again.
+//! 1. No two forward zones overlap. They may share an endpoint, at which the operations are ordered
+//!    by a tie-breaker (their *phase*).
+//! 2. Each backward zone has a point that is not strictly inside a forward zone. Forward zones are
+//!    disjoint, so this fails only when a single forward zone contains the backward zone.
+//!
+//! Reads of the initial value form a cluster with an implicit write that returned before every
+//! event, at rank 0. No operation may write that value again.
 
 use alloc::{vec, vec::Vec};
 

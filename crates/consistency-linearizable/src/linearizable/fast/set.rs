@@ -1,21 +1,32 @@
 //! Log-linear checker for sets. Operations on different values commute, so each value is linearized
 //! separately.
 //!
-//! A value is absent, then present from the point `a` of its one add to the point `r` of its removal (or for ever),
-//! then absent again. Some operations need the value to be present (*observations*): a `contains` that returns true,
-//! and an add that reports no change. They need an early `a` and a late `r`. Others need it to be absent: a `contains`
-//! that returns false, and a remove that reports no change. They need a late `a` and an early `r`.
+//! Each value is added once, at the linearization point `a`, and removed at the point `r`, or
+//! never. It is present between the two, and absent otherwise. The other operations are of two
+//! kinds:
 //!
-//! The returns of add, observations and removal bound `a`: it is at most `min(end of add, ends of observations, end of
-//! removal)`. This bound is the best choice, because a later `a` only helps the operations that need absence. For the
-//! same reason the best removal point is then `r = max(call of removal, calls of observations, a)`.
+//! - *Observations* need the value to be present: a `contains` that returns true, and an add that
+//!   reports no change. They favour an early `a` and a late `r`.
+//! - A `contains` that returns false, and a remove that reports no change, need it to be absent.
+//!   They favour a late `a` and an early `r`.
 //!
-//! The removal is the remove that reports a change. A second such remove is a violation. Without one, the removal is
-//! one of the removes without a reported result (*discards*), or there is none. A discard that ends before `a` can be
-//! the removal only with `a = r =` its end, if add and observations allow that. The value is then present for no time
-//! at all, and constrains no other operation. Of the discards that end later, the one called first gives the smallest
-//! `r`, and any `r` is better than none. Every other discard changes nothing, so its point lies where the value is
-//! absent. An indeterminate discard may also never have happened.
+//! The point `a` cannot be later than the earliest return of the add, the observations and the
+//! removal. This bound is the best choice, because a later `a` only helps the operations that need
+//! absence. For the same reason, the best `r` is the earliest possible: the maximum of `a`, the
+//! call of the removal and the calls of the observations.
+//!
+//! It remains to identify the removal. If a remove reports a change, it is the removal, and a
+//! second such remove is a violation. Otherwise the removal is a *discard* (a remove without a
+//! reported result), or there is none:
+//!
+//! - A discard that returns before `a` can be the removal only if `a` and `r` both move to its
+//!   return, and the add and the observations allow that. The value is then present for a single
+//!   point, and constrains no other operation.
+//! - Among the discards that return later, the one called first gives the smallest `r`. Any `r` is
+//!   better than no removal.
+//!
+//! Every other discard changes nothing, so it must be linearized where the value is absent. An
+//! indeterminate discard may also never have taken effect.
 
 use alloc::{vec, vec::Vec};
 

@@ -1,21 +1,27 @@
 //! Value lifetimes, shared by the checkers for queues, stacks and priority queues: the intervals in
 //! which a value is inserted and removed, and the interval in which it is certainly present.
 //!
-//! A value is inserted at a point of `[a, b]` and removed at a point of `[c, d]`. If it is never
-//! removed, `c` and `d` are infinite. Insertion precedes removal, so `d < a` is a violation, and
-//! `b` may be lowered to `d` and `c` raised to `a` without losing a linearization. If `b < c`, the
-//! value is *surely inside* the container strictly between `b` and `c`.
+//! Let `a` and `b` be the call and return of a value's insertion, and `c` and `d` those of its
+//! removal. If the value is never removed, `c` and `d` are infinite. Insertion precedes removal, so
+//! `d < a` is a violation. For the same reason, `b` can be lowered to at most `d`, and `c` raised
+//! to at least `a`, without losing a linearization. If `b < c`, every linearization has the value
+//! in the container throughout the open interval `(b, c)`: it is *certainly present* there.
 //!
-//! *Cuts.* A take that found nothing needs a point of its own at which no value is surely inside. For a queue, a stack
-//! and a priority queue that condition suffices when the rest is linearizable. Let `t` be such a point. Every value has
-//! `c <= t` (left) or `b >= t` (right). Take the points of any linearization of the rest. Lower those of left values to
-//! `t` where they are above, raise those of right values to `t`, and order left ones before right ones. All points stay
-//! between call and return. The left values alone and the right values alone are in orders that the object allows,
-//! because leaving values out keeps an order legal. Between the two groups the object is empty. The same works for any
-//! number of cuts at once.
+//! *Cuts.* A take that found the container empty needs a linearization point at which no value is
+//! certainly present. Such a point is a *cut*. For a queue, a stack and a priority queue, a cut is
+//! also sufficient, provided that the other operations are linearizable:
 //!
-//! Ranks suffice for cuts: if a point between two neighbouring ranks is not covered by the open intervals `(b, c)`,
-//! neither is one of the two ranks.
+//! 1. Let `t` be a cut. Every value has `c <= t` (a *left* value) or `b >= t` (a *right* value).
+//! 2. Take any linearization of the other operations. Move each point of a left value that is after
+//!    `t` back to `t`, and each point of a right value that is before `t` forward to `t`. At `t`,
+//!    order left values before right ones. Every point stays between its call and its return.
+//! 3. The order of the left values alone is legal, and so is that of the right values, because
+//!    omitting values keeps an order legal. Between the two groups the container is empty.
+//!
+//! The same argument works for any number of cuts at once.
+//!
+//! Only ranks (event positions) need to be tried as cuts. If the open intervals `(b, c)` leave a
+//! point between two adjacent ranks uncovered, they also leave one of those ranks uncovered.
 
 use alloc::{vec, vec::Vec};
 
@@ -53,7 +59,7 @@ impl Span {
 pub(super) struct Spans {
     /// Indexed by the number of the value. Values whose insert was dropped have no rows.
     pub(super) spans: Vec<Span>,
-    /// Rows of the takes that found nothing.
+    /// Rows of the takes that found the container empty.
     pub(super) empties: Vec<u32>,
 }
 
@@ -100,8 +106,8 @@ impl Spans {
         Ok(Ok(Self { spans, empties }))
     }
 
-    /// A cut for each take that found nothing, with its row, ascending; or the values that exclude every cut for one of
-    /// them.
+    /// A cut for each take that found the container empty, with its row, in ascending order. If one
+    /// of these takes has no cut, returns the values that exclude every cut for it.
     pub(super) fn cuts(
         &self,
         columns: &Columns,
@@ -177,8 +183,9 @@ impl Covered {
     }
 }
 
-/// The fewest of these spans that together are surely inside throughout `[from, to]`, in order. If there is no such
-/// chain, the longest prefix of one.
+/// The shortest chain of these spans such that, at every point of `[from, to]`, one of their values
+/// is certainly present. The spans are in order. If there is no such chain, the longest prefix of
+/// one.
 pub(super) fn chain<'a>(spans: impl Iterator<Item = &'a Span>, from: u32, to: u32) -> Vec<Span> {
     let mut sorted: Vec<Span> = spans
         .filter(|span| span.is_surely_inside() && span.b < to && span.c > from)

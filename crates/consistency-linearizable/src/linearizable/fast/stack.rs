@@ -1,28 +1,35 @@
-//! Log-linear checker for stacks, which works from the bottom value up. [`super::spans`] defines
-//! `a`, `b`, `c` and `d`.
+//! Log-linear checker for stacks, which works from the bottom value up. A value is inserted during
+//! `[a, b]` and removed during `[c, d]`, so it is *certainly present* in `(b, c)` (see
+//! [`super::spans`]).
 //!
-//! *Passing values.* A value that need not be inside at any time (`c <= b`) is inserted and removed at one point, `c`,
-//! and affects no other operation. So only the values remain that are surely inside for some time.
+//! *Transient values.* If `c <= b`, the value can be inserted and removed at the single point `c`,
+//! where it affects no other operation. So only values with `b < c` need further checking.
 //!
-//! *Split.* Where no value is surely inside, the stack may be empty. The operations to the left and to the right of
-//! that moment are independent problems, by the argument about cuts in [`super::spans`]. So let the intervals `(b, c)`
-//! together cover one stretch `(s, e)` without a gap, with `s` the least `b` and `e` the greatest `c`.
+//! *Splitting.* Wherever no value is certainly present, the stack may be empty. The operations
+//! before and after such a moment are independent problems, by the argument about cuts in
+//! [`super::spans`]. So assume that the union of the intervals `(b, c)` is a single interval
+//! `(s, e)`, called a *stretch*. Here `s` is the least `b`, and `e` is the greatest `c`.
 //!
-//! *Bottom.* Throughout the stretch the stack is not empty, so one value is at its bottom all the time. It was inserted
-//! at `s` or before (`a <= s`) and removed at `e` or after (`d >= e`). If no value satisfies both, there is no
-//! linearization. Otherwise any value that does may be the bottom: in any linearization of the others, insert it at `s`
-//! before, and remove it at `e` after, all other operations. No operation of the stretch returned before its `a` or is
-//! called after its `d`. So the history is linearizable exactly when it is linearizable without that value, and the
-//! rest may have gaps at which it can be split.
+//! *Bottom value.* The stack is never empty during the stretch, so one value stays at its bottom
+//! throughout. That value was inserted no later than `s` (`a <= s`), and removed no earlier than
+//! `e` (`d >= e`). If no value satisfies both conditions, there is no linearization. Otherwise any
+//! such *candidate* can be the bottom. Take any linearization of the other values, insert the
+//! candidate at `s` before all their operations, and remove it at `e` after them. This respects
+//! real time, because no operation of the stretch returned before the candidate's `a` or was called
+//! after its `d`. So the history is linearizable exactly when it is linearizable without that
+//! value. Omitting the value may open gaps, at which the rest is split again.
 //!
-//! Moments are gaps between the endpoints `b` and `c` in their order. At one rank the `c` are first, because a value
-//! removed there and a value inserted there need not be inside together. The stretch that begins at the least remaining
-//! `b` is always settled next, so `s` never falls: a value becomes a candidate for the bottom when `s` reaches its `a`,
-//! and stays one. The values of a stretch are neighbours in the order of `b`, so the candidate with the greatest `d` is
-//! the greatest of a range ([`Greatest`]). A stretch ends at the first uncovered gap ([`Counts`]). O(n log n).
+//! *Implementation,* in O(n log n). The endpoints `b` and `c` are sorted, and a moment is a gap
+//! between two consecutive endpoints. At equal ranks, `c` sorts first, because a value removed
+//! there and a value inserted there need not be present together. The next stretch to be processed
+//! is always the one that begins at the least remaining `b`, so `s` never decreases: once a value
+//! satisfies `a <= s`, it always does. The values of a stretch are contiguous when sorted by `b`,
+//! so a range-maximum query ([`Greatest`]) finds the candidate with the greatest `d`. A stretch
+//! ends at the first gap that no interval covers ([`Counts`]).
 //!
-//! *Evidence.* When a stretch has no candidate, neither has a chain of its values that covers it. Any contiguous part
-//! of that chain without a candidate for its own stretch is a violation by itself. The shortest such part is reported.
+//! *Evidence.* If a stretch has no candidate, take a chain of its values whose intervals cover it.
+//! This chain has no candidate either. Any contiguous part of the chain that has no candidate for
+//! its own stretch is a violation by itself. The shortest such part is reported.
 
 use alloc::{vec, vec::Vec};
 
@@ -136,7 +143,7 @@ impl<'a> Stretches<'a> {
         order: &mut Points,
         pace: &mut Pace<'_>,
     ) -> Result<Option<Finding>, UnknownReason> {
-        // Bottom values that are still inside: the end of their stretch (gap and rank), and the take.
+        // Bottom values that are still present: the end of their stretch (gap and rank), and the take.
         let mut open: Vec<(u32, u32, u32)> = Vec::new();
         let mut sequence = 0_u32;
         let mut first = 0;

@@ -1,13 +1,14 @@
 //! Log-linear checker for grow-only sets whose reads return all elements.
 //!
-//! Of any two reads, one must contain the other, so the reads form a chain. A value is added after
-//! all reads that miss it and before all that contain it. These conditions only give lower bounds
-//! on points: in the order of the chain, each add and read gets the earliest point that its call
-//! and its predecessors allow. If that is after its return, no other choice helps, and it conflicts
-//! with the operation whose call imposed the bound.
+//! Of any two reads, one must contain the other, so the reads form a chain under inclusion. A value
+//! is added after all reads that lack it, and before all reads that contain it. These conditions
+//! only put lower bounds on linearization points. So, in the order of the chain, each add and read
+//! gets the earliest point that its call and its predecessors allow. If that point is after its
+//! return, no other choice helps: the operation conflicts with the one whose call imposed the
+//! bound.
 //!
-//! O(n log n), and the sum of the lengths of the reads. A value that is added twice, a `contains` or a remove are left to
-//! the search.
+//! The time is O(n log n) plus the total length of the reads. Histories with a `contains`, a
+//! remove, or a value that is added twice are left to the general search.
 
 use alloc::{boxed::Box, vec, vec::Vec};
 

@@ -1,4 +1,4 @@
-//! No input causes a panic, and written histories parse back.
+//! Parser robustness tests: no input causes a panic, and written histories parse back.
 
 use consistency::{
     CasRegister, Event, EventKind, Format, Function, History, KeyValue, ProcessId, Recorded, Value,

@@ -1,4 +1,4 @@
-//! `XINFO`.
+//! Stream introspection: `XINFO`.
 
 use redis_types::stream::entries::BLOCK_LEN;
 use redis_types::stream::group::Group;

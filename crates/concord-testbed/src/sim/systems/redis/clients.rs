@@ -1,4 +1,4 @@
-//! The clients, and the phases of a run.
+//! Workload of the Redis simulation: the clients, and the phases of a run.
 //!
 //! | phase | clients | ends |
 //! |---|---|---|

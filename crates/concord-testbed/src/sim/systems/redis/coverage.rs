@@ -1,4 +1,4 @@
-//! The rare situations that a campaign counts. One that never occurs makes its verdict unknown.
+//! Coverage counters for rare situations. If one never occurs, the campaign's verdict is unknown.
 
 pub(super) const SNAPSHOT: &str = "snapshot";
 pub(super) const SNAPSHOT_INSTALLED: &str = "snapshot installed";

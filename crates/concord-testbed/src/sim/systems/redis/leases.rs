@@ -1,4 +1,4 @@
-//! Leases: log time against the simulator's true time.
+//! Lease invariants: compare log time with the simulator's true time.
 //!
 //! A lease ends when log time has advanced by its duration. So both rules compare the two times between any two entries, and hold for every
 //! lease that a client could have taken.

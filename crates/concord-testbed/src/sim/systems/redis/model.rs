@@ -1,4 +1,5 @@
-//! The model: one sequential machine that applies the committed log, and the replies that it allows.
+//! Reference model: a sequential state machine that applies the committed log, and the replies that
+//! it allows.
 //!
 //! Each request carries its number as a *tag*, by which its entries are found in the log.
 //!

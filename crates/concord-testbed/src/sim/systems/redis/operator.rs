@@ -1,4 +1,5 @@
-//! The operator: leader transfers, a join, a removal and upgrades, while faults happen and shortly after.
+//! Simulated operator: leader transfers, a join, a removal and upgrades, during faults and shortly
+//! after.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

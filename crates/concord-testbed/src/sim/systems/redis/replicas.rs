@@ -1,4 +1,5 @@
-//! The observer: it feeds the committed log to the model, and compares the nodes with it.
+//! Replica invariants: feeds the committed log to the reference model, and compares the nodes with
+//! it.
 //!
 //! | rule | holds if | checked |
 //! |---|---|---|
