@@ -224,10 +224,10 @@ where
         };
         let seeds = seed..seed + 1;
         let result = if seed & 24 == 8 {
-            campaign.prove(&counter, ask, hear, seeds)
+            campaign.simulate(&counter, ask, hear, seeds)
         } else {
             let campaign = campaign.compare_replicas(replica).compare_snapshots(restored);
-            campaign.prove(&counter, ask, hear, seeds)
+            campaign.simulate(&counter, ask, hear, seeds)
         };
 
         if let Some(reason) = unusable.take() {

@@ -19,8 +19,6 @@ use simulator::{
 };
 use transport::{Ends, NodeId, RequestId, Time};
 
-use super::times;
-
 const CLIENTS: u64 = 4;
 const LEASE_MS: u64 = 200;
 const CHAOS_NS: u64 = 4_000_000_000;

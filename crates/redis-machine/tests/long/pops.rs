@@ -16,8 +16,6 @@ use simulator::{
 };
 use transport::{Ends, NodeId, RequestId};
 
-use super::times;
-
 /// The first ones push, the others pop.
 const PRODUCERS: u64 = 2;
 const CLIENTS: u64 = 8;

@@ -221,21 +221,6 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
         }
         Ok(report)
     }
-
-    #[doc(hidden)]
-    pub fn prove<M: Model>(
-        &self,
-        model: &M,
-        ask: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
-        hear: impl Fn(P::Event) -> Option<Ended<M::Output>>,
-        seeds: Range<u64>,
-    ) -> Result<SimulationReport, SimulatorError>
-    where
-        P: Process<Event: Ends>,
-        S: Debug + PartialEq,
-    {
-        self.simulate(model, ask, hear, seeds)
-    }
 }
 
 impl<C> Nodes<'_, C> {

@@ -19,7 +19,6 @@ use std::ops::Range;
 
 use redis_machine::{Access, commands};
 
-use super::times;
 use commands::{NOT_COMPARED, PATTERNS};
 use grammar::{Call, Grammar, Random};
 use ours::Ours;
