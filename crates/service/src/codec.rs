@@ -2,10 +2,11 @@
 //!
 //! serde ignores a field that a type does not have, so an old build would apply a different
 //! command than a new one. [`decode`] therefore encodes the decoded value again, and reports a
-//! field that has disappeared. Unlike a hook in the deserializer, this also sees fields inside
+//! value that has disappeared. Unlike a hook in the deserializer, this also sees fields inside
 //! `#[serde(tag)]`, `untagged` and `flatten`.
 
 mod fields;
+mod nulls;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -14,7 +15,13 @@ use serde::de::DeserializeOwned;
 pub(crate) const COMMAND_DEPTH_MAX: usize = 128;
 pub(crate) const STATE_DEPTH_MAX: usize = 256;
 
+/// Encodes a value, and fails if it would be decoded as another one.
 pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, String> {
+    nulls::check(value).map_err(|error| error.to_string())?;
+    encode_unchecked(value)
+}
+
+fn encode_unchecked<T: Serialize>(value: &T) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::with_capacity(128);
     match ciborium::into_writer(value, &mut bytes) {
         Ok(()) => Ok(bytes),
@@ -23,32 +30,37 @@ pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, String> {
     }
 }
 
-/// Decodes a value, and fails if that drops a field with a non-empty value.
+/// Decodes a value, and fails if that drops or changes anything but a null field.
 pub(crate) fn decode<T>(bytes: &[u8], depth_max: usize) -> Result<T, String>
 where
     T: Serialize + DeserializeOwned,
 {
     let value = decode_lenient(bytes, depth_max)?;
-    let kept = encode(&value)?;
+    let kept = encode_unchecked(&value)?;
     if kept != bytes
-        && let Some(field) = fields::first_lost(bytes, &kept)?
+        && let Some(lost) = fields::first_lost(bytes, &kept)?
     {
-        return Err(format!("unknown field `{field}`"));
+        return Err(lost);
     }
     Ok(value)
 }
 
 /// Decodes a value, and ignores unknown fields.
 pub(crate) fn decode_lenient<T: DeserializeOwned>(
-    bytes: &[u8],
+    mut bytes: &[u8],
     depth_max: usize,
 ) -> Result<T, String> {
-    use ciborium::de::Error;
-    ciborium::de::from_reader_with_recursion_limit(bytes, depth_max).map_err(|error| match error {
-        Error::Semantic(_, cause) => cause,
-        Error::RecursionLimitExceeded => format!("it is nested more than {depth_max} deep"),
-        Error::Io(_) | Error::Syntax(_) => "it is not valid CBOR".to_owned(),
-    })
+    use ciborium::de::{Error, from_reader_with_recursion_limit};
+    match from_reader_with_recursion_limit(&mut bytes, depth_max) {
+        Ok(value) if bytes.is_empty() => Ok(value),
+        // The decoder leaves the surplus items of a tuple unread.
+        Ok(_) => Err("unknown item in a tuple".to_owned()),
+        Err(Error::Semantic(_, cause)) => Err(cause),
+        Err(Error::RecursionLimitExceeded) => {
+            Err(format!("it is nested more than {depth_max} deep"))
+        }
+        Err(Error::Io(_) | Error::Syntax(_)) => Err("it is not valid CBOR".to_owned()),
+    }
 }
 
 #[cfg(test)]

@@ -1,13 +1,14 @@
 //! The configuration of a node.
 
 use std::collections::BTreeMap;
-use std::net::TcpListener;
+use std::net::{IpAddr, TcpListener};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use transport::NodeId;
 
 use crate::application::Build;
+use crate::node::WATCH_READS_MAX;
 use crate::server::{Limits, Settings};
 use crate::{Failure, Tls};
 
@@ -169,7 +170,7 @@ impl Config {
             .supported_version(build.version)
             .step_limit(self.step_limit)
             // One more for the leadership transfer of a shutdown.
-            .requests_max(self.limits.requests_max + 1);
+            .requests_max(self.limits.requests_max + WATCH_READS_MAX + 1);
         for (id, address) in &self.initial_members {
             runtime = runtime.peer_by_name(NodeId(*id), address);
         }
@@ -188,21 +189,26 @@ impl Config {
             (timeout >= Duration::from_millis(100), "`timeout` must be at least 100 ms"),
             ((1..=65_536).contains(&requests_max), "`requests_max` must be 1 to 65,536"),
             (!key_window.is_zero(), "`key_window` must not be zero"),
+            (!self.step_limit.is_zero(), "`step_limit` must not be zero"),
             (snapshot_entries > 0, "`snapshot_entries` must not be zero"),
         ];
         if let Some((_, rule)) = rules.iter().find(|(holds, _)| !holds) {
             return Err((*rule).to_owned());
         }
-        host(&self.address)?;
+        let (own, own_host) = (&self.address, host(&self.address)?);
         for (at, (id, address)) in self.initial_members.iter().enumerate() {
-            host(address)?;
+            let peer_host = host(address)?;
             let earlier = &self.initial_members[..at];
             if earlier.iter().any(|other| other.0 == *id || other.1 == *address) {
                 return Err(format!("`initial_members` repeats the ID or address of node {id}"));
             }
             if *id == self.id && *address != self.address {
-                let own = &self.address;
                 return Err(format!("node {id} is at {own}, but `initial_members` has {address}"));
+            }
+            if is_loopback(own_host) && !is_loopback(peer_host) {
+                return Err(format!(
+                    "node {id} at {address} cannot dial the loopback address {own}"
+                ));
             }
         }
         Ok(())
@@ -224,5 +230,14 @@ impl Config {
 
 /// The host of `host:port`. Checks the syntax only: a name may begin to resolve later.
 pub(crate) fn host(address: &str) -> Result<&str, String> {
-    runtime::host_of(address).ok_or_else(|| format!("the address `{address}` is not `host:port`"))
+    let host = runtime::host_of(address);
+    let host = host.ok_or_else(|| format!("the address `{address}` is not `host:port`"))?;
+    if host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified()) {
+        return Err(format!("other nodes cannot dial `{address}`: pass it to `Config::listen`"));
+    }
+    Ok(host)
+}
+
+fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
 }

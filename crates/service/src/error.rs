@@ -1,5 +1,7 @@
 //! Errors of a request, and failures of a node.
 
+use std::fmt;
+
 /// Why a request has no result.
 ///
 /// ```
@@ -78,8 +80,9 @@ pub enum Reason {
     Encoding(String),
 }
 
-/// Why a node did not start, or stopped by itself.
-#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+/// Why a node did not start, or stopped by itself. `Debug` prints the same text as `Display`, so
+/// that an error from `main` is readable.
+#[derive(Clone, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Failure {
     /// The configuration is unusable.
@@ -115,9 +118,19 @@ pub enum Failure {
         /// The panic message.
         message: String,
     },
+    /// The node was told to stop, but a command, a query or the disk hangs. Its thread still holds
+    /// the data directory, so the process must exit.
+    #[error("the node hangs, and cannot stop")]
+    Hung,
     /// The disk has failed, or the data directory conflicts with the cluster.
     #[error(transparent)]
     Runtime(#[from] runtime::Error),
+}
+
+impl fmt::Debug for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
 }
 
 impl Failure {

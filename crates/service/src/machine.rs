@@ -37,6 +37,9 @@ const SNAPSHOT_BYTES_PER_ENTRY: usize = 256;
 /// from the last entry, so this bounds the time that it loses.
 const TICK_INTERVAL: Duration = Duration::from_secs(5);
 
+pub(crate) const TIMER_STUCK: &str =
+    "`next_timer` is still due after `on_timer`, so the leader keeps appending entries for it";
+
 pub(crate) struct StateMachine {
     build: Build,
     application: Box<dyn Application>,
@@ -45,6 +48,7 @@ pub(crate) struct StateMachine {
     /// Counts the changes of the tables that a status shows.
     revision: u64,
     halt: Option<Halt>,
+    is_timer_stuck: bool,
     /// The tables and the state of the snapshot that is being loaded.
     incoming: (Vec<u8>, Vec<u8>),
     /// The remaining parts of the snapshot that is being written.
@@ -63,6 +67,7 @@ impl StateMachine {
             applied: 0,
             revision: 0,
             halt: None,
+            is_timer_stuck: false,
             incoming: Default::default(),
             outgoing: VecDeque::new(),
             snapshot_bytes: 0,
@@ -92,6 +97,11 @@ impl StateMachine {
         self.revision
     }
 
+    /// Whether the last call of `on_timer` has left the timer due.
+    pub(crate) const fn is_timer_stuck(&self) -> bool {
+        self.is_timer_stuck
+    }
+
     pub(crate) const fn halt(&self) -> Option<&Halt> {
         self.halt.as_ref()
     }
@@ -107,6 +117,7 @@ impl StateMachine {
         let context = Context { index, time, version: self.tables.version() };
         if self.application.timer().is_some_and(|due| due <= time) {
             self.application.fire_timer(context);
+            self.is_timer_stuck = self.application.timer().is_some_and(|next| next <= time);
         }
         self.revision += u64::from(!matches!(action, Action::Write(_) | Action::Tick));
         Ok(Some(match action {

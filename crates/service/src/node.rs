@@ -5,7 +5,10 @@
 
 mod blocking;
 mod events;
+
 mod shared;
+pub(crate) use shared::WATCH_READS_MAX;
+
 mod supervisor;
 
 mod watch;
@@ -92,8 +95,8 @@ impl<S: Service> Node<S> {
     /// Runs `query` on this node's state, once that contains every write that completed before the
     /// call. The read is linearizable, also at a follower, and writes nothing to the log.
     ///
-    /// `query` runs on the thread that applies commands, so it should be short and must not call
-    /// a blocking method of the node. If it panics, the caller panics and the node continues.
+    /// `query` runs on the thread that applies commands, so it should be short. A blocking method
+    /// of the node panics there. If it panics, the caller panics and the node continues.
     ///
     /// # Errors
     ///
@@ -102,7 +105,7 @@ impl<S: Service> Node<S> {
         &self,
         query: impl FnOnce(&S) -> T + Send + 'static,
     ) -> Result<T, Error> {
-        self.query(Operation::Read, query).await
+        Self::query(|it| self.handle.submit(Operation::Read(it)), query).await
     }
 
     /// As [`read`](Self::read), without contacting another node. It works without a majority.
@@ -117,12 +120,11 @@ impl<S: Service> Node<S> {
         &self,
         query: impl FnOnce(&S) -> T + Send + 'static,
     ) -> Result<T, Error> {
-        self.query(Operation::ReadStale, query).await
+        Self::query(|it| self.handle.submit(Operation::ReadStale(it)), query).await
     }
 
-    async fn query<T: Send + 'static>(
-        &self,
-        operation: fn(Query) -> Operation,
+    async fn query<T: Send + 'static, F: Future<Output = Result<Bytes, Error>>>(
+        submit: impl FnOnce(Query) -> F,
         query: impl FnOnce(&S) -> T + Send + 'static,
     ) -> Result<T, Error> {
         let (query, result) = (Mutex::new(Some(query)), Arc::new(Mutex::new(None)));
@@ -132,7 +134,7 @@ impl<S: Service> Node<S> {
             *lock(&slot) = call.map(|(query, it)| catch_unwind(AssertUnwindSafe(|| query(it))));
             Bytes::default()
         };
-        let ended = self.handle.submit(operation(Query(Arc::new(run)))).await;
+        let ended = submit(Query(Arc::new(run))).await;
         ended.map_err(|(Error::NotExecuted(why) | Error::Unknown(why))| Error::NotExecuted(why))?;
         let result = lock(&result).take().ok_or(Error::NotExecuted(Reason::Stopped))?;
         Ok(result.unwrap_or_else(|panic| resume_unwind(panic)))
@@ -184,7 +186,7 @@ impl<S: Service> Node<S> {
     ///
     /// # Errors
     ///
-    /// The node had failed.
+    /// The node had failed, or hangs.
     pub async fn shutdown(&self) -> Result<(), Failure> {
         self.handle.shared.begin_shutdown();
         self.stopped().await

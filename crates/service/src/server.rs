@@ -17,6 +17,8 @@
 //!
 //! `tasks` has the life cycle of a task.
 
+mod addresses;
+
 mod interface;
 pub(crate) use interface::{Event, Limits, Operation, Query, Request, Settings};
 
@@ -35,8 +37,9 @@ use transport::{
 
 use crate::entry::{Action, Call, Entry, Outcome};
 use crate::error::Halt;
-use crate::machine::StateMachine;
+use crate::machine::{StateMachine, TIMER_STUCK};
 use crate::{Member, Reason, Status};
+use addresses::Addresses;
 use tasks::Task;
 
 /// The longest wait for one attempt. It matters only if a message is lost while the leader stays.
@@ -49,6 +52,7 @@ type Cx<'a> = Context<'a, Server>;
 pub(crate) struct Server {
     settings: Settings,
     replica: Inner,
+    addresses: Addresses,
     /// The outbox of the replica, empty between steps.
     effects: Effects<Inner>,
     /// By task number, which is also the request ID of its attempts.
@@ -116,7 +120,10 @@ impl Server {
                 Effect::Send { to, message, after } => {
                     cx.forward(Effect::Send { to, message, after });
                 }
-                Effect::Persist { token, record } => cx.forward(Effect::Persist { token, record }),
+                Effect::Persist { token, record } => {
+                    self.addresses.observe(&record);
+                    cx.forward(Effect::Persist { token, record });
+                }
                 Effect::Checkpoint { token, record, keep_from } => {
                     cx.forward(Effect::Checkpoint { token, record, keep_from });
                 }
@@ -164,12 +171,13 @@ impl Server {
         let fingerprint = Some(Fingerprint {
             leadership: (raft.term(), raft.leader()),
             members: (raft.members_since(), raft.members_since() <= raft.commit()),
-            revision: self.machine().revision(),
+            revision: self.machine().revision() + self.addresses.revision,
             snapshots: self.replica.snapshots(),
             has_session: self.session.is_some(),
         });
         if fingerprint != self.reported {
             self.reported = fingerprint;
+            self.addresses.prune(applied);
             let status = self.status();
             self.forget_removed(&status, cx);
             cx.emit_early(Event::Status(Box::new(status)));
@@ -183,7 +191,7 @@ impl Server {
         let ids: BTreeSet<NodeId> = lists.into_iter().flatten().flat_map(Members::ids).collect();
         let member = |id: NodeId| Member {
             id: id.0,
-            address: tables.addresses().get(&id).cloned(),
+            address: self.addresses.get(id, self.machine()),
             is_voter: raft.members().is_some_and(|members| members.is_voter(id)),
             version: tables.version_of(id),
             link_error: None,
@@ -229,6 +237,7 @@ impl Process for Server {
             return;
         }
         let failed_at = self.machine().snapshot_error().map(|(index, _)| *index);
+        let was_timer_stuck = self.machine().is_timer_stuck();
         match input {
             Input::Start => {
                 self.step_replica(Input::Start, cx);
@@ -249,6 +258,9 @@ impl Process for Server {
             }
         }
         self.settle(cx);
+        if self.machine().is_timer_stuck() && !was_timer_stuck {
+            cx.warn(Warning::new("timer-stuck", TIMER_STUCK));
+        }
         if let Some((index, cause)) = self.machine().snapshot_error()
             && failed_at != Some(*index)
         {
@@ -310,7 +322,10 @@ impl Recover for Server {
             .patience(ATTEMPT_MAX.min(settings.limits.timeout / 2))
             .snapshots(settings.limits.snapshot_entries, SNAPSHOT_LOG_BYTES)
             .wait_for_initial_members();
+        let mut addresses = Addresses::default();
+        records.iter().for_each(|stored| addresses.observe(&stored.record));
         Ok(Self {
+            addresses,
             settings: settings.clone(),
             replica: Inner::recover(&config, records)?,
             effects: Effects::new(),

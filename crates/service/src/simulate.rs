@@ -5,12 +5,12 @@
 //!
 //! | bit | clear | set |
 //! |---|---|---|
-//! | 0 | writes without keys, so sessions alone prevent duplicates | writes with keys, repeated at other nodes |
+//! | 0 | sessions alone prevent duplicates; some writes have keys, which expire and fill the table | all writes have keys, and are repeated at other nodes |
 //! | 1 | three fixed members | a fourth node is added, and any node is removed |
 //! | 2 | steps take no time | some steps are slow, also beyond the step limit |
 //!
-//! Comparing replicas limits a step to one entry. So a quarter of the seeds (8 to 15, modulo 32)
-//! compare nothing, and apply entries in batches as in production.
+//! Comparing replicas limits a step to one entry. So every fifth seed (4, 9, and so on)
+//! compares nothing, and applies entries in batches as in production.
 //!
 //! A reply can depend on the log index and time, which no sequential model can predict. So
 //! linearizability is shown in two parts. The state counts its commands, every reply and read
@@ -35,7 +35,7 @@ use simulator::{Campaign, Environment, SlowSteps, Specification};
 use transport::{Choose, Ended, RequestId};
 
 use crate::application::Build;
-use crate::codec::{self, STATE_DEPTH_MAX};
+use crate::codec::{self, COMMAND_DEPTH_MAX, STATE_DEPTH_MAX};
 use crate::server::{Event, Operation, Query, Request, Server};
 use crate::{Error, Service};
 use operator::{Operator, Scenario};
@@ -154,17 +154,46 @@ where
         Ok(report)
     }
 
+    /// The write for a drawn command, or the rule that it violates. With `as_old`, a command that
+    /// the previous build has too is encoded by that build.
+    fn write(
+        &self,
+        key: Option<&[u8]>,
+        command: &S::Command,
+        as_old: bool,
+    ) -> Result<Operation, (&'static str, String)> {
+        let write =
+            Operation::write::<S>(key, command).map_err(|it| ("encoding", it.to_string()))?;
+        let old = self.previous.as_ref().zip(write.command());
+        let Some(old) = old.and_then(|(previous, bytes)| (previous.rewrite)(key, bytes)) else {
+            return Ok(write);
+        };
+        if let Some(Err(cause)) =
+            old.command().map(|it| codec::decode::<S::Command>(it, COMMAND_DEPTH_MAX))
+        {
+            return Err((
+                "upgrade",
+                format!("the new build cannot decode an old command: {cause}"),
+            ));
+        }
+        Ok(if as_old { old } else { write })
+    }
+
     fn run_seed(
         &self,
         seed: u64,
         command: &impl Fn(&mut Random<'_>) -> S::Command,
     ) -> Result<Run<S>, Violation> {
-        let (has_keys, current) = (seed & 1 == 1, Simulated::<S>::current());
+        let (has_retries, current) = (seed & 1 == 1, Simulated::<S>::current());
         let builds: Vec<&Simulated<S>> =
             [Some(&current), self.previous.as_ref()].into_iter().flatten().collect();
         let previous: Option<Build> = self.previous.as_ref().map(|it| it.build);
-        let scenario =
-            Scenario { current: current.build, previous, changes_members: seed & 2 == 2 };
+        let scenario = Scenario {
+            current: current.build,
+            previous,
+            has_retries,
+            changes_members: seed & 2 == 2,
+        };
         let (report, views) = (RefCell::new(Report::default()), RefCell::new(BTreeMap::new()));
         // The part of the state behind a violation, which the simulator cannot name.
         let part = RefCell::new(None);
@@ -178,7 +207,7 @@ where
         let campaign = Campaign::<Server>::open(scenario.nodes(), |node, _| scenario.first(node))
             .environment(environment(seed & 4 != 0))
             .operator(|| Operator::new(scenario, &report));
-        let campaign = if has_keys { campaign.retry_requests() } else { campaign };
+        let campaign = if has_retries { campaign.retry_requests() } else { campaign };
         let replica = |server: &Server| {
             let view = || View::of(server.machine(), &builds);
             if server.machine().halt().is_some() {
@@ -188,6 +217,9 @@ where
             let first = views.entry(server.machine().applied_index()).or_insert_with(view);
             let own = view();
             note_difference(first, &own);
+            if let Some(cause) = own.error() {
+                unusable.borrow_mut().get_or_insert(("encoding", cause.to_owned()));
+            }
             own
         };
         let restored = |server: &Server, index| {
@@ -202,9 +234,10 @@ where
             codec::encode(&(count, ())).unwrap_or_default().into()
         }));
         let ask = |id: RequestId, choices: &mut dyn Choose| {
-            let key = id.0.to_be_bytes();
             let write = (choices.choose(3) > 0).then(|| {
-                Operation::write::<S>(has_keys.then_some(&key), &command(&mut Random(choices)))
+                let key = id.0.to_be_bytes();
+                let key = (has_retries || choices.choose(3) == 1).then_some(&key[..]);
+                self.write(key, &command(&mut Random(choices)), choices.choose(2) == 1)
             });
             let write = write.and_then(|it| it.map_err(|why| unusable.replace(Some(why))).ok());
             let access = if write.is_some() { Access::Write } else { Access::Read };
@@ -223,15 +256,15 @@ where
             ended
         };
         let seeds = seed..seed + 1;
-        let result = if seed & 24 == 8 {
+        let result = if seed % 5 == 4 {
             campaign.simulate(&counter, ask, hear, seeds)
         } else {
             let campaign = campaign.compare_replicas(replica).compare_snapshots(restored);
             campaign.simulate(&counter, ask, hear, seeds)
         };
 
-        if let Some(reason) = unusable.take() {
-            return Err(Violation::new(seed, "encoding", reason.to_string()));
+        if let Some((rule, detail)) = unusable.take() {
+            return Err(Violation::new(seed, rule, detail));
         }
         let result = result.map_err(|it| Violation::new(seed, "inconclusive", it.to_string()))?;
         if let Some(failure) = result.failure {

@@ -1,39 +1,68 @@
-//! Field paths of CBOR documents: which fields one has and another lacks.
+//! Comparison of two CBOR documents: which value one has and the other lacks.
 //!
-//! A path is the list of text keys that lead to a value. Array positions and other keys are left
-//! out, so the iteration order of a `HashMap` or `HashSet` makes no difference.
+//! A document is taken as a multiset of values, each with its path: the text keys that lead to it.
+//! Array positions are left out, so the order of a `HashMap` or `HashSet` makes no difference.
 //!
-//! Empty values (null, false, zero, empty text, an empty array, and a map of empty values) are
-//! never reported. A new build writes them for a new field before its version is in force.
+//! A map entry whose value is null does not count. A new build writes one for a new `Option` field
+//! before its version is in force.
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::mem;
 
 use ciborium_ll::{Decoder, Header, simple};
 
 use super::STATE_DEPTH_MAX;
 
-/// The path of the first non-empty value in `original` that `kept` does not have.
+/// Describes the first value of `original` that `kept` does not have.
 pub(super) fn first_lost(original: &[u8], kept: &[u8]) -> Result<Option<String>, String> {
-    let mut paths = HashSet::new();
-    walk(kept, &mut |_, hash, _| {
-        paths.insert(hash);
-    })?;
+    // Usually only the order differs, and that needs no table.
+    let digest = |bytes| {
+        let mut sum = 0_u64;
+        walk(bytes, &mut |value| sum = sum.wrapping_add(value.hash)).map(|()| sum)
+    };
+    if digest(original)? == digest(kept)? {
+        return Ok(None);
+    }
+    let mut counts: HashMap<u64, usize> = HashMap::new();
+    walk(kept, &mut |value| *counts.entry(value.hash).or_default() += 1)?;
     let mut lost = None;
-    walk(original, &mut |path, hash, is_empty| {
-        if lost.is_none() && !is_empty && !paths.contains(&hash) {
-            lost = Some(String::from_utf8_lossy(&path.join(&b'.')).into_owned());
-        }
+    walk(original, &mut |value| match counts.get_mut(&value.hash) {
+        Some(count) if *count > 0 => *count -= 1,
+        _ => drop(lost.get_or_insert_with(|| value.describe())),
     })?;
     Ok(lost)
 }
 
-/// Receives the path of a value, the hash of that path, and whether the value is empty.
-type Visit<'v> = dyn FnMut(&[&[u8]], u64, bool) + 'v;
+struct Value<'a> {
+    path: &'a [&'a [u8]],
+    /// Of the path and the value, without the items of a collection.
+    hash: u64,
+    is_field: bool,
+}
+
+impl Value<'_> {
+    fn describe(&self) -> String {
+        let path = String::from_utf8_lossy(&self.path.join(&b'.')).into_owned();
+        match (self.is_field, path.is_empty()) {
+            (true, _) => format!("unknown field `{path}`"),
+            (false, false) => format!("unknown item in `{path}`"),
+            (false, true) => "unknown item".to_owned(),
+        }
+    }
+}
+
+type Visit<'v> = dyn FnMut(Value<'_>) + 'v;
 
 fn walk(bytes: &[u8], visit: &mut Visit<'_>) -> Result<(), String> {
     let mut walker = Walker { rest: bytes, path: Vec::new(), visit };
-    walker.value(0, 0).ok_or_else(|| "it is not valid CBOR, or nested too deeply".to_owned())
+    walker.value(0, 0, false).ok_or_else(|| "it is not valid CBOR, or nested too deeply".to_owned())
+}
+
+fn hash_of(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
 }
 
 struct Walker<'a, 'v> {
@@ -43,34 +72,39 @@ struct Walker<'a, 'v> {
 }
 
 impl<'a> Walker<'a, '_> {
-    fn value(&mut self, hash: u64, depth: usize) -> Option<()> {
+    /// `place` is the hash of the path.
+    fn value(&mut self, place: u64, depth: usize, is_field: bool) -> Option<()> {
         if depth > 2 * STATE_DEPTH_MAX {
             return None;
         }
-        let is_empty = match self.header()? {
-            Header::Positive(number) => number == 0,
-            Header::Negative(_) => false,
-            Header::Float(number) => number == 0.0,
-            Header::Simple(value) => matches!(value, simple::NULL | simple::FALSE),
-            Header::Bytes(len) | Header::Text(len) => self.take(len?)?.is_empty(),
-            Header::Tag(_) => return self.value(hash, depth + 1),
+        let header = self.header()?;
+        let (number, bytes): (u64, &[u8]) = match header {
+            Header::Simple(simple::NULL) if is_field => return Some(()),
+            Header::Simple(value) => (value.into(), &[]),
+            Header::Positive(number) | Header::Negative(number) | Header::Tag(number) => {
+                (number, &[])
+            }
+            Header::Float(number) => (number.to_bits(), &[]),
+            Header::Bytes(len) | Header::Text(len) => (0, self.take(len?)?),
+            Header::Array(_) | Header::Map(_) => (0, &[]),
+            Header::Break => return None,
+        };
+        let hash = hash_of((place, mem::discriminant(&header), number, bytes));
+        (self.visit)(Value { path: &self.path, hash, is_field });
+        match header {
+            Header::Tag(_) => self.value(place, depth + 1, false)?,
             Header::Array(mut len) => {
-                let mut is_empty = true;
                 while self.has_next(&mut len)? {
-                    is_empty = false;
-                    self.value(hash, depth + 1)?;
+                    self.value(place, depth + 1, false)?;
                 }
-                is_empty
             }
             Header::Map(mut len) => {
                 while self.has_next(&mut len)? {
-                    self.field(hash, depth + 1)?;
+                    self.field(place, depth + 1)?;
                 }
-                true
             }
-            Header::Break => return None,
-        };
-        (self.visit)(&self.path, hash, is_empty);
+            _ => {}
+        }
         Some(())
     }
 
@@ -78,14 +112,12 @@ impl<'a> Walker<'a, '_> {
         let start = self.rest;
         let Header::Text(Some(len)) = self.header()? else {
             self.rest = start;
-            self.value(parent, depth)?;
-            return self.value(parent, depth);
+            self.value(parent, depth, false)?;
+            return self.value(parent, depth, false);
         };
         let name = self.take(len)?;
-        let mut hasher = DefaultHasher::new();
-        (parent, name).hash(&mut hasher);
         self.path.push(name);
-        self.value(hasher.finish(), depth)?;
+        self.value(hash_of((parent, name)), depth, true)?;
         self.path.pop();
         Some(())
     }

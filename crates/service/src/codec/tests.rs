@@ -48,14 +48,48 @@ fn an_old_build_rejects_an_unknown_variant_and_an_unknown_field() {
 }
 
 #[test]
-fn an_unknown_field_is_ignored_only_while_it_is_empty() {
+fn an_unknown_field_is_ignored_only_while_it_is_null() {
     let with = |extra: &Value| convert::<Old>(&json!({ "type": "Close", "extra": extra }));
-    for empty in json!([null, false, 0, 0.0, "", [], {}, { "inner": null }]).as_array().unwrap() {
-        assert_eq!(with(empty), Ok(Old::Close), "{empty}");
+    assert_eq!(with(&Value::Null), Ok(Old::Close));
+    for set in
+        json!([false, 0, 0.0, "", [], {}, [null], { "ann": 0 }, true, -1]).as_array().unwrap()
+    {
+        assert_eq!(with(set), Err("unknown field `extra`".into()), "{set}");
     }
-    for set in json!([true, 1, -1, 0.5, "a", [1], [0], [[]], { "inner": 1 }]).as_array().unwrap() {
-        assert!(with(set).is_err(), "{set}");
+}
+
+#[test]
+fn a_known_field_of_another_item_does_not_hide_an_unknown_one() {
+    let batch = json!([{ "type": "Transfer", "amount": 1 }, { "type": "Close", "amount": 1 }]);
+    assert_eq!(convert::<Vec<Old>>(&batch), Err("unknown field `amount`".into()));
+}
+
+#[test]
+fn an_extended_tuple_is_rejected() {
+    let error = Err("unknown item in a tuple".to_owned());
+    assert_eq!(convert::<(u8, u8)>(&(1, 2, 3)), error);
+    assert_eq!(decode_lenient::<(u8, u8)>(&encode(&(1, 2, ())).unwrap(), 9), error);
+    assert!(convert::<Vec<(u8,)>>(&json!([[1, [2]], [3]])).is_err());
+}
+
+#[test]
+fn a_some_that_would_become_none_is_not_encoded() {
+    #[derive(Serialize)]
+    struct Wrapper(());
+    #[derive(Serialize)]
+    enum Patch {
+        Set { limit: Option<Option<u8>> },
     }
+    let patch = |limit| encode(&BTreeMap::from([(1, vec![(Ok::<_, ()>(Patch::Set { limit }),)])]));
+    assert!(patch(None).is_ok() && patch(Some(Some(0))).is_ok());
+    assert!(encode(&Some(([()], Ok::<(), ()>(())))).is_ok());
+    let lossy = [
+        patch(Some(None)),
+        encode(&Some(())),
+        encode(&Some(Wrapper(()))),
+        encode(&Some(Value::Null)),
+    ];
+    assert!(lossy.iter().all(|it| it.as_ref().is_err_and(|why| why.ends_with("use an enum"))));
 }
 
 #[test]

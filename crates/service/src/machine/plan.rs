@@ -32,13 +32,6 @@ pub(super) fn plan(
         Call::Barrier => Plan::Read,
         Call::Supports(node, version) => Plan::Write(Entry::Supports(*node, *version)),
         Call::Propose(action) => match action {
-            // The version is about to come into force, as after the first start of a cluster.
-            Action::Write(write)
-                if write.required_version > tables.version()
-                    && tables.is_supported(write.required_version) =>
-            {
-                Plan::Wait
-            }
             Action::Upgrade(version) if !tables.is_supported(*version) => Plan::Wait,
             Action::Address(node, _) if !is_member(*node) => removed(*node),
             Action::Forget(node) if is_member(*node) => Plan::Answer(Outcome::Done),

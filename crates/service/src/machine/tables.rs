@@ -144,7 +144,7 @@ impl Tables {
     }
 
     /// Whether no node has reported an older version at its last start.
-    pub(super) fn is_supported(&self, version: u32) -> bool {
+    pub(crate) fn is_supported(&self, version: u32) -> bool {
         self.sessions.values().all(|session| session.version >= version)
     }
 

@@ -241,6 +241,7 @@ fn the_timer_fires_before_the_first_command_at_its_time() {
     assert_eq!((log.sum(), log.machine.due()), (1_000, Some(Time::from_millis(60_000))));
     log.time = Time::from_millis(60_000);
     assert_eq!((log.write(add(1, 1)), log.machine.due()), (reply(2_001), None));
+    assert!(!log.machine.is_timer_stuck());
     log.time = Time::ZERO;
     log.apply(Action::Tick);
     assert_eq!(log.machine.time(), Some(Time::from_millis(60_000)));

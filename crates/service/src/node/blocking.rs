@@ -1,14 +1,13 @@
 //! Blocking forms of the methods of `Node`.
 
-use pollster::block_on;
-
 use crate::{Error, Failure, Node, Service};
 
-/// Each method blocks the calling thread, and otherwise behaves as the `async` one.
+/// Each method blocks the calling thread, and otherwise behaves as the `async` one. It panics
+/// inside a query of the same node, which it would deadlock.
 impl<S: Service> Node<S> {
     /// Blocking form of [`write`](Self::write).
     pub fn write_blocking(&self, command: S::Command) -> Result<S::Reply, Error> {
-        block_on(self.write(command))
+        self.handle.block_on(self.write(command))
     }
 
     /// Blocking form of [`write_with_key`](Self::write_with_key).
@@ -17,7 +16,7 @@ impl<S: Service> Node<S> {
         key: impl AsRef<[u8]>,
         command: S::Command,
     ) -> Result<S::Reply, Error> {
-        block_on(self.write_with_key(key, command))
+        self.handle.block_on(self.write_with_key(key, command))
     }
 
     /// Blocking form of [`read`](Self::read).
@@ -25,7 +24,7 @@ impl<S: Service> Node<S> {
         &self,
         query: impl FnOnce(&S) -> T + Send + 'static,
     ) -> Result<T, Error> {
-        block_on(self.read(query))
+        self.handle.block_on(self.read(query))
     }
 
     /// Blocking form of [`read_stale`](Self::read_stale).
@@ -33,26 +32,26 @@ impl<S: Service> Node<S> {
         &self,
         query: impl FnOnce(&S) -> T + Send + 'static,
     ) -> Result<T, Error> {
-        block_on(self.read_stale(query))
+        self.handle.block_on(self.read_stale(query))
     }
 
     /// Blocking form of [`add`](Self::add).
     pub fn add_blocking(&self, id: u32, address: impl Into<String>) -> Result<(), Error> {
-        block_on(self.add(id, address))
+        self.handle.block_on(self.add(id, address))
     }
 
     /// Blocking form of [`remove`](Self::remove).
     pub fn remove_blocking(&self, id: u32) -> Result<(), Error> {
-        block_on(self.remove(id))
+        self.handle.block_on(self.remove(id))
     }
 
     /// Blocking form of [`shutdown`](Self::shutdown).
     pub fn shutdown_blocking(&self) -> Result<(), Failure> {
-        block_on(self.shutdown())
+        self.handle.block_on(self.shutdown())
     }
 
     /// Blocking form of [`stopped`](Self::stopped).
     pub fn stopped_blocking(&self) -> Result<(), Failure> {
-        block_on(self.stopped())
+        self.handle.block_on(self.stopped())
     }
 }

@@ -22,6 +22,18 @@ use crate::{Error, Failure, Reason, Status};
 /// The most bytes of commands in open requests.
 const OPEN_BYTES_MAX: usize = 64 << 20;
 
+/// The most open reads of watches. They have a budget of their own, so that they displace no
+/// other request.
+pub(crate) const WATCH_READS_MAX: usize = 64;
+
+/// The limit that a request counts against.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Budget {
+    /// So many requests of callers may be open.
+    Requests(usize),
+    Watches,
+}
+
 pub(super) type Response = oneshot::Receiver<Result<Bytes, Error>>;
 
 /// No critical section runs code that can leave its data inconsistent.
@@ -36,6 +48,8 @@ pub(super) struct Shared {
     applied: AtomicU64,
     /// Notified when `applied` grows, and when the node has stopped.
     progress: event_listener::Event,
+    /// Notified when a watch may find a place in the table.
+    pub(super) watch_room: event_listener::Event,
     pub(super) is_shutting_down: AtomicBool,
     /// The supervisor must stop the runtime at once.
     pub(super) must_stop: AtomicBool,
@@ -59,6 +73,7 @@ pub(super) struct View {
 struct Waiters {
     open: HashMap<RequestId, Waiter>,
     bytes: usize,
+    watch_reads: usize,
     count: u64,
     is_closed: bool,
 }
@@ -66,6 +81,7 @@ struct Waiters {
 struct Waiter {
     sender: oneshot::Sender<Result<Bytes, Error>>,
     bytes: usize,
+    is_watch: bool,
     since: Instant,
 }
 
@@ -74,22 +90,27 @@ impl Shared {
     pub(super) fn admit(
         &self,
         operation: Operation,
-        requests_max: usize,
+        budget: Budget,
     ) -> Result<(Request, Response), Reason> {
-        let bytes =
-            if let Operation::Write { command, .. } = &operation { command.len() } else { 0 };
+        let bytes = operation.command().map_or(0, <[u8]>::len);
         let (sender, response) = oneshot::channel();
         let mut waiters = lock(&self.waiters);
         if waiters.is_closed {
             return Err(Reason::Stopped);
         }
-        if waiters.open.len() >= requests_max || waiters.bytes + bytes > OPEN_BYTES_MAX {
+        let is_full = match budget {
+            Budget::Requests(max) => waiters.open.len() - waiters.watch_reads >= max,
+            Budget::Watches => waiters.watch_reads >= WATCH_READS_MAX,
+        };
+        if is_full || waiters.bytes + bytes > OPEN_BYTES_MAX {
             return Err(Reason::Overloaded);
         }
+        let is_watch = budget == Budget::Watches;
+        waiters.watch_reads += usize::from(is_watch);
         waiters.count += 1;
         waiters.bytes += bytes;
         let id = RequestId(waiters.count);
-        waiters.open.insert(id, Waiter { sender, bytes, since: Instant::now() });
+        waiters.open.insert(id, Waiter { sender, bytes, is_watch, since: Instant::now() });
         Ok((Request { id, operation }, response))
     }
 
@@ -97,7 +118,11 @@ impl Shared {
         let mut waiters = lock(&self.waiters);
         if let Some(waiter) = waiters.open.remove(&id) {
             waiters.bytes -= waiter.bytes;
+            waiters.watch_reads -= usize::from(waiter.is_watch);
             drop(waiters);
+            if waiter.is_watch {
+                self.watch_room.notify_additional(1);
+            }
             // The caller may have dropped its future.
             let _ = waiter.sender.send(result);
         }
@@ -144,6 +169,7 @@ impl Shared {
         let _ = self.result.set(result);
         drop(remaining);
         self.stopped.notify(usize::MAX);
+        self.watch_room.notify(usize::MAX);
         self.progress.notify(usize::MAX);
     }
 
@@ -195,7 +221,9 @@ impl Shared {
         status.awaited.clone_from(&view.awaited);
         status.last_warning.clone_from(&view.last_warning);
         for member in &mut status.members {
-            member.link_error = view.link_errors.get(&member.id).cloned().flatten();
+            let is_unknown = member.id != status.id && member.address.is_none();
+            let unknown = is_unknown.then(|| "no address is known".to_owned());
+            member.link_error = view.link_errors.get(&member.id).cloned().unwrap_or(unknown);
         }
         status
     }

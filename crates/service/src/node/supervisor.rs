@@ -6,15 +6,16 @@
 use std::collections::BTreeMap;
 use std::mem;
 use std::sync::atomic::Ordering::SeqCst;
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use runtime::{Refused, Runtime};
+use runtime::{Refused, Runtime, Unavailable};
 use transport::{Bytes, NodeId};
 
 use super::events;
-use super::shared::{Handler, Shared, lock};
+use super::shared::{Budget, Handler, Response, Shared, lock};
 use crate::application::Build;
 use crate::config::Parts;
 use crate::server::{Operation, Request, Server};
@@ -26,6 +27,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const SHUTDOWN_MAX: Duration = Duration::from_secs(2);
 /// Added to the longest time that the server may take for a request.
 const HANG_MARGIN: Duration = Duration::from_secs(5);
+/// Added to the step limit, for the last fsync of a node that stops.
+const STOP_MARGIN: Duration = Duration::from_secs(30);
 
 /// Owns the threads of a node.
 pub(super) struct Handle {
@@ -80,17 +83,46 @@ impl Handle {
     }
 
     pub(super) async fn submit(&self, operation: Operation) -> Result<Bytes, Error> {
+        response(self.admit(Budget::Requests(self.requests_max), operation)).await
+    }
+
+    /// Waits for a place instead of failing.
+    pub(super) async fn submit_for_watch(&self, operation: Operation) -> Result<Bytes, Error> {
+        loop {
+            let room = self.shared.watch_room.listen();
+            match self.admit(Budget::Watches, operation.clone()) {
+                Err(Reason::Overloaded) => room.await,
+                admitted => {
+                    drop(room);
+                    return response(admitted).await;
+                }
+            }
+        }
+    }
+
+    fn admit(&self, budget: Budget, operation: Operation) -> Result<Response, Reason> {
         if self.shared.is_shutting_down.load(SeqCst) {
-            return Err(Error::NotExecuted(Reason::Stopped));
+            return Err(Reason::Stopped);
         }
         if matches!(operation, Operation::Write { .. }) && self.queue.runtime.is_disk_full() {
-            return Err(Error::NotExecuted(Reason::DiskFull));
+            return Err(Reason::DiskFull);
         }
-        let admitted = self.shared.admit(operation, self.requests_max);
-        let (request, response) = admitted.map_err(Error::NotExecuted)?;
+        let (request, response) = self.shared.admit(operation, budget)?;
         self.queue.push(request, &self.shared);
-        response.await.unwrap_or(Err(Error::Unknown(Reason::Stopped)))
+        Ok(response)
     }
+
+    /// Blocks on a future of this node.
+    #[track_caller]
+    pub(super) fn block_on<F: Future>(&self, future: F) -> F::Output {
+        let is_loop = self.shared.loop_thread.get() == Some(&thread::current().id());
+        assert!(!is_loop, "a blocking method of a node was called in its own query or command");
+        pollster::block_on(future)
+    }
+}
+
+async fn response(admitted: Result<Response, Reason>) -> Result<Bytes, Error> {
+    admitted.map_err(Error::NotExecuted)?.await.unwrap_or(Err(Error::Unknown(Reason::Stopped)))
 }
 
 impl Drop for Handle {
@@ -215,16 +247,33 @@ impl Supervisor {
 
     /// Begins the leadership transfer, and returns the end of the grace period.
     fn step_down(&self, now: Instant) -> Instant {
-        if let Ok((request, _)) = self.shared.admit(Operation::StepDown, usize::MAX) {
+        if let Ok((request, _)) =
+            self.shared.admit(Operation::StepDown, Budget::Requests(usize::MAX))
+        {
             self.queue.push(request, &self.shared);
         }
         now + SHUTDOWN_MAX
     }
 
     fn stop(self) {
-        let runtime = &self.queue.runtime;
-        let result = runtime.stop().map_err(|it| Failure::of_runtime(it, runtime.applying()));
+        let result = self.stop_runtime();
         self.queue.release(&self.shared);
         self.shared.finish(self.shared.halt.get().cloned().map_or(result, Err));
+    }
+
+    /// Another thread waits for the runtime, because that may hang.
+    fn stop_runtime(&self) -> Result<(), Failure> {
+        let (runtime, queue) = (&self.queue.runtime, Arc::clone(&self.queue));
+        let (sender, stopped) = mpsc::channel();
+        let thread = thread::Builder::new().spawn(move || drop(sender.send(queue.runtime.stop())));
+        let (start, patience) = (Instant::now(), runtime.step_limit().saturating_add(STOP_MARGIN));
+        while stopped.recv_timeout(SAMPLE_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            let is_stuck = runtime.status_within(Duration::ZERO) == Err(Unavailable::Stuck);
+            if is_stuck || start.elapsed() > patience {
+                return Err(Failure::Hung);
+            }
+        }
+        drop(thread.map(JoinHandle::join));
+        runtime.stop().map_err(|error| Failure::of_runtime(error, runtime.applying()))
     }
 }

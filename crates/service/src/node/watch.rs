@@ -1,11 +1,13 @@
 //! `Watch`: waiting for a value of the state to change.
 //!
 //! A watch pulls: it sleeps until the node has applied further entries, and then reads again. So
-//! it has no queue, and a slow or abandoned one costs the node nothing.
+//! it has no queue, and a slow or abandoned one costs the node nothing. A waiting one runs its
+//! query after each batch of entries, within a budget that all watches share.
 
 use std::fmt;
 use std::sync::Arc;
 
+use crate::server::Operation;
 use crate::{Error, Node, Service};
 
 /// The successive values of a query, from [`Node::watch`].
@@ -43,19 +45,18 @@ impl<S: Service, T: Clone + PartialEq + Send + 'static> Watch<S, T> {
     ///
     /// # Errors
     ///
-    /// Those of [`Node::read`]. The watch remains usable.
+    /// Those of [`Node::read`], except overload. The watch remains usable.
     pub async fn next(&mut self) -> Result<T, Error> {
-        let shared = &self.node.handle.shared;
+        let (handle, shared) = (&self.node.handle, &self.node.handle.shared);
         loop {
             if let Some((_, index)) = &self.last {
                 shared.applied_beyond(*index).await;
             }
             let (index, query) = (shared.applied(), Arc::clone(&self.query));
             let query = move |state: &S| query(state);
-            let value = match self.last {
-                None => self.node.read(query).await?,
-                Some(_) => self.node.read_stale(query).await?,
-            };
+            let operation =
+                if self.last.is_none() { Operation::Read } else { Operation::ReadStale };
+            let value = Node::query(|it| handle.submit_for_watch(operation(it)), query).await?;
             let previous = self.last.replace((value.clone(), index));
             if previous.is_none_or(|(previous, _)| previous != value) {
                 return Ok(value);
@@ -65,7 +66,7 @@ impl<S: Service, T: Clone + PartialEq + Send + 'static> Watch<S, T> {
 
     /// Blocking form of [`next`](Self::next).
     pub fn next_blocking(&mut self) -> Result<T, Error> {
-        pollster::block_on(self.next())
+        Arc::clone(&self.node.handle).block_on(self.next())
     }
 }
 

@@ -62,6 +62,11 @@ pub(crate) enum Operation {
 }
 
 impl Operation {
+    /// The encoded command of a write.
+    pub(crate) fn command(&self) -> Option<&[u8]> {
+        if let Self::Write { command, .. } = self { Some(command) } else { None }
+    }
+
     /// Encodes a command, and checks that it decodes: in the log it would stop every node.
     pub(crate) fn write<S: Service>(
         key: Option<&[u8]>,

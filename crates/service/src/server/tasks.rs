@@ -32,6 +32,10 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// the outcomes in a session.
 const WINDOW_FACTOR: u64 = 64;
 
+/// How long a write waits for a version that no node is known to lack, as in a new cluster. Then
+/// the log decides.
+const VERSION_WAIT_MAX: Duration = Duration::from_secs(2);
+
 pub(super) struct Task {
     /// `None`: the node's own task, which is never given up.
     caller: Option<RequestId>,
@@ -42,6 +46,8 @@ pub(super) struct Task {
     deadline: Time,
     /// `Replica::stalled` at the start. Its growth postpones the deadline.
     stalled: Duration,
+    /// The end of its wait for a version.
+    version_due: Option<Time>,
     /// The numbers of its first and its latest attempt.
     attempts: Option<(u64, u64)>,
 }
@@ -137,6 +143,7 @@ impl Server {
             query: None,
             deadline,
             stalled,
+            version_due: None,
             attempts: None,
         }
     }
@@ -189,6 +196,11 @@ impl Server {
             }
             write.ended_below = self.open_writes.first().copied().unwrap_or(0);
             is_possible &= write.session != 0;
+            let (tables, required) = (self.replica.machine().tables(), write.required_version);
+            if is_possible && required > tables.version() && tables.is_supported(required) {
+                let wait = VERSION_WAIT_MAX.min(self.settings.limits.timeout / 2);
+                is_possible = *task.version_due.get_or_insert(cx.now() + wait) <= cx.now();
+            }
         }
         if !is_possible {
             return self.pause(number, cx.now() + PAUSE);

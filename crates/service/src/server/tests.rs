@@ -26,7 +26,7 @@ struct OldCommand {}
 
 #[derive(Deserialize, Serialize)]
 struct NewCommand {
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     twice: bool,
 }
 
@@ -355,6 +355,37 @@ fn a_rollback_within_one_term_holds_the_new_version_back() {
     test.restart::<New>(canary);
     assert_eq!(test.call(last, increment(true)), Ok(3));
     assert_eq!((test.status(last).term, test.status(last).version), (term, 2));
+}
+
+#[test]
+fn a_command_is_rejected_while_a_learner_that_never_started_holds_its_version_back() {
+    let mut test = Test::new();
+    test.cluster.crash(SPARE, 0).unwrap();
+    test.call(IDS[0], Operation::Add(SPARE, "n4:1".into())).unwrap_err();
+    IDS.into_iter().for_each(|node| test.restart::<New>(node));
+    let rejected = Err(Error::NotExecuted(Reason::Version { required: 2, in_force: 1 }));
+    assert_eq!(test.call(IDS[0], increment(true)), rejected);
+}
+
+#[test]
+fn a_node_knows_the_addresses_in_its_log_before_it_applies_them() {
+    let mut test = Test::new();
+    test.cluster.crash(SPARE, 0).unwrap();
+    test.begin(IDS[0], Operation::Add(SPARE, "n4:1".into()));
+    let addresses = |server: &Server| -> Vec<_> {
+        server.status().members.into_iter().filter_map(|member| member.address).collect()
+    };
+    let is_known = (0..10).any(|_| {
+        test.one_delay();
+        addresses(test.cluster.running(IDS[1]).unwrap()).len() == 4
+    });
+    assert!(is_known);
+    assert_eq!(test.cluster.running(IDS[1]).unwrap().machine().tables().addresses().len(), 3);
+    test.cluster.partition(&[IDS[1]]);
+    test.restart::<Old>(IDS[1]);
+    let server = test.cluster.running(IDS[1]).unwrap();
+    assert_eq!(server.machine().applied_index(), 0);
+    assert_eq!(addresses(server), ["n1:1", "n2:1", "n3:1", "n4:1"]);
 }
 
 #[test]

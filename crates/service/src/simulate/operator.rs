@@ -26,6 +26,7 @@ type Cx<'a> = WorkloadContext<'a, Server>;
 pub(super) struct Scenario {
     pub(super) current: Build,
     pub(super) previous: Option<Build>,
+    pub(super) has_retries: bool,
     pub(super) changes_members: bool,
 }
 
@@ -35,20 +36,24 @@ impl Scenario {
     }
 
     pub(super) fn first(&self, node: NodeId) -> Settings {
-        settings(node, self.previous.unwrap_or(self.current))
+        self.settings(node, self.previous.unwrap_or(self.current))
     }
-}
 
-fn settings(node: NodeId, build: Build) -> Settings {
-    let raft = match node {
-        SPARE => raft_core::Config::joining(node),
-        _ => raft_core::Config::new(node, INITIAL_MEMBERS),
-    };
-    // Without kept entries, a follower that lags behind a snapshot receives it.
-    let raft = raft.expect("three distinct voters are valid").kept_bytes_max(0);
-    let limits =
-        Limits { timeout: Duration::from_secs(1), snapshot_entries: 8, ..Limits::default() };
-    Settings { build, raft, address: address(node), limits }
+    fn settings(&self, node: NodeId, build: Build) -> Settings {
+        let raft = match node {
+            SPARE => raft_core::Config::joining(node),
+            _ => raft_core::Config::new(node, INITIAL_MEMBERS),
+        };
+        // Without kept entries, a follower that lags behind a snapshot receives it.
+        let raft = raft.expect("three distinct voters are valid").kept_bytes_max(0);
+        let timeout = Duration::from_secs(1);
+        let mut limits = Limits { timeout, snapshot_entries: 8, ..Limits::default() };
+        // A key that a client repeats must outlast the run.
+        if !self.has_retries {
+            (limits.key_window, limits.key_bytes_max) = (Duration::from_millis(500), 400);
+        }
+        Settings { build, raft, address: address(node), limits }
+    }
 }
 
 fn address(node: NodeId) -> String {
@@ -191,7 +196,7 @@ impl Workload<Server> for Operator<'_> {
 
     fn reconfigure(&mut self, node: NodeId) -> Option<Settings> {
         let previous = self.scenario.previous.filter(|_| self.nodes[node.0 as usize].is_old);
-        Some(settings(node, previous.unwrap_or(self.scenario.current)))
+        Some(self.scenario.settings(node, previous.unwrap_or(self.scenario.current)))
     }
 
     fn is_done(&self) -> bool {

@@ -9,9 +9,10 @@ use replica::Machine as _;
 use serde::{Deserialize, Serialize};
 
 use crate::application::Build;
-use crate::codec::{self, STATE_DEPTH_MAX};
+use crate::codec::{self, COMMAND_DEPTH_MAX, STATE_DEPTH_MAX};
 use crate::entry::Outcome;
-use crate::machine::StateMachine;
+use crate::machine::{StateMachine, TIMER_STUCK};
+use crate::server::Operation;
 use crate::{Context, Service};
 
 /// A service that also counts its commands, and returns the count with each reply.
@@ -37,6 +38,7 @@ impl<S: Service> Service for Counted<S> {
 
     fn on_timer(&mut self, context: Context) {
         self.state.on_timer(context);
+        assert!(self.next_timer().is_none_or(|due| due > context.time), "{TIMER_STUCK}");
     }
 }
 
@@ -45,9 +47,12 @@ impl<S: Service> Service for Counted<S> {
 pub(super) struct Simulated<S> {
     pub(super) build: Build,
     pub(super) count: fn(&dyn Any) -> Option<u64>,
+    /// Turns an encoded command into the nearest write of this build, if it has one.
+    pub(super) rewrite: Rewrite,
     state: fn(&dyn Any) -> Option<Converted<S>>,
 }
 
+type Rewrite = fn(Option<&[u8]>, &[u8]) -> Option<Operation>;
 type Converted<S> = Result<Counted<S>, String>;
 
 impl<S: Service + Clone> Simulated<S> {
@@ -55,6 +60,7 @@ impl<S: Service + Clone> Simulated<S> {
         Self {
             build: Build::of::<Counted<S>>(),
             count: count::<S>,
+            rewrite: rewrite::<S>,
             state: |state| state.downcast_ref().cloned().map(Ok),
         }
     }
@@ -64,12 +70,21 @@ impl<S: Service + Clone> Simulated<S> {
         Self {
             build: Build::of::<Counted<Old>>(),
             count: count::<Old>,
+            rewrite: rewrite::<Old>,
             state: |state| {
                 let bytes = codec::encode(state.downcast_ref::<Counted<Old>>()?);
-                Some(bytes.and_then(|bytes| codec::decode(&bytes, STATE_DEPTH_MAX)))
+                Some(
+                    bytes.and_then(|bytes| codec::decode(&bytes, STATE_DEPTH_MAX)).map_err(
+                        |cause| format!("the new build cannot decode an old state: {cause}"),
+                    ),
+                )
             },
         }
     }
+}
+
+fn rewrite<S: Service>(key: Option<&[u8]>, command: &[u8]) -> Option<Operation> {
+    Operation::write::<S>(key, &codec::decode_lenient(command, COMMAND_DEPTH_MAX).ok()?).ok()
 }
 
 fn count<S: Service>(state: &dyn Any) -> Option<u64> {
@@ -82,7 +97,8 @@ pub(super) struct View<S: Service>(Result<Parts<S, S::Reply>, String>);
 #[derive(PartialEq)]
 struct Parts<S, R> {
     counted: Counted<S>,
-    /// The recent replies, decoded: the encoding of a `HashMap` differs between nodes.
+    /// The recent replies, decoded: the encoding of a `HashMap` differs between nodes. An error
+    /// is a rejection.
     replies: Vec<Result<R, String>>,
     time: transport::Time,
     version: u32,
@@ -96,16 +112,24 @@ impl<S: Service> View<S> {
         let tables = machine.tables();
         let reply = |outcome: &Outcome| match outcome {
             Outcome::Reply(bytes) => codec::decode_lenient(bytes, STATE_DEPTH_MAX)
-                .map(|(_, reply): (u64, S::Reply)| reply),
-            other => Err(format!("{other:?}")),
+                .map(|(_, reply): (u64, S::Reply)| Ok(reply))
+                .map_err(|cause| format!("a reply cannot be decoded: {cause}")),
+            Outcome::Unencodable(cause) => Err(format!("a reply cannot be encoded: {cause}")),
+            rejection => Ok(Err(format!("{rejection:?}"))),
         };
-        Self(counted.map(|counted| Parts {
-            counted,
-            replies: tables.outcomes().map(reply).collect(),
-            time: tables.time(),
-            version: tables.version(),
-            keys_len: tables.keys_len(),
+        Self(counted.and_then(|counted| {
+            Ok(Parts {
+                counted,
+                replies: tables.outcomes().map(reply).collect::<Result<_, _>>()?,
+                time: tables.time(),
+                version: tables.version(),
+                keys_len: tables.keys_len(),
+            })
         }))
+    }
+
+    pub(super) fn error(&self) -> Option<&str> {
+        self.0.as_ref().err().map(String::as_str)
     }
 
     /// The view of a new machine that has loaded a snapshot of this one.

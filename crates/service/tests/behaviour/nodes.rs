@@ -129,6 +129,67 @@ fn a_node_joins_by_name_and_removes_itself() {
 }
 
 #[test]
+fn added_nodes_restart_without_any_initial_member() {
+    let mut cluster = Cluster::new(1);
+    cluster.listeners.push(TcpListener::bind("127.0.0.1:0").unwrap());
+    let start = |id| {
+        let config = cluster.config(id).initial_members([(0, cluster.address(0))]);
+        Node::<Store>::start(config.snapshot_entries(1_000)).unwrap()
+    };
+    let nodes = [0, 1, 2].map(start);
+    for id in [1, 2] {
+        nodes[0].add_blocking(id, cluster.address(id)).unwrap();
+    }
+    nodes[0].write_blocking(Command::Increment).unwrap();
+    assert_eq!(nodes.each_ref().map(count), [1; 3]);
+    drop(nodes);
+    assert_eq!([1, 2].map(start).each_ref().map(count), [1, 1]);
+}
+
+#[test]
+fn watches_wait_for_their_turn_and_displace_no_request() {
+    let cluster = Cluster::new(1);
+    let node = Node::<Store>::start(cluster.config(0).requests_max(2)).unwrap();
+    assert_eq!(count(&node), 0);
+    let mut cx = task::Context::from_waker(Waker::noop());
+    let (release, released) = mpsc::channel::<()>();
+    assert!(pin!(node.read_stale(move |_| released.recv())).poll(&mut cx).is_pending());
+    let watch = || async { node.watch(|_| 7).next().await };
+    let mut watches: Vec<_> = (0..200).map(|_| Box::pin(watch())).collect();
+    assert!(watches.iter_mut().all(|watch| watch.as_mut().poll(&mut cx).is_pending()));
+    let mut write = pin!(node.write(Command::Increment));
+    assert!(write.as_mut().poll(&mut cx).is_pending());
+    drop(release);
+    assert_eq!(pollster::block_on(write).unwrap(), "1");
+    assert!(watches.into_iter().all(|watch| pollster::block_on(watch) == Ok(7)));
+}
+
+#[test]
+fn a_blocking_call_in_a_query_panics_instead_of_hanging() {
+    let cluster = Cluster::new(1);
+    let node = cluster.start(0);
+    let inner = node.clone();
+    let read = || node.read_blocking(move |_| inner.add_blocking(1, "no port"));
+    assert!(catch_unwind(AssertUnwindSafe(read)).is_err());
+    assert_eq!(count(&node), 0);
+}
+
+#[test]
+fn a_node_that_hangs_ends_its_requests_and_its_shutdown() {
+    let cluster = Cluster::new(1);
+    let config = cluster.config(0).step_limit(Duration::from_millis(200));
+    let node = Node::<Store>::start(config).unwrap();
+    assert_eq!(count(&node), 0);
+    let (release, released) = mpsc::channel::<()>();
+    let mut cx = task::Context::from_waker(Waker::noop());
+    let mut read = pin!(node.read_stale(move |_| released.recv_timeout(PATIENCE)));
+    assert!(read.as_mut().poll(&mut cx).is_pending());
+    assert_eq!(node.shutdown_blocking(), Err(Failure::Hung));
+    assert_eq!(pollster::block_on(read), Err(Error::NotExecuted(Reason::Stopped)));
+    drop(release);
+}
+
+#[test]
 fn a_watch_returns_changed_values_and_ends_with_the_node() {
     let cluster = Cluster::new(1);
     let node = cluster.start(0);
@@ -203,9 +264,14 @@ fn an_invalid_configuration_names_its_mistake() {
     let members =
         |members: &[(u32, &str)]| error(cluster.config(0).initial_members(members.to_vec()));
     assert!(members(&[]).ends_with("`initial_members` must not be empty"));
-    assert!(members(&[(1, "a:1"), (1, "b:1")]).ends_with("repeats the ID or address of node 1"));
+    assert!(
+        members(&[(1, "localhost:1"), (1, "localhost:2")])
+            .ends_with("repeats the ID or address of node 1")
+    );
     assert!(members(&[(0, "a:1")]).ends_with("but `initial_members` has a:1"));
     assert!(members(&[(1, "a")]).ends_with("`a` is not `host:port`"));
+    assert!(members(&[(1, "0.0.0.0:1")]).ends_with("pass it to `Config::listen`"));
+    assert!(members(&[(1, "a:1")]).contains("cannot dial the loopback address"));
     assert!(error(cluster.config(0).requests_max(0)).contains("requests_max"));
     assert!(error(cluster.config(0).election_timeout(Duration::ZERO)).starts_with("invalid"));
 }

@@ -1,9 +1,11 @@
 //! `simulate` accepts a correct service, and names the cause of each injected bug.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::marker::PhantomData;
 use std::ops::Range;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use service::{Context, Random, Service, Simulation, Violation, simulate};
 
@@ -81,9 +83,10 @@ fn violation<const BUG: u8>() -> Violation {
     simulate::<Bank<BUG>>(1, command).unwrap_err()
 }
 
-/// Four seeds that contain each kind of scenario. `CONCORD_SEEDS` lengthens the campaigns.
+/// Retries and membership changes in each combination, and one seed with slow steps and batches.
+/// `CONCORD_SEEDS` lengthens the campaigns.
 fn seeds() -> Range<u64> {
-    std::env::var("CONCORD_SEEDS").map_or(6..10, |seeds| 0..seeds.parse().unwrap())
+    std::env::var("CONCORD_SEEDS").map_or(0..5, |seeds| 0..seeds.parse().unwrap())
 }
 
 #[test]
@@ -136,8 +139,7 @@ const EARLY_BEHAVIOUR: u8 = 2;
 struct NewBank<const BUG: u8> {
     #[serde(flatten)]
     bank: Flat,
-    #[serde(default)]
-    fees: u64,
+    fees: Option<u64>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
@@ -161,12 +163,7 @@ impl Service for Flat {
 enum NewCommand {
     Reset,
     ChargeAnyone,
-    Deposit {
-        account: u64,
-        amount: u64,
-        #[serde(default)]
-        fee: u64,
-    },
+    Deposit { account: u64, amount: u64, fee: Option<u64> },
 }
 
 impl<const BUG: u8> Service for NewBank<BUG> {
@@ -182,7 +179,8 @@ impl<const BUG: u8> Service for NewBank<BUG> {
             }
             NewCommand::ChargeAnyone => {}
             NewCommand::Deposit { amount, fee, .. } => {
-                (self.bank.total, self.fees) = (self.bank.total + amount, self.fees + fee);
+                self.bank.total += amount;
+                self.fees = self.fees.into_iter().chain(fee).reduce(|sum, fee| sum + fee);
             }
         }
         self.bank.total
@@ -191,7 +189,7 @@ impl<const BUG: u8> Service for NewBank<BUG> {
     fn required_version(command: &NewCommand) -> u32 {
         match command {
             NewCommand::Reset => 2,
-            NewCommand::Deposit { fee: 1.., .. } if BUG != UNDECLARED_FIELD => 2,
+            NewCommand::Deposit { fee: Some(_), .. } if BUG != UNDECLARED_FIELD => 2,
             _ => 1,
         }
     }
@@ -202,7 +200,7 @@ fn upgrade<const BUG: u8>(seeds: Range<u64>) -> Result<service::Report, Violatio
         match random.below(8) {
             0 => NewCommand::Reset,
             1..4 => NewCommand::ChargeAnyone,
-            _ => NewCommand::Deposit { account: 0, amount: 10, fee: random.below(2) },
+            _ => NewCommand::Deposit { account: 0, amount: 10, fee: random.pick(&[None, Some(0)]) },
         }
     })
 }
@@ -212,6 +210,77 @@ fn a_correct_upgrade_holds_under_faults_and_rollbacks() {
     let report = upgrade::<CORRECT>(seeds()).unwrap();
     println!("{report}");
     assert!(report.upgrades >= 12 && report.rollbacks > 0, "{report}");
+}
+
+/// A service that is only its types: the reply to every command is `R::default()`.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+#[serde(bound = "")]
+struct Typed<C, R> {
+    #[serde(skip)]
+    types: PhantomData<(C, R)>,
+}
+
+impl<C, R> Service for Typed<C, R>
+where
+    C: Default + DeserializeOwned + Send + Serialize + 'static,
+    R: Default + DeserializeOwned + Send + Serialize + 'static,
+{
+    type Command = C;
+    type Reply = R;
+
+    fn apply(&mut self, _: C, _: Context) -> R {
+        R::default()
+    }
+}
+
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+struct Plain {}
+
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+struct WithTip {
+    tip: u64,
+}
+
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+struct Skipping {
+    #[serde(skip_serializing_if = "String::is_empty")]
+    note: String,
+}
+
+#[test]
+fn a_new_field_without_a_default_is_named() {
+    let simulation = Simulation::<Typed<WithTip, ()>>::new().upgrade_from::<Typed<Plain, ()>>();
+    let violation = simulation.run(0..1, |_| WithTip { tip: 1 }).unwrap_err();
+    assert_names(&violation, "upgrade", &["cannot decode an old command: missing field `tip`"]);
+}
+
+#[test]
+fn a_reply_that_does_not_decode_is_named() {
+    let violation = simulate::<Typed<(), Skipping>>(1, |_| ()).unwrap_err();
+    assert_names(&violation, "encoding", &["a reply cannot be decoded: missing field `note`"]);
+}
+
+#[test]
+fn a_timer_that_stays_due_is_named() {
+    #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+    struct Stuck(Option<Duration>);
+    impl Service for Stuck {
+        type Command = ();
+        type Reply = ();
+
+        fn apply(&mut self, (): (), context: Context) {
+            self.0 = Some(context.time);
+        }
+
+        fn next_timer(&self) -> Option<Duration> {
+            self.0
+        }
+    }
+    assert_names(
+        &simulate::<Stuck>(1, |_| ()).unwrap_err(),
+        "panic",
+        &["`next_timer` is still due"],
+    );
 }
 
 #[test]

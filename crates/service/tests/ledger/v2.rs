@@ -12,7 +12,7 @@ mod ledger {
 
     #[derive(Default, Deserialize, Serialize)]
     pub(crate) struct Ledger {
-        #[serde(default)]
+        #[serde(default, skip_serializing_if = "is_zero")]
         fees: u64,
         pub(crate) balances: BTreeMap<String, u64>,
     }
@@ -20,10 +20,14 @@ mod ledger {
     #[derive(Deserialize, Serialize)]
     pub(crate) struct Transfer {
         amount: u64,
-        #[serde(default)]
+        #[serde(default, skip_serializing_if = "is_zero")]
         fee: u64,
         to: String,
         from: Option<String>,
+    }
+
+    fn is_zero(number: &u64) -> bool {
+        *number == 0
     }
 
     impl Service for Ledger {
