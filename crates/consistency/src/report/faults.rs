@@ -2,8 +2,8 @@
 //!
 //! History formats do not say which event ends a fault, so events are paired by Jepsen's naming
 //! conventions (see [`ends`]). Jepsen records each action twice, as its invocation and completion;
-//! a repeated function therefore extends the same interval. An event that fits no convention is an
-//! instant.
+//! a repeated function therefore extends the same interval, unless it names another target that a
+//! later event names too. An event that fits no convention is an instant.
 
 use alloc::{format, string::String, vec::Vec};
 
@@ -11,6 +11,9 @@ use crate::FaultEvent;
 
 /// The number of events that the description of an interval lists.
 const EVENTS_MAX: usize = 6;
+
+/// How many later events are searched for the end of a fault with the same target.
+const LOOKAHEAD: usize = 64;
 
 /// A fault, from its first event to its last.
 #[derive(Debug)]
@@ -42,21 +45,31 @@ fn ends(first: &FaultEvent, event: &FaultEvent) -> bool {
     }
 }
 
+/// Whether `event` ends the fault that began with `first`, and both name the same target.
+fn ends_by_name(first: &FaultEvent, event: &FaultEvent) -> bool {
+    ends(first, event) && !first.value.is_empty() && first.value == event.value
+}
+
 /// Groups the events into intervals, ordered by their first events.
 pub(super) fn intervals(events: &[FaultEvent]) -> Vec<Interval<'_>> {
     let mut intervals: Vec<Interval<'_>> = Vec::new();
     // The indexes of the intervals that an event can still end, and of the previous event's one.
     let (mut unended, mut previous) = (Vec::<usize>::new(), None);
-    for event in events {
+    for (position, event) in events.iter().enumerate() {
         let first = |index: &usize| intervals.get(*index).map(|interval| interval.first);
-        let ended =
-            unended.iter().rposition(|it| first(it).is_some_and(|first| ends(first, event)));
+        let find = |ends: fn(&FaultEvent, &FaultEvent) -> bool| {
+            unended.iter().rposition(|it| first(it).is_some_and(|first| ends(first, event)))
+        };
+        let ended = find(ends_by_name).or_else(|| find(ends));
+        let mut later = events.iter().skip(position + 1).take(LOOKAHEAD);
+        let has_own_end = later.any(|later| ends_by_name(event, later));
         let repeats = |index: &usize| {
             intervals.get(*index).is_some_and(|it| {
                 let last = it.last();
                 // Two instants with different values are two faults.
                 let is_same = last.value.is_empty() || last.value == event.value;
-                last.function == event.function && (is_same || begins(&it.first.function))
+                let is_completion = begins(&it.first.function) && !has_own_end;
+                last.function == event.function && (is_same || is_completion)
             })
         };
         let joined = ended.map(|position| unended.remove(position)).or(previous.filter(repeats));

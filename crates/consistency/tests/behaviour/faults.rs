@@ -67,6 +67,12 @@ fn overlapping_faults_are_paired_by_name() {
 }
 
 #[test]
+fn overlapping_faults_of_one_kind_are_paired_by_target() {
+    let events = [("kill", "n1"), ("kill", "n2"), ("start", "n1"), ("start", "n2")];
+    assert_eq!(drawn(&events), json!([["kill n1", 1, 3], ["kill n2", 2, 4]]));
+}
+
+#[test]
 fn a_leading_stop_does_not_invert_the_intervals() {
     let events = [("stop", ""), ("start", ""), ("stop", "")];
     assert_eq!(drawn(&events), json!([["stop", 1, 1], ["start", 2, 3]]));
