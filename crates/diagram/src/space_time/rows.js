@@ -17,17 +17,20 @@
     return element;
   };
 
-  /** The indexes that all logs show: the last ones of the longest log, as many as fit. */
+  const commitIndex = (log) => log.first + log.cells.findLastIndex((cell) => !cell.isPending);
+
+  /** The indexes that all logs show: as many as fit, up to the end of the longest log, but including the highest commit index. */
   const columns = () => {
     const logs = shownNodes.flatMap(rowsOf).filter((row) => row.first !== null);
-    const last = Math.max(0, ...logs.map(lastIndex));
     const count = Math.min(24, Math.max(3, Math.floor((byId("nodes").parentElement.clientWidth - BESIDE) / ENTRY)));
+    const commit = Math.max(0, ...logs.map(commitIndex));
+    const last = Math.min(Math.max(0, ...logs.map(lastIndex)), Math.max(count, commit + count - 2));
     const first = Math.max(1, last - count + 1);
     return Array.from({ length: Math.max(last - first + 1, Math.min(count, 4)) }, (_, offset) => first + offset);
   };
 
   const logView = (log, hasRuler, isNew) => {
-    const indexes = columns(), commit = log.first + log.cells.findLastIndex((cell) => !cell.isPending);
+    const indexes = columns(), commit = commitIndex(log);
     const entries = indexes.map((index) => {
       const cell = log.cells[index - log.first];
       if (!cell) return el("span", { class: index < log.first ? "cell compacted" : "cell absent" });
