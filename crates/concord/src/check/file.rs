@@ -45,7 +45,10 @@ pub(super) fn decide(
         let reason = format!("{} while the history was read", memory.reason());
         return Ok(unchecked(options, title, &reason));
     };
-    let (other_fields, assumed) = (input.other_fields.join(", "), input.assumed.clone());
+    // The report shows `node`, which the checks ignore.
+    let other_fields = input.other_fields.iter().map(String::as_str).filter(|name| *name != "node");
+    let (other_fields, assumed) =
+        (other_fields.collect::<Vec<_>>().join(", "), input.assumed.clone());
     let has_whole_operations = input.has_whole_operations;
     let mut finding = decide_content(options, title, input, memory, part)?;
     if has_whole_operations {
