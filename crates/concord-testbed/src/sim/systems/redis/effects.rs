@@ -105,7 +105,9 @@ impl Effects {
                 situations.add(coverage::EXPIRY, 1);
                 continue;
             }
-            if left_ms.is_none() && !self.evicts_any_key {
+            // A leader plans `EVICT` only before it has applied the entry that begins version 5.
+            let is_old_plan = command.calls.iter().any(|call| call[0] == b"EVICT");
+            if left_ms.is_none() && !self.evicts_any_key && !is_old_plan {
                 violation("eviction", format!("removes {key}, which has no deadline"))?;
             }
             situations.add(coverage::EVICTION, 1);
