@@ -377,8 +377,10 @@ fn a_heartbeat_overtakes_a_snapshot_of_64_megabytes() {
     let config = alone(folder.path()).peer(NodeId(2), peer.local_addr().unwrap());
     let config = config.link_bytes_max(256 << 20).segment_bytes(1 << 20);
     let is_bulk = |message: &(u64, Bytes)| message.1.len() >= 1 << 20;
+    let (sender, events) = std::sync::mpsc::channel();
+    let handler = move |number| sender.send(number).unwrap_or_default();
     let runtime: Runtime<Collector> =
-        Runtime::start_with_bulk(config, &vec![NodeId(2)], |_| {}, is_bulk).unwrap();
+        Runtime::start_with_bulk(config, &vec![NodeId(2)], handler, is_bulk).unwrap();
     let mut stream = agree(&peer);
     let links = || runtime.status().unwrap().links;
     wait("the link", || links()[0].down.is_none());
@@ -387,7 +389,8 @@ fn a_heartbeat_overtakes_a_snapshot_of_64_megabytes() {
     }
     // The peer has read nothing yet, so only the buffers of the system are ahead.
     runtime.request((64, 0)).unwrap();
-    wait("the heartbeat", || runtime.inspect(|process| process.numbers.len()) == Some(65));
+    // Its event passes the durability barrier after the message.
+    wait("the heartbeat", || events.try_iter().any(|number| number == 64));
 
     let messages = std::iter::repeat_with(|| frame(&mut stream));
     let before: usize = messages.take_while(|body| body[0] != 64).map(|body| body.len()).sum();
