@@ -286,7 +286,7 @@ mod serde_form {
             endless.take(LEAVES_MAX * 2).map(|(depth, value)| Pair(depth, value)),
         );
         let refused = <Events as serde::Deserialize>::deserialize(input).unwrap_err();
-        assert!(refused.to_string().contains("more items"), "{refused}");
+        assert!(refused.to_string().contains("item count exceeds"), "{refused}");
     }
 
     struct Pair(u16, u64);

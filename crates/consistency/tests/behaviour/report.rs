@@ -289,5 +289,5 @@ fn transactions_without_times_lie_side_by_side() {
     let places = [0, 1, 2, 3].map(place);
     let expected = [(0, 1), (2, 3), (4, 5), (0, 1)];
     assert_eq!(places, expected.map(|(start, end)| (Some(start), Some(end))));
-    assert!(page.contains("The file tells no times"));
+    assert!(page.contains("The file has no timestamps"));
 }

@@ -99,7 +99,7 @@ fn the_same_grid_is_left_with_the_same_whatever_its_nodes_are_called() {
     let by_column = grid("[['a', 'd', 'g'], ['b', 'e', 'h'], ['c', 'f', 'i']]");
     assert_eq!(left(&by_row), left(&by_column));
     // Where not all are tried, their number is told.
-    let is_told = |note: &String| note.ends_with("too many: 18 of 510 one-way splits");
+    let is_told = |note: &String| note.ends_with("only some are shown: 18 of 510 one-way splits");
     assert!(by_row.notes.iter().any(is_told), "{:?}", by_row.notes);
 }
 
