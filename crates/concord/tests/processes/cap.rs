@@ -189,7 +189,7 @@ fn explain_gives_a_witness_for_every_case_and_an_answer_for_every_cell() {
     assert!(evidence("cell_evidence").len() > 8 * 6);
     let text = cap(&["--protocol", "raft", "--explain"]).out;
     assert!(text.contains("unavailable: write by the client of n"), "{text}");
-    assert!(text.contains("refused"), "{text}");
+    assert!(text.contains("rejected it"), "{text}");
 }
 
 #[test]

@@ -266,7 +266,7 @@ fn the_fewest_replicas_in_sync_need_no_protocol() {
     says(&answer(&topic("min_insync_replicas = 2")), &answers);
     for (lines, told) in [
         ("protocol = 'leader'\nmin_insync_replicas = 2", "write protocol = \"in-sync\""),
-        ("min_insync_replicas = 2\nw = 2", "give one of them"),
+        ("min_insync_replicas = 2\nw = 2", "set only one of them"),
         ("min.insync.replicas = 2", "did you mean `min_insync_replicas`?"),
         ("min_insync_replicas = 4", "an integer from 1 to 3"),
     ] {

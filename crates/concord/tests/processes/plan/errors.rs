@@ -410,7 +410,7 @@ fn timers_shapes_and_searches_are_checked_too() {
     let section = |lines: &str| format!("{lines}\n{}", candidate("r = 2"));
     refused(
         &section("leader = { heartbeat_ms = 5 }"),
-        "line 1, column 27: leader.heartbeat_ms: `heartbeat_ms` needs",
+        "line 1, column 27: leader.heartbeat_ms: `heartbeat_ms` requires",
         &[],
     );
     refused(
