@@ -9,7 +9,7 @@ use super::ours::Ours;
 use super::real::Real;
 use super::reply::{Compare, Value};
 use super::stored::{call, streams};
-use super::{Grammar, PATTERNS, is_snapshot, times};
+use super::{Grammar, PATTERNS, is_snapshot};
 
 /// The state after random calls on all types, and more of them on streams.
 fn random_state(seed: u64) -> Ours {
