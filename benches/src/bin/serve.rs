@@ -28,7 +28,7 @@ struct Command {
     /// Where the search for free ports begins
     #[arg(long, value_name = "PORT", default_value_t = 21_000)]
     first_port: u16,
-    /// A directory on the disk to measure [default: the folder for temporary files]
+    /// A directory on the disk to measure [default: the directory for temporary files]
     #[arg(long, value_name = "FOLDER")]
     folder: Option<PathBuf>,
 }

@@ -411,7 +411,10 @@ fn rows_that_may_have_begun_otherwise_convict_nobody() {
     };
     for text in [&row, &list] {
         let ran = run(text, &[]);
-        assert!(ran.code == 3 && ran.out.contains("no read determines the initial state"), "{ran:?}");
+        assert!(
+            ran.code == 3 && ran.out.contains("no read determines the initial state"),
+            "{ran:?}"
+        );
         let all = run(text, &["--consistency", "all", "--json"]);
         assert!(all.code != 1 && !all.out.contains("violated"), "{all:?}");
     }

@@ -85,7 +85,10 @@ fn one_steps_through_a_disaster_and_sees_what_else_could_have_happened() {
     assert!(text(&found["first"]["text"]).contains("is the leader in term 1"), "{found}");
     assert!(text(&found["first"]["text"]).contains("step 10"), "{found}");
     assert_eq!(found["first"]["isAlone"], false, "{found}");
-    assert!(text(&found["first"]["others"]).contains("Other steps that were possible here"), "{found}");
+    assert!(
+        text(&found["first"]["others"]).contains("Other steps that were possible here"),
+        "{found}"
+    );
     assert!(text(&found["start"]["others"]).contains("wakes: its timer ran out"), "{found}");
     let leaders = found["rows"].as_array().expect("rows").iter();
     assert_eq!(leaders.filter(|row| text(row).contains("the leader, term 1")).count(), 2);
