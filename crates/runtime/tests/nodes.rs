@@ -377,7 +377,7 @@ fn a_heartbeat_overtakes_a_snapshot_of_64_megabytes() {
     let config = alone(folder.path()).peer(NodeId(2), peer.local_addr().unwrap());
     let config = config.link_bytes_max(256 << 20).segment_bytes(1 << 20);
     let is_bulk = |message: &(u64, Bytes)| message.1.len() >= 1 << 20;
-    let (sender, events) = std::sync::mpsc::channel();
+    let (sender, events) = mpsc::channel();
     let handler = move |number| sender.send(number).unwrap_or_default();
     let runtime: Runtime<Collector> =
         Runtime::start_with_bulk(config, &vec![NodeId(2)], handler, is_bulk).unwrap();
