@@ -58,7 +58,7 @@ pub struct Truncated<A> {
     dropped: usize,
 }
 
-/// What is certain about the order of two vectors when at least one is truncated.
+/// The order of two vectors, as far as it is certain when at least one is truncated.
 ///
 /// ```
 /// use clocks::{TruncatedOrder, VersionVector};

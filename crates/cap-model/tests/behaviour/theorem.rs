@@ -156,7 +156,7 @@ mod bounded_delay {
 
     const BOUND_NS: u64 = 100_000_000;
 
-    /// Nobody acknowledges in time: the response comes when the bound has passed.
+    /// A store that gets no acknowledgement in time, and responds when the bound has passed.
     fn subject() -> SampleStore {
         let rules = SampleRules {
             write_peers: 3,

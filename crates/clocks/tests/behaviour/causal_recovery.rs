@@ -13,7 +13,7 @@ fn dot(actor: usize, counter: u64) -> Dot<usize> {
     Dot::new(actor, counter).unwrap()
 }
 
-/// What the rejection of a full buffer tells to fetch.
+/// The message to fetch, as named by the error of a full buffer.
 fn needs(error: &ClockError) -> Option<Dot<usize>> {
     match error {
         ClockError::BufferFull { needs, .. } => *needs,

@@ -66,7 +66,7 @@ fn a_peer_whose_stamp_is_above_is_refused_until_now_catches_up_or_the_operator_d
     assert_eq!(a.ahead_ms(NOW_MS), FAST_MS);
     // What cannot move the receiver is understood, however far ahead of its wall clock.
     assert!(b.receive(NOW_MS, sent).unwrap() > sent);
-    // What would move it is rejected, until `now` and the bound are as far.
+    // A timestamp that would advance it is rejected until `now` plus the bound reaches it.
     let above = b.send(NOW_MS).unwrap();
     let refused = ClockError::TooFarAhead { ahead_ms: FAST_MS + 9, ahead_max_ms: 500 };
     assert_eq!(a.receive(NOW_MS, above), Err(refused.clone()));

@@ -148,7 +148,7 @@ pub(crate) trait Dialogue {
     }
 }
 
-/// What a response means for the operation.
+/// The outcome of an operation according to a response.
 pub(crate) enum Answer {
     /// It is done.
     Done,

@@ -199,7 +199,7 @@ fn holds(event: &Event<'_>, part: &str) -> bool {
     event.state().is_some_and(|state| state.rest.contains(part))
 }
 
-/// Whether the state of every node ends with `end`.
+/// Whether the state text of every node has the suffix `end`.
 fn all_hold(event: &Event<'_>, end: &str) -> bool {
     event.states().all(|state| state.rest.ends_with(end))
 }

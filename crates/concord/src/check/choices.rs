@@ -25,7 +25,7 @@ pub(super) enum NilReads {
     Unknown,
 }
 
-/// What determines the order of events.
+/// The source of the order of events.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(super) enum Order {
     /// The lines; the timestamps if they decrease from one line to the next.

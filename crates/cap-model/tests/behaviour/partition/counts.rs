@@ -63,8 +63,8 @@ fn classes_and_states_add_up_for_every_candidate_of_four() {
 fn five_nodes_on_quorums_and_with_a_leader() {
     let quorums = link_state_counts(&Protocol::Register(majority(5))).unwrap();
     let led = link_state_counts(&raft(5, 0, Election::CheckQuorum)).unwrap();
-    // Somebody is answered by the one exactly when somebody is by the other: who has a quorum both
-    // ways can be elected. What differs is how many.
+    // Both protocols serve some client in the same link states, because a node with two-way links
+    // to a quorum can be elected. Only the number of served clients differs.
     let unanswered = |counts: &cap_model::partition::LinkStateCounts| {
         counts.tally(Operation::Update, Word::None).map(|tally| tally.states)
     };

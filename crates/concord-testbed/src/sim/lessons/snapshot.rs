@@ -86,7 +86,7 @@ fn run(title: &str, seed: u64) -> Result<SpaceTime, TestbedError> {
     Ok(diagram)
 }
 
-/// What a node has recorded, derived from its counters after each step. [`Banks`] checks that the
+/// A node's recorded state, derived from its counters after each step. [`Banks`] checks that the
 /// complete snapshot has the values that the chapters name.
 #[derive(Default)]
 struct Recorded {
