@@ -270,6 +270,25 @@ pub trait Recover: Process {
         records: Vec<Stored<Self::Record>>,
     ) -> Result<Self, Self::Error>;
 
+    /// Like [`recover`](Self::recover), for an environment that reads the log as a stream. The
+    /// records are the same, in the same order.
+    ///
+    /// The default collects them. Override it if the process can discard records as it reads them,
+    /// so that it never holds the whole log. A wrapper forwards the call.
+    ///
+    /// If a record cannot be read, the stream ends early, and the environment discards the result.
+    /// So recovery must not change anything outside the process.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`recover`](Self::recover).
+    fn recover_from(
+        config: &Self::Config,
+        records: &mut dyn Iterator<Item = Stored<Self::Record>>,
+    ) -> Result<Self, Self::Error> {
+        Self::recover(config, records.collect())
+    }
+
     /// Rebuilds the process and creates its outbox, whose tokens continue after those of `records`.
     ///
     /// Pass the outbox's [`last_token`](Effects::last_token) to
