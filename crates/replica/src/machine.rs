@@ -21,7 +21,7 @@ use crate::Rule;
 /// | purpose | methods |
 /// |---|---|
 /// | forwarding and replies | `is_read`, `pass_on`, `refused`, `replay` |
-/// | snapshots of more than about 100,000 commands | `part`, `thaw`, `load`, `loaded`, `keys_len` |
+/// | snapshots of more than about 100,000 commands | `part`, `thaw`, `load`, `loaded`, `keys_len`, `wants_snapshot` |
 /// | timers and leases | `time`, `due`, `alarm`, `set_step_limit` |
 /// | time of day | `clock`, `tolerates_clock` |
 /// | a state that persists itself | `applied`, `reached` |
@@ -204,6 +204,13 @@ pub trait Machine: Sized {
     /// timeout in [`plan`](Self::plan) that waits for a command should allow for twice the limit.
     /// The limit can differ between nodes, so it must not influence the state.
     fn set_step_limit(&mut self, _limit: Duration) {}
+
+    /// Whether a snapshot should begin before the log has grown enough, for example because the
+    /// state has shrunk. It is called after every step, so it must be cheap, and it must return
+    /// `false` once the snapshot has begun. The result may differ between nodes.
+    fn wants_snapshot(&self) -> bool {
+        false
+    }
 
     /// Called when an incremental snapshot is abandoned.
     fn thaw(&mut self) {}

@@ -595,11 +595,18 @@ impl<M: Machine + Clone, W: Wire<M>> Recover for Replica<M, W> {
         config: &Config<M>,
         records: Vec<Stored<Self::Record>>,
     ) -> Result<Self, raft_core::RecoverError> {
+        Self::recover_from(config, &mut records.into_iter())
+    }
+
+    fn recover_from(
+        config: &Config<M>,
+        records: &mut dyn Iterator<Item = Stored<Self::Record>>,
+    ) -> Result<Self, raft_core::RecoverError> {
         let applied = config.machine.applied().unwrap_or_default();
         let raft = config.raft.clone().last_applied(applied);
         // Every routed node reads by itself when the leader's reply is too long for a link.
         let raft = if W::IS_ROUTED { raft.follower_reads() } else { raft };
-        let raft = Raft::recover(&raft, records)?;
+        let raft = Raft::recover_from(&raft, records)?;
         Ok(Self {
             identity: Unhashed(Identity::recovered(&raft, config.waits_for_initial_members)),
             recovered_to: Unhashed(raft.log().last().index),
