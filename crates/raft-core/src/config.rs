@@ -24,11 +24,13 @@ use core::time::Duration;
 use quorum::{QuorumError, QuorumSystem};
 use transport::{LimitError, Limits, NodeId};
 
-use crate::{Index, Members};
+use crate::{Index, Members, Position};
 
 pub(crate) mod error;
 pub use error::ConfigError;
 use error::VOTERS_MAX;
+
+mod external;
 
 const COMMAND_BYTES_MAX: usize = 64 << 20;
 const APPEND_BYTES_MAX: usize = 1 << 20;
@@ -56,6 +58,10 @@ pub(crate) const OVERHEAD_BYTES: usize =
 /// | `kept_bytes_max` | 16 MiB | Followers often lag by more than this, and so need a snapshot. |
 /// | `election_delay` | 0 | This node should become leader only if no other node can. |
 /// | `last_applied` | none | The state machine is persistent. |
+/// | `external_snapshots` | off | The state machine is a database, perhaps larger than memory. |
+/// | `import_state` | off | A new cluster starts from an existing database. |
+/// | `transfer_log_bytes_max` | 64 MiB | More is written during one transfer of an external snapshot. |
+/// | `transfer_patience` | 10 s | Such a transfer should outlast longer outages of its receiver. |
 /// | `members_change` | off | To allow membership changes. |
 /// | `follower_reads` | off | To serve reads on followers. |
 /// | `lease_reads` | off | To serve reads without a round trip, if clock drift is bounded. |
@@ -89,7 +95,13 @@ pub struct Config {
     pub(crate) disk_patience_ns: u64,
     pub(crate) kept_bytes_max: usize,
     pub(crate) election_delay_ns: u64,
+    /// A node raises it in its own copy when it installs an external snapshot.
     pub(crate) last_applied: Index,
+    /// With external snapshots: the position of the database at the start.
+    pub(crate) external_state: Option<Position>,
+    pub(crate) imports_state: bool,
+    pub(crate) transfer_log_bytes_max: usize,
+    pub(crate) transfer_patience_ns: u64,
     /// Membership changes are enabled, so messages may come from members that this node does not
     /// know yet.
     pub(crate) is_open: bool,
@@ -141,6 +153,10 @@ impl Config {
             kept_bytes_max: 16 << 20,
             election_delay_ns: 0,
             last_applied: Index(0),
+            external_state: None,
+            imports_state: false,
+            transfer_log_bytes_max: 64 << 20,
+            transfer_patience_ns: 10_000_000_000,
             is_open: false,
             is_joining: false,
             follower_reads: false,
@@ -150,7 +166,7 @@ impl Config {
     }
 
     /// Sets `lastApplied` for a persistent state machine. The node delivers no command at or below
-    /// this index.
+    /// this index. With [`external_snapshots`](Self::external_snapshots) it has no effect.
     ///
     /// Store the index and the state in one transaction. If the state is older than the latest
     /// snapshot, [`Event::Restore`](crate::Event::Restore) replaces it entirely; store the
@@ -186,7 +202,9 @@ impl Config {
     /// ```
     #[must_use]
     pub const fn last_applied(mut self, index: Index) -> Self {
-        self.last_applied = index;
+        if self.external_state.is_none() {
+            self.last_applied = index;
+        }
         self
     }
 

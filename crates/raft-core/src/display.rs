@@ -10,6 +10,7 @@ use core::fmt::Write as _;
 use quorum::QuorumSystem;
 use transport::{Describe, NodeId, Summary};
 
+use crate::raft::external::Offset;
 use crate::{
     Command, Entries, Event, Index, Log, Members, Message, Outcome, Raft, Request, Role, Verdict,
 };
@@ -129,13 +130,18 @@ fn replication<T>(message: &Message<T>) -> String {
             format!("members   {term}, after {previous}, @{entry}: {members}, commit {commit}")
         }
         Message::InstallSnapshot { term, snapshot, previous, commands, is_last, .. } => {
-            let (from, to) = (previous.next(), previous.plus(commands.len() as u64));
             let (end, position) = (if *is_last { ", the last" } else { "" }, snapshot.position);
+            if let Some(Offset { parts, .. }) = Offset::decode(*previous) {
+                let count = commands.len();
+                return format!("snapshot  {term}, at {position}, {count} after part {parts}{end}");
+            }
+            let (from, to) = (previous.next(), previous.plus(commands.len() as u64));
             format!("snapshot  {term}, at {position}, commands {from}..{to}{end}")
         }
-        Message::SnapshotReply { term, position, held, .. } => {
-            format!("holds     {term}, at {position}, {held} commands")
-        }
+        Message::SnapshotReply { term, position, held, .. } => match Offset::decode(*held) {
+            Some(Offset { parts, .. }) => format!("holds     {term}, at {position}, {parts} parts"),
+            None => format!("holds     {term}, at {position}, {held} commands"),
+        },
         _ => String::new(),
     }
 }

@@ -3,6 +3,11 @@
 #[doc = include_str!("../docs/event-loop.md")]
 pub mod event_loop {}
 
+/// [storage]: crate::docs::storage
+///
+#[doc = include_str!("../docs/external-snapshots.md")]
+pub mod external_snapshots {}
+
 #[doc = include_str!("../docs/glossary.md")]
 pub mod glossary {}
 
@@ -10,6 +15,7 @@ pub mod glossary {}
 pub mod guarantees {}
 
 /// [event-loop]: crate::docs::event_loop
+/// [external-snapshots]: crate::docs::external_snapshots
 /// [leadership]: crate::docs::leadership
 /// [membership]: crate::docs::membership
 /// [multi-raft]: crate::docs::multi_raft
@@ -45,9 +51,12 @@ pub mod quorums {}
 #[doc = include_str!("../docs/reads.md")]
 pub mod reads {}
 
+/// [external-snapshots]: crate::docs::external_snapshots
+///
 #[doc = include_str!("../docs/snapshots.md")]
 pub mod snapshots {}
 
+/// [external-snapshots]: crate::docs::external_snapshots
 /// [membership]: crate::docs::membership
 ///
 #[doc = include_str!("../docs/storage.md")]

@@ -42,6 +42,9 @@ pub enum Request<T> {
     /// Completes with [`Event::Snapshotted`] when the chunk is durable; send the next chunk then.
     /// After the last chunk the log is compacted, on disk and in memory. Each node takes its
     /// snapshots independently.
+    ///
+    /// With [external snapshots](crate::docs::external_snapshots) there is one chunk, without
+    /// commands. It states that the application's database is durable up to `index`.
     Snapshot {
         /// The request ID.
         id: RequestId,
@@ -285,7 +288,8 @@ pub enum Refusal {
     /// The leadership transfer timed out, has no eligible target, or overlaps with another one.
     #[error("no other voter took over the leadership")]
     NoSuccessor,
-    /// The snapshot's index is not applied yet, or is not newer than the latest snapshot.
+    /// The snapshot's index is not applied yet, or is not newer than the latest snapshot. With
+    /// external snapshots also: the request has commands, or lacks `is_last`.
     #[error("the snapshot's index is not applied yet, or is not newer than the last snapshot")]
     BadSnapshot,
     /// A command does not survive encoding and decoding: see

@@ -28,6 +28,9 @@ pub mod docs;
 mod event;
 pub use event::{Event, Outcome, Refusal, Request};
 
+mod external;
+pub use external::{SnapshotReport, SnapshotTask, ViewId};
+
 mod forced_recovery;
 pub use forced_recovery::{Loss, Rescue};
 

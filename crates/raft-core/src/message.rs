@@ -123,7 +123,8 @@ pub enum Message<T> {
         round: u64,
         /// The snapshot's metadata.
         snapshot: Box<SnapshotHead>,
-        /// The chunk's offset: the number of commands before it.
+        /// The chunk's offset: the number of commands before it. For an external snapshot it has
+        /// the top bit set, and holds the transfer's ID and the number of earlier chunks.
         previous: Index,
         /// The commands, numbered from 1 within the snapshot.
         commands: Entries<T>,
@@ -138,7 +139,7 @@ pub enum Message<T> {
         round: u64,
         /// The snapshot's last included index and term.
         position: Position,
-        /// The number of commands that the follower has received.
+        /// The offset up to which the follower has the snapshot.
         held: Index,
     },
     /// Tells the target of a leadership transfer to start an election immediately (dissertation

@@ -38,6 +38,7 @@
 //! | log replication | `leader`, `follower`, `appends`, `progress`, `durability`, `sizing` |
 //! | client requests | `requests`, `reads`, `apply`, `status` |
 //! | log compaction | `snapshots`, `install` |
+//! | external snapshots | `external`, `views`, `staging` |
 //! | membership changes | `membership` |
 //!
 //! Functions off the commit path are `#[cold]`, so that this path shares the instruction cache with
@@ -48,6 +49,7 @@ mod apply;
 mod catch_up;
 pub(crate) mod durability;
 mod election;
+pub(crate) mod external;
 mod follower;
 mod install;
 mod keepalive;
@@ -58,8 +60,10 @@ mod reads;
 mod requests;
 mod sizing;
 mod snapshots;
+mod staging;
 mod status;
 mod transfer;
+mod views;
 
 use alloc::vec::Vec;
 use core::mem;
@@ -77,6 +81,7 @@ use crate::{
 };
 use catch_up::CatchUp;
 use durability::Durability;
+use external::External;
 use follower::Addition;
 use keepalive::Stalls;
 use leader::Leadership;
@@ -139,6 +144,7 @@ pub struct Raft<T> {
     /// The node could not campaign because its state machine is ahead of its log.
     has_withheld_election: bool,
     ignored: u64,
+    external: External<T>,
 }
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -307,10 +313,10 @@ impl<T> Raft<T> {
     /// Whether the node has received part of a snapshot from a peer.
     #[must_use]
     pub const fn is_receiving_snapshot(&self) -> bool {
-        self.snapshots.incoming.is_some()
+        self.snapshots.incoming.is_some() || self.external.incoming.is_some()
     }
 
-    /// The latest complete snapshot.
+    /// The latest complete snapshot. An external one has no commands.
     #[must_use]
     pub fn snapshot(&self) -> Option<&Snapshot<T>> {
         self.snapshots.newest.as_deref()
@@ -392,6 +398,9 @@ impl<T: Command> Raft<T> {
     #[cold]
     fn start(&mut self, cx: &mut Context<'_, Self>) {
         self.hear_disk(cx);
+        if self.recovered == Token::NONE {
+            self.record_import(cx);
+        }
         // Before the crash it may have acknowledged a leader whose lease is still running.
         self.bound_from = (self.term > Term(0)).then_some(cx.now());
         self.reset_election(cx);
@@ -492,7 +501,7 @@ impl<T: Command> Raft<T> {
     fn on_durable(&mut self, token: Token, cx: &mut Context<'_, Self>) {
         self.durability.advance(token);
         self.hear_disk(cx);
-        self.close_snapshot(token, cx.now());
+        self.close_snapshot(token, cx);
         match self.role {
             RoleState::Candidate { ballot, .. } if ballot <= token => self.count_own_vote(cx),
             RoleState::Leader(_) if self.durability.index() > self.commit => self.leader_commit(cx),
@@ -611,7 +620,11 @@ impl<T: Command> Recover for Raft<T> {
     type Error = RecoverError;
 
     fn recover(config: &Config, records: Vec<Stored<Record<T>>>) -> Result<Self, RecoverError> {
-        let durable = Durable::fold(records)?;
+        let is_new = records.is_empty();
+        let mut durable = Durable::fold(records)?;
+        // The commit index is volatile: it restarts at the snapshot, and the leader supplies the
+        // rest.
+        let commit = external::reconcile(config, &mut durable, is_new)?;
         let snapshot = durable.snapshot;
         // `Config` supplies the membership only until the log has a configuration entry.
         let members = snapshot.as_ref().map(|snapshot| snapshot.members.clone());
@@ -624,9 +637,7 @@ impl<T: Command> Recover for Raft<T> {
             ballot: Token::NONE,
             recovered: durable.newest,
             durability: Durability::recovered(durable.log.last().index, durable.marks),
-            // The commit index is volatile: it restarts at the snapshot, and the leader supplies
-            // the rest.
-            commit: durable.log.base().index,
+            commit,
             applied: Index(0),
             restoring: snapshot.is_some().then_some(Index(0)),
             log: durable.log,
@@ -644,6 +655,7 @@ impl<T: Command> Recover for Raft<T> {
             stalls: Stalls::default(),
             has_withheld_election: false,
             ignored: 0,
+            external: External::new(),
         })
     }
 }

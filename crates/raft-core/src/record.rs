@@ -80,6 +80,10 @@ impl<T> Record<T> {
     }
 }
 
+/// [`Checkpoint::commands`] of an external snapshot. A release without such snapshots reports it as
+/// incomplete, where it would take 0 for an empty state.
+pub(crate) const EXTERNAL: Index = Index(u64::MAX);
+
 /// The record that completes a snapshot. It repeats the persistent state, so that older records can
 /// be deleted.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -89,7 +93,7 @@ pub struct Checkpoint {
     pub position: Position,
     /// The membership as of that entry.
     pub members: Members,
-    /// The number of commands in the snapshot.
+    /// The number of commands in the snapshot, or `u64::MAX` for an external snapshot.
     pub commands: Index,
     /// The node's current term.
     pub term: Term,
@@ -151,6 +155,30 @@ pub enum RecoverError {
         /// The number of commands that the checkpoint declares.
         expected: Index,
     },
+    /// The application's database lacks entries that were compacted, or is from another cluster.
+    #[error(
+        "the log is compacted up to {compacted}, but the application's state is at {state}: \
+         it was lost, rolled back or replaced"
+    )]
+    StateBehindLog {
+        /// The position given to [`Config::external_snapshots`](crate::Config::external_snapshots).
+        state: Position,
+        /// The last compacted entry.
+        compacted: Position,
+    },
+    /// The log was written with [`Config::external_snapshots`](crate::Config::external_snapshots),
+    /// which is now missing.
+    #[error("the state up to {position} is in a database, but external snapshots are not enabled")]
+    ExternalSnapshot {
+        /// The last compacted entry.
+        position: Position,
+    },
+    /// The conditions of [`Config::import_state`](crate::Config::import_state) are not met.
+    #[error(
+        "an import needs a single initial voter, and external snapshots with a state whose term \
+         and index are at least 1"
+    )]
+    BadImport,
 }
 
 /// The durable state of a node.
@@ -161,6 +189,8 @@ pub(crate) struct Durable<T> {
     /// The configuration entries of the log.
     pub(crate) changes: Vec<(Index, Members)>,
     pub(crate) snapshot: Option<Snapshot<T>>,
+    /// The snapshot's state is in the application's database.
+    pub(crate) is_external: bool,
     /// The index from log entries to records.
     pub(crate) marks: Marks,
     pub(crate) newest: Token,
@@ -206,7 +236,7 @@ impl<T: Command> Durable<T> {
                 }
             }
         }
-        if let Some((_, checkpoint)) = closing {
+        if let Some((_, checkpoint)) = closing.filter(|_| !state.is_external) {
             // An empty snapshot has no first chunk that would discard those of an incomplete one.
             if let Some(snapshot) = &mut state.snapshot
                 && checkpoint.commands == Index(0)
@@ -233,6 +263,7 @@ impl<T: Command> Durable<T> {
                 members: checkpoint.members.clone(),
                 commands: Log::new(),
             }),
+            is_external: checkpoint.is_some_and(|checkpoint| checkpoint.commands == EXTERNAL),
             marks: Marks::default(),
             newest: Token::NONE,
         }
@@ -240,7 +271,7 @@ impl<T: Command> Durable<T> {
 
     /// Adds a snapshot chunk. A first chunk discards the earlier ones.
     fn add_part(&mut self, commands: Batch<T>) {
-        if let Some(snapshot) = &mut self.snapshot {
+        if let Some(snapshot) = self.snapshot.as_mut().filter(|_| !self.is_external) {
             if commands.first() == Index(1) {
                 snapshot.commands = Log::new();
             }

@@ -26,7 +26,7 @@ const PAGE_BYTES_MAX: usize = 1 << 20;
 impl<T: Command> Raft<T> {
     /// Whether committed entries or snapshot chunks are waiting for delivery.
     pub(super) fn has_undelivered(&self) -> bool {
-        self.restoring.is_some() || self.applied < self.commit
+        (self.restoring.is_some() || self.applied < self.commit) && !self.external.is_installing
     }
 
     /// Advances the commit index and delivers the next page.
@@ -38,6 +38,9 @@ impl<T: Command> Raft<T> {
 
     /// Delivers the next page, and completes the proposals in it.
     pub(super) fn deliver(&mut self, cx: &mut Context<'_, Self>) {
+        if self.external.is_installing {
+            return;
+        }
         if let Some(previous) = self.restoring {
             return self.deliver_snapshot(previous, cx);
         }

@@ -11,7 +11,7 @@
 //! | `Wanted` | requests the entries after its last one from each voter that rejects its pre-vote | entries arrive → `From` that voter |
 //! | `From(source)` | stores the source's entries and requests more | the source grants its pre-vote, or an election timeout without progress → `Wanted`, with a new Pre-Vote |
 //!
-//! The source keeps no state. It sends the append or snapshot chunk that the leader of its last
+//! The source keeps no state, except the view of an external snapshot. It sends the append or snapshot chunk that the leader of its last
 //! entry could have sent. Requests and responses carry the round [`CATCH_UP`]. No leader reaches
 //! that round, so a version without catch-up ignores the request.
 //!
@@ -99,6 +99,9 @@ impl<T: Command> Raft<T> {
         cx: &mut Context<'_, Self>,
     ) {
         if !self.leader_is_alive_besides(to, cx) {
+            if self.config.has_external_snapshots() {
+                return self.on_view_reply(to, CATCH_UP, held, cx);
+            }
             let newest = self.snapshots.newest.as_ref();
             let is_newest = newest.is_some_and(|newest| newest.position == position);
             self.serve_chunk(to, if is_newest { held } else { Index(0) }, cx);
@@ -107,7 +110,9 @@ impl<T: Command> Raft<T> {
 
     /// Sends the chunk of the latest snapshot that follows `previous`.
     fn serve_chunk(&mut self, to: NodeId, previous: Index, cx: &mut Context<'_, Self>) {
-        if let Some(snapshot) = &self.snapshots.newest {
+        if self.config.has_external_snapshots() {
+            self.lend_view(to, cx);
+        } else if let Some(snapshot) = &self.snapshots.newest {
             let term = self.log.last().term;
             let (message, ..) = next_part(snapshot, previous, &self.config, term, CATCH_UP);
             self.reply(to, message, cx);
@@ -130,7 +135,7 @@ impl<T: Command> Raft<T> {
     }
 
     /// Whether to accept a catch-up message with this term from this node.
-    fn accepts_catch_up(&self, from: NodeId, term: Term) -> bool {
+    pub(super) fn accepts_catch_up(&self, from: NodeId, term: Term) -> bool {
         let is_source = self.catch_up == CatchUp::Wanted || self.catch_up == CatchUp::From(from);
         is_source && term >= self.log.last().term
     }
@@ -188,6 +193,9 @@ impl<T: Command> Raft<T> {
         if !self.accepts_catch_up(from, term) || self.has_snapshot(position) {
             return;
         }
+        if self.config.has_external_snapshots() {
+            return self.stage_part(CATCH_UP, arriving, cx);
+        }
         match self.receive(arriving, cx) {
             Received::Whole => self.ask_again(from, term, cx),
             Received::UpTo(held) => {
@@ -199,7 +207,7 @@ impl<T: Command> Raft<T> {
     }
 
     /// Once the new entries are durable, asks the source for a pre-vote and for more entries.
-    fn ask_again(&mut self, source: NodeId, source_term: Term, cx: &mut Context<'_, Self>) {
+    pub(super) fn ask_again(&mut self, source: NodeId, source_term: Term, cx: &mut Context<'_, Self>) {
         self.wait_for(source, cx);
         let last = self.log.last();
         if let Some(term) = self.term.next() {
@@ -208,7 +216,7 @@ impl<T: Command> Raft<T> {
         self.ask_for_log(source, source_term, last, cx);
     }
 
-    fn wait_for(&mut self, source: NodeId, cx: &mut Context<'_, Self>) {
+    pub(super) fn wait_for(&mut self, source: NodeId, cx: &mut Context<'_, Self>) {
         self.catch_up = CatchUp::From(source);
         // Pre-votes are counted by slot, and the new entries may change the membership.
         self.role = RoleState::Follower { leader: None };

@@ -11,7 +11,6 @@
 //! | a response has a lower offset than an earlier one | the same: the peer has restarted |
 //!
 //! If the link reorders messages, a probe can overtake a chunk. That only causes a retransmission.
-//! On a link that reorders, a probe can overtake a part. That costs a repetition, and nothing else.
 
 use transport::Time;
 
@@ -58,10 +57,15 @@ impl Install {
     /// Notes that a chunk with the commands up to `last` was sent.
     pub(super) fn sent(&mut self, last: Index, bytes: usize) {
         self.sent = Some(last);
-        self.part_bytes = self.part_bytes.max(bytes);
+        self.weighed(bytes);
         if let Some(free) = self.in_flight.iter_mut().find(|part| part.is_none()) {
             *free = Some(last);
         }
+    }
+
+    /// Notes the weight of a chunk that was sent.
+    pub(super) fn weighed(&mut self, bytes: usize) {
+        self.part_bytes = self.part_bytes.max(bytes);
     }
 
     /// Notes that a probe was sent as the first message of `round`.

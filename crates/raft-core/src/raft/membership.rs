@@ -140,9 +140,10 @@ enum Step {
 }
 
 impl<T: Command> Raft<T> {
-    /// Whether this node is a voter in a configuration that may be in effect.
+    /// Whether this node is a voter in a configuration that may be in effect, and is not about to
+    /// replace its log.
     pub(super) fn may_campaign(&self) -> bool {
-        self.members.may_campaign(self.config.id(), self.commit)
+        self.members.may_campaign(self.config.id(), self.commit) && !self.external.is_installing
     }
 
     #[cold]

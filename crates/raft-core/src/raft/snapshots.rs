@@ -8,7 +8,8 @@
 //!
 //! Each chunk is an ordinary record. A checkpoint record completes the snapshot: it holds the
 //! position, membership, term and vote, and allows older records to be deleted. After a crash
-//! before the checkpoint, the chunks are ignored.
+//! before the checkpoint, the chunks are ignored. An external snapshot has only the checkpoint: see
+//! `external`.
 //!
 //! # Invariants
 //!
@@ -31,6 +32,7 @@ use super::progress::Mode;
 use super::{Raft, RoleState};
 use crate::batch::count_within;
 use crate::message::CATCH_UP;
+use crate::record::EXTERNAL;
 use crate::{
     Batch, Checkpoint, Command, Entries, Event, Index, Log, Members, Message, Position, Record,
     Refusal, Request, Snapshot, SnapshotHead, Term, Verdict,
@@ -120,6 +122,10 @@ impl<T: Command> Raft<T> {
         is_last: bool,
         cx: &mut Context<'_, Self>,
     ) {
+        if self.config.has_external_snapshots() && !(is_last && commands.is_empty()) {
+            let request = Request::Snapshot { id, index, commands, is_last };
+            return self.refuse(request, Refusal::BadSnapshot, cx);
+        }
         let sizer = self.sizer;
         let (mut commands, refusal) = sizer.weigh_all(commands);
         if let Some(refusal) = refusal {
@@ -184,10 +190,11 @@ impl<T: Command> Raft<T> {
         let token = cx.last_token().next();
         let rest = self.durability.first_record(position.index.next());
         let log_from = rest.unwrap_or(token);
+        let is_external = self.config.has_external_snapshots();
         let checkpoint = Checkpoint {
             position: *position,
             members: members.clone(),
-            commands: commands.last().index,
+            commands: if is_external { EXTERNAL } else { commands.last().index },
             term: self.term,
             vote: self.vote,
             log_from,
@@ -196,24 +203,33 @@ impl<T: Command> Raft<T> {
         cx.checkpoint(Record::Checkpoint(Box::new(checkpoint)), keep_from)
     }
 
+    /// Writes the first record of a new node that has a snapshot, which is an imported state.
+    pub(super) fn record_import(&mut self, cx: &mut Context<'_, Self>) {
+        if let Some(snapshot) = self.snapshot().filter(|_| self.config.imports_state) {
+            self.write_checkpoint(&Draft::new(snapshot.position, snapshot.members.clone()), cx);
+        }
+    }
+
     /// Compacts the log if the checkpoint is among the records up to `token`, which are durable.
-    pub(super) fn close_snapshot(&mut self, token: Token, now: Time) {
+    pub(super) fn close_snapshot(&mut self, token: Token, cx: &mut Context<'_, Self>) {
         if self.snapshots.closing.is_some_and(|closing| closing <= token) {
             self.snapshots.closing = None;
-            self.compact(now);
+            self.compact(cx);
         }
     }
 
     /// Compacts the log up to the latest snapshot. It retains trailing entries for lagging
     /// followers, and all entries after an older snapshot that is still being sent.
     #[cold]
-    fn compact(&mut self, now: Time) {
+    fn compact(&mut self, cx: &mut Context<'_, Self>) {
         let Some(newest) = &self.snapshots.newest else {
             return;
         };
         let to = newest.position.index;
         let mut keep = self.log.start_of_last_bytes(to, self.config.kept_bytes_max);
-        if !self.is_sending(now) {
+        if self.config.has_external_snapshots() {
+            keep = keep.min(self.unneeded_to(to, cx));
+        } else if !self.is_sending(cx.now()) {
             // Release it: it may be as large as the whole state.
             self.snapshots.sending = None;
         } else if let Some(sending) = &self.snapshots.sending {
@@ -239,6 +255,9 @@ impl<T: Command> Raft<T> {
     /// Sends a peer the next chunks, as far as its window allows.
     #[cold]
     pub(super) fn send_snapshot(&mut self, slot: usize, cx: &mut Context<'_, Self>) {
+        if self.config.has_external_snapshots() {
+            return self.send_view(slot, cx);
+        }
         let base = self.log.base().index;
         let is_useful = |snapshot: &Arc<Snapshot<T>>| snapshot.position.index >= base;
         if !self.snapshots.sending.as_ref().is_some_and(is_useful) || !self.is_sending(cx.now()) {
@@ -272,6 +291,9 @@ impl<T: Command> Raft<T> {
     /// Asks for the peer's offset in a stalled transfer: see `install`.
     #[cold]
     pub(super) fn probe_snapshot(&mut self, slot: usize, cx: &mut Context<'_, Self>) {
+        if self.config.has_external_snapshots() {
+            return self.probe_view(slot, cx);
+        }
         // Switches to the latest snapshot if the previous one was released.
         self.send_snapshot(slot, cx);
         let (Some(snapshot), RoleState::Leader(leadership)) =
@@ -302,7 +324,11 @@ impl<T: Command> Raft<T> {
         if !self.hear_peer(slot, round, cx) {
             return;
         }
-        if let RoleState::Leader(leadership) = &mut self.role
+        if self.config.has_external_snapshots()
+            && let Some(&peer) = self.members.roster().ids().get(slot)
+        {
+            self.on_view_reply(peer, round, held, cx);
+        } else if let RoleState::Leader(leadership) = &mut self.role
             && let Some(progress) = leadership.peers.get_mut(slot)
             && let Mode::Installing(install) = &mut progress.mode
             && install.position == position
@@ -334,6 +360,9 @@ impl<T: Command> Raft<T> {
         if matches!(self.role, RoleState::Leader(_)) || is_forged {
             return self.ignore();
         }
+        if !self.is_own_kind(arriving.previous, cx) {
+            return self.ignore();
+        }
         if round == CATCH_UP {
             return self.catch_up_chunk(from, term, arriving, cx);
         }
@@ -345,6 +374,9 @@ impl<T: Command> Raft<T> {
             }
             let index = position.index.min(self.durability.index());
             return self.answer_at_once(from, round, Verdict::Matched { index }, cx);
+        }
+        if self.config.has_external_snapshots() {
+            return self.stage_part(round, arriving, cx);
         }
         match self.receive(arriving, cx) {
             Received::Whole => {
@@ -394,6 +426,11 @@ impl<T: Command> Raft<T> {
         let held = draft.snapshot.commands.last().index;
         self.snapshots.incoming = Some((source, draft));
         Received::UpTo(held)
+    }
+
+    /// Replaces the log with a snapshot that the application already has.
+    pub(super) fn install_external(&mut self, head: SnapshotHead, cx: &mut Context<'_, Self>) {
+        self.install(Draft::new(head.position, head.members), cx);
     }
 
     /// Replaces the log and the state machine with the snapshot.

@@ -1,0 +1,181 @@
+//! External snapshots: the application's database is the snapshot, and Raft keeps only its position
+//! and membership. `views` sends such a snapshot, and `staging` receives it.
+//!
+//! A checkpoint record without chunks marks the compaction. A transfer uses the messages of
+//! ordinary snapshots, with an [`Offset`] in place of the number of commands.
+//!
+//! # Invariants
+//!
+//! - The durable database is never older than the latest checkpoint. The application requests a
+//!   compaction only for a durable state, and an installation changes the database first. Recovery
+//!   verifies this.
+//! - The database may be ahead of the log, as with `Config::last_applied`.
+//! - The task queue is bounded even if nobody empties it: a view has one `Read` and one `Close`, a
+//!   view that was never opened leaves nothing, and each `Discard` follows a `Store`.
+
+use alloc::boxed::Box;
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+
+use transport::{Context, Time, Warning};
+
+use super::Raft;
+use super::staging::Incoming;
+use super::views::View;
+use crate::record::Durable;
+use crate::{
+    Command, Config, Index, Log, Position, RecoverError, Snapshot, SnapshotReport, SnapshotTask,
+    Term, ViewId,
+};
+
+/// The maximum number of unacknowledged parts of a transfer.
+pub(super) const WINDOW_PARTS: u64 = 4;
+
+/// The transfers of external snapshots. Everything is empty without that option.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub(super) struct External<T> {
+    pub(super) tasks: VecDeque<SnapshotTask<T>>,
+    /// At most one view per peer.
+    pub(super) views: Vec<View<T>>,
+    /// No view is opened before this time, because the application's last one was unusable.
+    pub(super) retry_at: Time,
+    pub(super) incoming: Option<Box<Incoming>>,
+    /// The unanswered `Store` tasks, including those of abandoned transfers.
+    pub(super) storing: u64,
+    /// The application is replacing its state by `incoming`.
+    pub(super) is_installing: bool,
+}
+
+impl<T> External<T> {
+    pub(super) const fn new() -> Self {
+        Self {
+            tasks: VecDeque::new(),
+            views: Vec::new(),
+            retry_at: Time::ZERO,
+            incoming: None,
+            storing: 0,
+            is_installing: false,
+        }
+    }
+}
+
+/// A place in a transfer. In a message it is one integer: a set top bit, 23 bits for the transfer
+/// and 40 bits for the parts.
+///
+/// Two views of one state may order their commands differently, so the position does not identify
+/// a transfer.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(crate) struct Offset {
+    pub(super) transfer: u64,
+    /// The number of parts before this place.
+    pub(crate) parts: u64,
+}
+
+impl Offset {
+    const MARK: u64 = 1 << 63;
+    const PARTS_BITS: u32 = 40;
+    const PARTS_MASK: u64 = (1 << Self::PARTS_BITS) - 1;
+
+    pub(super) const fn new(view: ViewId, parts: u64) -> Self {
+        Self { transfer: view.0 % (Self::MARK >> Self::PARTS_BITS), parts }
+    }
+
+    /// `None` for an offset in an ordinary snapshot.
+    pub(crate) const fn decode(Index(bits): Index) -> Option<Self> {
+        if bits & Self::MARK == 0 {
+            return None;
+        }
+        Some(Self::new(ViewId(bits >> Self::PARTS_BITS), bits & Self::PARTS_MASK))
+    }
+
+    pub(super) const fn encode(self) -> Index {
+        Index(Self::MARK | self.transfer << Self::PARTS_BITS | self.parts & Self::PARTS_MASK)
+    }
+}
+
+impl<T: Command> Raft<T> {
+    /// Takes the next task for an application with
+    /// [external snapshots](crate::docs::external_snapshots).
+    ///
+    /// Call it after every step and every report, until it returns `None`. `now` is the time of
+    /// that step. O(members).
+    #[inline]
+    pub fn next_snapshot_task(&mut self, now: Time) -> Option<SnapshotTask<T>> {
+        if !self.external.views.is_empty() {
+            self.close_unused_views(now);
+        }
+        if self.external.incoming.is_some() {
+            self.discard_if_obsolete();
+        }
+        self.external.tasks.pop_front()
+    }
+
+    /// Handles the result of a task. It has effects like a [step](transport::Process::step). A
+    /// report without a task is [ignored](Self::ignored).
+    #[cold]
+    pub fn report_snapshot(&mut self, report: SnapshotReport<T>, cx: &mut Context<'_, Self>) {
+        cx.resume_after(self.recovered);
+        match report {
+            SnapshotReport::Read { view, position, commands, is_last } => {
+                self.on_view_read(view, position, commands, is_last, cx);
+            }
+            SnapshotReport::Stored => self.on_stored(cx),
+            SnapshotReport::Installed => self.on_installed(cx),
+        }
+    }
+
+    /// Whether a chunk at `offset` is of this node's kind of snapshot. Warns if it is not.
+    pub(super) fn is_own_kind(&self, offset: Index, cx: &mut Context<'_, Self>) -> bool {
+        let is_own = Offset::decode(offset).is_some() == self.config.has_external_snapshots();
+        if !is_own {
+            let why = "a peer sent another kind of snapshot: \
+                       enable external snapshots on all nodes or on none";
+            cx.warn(Warning::new("snapshot-kind-mismatch", why));
+        }
+        is_own
+    }
+}
+
+/// Checks a recovered log against the application's database, or begins the log of an imported
+/// one. Returns the last index that is known to be committed.
+pub(super) fn reconcile<T>(
+    config: &Config,
+    durable: &mut Durable<T>,
+    is_new: bool,
+) -> Result<Index, RecoverError> {
+    if is_new && config.imports_state {
+        import(config, durable)?;
+    }
+    let compacted = durable.log.base();
+    let Some(state) = config.external_state else {
+        if durable.is_external {
+            return Err(RecoverError::ExternalSnapshot { position: compacted });
+        }
+        return Ok(compacted.index);
+    };
+    let is_in_log = durable.log.term_at(state.index) == Some(state.term);
+    if is_in_log && state.index >= compacted.index {
+        // Only committed entries are applied, and by Log Matching the earlier ones are the same.
+        return Ok(state.index);
+    }
+    if durable.is_external && state.index <= compacted.index {
+        return Err(RecoverError::StateBehindLog { state, compacted });
+    }
+    Ok(compacted.index)
+}
+
+fn import<T>(config: &Config, durable: &mut Durable<T>) -> Result<(), RecoverError> {
+    let is_stamped = |state: &Position| {
+        state.term > Term(0) && state.index > Index(0) && state.index < Index(u64::MAX)
+    };
+    // Other initial voters would have empty logs, and could elect one of themselves.
+    let members = config.members().filter(|_| config.voters().len() == 1);
+    let (Some(position), Some(members)) = (config.external_state.filter(is_stamped), members)
+    else {
+        return Err(RecoverError::BadImport);
+    };
+    durable.term = position.term;
+    durable.log = Log::after(position);
+    durable.snapshot = Some(Snapshot { position, members, commands: Log::new() });
+    Ok(())
+}

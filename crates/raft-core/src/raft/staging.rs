@@ -1,0 +1,216 @@
+//! Receiving external snapshots: parts go to the application's staging area, which then replaces
+//! its state.
+//!
+//! | state | input | to |
+//! |---|---|---|
+//! | idle, receiving | the first part of another transfer | receiving; `Store` empties the staging area |
+//! | receiving | the next part | receiving; the response waits for `Stored`, which paces the sender |
+//! | receiving | the snapshot's last entry commits in this log | idle; `Discard` |
+//! | receiving | the last part is stored | installing; `Install` |
+//! | installing | `Installed` | idle; a checkpoint replaces the log, unless that has the entry by now |
+//!
+//! # Invariants
+//!
+//! - The staging area holds a prefix of the parts of one view.
+//! - An installation never moves the state back.
+//! - The database changes before the log. After a crash between the two, the state is ahead of the
+//!   log, which is safe: see `Config::last_applied`.
+//! - While it installs, a node delivers no entries and does not campaign. It still votes and stores
+//!   entries. The snapshot is committed, so it may replace any log that lacks its last entry.
+
+use alloc::boxed::Box;
+
+use transport::{Context, Time};
+
+use super::external::{Offset, WINDOW_PARTS};
+use super::snapshots::{Arriving, Source};
+use super::{Raft, RoleState};
+use crate::{Command, Message, Position, SnapshotHead, SnapshotTask, Verdict};
+
+/// The transfer that fills the staging area.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub(super) struct Incoming {
+    source: Source,
+    head: SnapshotHead,
+    /// The end of the parts given to the application.
+    received: Offset,
+    /// The number of parts that it has stored.
+    stored: u64,
+    has_last: bool,
+    /// The latest round among the transfer's messages.
+    round: u64,
+    /// When the latest part arrived.
+    moved: Time,
+}
+
+impl<T: Command> Raft<T> {
+    /// Handles a part or a probe of a snapshot that this log lacks.
+    #[cold]
+    pub(super) fn stage_part(
+        &mut self,
+        round: u64,
+        arriving: Arriving<T>,
+        cx: &mut Context<'_, Self>,
+    ) {
+        let Arriving { source, head, previous, commands, is_last } = arriving;
+        let (position, now) = (head.position, cx.now());
+        let Some(offset) = Offset::decode(previous).filter(|_| !self.external.is_installing) else {
+            return;
+        };
+        if position.index <= self.config.last_applied {
+            // The database is ahead of the log, and only the membership was missing.
+            return self.adopt(source, round, head, cx);
+        }
+        let is_part = is_last || !commands.is_empty();
+        let is_wanted = is_part && self.external.storing < WINDOW_PARTS;
+        let is_same = |it: &Incoming| {
+            (it.source, it.head.position, it.received.transfer)
+                == (source, position, offset.transfer)
+        };
+        if !self.external.incoming.as_deref().is_some_and(is_same) {
+            if self.prefers_incoming(source, position, now) {
+                return;
+            }
+            if offset.parts > 0 || !is_wanted {
+                self.hear_lender(source, cx);
+                return self.acknowledge(
+                    source,
+                    round,
+                    position,
+                    Offset { parts: 0, ..offset },
+                    cx,
+                );
+            }
+            let (received, has_last) = (offset, false);
+            let new = Incoming { source, head, received, stored: 0, has_last, round, moved: now };
+            self.external.incoming = Some(Box::new(new));
+        }
+        self.hear_lender(source, cx);
+        let Some(incoming) = &mut self.external.incoming else {
+            return;
+        };
+        incoming.round = incoming.round.max(round);
+        if is_wanted && offset == incoming.received && !incoming.has_last {
+            incoming.received.parts += 1;
+            (incoming.has_last, incoming.moved) = (is_last, now);
+            self.external.storing += 1;
+            let is_first = offset.parts == 0;
+            self.external.tasks.push_back(SnapshotTask::Store { position, commands, is_first });
+        } else if incoming.stored == incoming.received.parts {
+            let held = incoming.received;
+            self.acknowledge(source, round, position, held, cx);
+        }
+    }
+
+    /// Whether the current transfer takes precedence over another one. A large state would never
+    /// arrive if each delayed message, or each offer of another peer, emptied the staging area.
+    fn prefers_incoming(&self, source: Source, position: Position, now: Time) -> bool {
+        self.external.incoming.as_ref().is_some_and(|it| {
+            if source.is_loan {
+                it.source.is_loan && it.source.node != source.node && self.is_recent(it.moved, now)
+            } else {
+                it.source == source && it.head.position > position
+            }
+        })
+    }
+
+    /// Postpones the next election while catch-up from `source` advances.
+    fn hear_lender(&mut self, source: Source, cx: &mut Context<'_, Self>) {
+        if source.is_loan && self.accepts_catch_up(source.node, source.term) {
+            self.wait_for(source.node, cx);
+        }
+    }
+
+    fn acknowledge(
+        &mut self,
+        source: Source,
+        round: u64,
+        position: Position,
+        held: Offset,
+        cx: &mut Context<'_, Self>,
+    ) {
+        // A response confirms the sender's leadership, so it is for the current term only.
+        if source.is_loan || source.term == self.term {
+            let (term, held) = (source.term, held.encode());
+            self.reply(source.node, Message::SnapshotReply { term, round, position, held }, cx);
+        }
+    }
+
+    pub(super) fn on_stored(&mut self, cx: &mut Context<'_, Self>) {
+        let Some(storing) = self.external.storing.checked_sub(1) else {
+            return self.ignore();
+        };
+        self.external.storing = storing;
+        // The tasks of abandoned transfers are answered first.
+        let incoming = self.external.incoming.as_mut();
+        let Some(incoming) = incoming.filter(|it| storing < it.received.parts - it.stored) else {
+            return;
+        };
+        incoming.stored += 1;
+        let Incoming { source, received, stored, has_last, round, .. } = **incoming;
+        let (position, is_idle) = (incoming.head.position, stored == received.parts);
+        // With a probe's round, the response would report the waiting parts as lost.
+        let round = if is_idle || source.is_loan { round } else { 0 };
+        self.hear_lender(source, cx);
+        self.acknowledge(source, round, position, Offset { parts: stored, ..received }, cx);
+        if is_idle && has_last {
+            self.begin_installation(position);
+        }
+    }
+
+    fn begin_installation(&mut self, position: Position) {
+        let is_running = matches!(self.role, RoleState::Candidate { .. } | RoleState::Leader(_));
+        if is_running || self.has_snapshot(position) {
+            return self.discard();
+        }
+        // Pre-votes are counted by slot, and the snapshot may change the membership.
+        self.role = RoleState::Follower { leader: self.leader() };
+        self.external.is_installing = true;
+        self.config.last_applied = position.index;
+        self.external.tasks.push_back(SnapshotTask::Install { position });
+    }
+
+    pub(super) fn on_installed(&mut self, cx: &mut Context<'_, Self>) {
+        let is_installing = core::mem::take(&mut self.external.is_installing);
+        match self.external.incoming.take_if(|_| is_installing) {
+            Some(incoming) => self.adopt(incoming.source, incoming.round, incoming.head, cx),
+            None => self.ignore(),
+        }
+    }
+
+    /// Continues the log from a snapshot that the durable database includes.
+    fn adopt(
+        &mut self,
+        source: Source,
+        round: u64,
+        head: SnapshotHead,
+        cx: &mut Context<'_, Self>,
+    ) {
+        let index = head.position.index;
+        if self.has_snapshot(head.position) {
+            // The entries after it may have been acknowledged.
+            self.commit_to(self.commit.max(index), cx);
+        } else {
+            self.install_external(head, cx);
+        }
+        if !source.is_loan && source.term == self.term {
+            self.answer(source.node, round, Verdict::Matched { index }, cx);
+        } else if source.is_loan && self.accepts_catch_up(source.node, source.term) {
+            self.ask_again(source.node, source.term, cx);
+        }
+    }
+
+    /// Abandons a transfer whose entries have arrived through the log.
+    #[cold]
+    pub(super) fn discard_if_obsolete(&mut self) {
+        let incoming = self.external.incoming.as_ref().filter(|_| !self.external.is_installing);
+        if incoming.is_some_and(|it| it.head.position.index <= self.commit) {
+            self.discard();
+        }
+    }
+
+    fn discard(&mut self) {
+        self.external.incoming = None;
+        self.external.tasks.push_back(SnapshotTask::Discard);
+    }
+}

@@ -1,0 +1,398 @@
+//! Sending external snapshots: one view of the application's state for each peer that needs one.
+//!
+//! The application reads a view once, so a part stays in memory until the peer acknowledges it.
+//!
+//! | condition | action of the sender |
+//! |---|---|
+//! | a responsive peer needs compacted entries | opens a view |
+//! | the window has room | asks the application for more, and sends it |
+//! | leader: a probe shows a loss, as in `install`; catch-up: the peer asks again | resends the unacknowledged parts |
+//! | the peer has no parts, though it acknowledged some | closes the view: the peer has restarted |
+//! | the peer has the state, is removed or stays silent; the leader steps down | closes the view |
+//! | the log since the view exceeds `transfer_log_bytes_max` | closes the view, and warns |
+//!
+//! # Invariants
+//!
+//! - A view's position is an applied entry of this log. The log is not compacted past an open view,
+//!   so the peer can continue from there.
+//! - A view's ID is the sequence number of a record written for it. Catch-up waits for that record,
+//!   and a restarted leader has a new term, so no peer sees one ID for two views.
+
+use alloc::boxed::Box;
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use core::fmt::Display;
+
+use transport::{Context, NodeId, Time, Warning};
+
+use super::external::{Offset, WINDOW_PARTS};
+use super::progress::{Mode, Progress};
+use super::{Raft, RoleState};
+use crate::batch::count_within;
+use crate::message::CATCH_UP;
+use crate::{
+    Batch, Command, Entries, Index, Message, Position, SnapshotHead, SnapshotTask, Term, ViewId,
+};
+
+/// A view, and its transfer to one peer.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub(super) struct View<T> {
+    id: ViewId,
+    peer: NodeId,
+    /// The term of the leader that sends it; `None` in catch-up from a peer.
+    term: Option<Term>,
+    /// `None` until the application has opened the view.
+    head: Option<SnapshotHead>,
+    /// The transfer needs the entries after this one.
+    needs: Index,
+    reading: Reading,
+    /// The parts after the acknowledged ones.
+    parts: VecDeque<Entries<T>>,
+    /// The numbers of parts acknowledged and sent.
+    acknowledged: u64,
+    sent: u64,
+    /// The number of acknowledged commands.
+    held: Index,
+    /// The round of the oldest unacknowledged probe, and the number of parts sent before it.
+    probe: Option<(u64, u64)>,
+    /// When the transfer began or last advanced.
+    moved: Time,
+}
+
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+enum Reading {
+    Idle,
+    Asked,
+    Complete,
+}
+
+impl<T> View<T> {
+    /// Catch-up has no probes, so it sends one part at a time.
+    const fn window(&self) -> u64 {
+        if self.term.is_some() { WINDOW_PARTS } else { 1 }
+    }
+
+    /// The message with the part after the first `parts`.
+    fn message(
+        &self,
+        (term, round): (Term, u64),
+        parts: u64,
+        commands: Entries<T>,
+        is_last: bool,
+    ) -> Option<Message<T>> {
+        let snapshot = Box::new(self.head.clone()?);
+        let previous = Offset::new(self.id, parts).encode();
+        Some(Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last })
+    }
+}
+
+impl<T: Command> Raft<T> {
+    fn view_of(&self, peer: NodeId, term: Option<Term>) -> Option<usize> {
+        self.external.views.iter().position(|view| view.peer == peer && view.term == term)
+    }
+
+    /// The leader's progress of a peer.
+    fn progress_of(&self, peer: NodeId) -> Option<&Progress> {
+        match &self.role {
+            RoleState::Leader(it) => it.peers.get(self.members.roster().slot(peer)?),
+            _ => None,
+        }
+    }
+
+    /// Whether something that last happened at `then` is within `transfer_patience`.
+    pub(super) fn is_recent(&self, then: Time, now: Time) -> bool {
+        // Catch-up retries after a randomized election timeout.
+        let least_ns = self.config.election_timeout_ns.saturating_mul(2);
+        now <= then.plus_nanos(self.config.transfer_patience_ns.max(least_ns))
+    }
+
+    /// Starts or continues the leader's transfer to a peer.
+    #[cold]
+    pub(super) fn send_view(&mut self, slot: usize, cx: &mut Context<'_, Self>) {
+        let Some(&peer) = self.members.roster().ids().get(slot) else {
+            return;
+        };
+        if let Some(at) = self.view_of(peer, Some(self.term)) {
+            return self.pump_view(at, cx);
+        }
+        if self.progress_of(peer).is_some_and(|progress| self.is_alive(progress, cx.now())) {
+            self.open_view(peer, Some(self.term), cx);
+        }
+        // Until the view has a position, heartbeats test for the start of the log.
+        if let RoleState::Leader(leadership) = &mut self.role
+            && let Some(progress) = leadership.peers.get_mut(slot)
+        {
+            progress.install(self.log.base(), cx.now());
+        }
+    }
+
+    /// Starts or resumes the transfer to a peer that asks for catch-up.
+    #[cold]
+    pub(super) fn lend_view(&mut self, peer: NodeId, cx: &mut Context<'_, Self>) {
+        let Some(at) = self.view_of(peer, None) else {
+            return self.open_view(peer, None, cx);
+        };
+        if let Some(view) = self.external.views.get_mut(at) {
+            view.sent = view.acknowledged;
+        }
+        self.pump_view(at, cx);
+    }
+
+    fn open_view(&mut self, peer: NodeId, term: Option<Term>, cx: &mut Context<'_, Self>) {
+        if cx.now() < self.external.retry_at {
+            return;
+        }
+        if let Some(at) = self.external.views.iter().position(|view| view.peer == peer) {
+            self.close_view(at);
+        }
+        // The record only supplies an ID.
+        self.ballot_dirty = true;
+        self.persist_ballot(cx);
+        let id = ViewId(self.ballot.0);
+        self.external.views.push(View {
+            id,
+            peer,
+            term,
+            head: None,
+            needs: self.log.base().index,
+            reading: Reading::Asked,
+            parts: VecDeque::new(),
+            acknowledged: 0,
+            sent: 0,
+            held: Index(0),
+            probe: None,
+            moved: cx.now(),
+        });
+        self.ask_to_read(id, true);
+    }
+
+    fn ask_to_read(&mut self, view: ViewId, is_first: bool) {
+        let (commands_max, bytes_max) =
+            (self.config.append_entries_max, self.config.append_bytes_max);
+        let task = SnapshotTask::Read { view, is_first, commands_max, bytes_max };
+        self.external.tasks.push_back(task);
+    }
+
+    fn close_view(&mut self, at: usize) {
+        let id = self.external.views.swap_remove(at).id;
+        let tasks = &mut self.external.tasks;
+        let is_own = |task: &_| matches!(task, SnapshotTask::Read { view, .. } if *view == id);
+        let unread = tasks.iter().position(is_own).and_then(|place| tasks.remove(place));
+        if !matches!(unread, Some(SnapshotTask::Read { is_first: true, .. })) {
+            tasks.push_back(SnapshotTask::Close { view: id });
+        }
+    }
+
+    /// Closes the views without a receiver. An open read transaction keeps a database from reusing
+    /// its space.
+    #[cold]
+    pub(super) fn close_unused_views(&mut self, now: Time) {
+        while let Some(at) = self.external.views.iter().position(|it| !self.is_used(it, now)) {
+            self.close_view(at);
+        }
+    }
+
+    fn is_used(&self, view: &View<T>, now: Time) -> bool {
+        let Some(term) = view.term else {
+            return self.is_recent(view.moved, now);
+        };
+        self.progress_of(view.peer).is_some_and(|progress| {
+            let is_heard = self.is_alive(progress, now) || self.is_recent(progress.heard, now);
+            term == self.term && matches!(progress.mode, Mode::Installing(_)) && is_heard
+        })
+    }
+
+    /// Handles the commands that the application has read.
+    pub(super) fn on_view_read(
+        &mut self,
+        id: ViewId,
+        position: Position,
+        commands: Vec<T>,
+        is_last: bool,
+        cx: &mut Context<'_, Self>,
+    ) {
+        self.close_unused_views(cx.now());
+        let mut views = self.external.views.iter_mut().enumerate();
+        let Some((at, view)) = views.find(|(_, view)| view.id == id) else {
+            return;
+        };
+        if view.reading != Reading::Asked {
+            return self.ignore();
+        }
+        let Position { term, index } = position;
+        let is_applied = index <= self.applied.max(self.config.last_applied);
+        let is_in_log = index >= self.log.base().index && self.log.term_at(index) == Some(term);
+        let is_steady = view.head.as_ref().is_none_or(|head| head.position == position);
+        let Some(members) = self.members.at(index).filter(|_| is_applied && is_in_log && is_steady)
+        else {
+            let why = format_args!("{position} is not an applied entry of the log, or has changed");
+            return self.reject_view(at, &why, cx);
+        };
+        let (mut commands, refusal) = self.sizer.weigh_all(commands);
+        if let Some(refusal) = refusal {
+            return self.reject_view(at, &refusal, cx);
+        }
+        view.head.get_or_insert_with(|| SnapshotHead { position, members: members.clone() });
+        (view.needs, view.moved) = (index, cx.now());
+        view.reading = if is_last { Reading::Complete } else { Reading::Idle };
+        if is_last && commands.is_empty() {
+            view.parts.push_back(Entries::none());
+        }
+        let (entries_max, bytes_max) =
+            (self.config.append_entries_max, self.config.append_bytes_max);
+        while !commands.is_empty() {
+            let count = count_within(&commands, entries_max, bytes_max);
+            if let Some(batch) = Batch::commands(term, Index(1), commands.drain(..count)) {
+                let keep = &mut |batch| view.parts.extend(Entries::new([batch]).ok());
+                self.sizer.split(batch, bytes_max, keep);
+            }
+        }
+        self.pump_view(at, cx);
+    }
+
+    fn reject_view(&mut self, at: usize, why: &dyn Display, cx: &mut Context<'_, Self>) {
+        let why = format_args!("a peer needs a snapshot, but the state cannot be sent: {why}");
+        cx.warn(Warning::new("snapshot-view-rejected", why));
+        self.external.retry_at = cx.now().plus_nanos(self.config.election_timeout_ns);
+        self.close_view(at);
+    }
+
+    /// Sends the parts that the window allows, and asks the application for more.
+    fn pump_view(&mut self, at: usize, cx: &mut Context<'_, Self>) {
+        let Some(view) = self.external.views.get_mut(at) else {
+            return;
+        };
+        let Some(position) = view.head.as_ref().map(|head| head.position) else {
+            return;
+        };
+        let (mut envelope, mut install) = ((self.log.last().term, CATCH_UP), None);
+        if let (Some(term), RoleState::Leader(leadership)) = (view.term, &mut self.role)
+            && let Some(slot) = self.members.roster().slot(view.peer)
+            && let Some(progress) = leadership.peers.get_mut(slot)
+        {
+            envelope = (term, leadership.round);
+            progress.install(position, cx.now());
+            if let Mode::Installing(it) = &mut progress.mode {
+                (it.held, it.moved) = (view.held, it.moved.max(view.moved));
+                install = Some(it);
+            }
+        }
+        let end = view.acknowledged + view.parts.len() as u64;
+        while view.sent < view.acknowledged + view.window()
+            && let Some(part) = view.parts.get((view.sent - view.acknowledged) as usize)
+        {
+            let is_last = view.reading == Reading::Complete && view.sent + 1 == end;
+            match (view.message(envelope, view.sent, part.clone(), is_last), &mut install) {
+                (Some(message), Some(install)) => {
+                    install.weighed(part.weight_bytes());
+                    cx.send_early(view.peer, message);
+                }
+                (Some(message), None) => cx.send(view.peer, message),
+                (None, _) => {}
+            }
+            view.sent += 1;
+        }
+        if view.reading == Reading::Idle && (view.parts.len() as u64) < view.window() {
+            view.reading = Reading::Asked;
+            let id = view.id;
+            self.ask_to_read(id, false);
+        }
+    }
+
+    /// Sends a probe for a stalled transfer, or a heartbeat if there is no transfer to probe.
+    #[cold]
+    pub(super) fn probe_view(&mut self, slot: usize, cx: &mut Context<'_, Self>) {
+        let Some(&peer) = self.members.roster().ids().get(slot) else {
+            return;
+        };
+        let at = self.view_of(peer, Some(self.term));
+        let RoleState::Leader(leadership) = &mut self.role else {
+            return;
+        };
+        leadership.begin_round(cx.now());
+        let (term, round, commit) = (self.term, leadership.round, self.commit);
+        if let Some(Mode::Installing(install)) =
+            leadership.peers.get_mut(slot).map(|it| &mut it.mode)
+        {
+            install.moved = cx.now();
+        }
+        let probe = at.and_then(|at| self.external.views.get_mut(at)).and_then(|view| {
+            let probe = view.message((term, round), view.sent, Entries::none(), false)?;
+            view.probe.get_or_insert((round, view.sent));
+            Some(probe)
+        });
+        let (previous, entries) = (self.log.base(), Entries::none());
+        let heartbeat = Message::Append { term, previous, entries, commit, round };
+        cx.send_early(peer, probe.unwrap_or(heartbeat));
+    }
+
+    /// Handles a response: the peer has stored the parts before `held`.
+    #[cold]
+    pub(super) fn on_view_reply(
+        &mut self,
+        peer: NodeId,
+        round: u64,
+        held: Index,
+        cx: &mut Context<'_, Self>,
+    ) {
+        let Some(at) = self.view_of(peer, (round != CATCH_UP).then_some(self.term)) else {
+            return;
+        };
+        let (Some(view), Some(held)) = (self.external.views.get_mut(at), Offset::decode(held))
+        else {
+            return;
+        };
+        let end = view.acknowledged + view.parts.len() as u64;
+        if held != Offset::new(view.id, held.parts) || held.parts > end {
+            return;
+        }
+        if held.parts == 0 && view.acknowledged > 0 {
+            let term = view.term;
+            return self.open_view(peer, term, cx);
+        }
+        while view.acknowledged < held.parts
+            && let Some(part) = view.parts.pop_front()
+        {
+            view.acknowledged += 1;
+            (view.held, view.moved) = (view.held.plus(part.len() as u64), cx.now());
+        }
+        let probe = view.probe.take_if(|&mut (probed, _)| round >= probed);
+        if probe.is_some_and(|(_, sent)| view.acknowledged < sent) || view.sent < view.acknowledged
+        {
+            view.sent = view.acknowledged;
+        }
+        self.pump_view(at, cx);
+    }
+
+    /// The index up to which the log may be compacted, given a snapshot at `to`. It spares the
+    /// entries that transfers and responsive followers need, within `transfer_log_bytes_max`. The
+    /// followers count because one that has just installed a snapshot is still far behind.
+    #[cold]
+    pub(super) fn unneeded_to(&mut self, to: Index, cx: &mut Context<'_, Self>) -> Index {
+        let Self { log, config, .. } = &*self;
+        let bytes_max = config.transfer_log_bytes_max.max(config.kept_bytes_max);
+        let oldest = log.start_of_last_bytes(to, bytes_max);
+        self.close_unused_views(cx.now());
+        while let Some((at, view)) =
+            self.external.views.iter().enumerate().find(|(_, view)| view.needs < oldest)
+        {
+            let why = format_args!(
+                "the snapshot transfer to {} starts again, because more than {bytes_max} bytes \
+                 were written meanwhile: raise transfer_log_bytes_max, or write less",
+                view.peer
+            );
+            cx.warn(Warning::new("snapshot-transfer-outrun", why));
+            self.close_view(at);
+        }
+        let mut keep = self.external.views.iter().map(|view| view.needs).fold(to, Index::min);
+        for &peer in self.members.roster().ids() {
+            if let Some(progress) = self.progress_of(peer).filter(|_| peer != self.config.id())
+                && progress.matched >= oldest
+                && self.is_recent(progress.heard, cx.now())
+            {
+                keep = keep.min(progress.matched);
+            }
+        }
+        keep
+    }
+}
