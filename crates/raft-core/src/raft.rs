@@ -620,11 +620,22 @@ impl<T: Command> Recover for Raft<T> {
     type Error = RecoverError;
 
     fn recover(config: &Config, records: Vec<Stored<Record<T>>>) -> Result<Self, RecoverError> {
-        let is_new = records.is_empty();
-        let mut durable = Durable::fold(records)?;
+        Self::from_durable(config, Durable::fold(records)?)
+    }
+
+    fn recover_from(
+        config: &Config,
+        records: &mut dyn Iterator<Item = Stored<Record<T>>>,
+    ) -> Result<Self, RecoverError> {
+        Self::from_durable(config, Durable::fold_stream(records)?)
+    }
+}
+
+impl<T: Command> Raft<T> {
+    fn from_durable(config: &Config, mut durable: Durable<T>) -> Result<Self, RecoverError> {
         // The commit index is volatile: it restarts at the snapshot, and the leader supplies the
         // rest.
-        let commit = external::reconcile(config, &mut durable, is_new)?;
+        let commit = external::reconcile(config, &mut durable)?;
         let snapshot = durable.snapshot;
         // `Config` supplies the membership only until the log has a configuration entry.
         let members = snapshot.as_ref().map(|snapshot| snapshot.members.clone());

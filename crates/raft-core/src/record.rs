@@ -201,11 +201,25 @@ impl<T: Command> Durable<T> {
     /// checkpoint first. Of the records older than the checkpoint, only those that it references
     /// count.
     pub(crate) fn fold(records: Vec<Stored<Record<T>>>) -> Result<Self, RecoverError> {
-        let checkpoints = records.iter().filter_map(|stored| match &stored.record {
-            Record::Checkpoint(checkpoint) => Some((stored.token, (**checkpoint).clone())),
-            _ => None,
-        });
+        let checkpoints = records.iter().filter_map(checkpoint_in);
         let closing = checkpoints.max_by_key(|&(token, _)| token);
+        Self::fold_from(closing, &mut records.into_iter())
+    }
+
+    /// Like [`fold`](Self::fold), for a stream that starts with its only checkpoint, if it has one.
+    /// Obsolete records are dropped as they are read.
+    pub(crate) fn fold_stream(
+        records: &mut dyn Iterator<Item = Stored<Record<T>>>,
+    ) -> Result<Self, RecoverError> {
+        let mut records = records.peekable();
+        let closing = records.peek().and_then(checkpoint_in);
+        Self::fold_from(closing, &mut records)
+    }
+
+    fn fold_from(
+        closing: Option<(Token, Checkpoint)>,
+        records: &mut dyn Iterator<Item = Stored<Record<T>>>,
+    ) -> Result<Self, RecoverError> {
         let closing = closing.as_ref();
         let mut state = Self::after(closing.map(|(_, checkpoint)| checkpoint));
         for Stored { token, record } in records {
@@ -319,6 +333,13 @@ impl<T: Command> Durable<T> {
         }
         self.marks.appended(token, from);
         Ok(())
+    }
+}
+
+fn checkpoint_in<T>(stored: &Stored<Record<T>>) -> Option<(Token, Checkpoint)> {
+    match &stored.record {
+        Record::Checkpoint(checkpoint) => Some((stored.token, (**checkpoint).clone())),
+        _ => None,
     }
 }
 

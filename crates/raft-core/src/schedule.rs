@@ -96,6 +96,13 @@ impl SnapshotSchedule {
         self.durable = self.durable.max(token);
     }
 
+    /// Makes a snapshot due now, unless one is being written.
+    pub const fn request(&mut self) {
+        if self.writing.is_none() {
+            self.entries = u64::MAX;
+        }
+    }
+
     /// Notes an event of the Raft node, which is released when the record `after` is durable.
     pub fn hear<T: Command>(&mut self, event: &Event<T>, after: Token) {
         match event {

@@ -207,7 +207,12 @@ impl<T: Command> Raft<T> {
     }
 
     /// Once the new entries are durable, asks the source for a pre-vote and for more entries.
-    pub(super) fn ask_again(&mut self, source: NodeId, source_term: Term, cx: &mut Context<'_, Self>) {
+    pub(super) fn ask_again(
+        &mut self,
+        source: NodeId,
+        source_term: Term,
+        cx: &mut Context<'_, Self>,
+    ) {
         self.wait_for(source, cx);
         let last = self.log.last();
         if let Some(term) = self.term.next() {

@@ -15,6 +15,8 @@ use crate::Index;
 const PENDING_MAX: usize = 1_024;
 /// The distance between marks, in entries. A checkpoint retains at most this many obsolete entries.
 const MARK_EVERY: u64 = 1_024;
+/// The same distance in records, which bounds the retained bytes if entries are large.
+const MARK_EVERY_RECORDS: u64 = 16;
 
 /// Invariant: the tokens of the pending writes increase, and neither they nor `index` exceed the
 /// log.
@@ -113,6 +115,13 @@ impl Durability {
         self.marks.first_record(index)
     }
 
+    /// Notes that the entries from `first` on, which do not exist yet, will follow the record
+    /// `token`.
+    pub(super) fn expect(&mut self, token: Token, first: Index) {
+        self.marks.forget(first);
+        self.marks.0.push_back((first, token));
+    }
+
     /// Drops the marks of compacted entries.
     pub(super) fn compacted(&mut self, index: Index) {
         self.marks.compacted(index);
@@ -127,13 +136,23 @@ pub(crate) struct Marks(VecDeque<(Index, Token)>);
 impl Marks {
     pub(crate) fn appended(&mut self, token: Token, first: Index) {
         // The record replaced everything from `first` on.
+        let is_replacing = self.forget(first);
+        let is_far = self.0.back().is_none_or(|&(marked, at)| {
+            first.0 - marked.0 >= MARK_EVERY || token.0.saturating_sub(at.0) >= MARK_EVERY_RECORDS
+        });
+        // A dropped mark needs a successor, or a later checkpoint would refer to deleted records.
+        if is_replacing || is_far {
+            self.0.push_back((first, token));
+        }
+    }
+
+    /// Drops the marks from `first` on. Returns whether there were any.
+    fn forget(&mut self, first: Index) -> bool {
+        let before = self.0.len();
         while self.0.back().is_some_and(|&(marked, _)| marked >= first) {
             self.0.pop_back();
         }
-        let newest = self.0.back();
-        if newest.is_none_or(|&(marked, _)| first.0 - marked.0 >= MARK_EVERY) {
-            self.0.push_back((first, token));
-        }
+        self.0.len() < before
     }
 
     fn first_record(&self, index: Index) -> Option<Token> {
@@ -195,6 +214,19 @@ mod tests {
         assert_eq!(durability.index(), Index(4));
         durability.advance(Token(2));
         assert_eq!(durability.index(), Index(7));
+    }
+
+    #[test]
+    fn a_checkpoint_retains_few_obsolete_records_and_never_refers_to_deleted_ones() {
+        let mut durability = empty();
+        for number in 1..=100 {
+            durability.appended(Token(number), Index(number), Index(number), 0);
+        }
+        assert_eq!(durability.first_record(Index(100)), Some(Token(97)));
+        durability.expect(Token(101), Index(101));
+        assert_eq!(durability.first_record(Index(101)), Some(Token(101)));
+        durability.appended(Token(102), Index(101), Index(103), 0);
+        assert_eq!(durability.first_record(Index(102)), Some(Token(102)));
     }
 
     #[test]

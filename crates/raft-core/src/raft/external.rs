@@ -17,7 +17,7 @@ use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use transport::{Context, Time, Warning};
+use transport::{Context, Time, Token, Warning};
 
 use super::Raft;
 use super::staging::Incoming;
@@ -141,9 +141,8 @@ impl<T: Command> Raft<T> {
 pub(super) fn reconcile<T>(
     config: &Config,
     durable: &mut Durable<T>,
-    is_new: bool,
 ) -> Result<Index, RecoverError> {
-    if is_new && config.imports_state {
+    if durable.newest == Token::NONE && config.imports_state {
         import(config, durable)?;
     }
     let compacted = durable.log.base();

@@ -188,6 +188,9 @@ impl<T: Command> Raft<T> {
         self.persist_ballot(cx);
         let Snapshot { position, members, commands } = &draft.snapshot;
         let token = cx.last_token().next();
+        if self.log.last().index == position.index {
+            self.durability.expect(token, position.index.next());
+        }
         let rest = self.durability.first_record(position.index.next());
         let log_from = rest.unwrap_or(token);
         let is_external = self.config.has_external_snapshots();
