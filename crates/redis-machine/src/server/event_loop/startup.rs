@@ -4,8 +4,10 @@
 //! At the first start of a cluster this takes a moment. If a member stays missing, the held
 //! requests time out with an error.
 //!
-//! The newest cluster version takes effect a moment later, and commands that need it are held too.
-//! During a rolling upgrade it may be far off; the leader then responds with an error.
+//! The newest cluster version takes effect a moment later. An empty store holds all requests until
+//! then, so that a new cluster never responds with the limits and results of an earlier version.
+//! Other stores hold only commands that need a later version. During a rolling upgrade it may be far
+//! off; the leader then responds with an error.
 
 use std::time::{Duration, Instant};
 
@@ -53,13 +55,17 @@ impl StartupQueue {
         None
     }
 
-    /// Whether the cluster version in force has all commands of a request.
+    /// Whether a request may run under the cluster version in force.
     fn has_rules_for(&mut self, request: &Request, runtime: &Runtime<Node>) -> bool {
         if self.is_newest {
             return true;
         }
-        let rules = runtime.inspect(|node| node.machine().rules().0).unwrap_or_default();
+        let state = |node: &Node| (node.machine().rules().0, node.machine().keys_len());
+        let (rules, keys_len) = runtime.inspect(state).unwrap_or_default();
         self.is_newest = rules >= <Node as Process>::RULES;
+        if keys_len == 0 {
+            return self.is_newest;
+        }
         let needed = request.calls.names().filter_map(|name| match name {
             SETTINGS => Some(METERED),
             _ => find_command(name).map(CommandSpec::rules),
