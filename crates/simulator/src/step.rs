@@ -14,6 +14,7 @@ use std::collections::VecDeque;
 
 use transport::{Context, Disk, Effect, EffectOf, Input, NodeId, Token};
 
+use crate::tape::ProcessChoices;
 use crate::trace::{Loss, TraceEvent};
 use crate::world::{ArmedCrash, Event, EventOf, Mark, NEVER, Node, Wire};
 use crate::{Cluster, Fault, Simulated, Tape, WorkloadContext, run::Run};
@@ -143,7 +144,8 @@ impl<P: Simulated> Run<'_, P> {
         let now = state.clock.monotonic(wire.now_ns);
         let wall = state.clock.wall(wire.now_ns);
         self.is_stepping = true;
-        let context = Context::new(now, wall, &mut wire.tape, &mut state.effects);
+        let mut choices = ProcessChoices(&mut wire.tape);
+        let context = Context::new(now, wall, &mut choices, &mut state.effects);
         process.step(input, &mut context.with_monitor(&state.pace.monitor));
         self.is_stepping = false;
         if wire.is_traced {

@@ -33,6 +33,28 @@ pub struct Tape {
     written: Choices,
     is_recording: bool,
     tells_clients: bool,
+    /// How many random IDs [`ProcessChoices`] has made distinct.
+    identifiers: u32,
+}
+
+/// The choices of a process.
+///
+/// A choice among `u64::MAX` alternatives is a random ID, which a protocol may assume to be unique.
+/// Shrinking lowers choices to zero, and would find a collision that no real run has. So a small
+/// value gets a serial number in its upper half; the tape keeps the small value.
+pub(crate) struct ProcessChoices<'a>(pub(crate) &'a mut Tape);
+
+impl Choose for ProcessChoices<'_> {
+    #[inline]
+    fn choose(&mut self, n: u64) -> u64 {
+        let value = self.0.draw(n);
+        if n < u64::MAX || value > u32::MAX.into() {
+            return value;
+        }
+        let serial = self.0.identifiers;
+        self.0.identifiers = (serial + 1) % u32::MAX;
+        u64::from(serial) << 32 | value
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -76,6 +98,7 @@ impl Tape {
             written: Choices::new(),
             is_recording: true,
             tells_clients: false,
+            identifiers: 0,
         }
     }
 
@@ -88,6 +111,7 @@ impl Tape {
             written: Choices::new(),
             is_recording: true,
             tells_clients: false,
+            identifiers: 0,
         }
     }
 
@@ -99,6 +123,7 @@ impl Tape {
             written: Choices::new(),
             is_recording: true,
             tells_clients: false,
+            identifiers: 0,
         }
     }
 
@@ -224,6 +249,15 @@ mod tests {
         assert_eq!([tape.choose(5), tape.choose(5), tape.choose(5)], [4, 4, 0]);
         // The tape records its answers.
         assert_eq!(tape.choices().iter().collect::<Vec<_>>(), [4, 4, 0]);
+    }
+
+    #[test]
+    fn random_ids_of_processes_stay_distinct_when_their_choices_are_zeroed() {
+        let mut tape = Tape::replay(Choices::new());
+        let mut choices = ProcessChoices(&mut tape);
+        let drawn = [u64::MAX, 10, u64::MAX, u64::MAX].map(|n| choices.choose(n));
+        assert_eq!(drawn, [0, 0, 1 << 32, 2 << 32]);
+        assert_eq!(tape.choices().nonzero(), 0);
     }
 
     #[test]
