@@ -137,6 +137,16 @@ impl<'a, P: Simulated> Cluster<'a, P> {
         self.world.nodes.get(node.0 as usize).is_some_and(|state| state.is_up() && !state.is_held())
     }
 
+    /// Returns the total length of the node's completed slow steps since its last start, by its own
+    /// clock. An observer is called only at the end of such a step.
+    #[must_use]
+    pub fn busy_time(&self, node: NodeId) -> core::time::Duration {
+        let state = self.world.nodes.get(node.0 as usize);
+        state
+            .map(|state| transport::StepMonitor::busy_time(&state.pace.monitor))
+            .unwrap_or_default()
+    }
+
     /// Returns the virtual time.
     #[must_use]
     pub fn now(&self) -> Time {

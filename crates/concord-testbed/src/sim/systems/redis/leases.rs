@@ -38,6 +38,8 @@ pub(super) struct Leases {
     excess_ms: f64,
     /// Since when a member lacks the leader or an entry.
     unsettled: Option<Time>,
+    /// The total length of the slow steps of all running nodes, when they were last observed.
+    busy_ms: f64,
     term: Term,
     /// Nodes whose clocks count on from an old entry, until they apply one after this index.
     stale: BTreeMap<NodeId, Index>,
@@ -121,6 +123,12 @@ impl Leases {
     }
 
     pub(super) fn after_step(&mut self, model: &mut Model, cluster: &Cluster<'_, Node>) {
+        // A slow step delays its entries. Without a step of another node, it is first observed at its end.
+        let busy_ms = cluster.nodes().map(|id| ms(Time::ZERO + cluster.busy_time(id))).sum();
+        let growth_ms = busy_ms - std::mem::replace(&mut self.busy_ms, busy_ms);
+        if self.unsettled.is_none() {
+            self.excess_ms -= growth_ms.max(0.0) * (1.0 + DRIFT);
+        }
         let mut is_settled = !model.members.is_empty();
         for id in cluster.nodes() {
             let Some(node) = cluster.process(id) else {

@@ -176,11 +176,11 @@ impl Model {
         &mut self,
         index: Index,
         command: &Command,
-        before: impl FnOnce() -> Machine,
+        mut before: impl FnMut() -> Machine,
     ) -> Result<Option<usize>, Violation> {
         let mut reply = Vec::new();
         self.machine.apply(index, command, Some(&mut reply));
-        self.effects.check(&self.machine, command, &reply, before, &mut self.situations)?;
+        self.effects.check(&self.machine, command, &reply, &mut before, &mut self.situations)?;
         let calls: Vec<Vec<&[u8]>> = command.calls.iter().collect();
         let name = |call: &[&[u8]]| Bytes::from(call[1..3].join(&b' '));
         let request = match &calls[..] {
@@ -196,14 +196,9 @@ impl Model {
             [.., call] if call[0] == b"EXISTS" => tagged(call),
             _ => None,
         };
-        // A blocked reader is served between the commands of a pipeline, where the model has no state.
-        let adds_early = calls.iter().rev().skip(2).flatten().any(|word| *word == b"XADD");
+        self.allow_reads_within(index, command, &calls, before);
         for &open in &self.open {
-            let asked = &mut self.asked[open];
-            asked.allow_read(&self.machine);
-            if adds_early && asked.read.is_some() && asked.kind != Kind::Read {
-                asked.replies = None;
-            }
+            self.asked[open].allow_read(&self.machine);
         }
         let Some(asked) = request.map(|request| &mut self.asked[request]) else {
             return Ok(None);
@@ -221,6 +216,37 @@ impl Model {
             }
         }
         Ok(request)
+    }
+
+    /// Allows blocked readers the states between the commands of a pipeline, where they are served.
+    fn allow_reads_within(
+        &mut self,
+        index: Index,
+        command: &Command,
+        calls: &[Vec<&[u8]>],
+        mut before: impl FnMut() -> Machine,
+    ) {
+        let is_blocked_reader = |it: &Asked| it.read.is_some() && it.kind != Kind::Read;
+        let is_transaction = calls.iter().any(|call| call[0] == b"EXEC");
+        if is_transaction || !self.open.iter().any(|&open| is_blocked_reader(&self.asked[open])) {
+            return;
+        }
+        // The last call is the tag, which changes nothing.
+        for len in 1..calls.len().saturating_sub(1) {
+            let mut prefix = CallsBuilder::default();
+            calls[..len].iter().for_each(|call| prefix.push(call.iter().copied()));
+            let mut state = before();
+            state.apply(
+                index,
+                &Command { time_ms: command.time_ms, calls: prefix.finish(2) },
+                None,
+            );
+            for &open in &self.open {
+                if is_blocked_reader(&self.asked[open]) {
+                    self.asked[open].allow_read(&state);
+                }
+            }
+        }
     }
 
     /// An attempt of a blocking command has found nothing.
