@@ -12,13 +12,14 @@
 //! 5. A full disk is not an error. The next segment is allocated while the current one is half
 //!    empty, so the log knows before it runs out of space. It then waits, and acknowledges nothing.
 //!
-//! `format` has the layout, `recovery` the reading, `writer` the thread, and `files` the file
-//! system.
+//! `format` has the layout, `recovery` the verification at the start, `stream` the reading,
+//! `writer` the thread, and `files` the file system.
 
 mod files;
 mod format;
 mod recovery;
 mod spare;
+mod stream;
 #[cfg(test)]
 mod tests;
 mod writer;
@@ -33,6 +34,7 @@ use crate::Error;
 use files::Storage;
 use format::{Kind, RECORD_HEADER_BYTES, RecordHeader, SEGMENT_HEADER_BYTES, SegmentHeader};
 use spare::Spare;
+use stream::Stream;
 
 pub(crate) use files::{Folder, OsFolder};
 pub(crate) use format::{CLUSTER_BYTES_MAX, Owner};
@@ -63,6 +65,7 @@ struct Tail {
     keep_from: Token,
 }
 
+#[derive(Clone, Copy)]
 struct Closed {
     sequence: u64,
     newest: Token,
@@ -121,14 +124,13 @@ impl Frames {
 }
 
 impl Log {
-    /// Opens the log of `owner`, and passes its records to `visit`.
+    /// Opens and verifies the log of `owner`. Read the stream before the first append.
     pub(crate) fn open(
         folder: Arc<dyn Folder>,
         owner: Owner,
         segment_bytes: u64,
-        visit: &mut recovery::Visit<'_>,
-    ) -> Result<Self, Error> {
-        let tail = recovery::recover(&*folder, &owner, visit)?;
+    ) -> Result<(Self, Stream), Error> {
+        let (tail, beginning) = recovery::recover(&*folder, &owner)?;
         let mut spare = Spare::new(Arc::clone(&folder), segment_bytes);
         let tail = match tail {
             Some(tail) => tail,
@@ -148,7 +150,8 @@ impl Log {
         };
         let mut log = Self { synced: tail.end, folder, owner, segment_bytes, spare, tail };
         log.free().map_err(Error::io("free a segment"))?;
-        Ok(log)
+        let stream = Stream::new(&log, beginning);
+        Ok((log, stream))
     }
 
     /// The owner of the log in a data directory.

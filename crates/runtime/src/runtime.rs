@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, TrySendError, bounded, unbounded};
 use serde::{Serialize, de::DeserializeOwned};
-use transport::{NodeId, Process, Recover, Stored, Warning};
+use transport::{NodeId, Process, Recover, Warning};
 
 use crate::alarm::Alarm;
 use crate::core::{Core, World};
@@ -81,8 +81,8 @@ where
     P::Request: Send,
     P::Event: Send,
 {
-    /// Reads the write-ahead log, recovers the process, and starts it. `handler` receives its
-    /// events, and can be a closure.
+    /// Verifies the write-ahead log, streams its records to [`Recover::recover_from`], and starts
+    /// the process. `handler` receives its events, and can be a closure.
     ///
     /// # Errors
     ///
@@ -126,9 +126,12 @@ where
         let folder = config.folder.display().to_string();
         fs::create_dir_all(&config.folder).map_err(Error::io(format!("create {folder}")))?;
         let lock = stopped::lock(&config.folder)?;
-        let (log, records) = read_log::<P>(&config)?;
+        let owner = Owner { cluster: config.cluster.clone(), node: config.node };
+        let directory = Arc::new(OsFolder::new(&config.folder));
+        let (log, stream) = Log::open(directory, owner, config.segment_bytes.into())?;
         let newest = log.newest();
-        let mut process = P::recover(protocol, records)
+        let mut process = stream
+            .read(|records| P::recover_from(protocol, records))?
             .map_err(|error| Error::Recover { reason: error.to_string() })?;
         process.fit(config.limits()).map_err(|error| Error::Config {
             field: "message_bytes_max",
@@ -418,15 +421,4 @@ impl<P: Process> std::fmt::Debug for Runtime<P> {
             .field("is_running", &self.is_running())
             .finish_non_exhaustive()
     }
-}
-
-type Records<P> = Vec<Stored<<P as Process>::Record>>;
-
-fn read_log<P>(config: &Config) -> Result<(Log, Records<P>), Error>
-where
-    P: Process,
-    P::Record: DeserializeOwned,
-{
-    let owner = Owner { cluster: config.cluster.clone(), node: config.node };
-    stopped::read(&config.folder, owner, config.segment_bytes)
 }

@@ -47,9 +47,10 @@ impl StoppedLog {
         // Before the lock, which makes a file.
         let owner = Log::owner(&OsFolder::new(folder))?;
         let lock = lock(folder)?;
-        let (log, records) = read(folder, owner.clone(), SEGMENT_BYTES)?;
-        let stopped = Self { log, owner, folder: Arc::new(OsFolder::new(folder)), _lock: lock };
-        Ok((stopped, records))
+        let folder: Arc<dyn Folder> = Arc::new(OsFolder::new(folder));
+        let (log, stream) = Log::open(Arc::clone(&folder), owner.clone(), SEGMENT_BYTES.into())?;
+        let records = stream.read(|records| records.collect())?;
+        Ok((Self { log, owner, folder, _lock: lock }, records))
     }
 
     /// The node to which the log belongs.
@@ -137,30 +138,4 @@ pub(crate) fn lock(folder: &Path) -> Result<File, Error> {
         Ok(()) => Ok(file),
         Err(_) => Err(Error::Locked { folder }),
     }
-}
-
-/// Opens the log, and reads the records that its newest checkpoint keeps, that one first.
-pub(crate) fn read<R: DeserializeOwned>(
-    folder: &Path,
-    owner: Owner,
-    segment_bytes: u32,
-) -> Result<(Log, Vec<Stored<R>>), Error> {
-    let mut checkpoint: Option<Stored<R>> = None;
-    let mut records: Vec<Stored<R>> = Vec::new();
-    let mut visit = |token: Token, keep_from: Option<Token>, body: &[u8]| {
-        let record = Bincode.decode(body).map_err(|error| error.to_string())?;
-        let stored = Stored { token, record };
-        if let Some(keep_from) = keep_from {
-            let unneeded = records.partition_point(|stored| stored.token < keep_from);
-            records.drain(..unneeded);
-            checkpoint = Some(stored);
-        } else {
-            records.push(stored);
-        }
-        Ok(())
-    };
-    let folder = Arc::new(OsFolder::new(folder));
-    let log = Log::open(folder, owner, segment_bytes.into(), &mut visit)?;
-    records.splice(0..0, checkpoint);
-    Ok((log, records))
 }

@@ -11,6 +11,10 @@
 //!
 //! The bytes after that offset may exist only in the page cache, even after a failed fsync. They
 //! are written again and synced before the process sees them.
+//!
+//! Recovery verifies every record and keeps none: `stream` reads them for the process afterwards.
+
+use std::ops::Range;
 
 use transport::Token;
 
@@ -22,15 +26,20 @@ use super::format::{
 use super::{Closed, Tail, segment_name, segment_sequence};
 use crate::Error;
 
-/// Receives each record in order: its token, `keep_from` of a checkpoint, and its body.
-pub(crate) type Visit<'a> = dyn FnMut(Token, Option<Token>, &[u8]) -> Result<(), String> + 'a;
+/// Where the records that a process recovers from begin.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Beginning {
+    /// The segment and the offset of the newest checkpoint.
+    pub(super) checkpoint: Option<(u64, usize)>,
+    /// No older record counts.
+    pub(super) keep_from: Token,
+}
 
 /// The parts of a log. `None`: there is no segment yet.
 pub(super) fn recover(
     folder: &dyn Folder,
     owner: &Owner,
-    visit: &mut Visit<'_>,
-) -> Result<Option<Tail>, Error> {
+) -> Result<(Option<Tail>, Beginning), Error> {
     let names = folder.names().map_err(Error::io("list the log"))?;
     let mut sequences: Vec<u64> = names.iter().filter_map(|n| segment_sequence(n)).collect();
     sequences.sort_unstable();
@@ -39,7 +48,7 @@ pub(super) fn recover(
     let first = sequences.windows(2).rposition(gap).map_or(0, |at| at + 1);
     let (stray, run) = sequences.split_at(first);
 
-    let mut scan = Scan { newest: Token::NONE, keep_from: Token::NONE, visit };
+    let mut scan = Scan::default();
     let mut closed: Vec<Closed> = Vec::new();
     let mut before_first = Token::NONE;
     let mut tail = None;
@@ -79,12 +88,8 @@ pub(super) fn recover(
         let action = format!("remove {name}");
         folder.remove(&name).map_err(Error::io(action))?;
     }
-    Ok(tail.map(|tail| Tail {
-        closed: closed.into(),
-        newest: scan.newest,
-        keep_from: scan.keep_from,
-        ..tail
-    }))
+    let Scan { newest, keep_from, beginning } = scan;
+    Ok((tail.map(|tail| Tail { closed: closed.into(), newest, keep_from, ..tail }), beginning))
 }
 
 /// The owner of the log in a data directory.
@@ -110,21 +115,31 @@ fn header(name: &str, bytes: &[u8]) -> Result<SegmentHeader, Error> {
 
 const BLANK: [u8; 4_096] = [0; 4_096];
 
-struct Scan<'a, 'b> {
+#[derive(Default)]
+struct Scan {
     newest: Token,
     keep_from: Token,
-    visit: &'a mut Visit<'b>,
+    beginning: Beginning,
 }
 
-struct Segment {
-    name: String,
-    header: SegmentHeader,
-    bytes: Vec<u8>,
+/// A record whose checksums are right.
+pub(super) struct Record {
+    pub(super) token: Token,
+    /// `Some` for a checkpoint.
+    pub(super) keep_from: Option<Token>,
+    /// Where its encoding lies in the segment. The next record follows.
+    pub(super) content: Range<usize>,
+}
+
+pub(super) struct Segment {
+    pub(super) name: String,
+    pub(super) header: SegmentHeader,
+    pub(super) bytes: Vec<u8>,
     file: Box<dyn super::files::Storage>,
 }
 
 impl Segment {
-    fn open(folder: &dyn Folder, owner: &Owner, sequence: u64) -> Result<Self, Error> {
+    pub(super) fn open(folder: &dyn Folder, owner: &Owner, sequence: u64) -> Result<Self, Error> {
         let name = segment_name(sequence);
         let read = Error::io(format!("read {name}"));
         let (file, bytes) = folder
@@ -150,35 +165,44 @@ impl Segment {
         Ok(segment)
     }
 
-    /// Visits the records up to `end`, or up to the first one that is not whole. Returns where it stopped.
-    fn scan(&self, scan: &mut Scan<'_, '_>, end: Option<usize>) -> Result<usize, Error> {
-        let sequence = self.header.sequence;
+    /// The record at `offset`. `None`: there is a seal, or no whole record.
+    pub(super) fn record(&self, offset: usize) -> Result<Option<Record>, Error> {
+        let header = RecordHeader::read(self.header.sequence, &self.bytes, offset);
+        let Some((header, body)) = header.and_then(|it| Some((it, it.body(&self.bytes, offset)?)))
+        else {
+            return Ok(None);
+        };
+        let (keep_from, content) = match (header.kind, body.split_at_checked(8)) {
+            (Kind::Seal, _) => return Ok(None),
+            (Kind::Record, _) => (None, body),
+            (Kind::Checkpoint, Some((keep_from, content))) => {
+                let keep_from = Token(super::format::u64_at(keep_from, 0));
+                (Some(keep_from.min(header.token)), content)
+            }
+            (Kind::Checkpoint, None) => return Err(self.damaged(offset)),
+        };
+        let end = offset + RECORD_HEADER_BYTES + body.len();
+        Ok(Some(Record { token: header.token, keep_from, content: end - content.len()..end }))
+    }
+
+    /// Verifies the records up to `end`, or up to the first one that is not whole. Returns where it stopped.
+    fn scan(&self, scan: &mut Scan, end: Option<usize>) -> Result<usize, Error> {
         let mut offset = SEGMENT_HEADER_BYTES;
-        while end.is_none_or(|end| offset < end) {
-            let Some(header) = RecordHeader::read(sequence, &self.bytes, offset) else {
-                break;
-            };
-            let Some(body) = header.body(&self.bytes, offset) else {
-                break;
-            };
-            let (keep_from, content) = match (header.kind, body.split_at_checked(8)) {
-                (Kind::Seal, _) => break,
-                (Kind::Record, _) => (None, body),
-                (Kind::Checkpoint, Some((keep_from, content))) => {
-                    let keep_from = Token(super::format::u64_at(keep_from, 0));
-                    (Some(keep_from.min(header.token)), content)
-                }
-                (Kind::Checkpoint, None) => return Err(self.damaged(offset)),
-            };
-            if header.token <= scan.newest {
+        while end.is_none_or(|end| offset < end)
+            && let Some(record) = self.record(offset)?
+        {
+            if record.token <= scan.newest {
                 return Err(self.damaged(offset));
             }
-            scan.newest = header.token;
-            scan.keep_from = keep_from.unwrap_or(scan.keep_from);
-            (scan.visit)(header.token, keep_from, content).map_err(|reason| {
-                Error::Undecodable { file: self.name.clone(), offset: offset as u64, reason }
-            })?;
-            offset += RECORD_HEADER_BYTES + header.body_len;
+            scan.newest = record.token;
+            if let Some(keep_from) = record.keep_from {
+                scan.keep_from = keep_from;
+                scan.beginning = Beginning {
+                    checkpoint: Some((self.header.sequence, offset)),
+                    keep_from: keep_from.max(scan.beginning.keep_from),
+                };
+            }
+            offset = record.content.end;
         }
         Ok(offset)
     }
@@ -254,7 +278,7 @@ impl Segment {
         synced.min(end)
     }
 
-    fn damaged(&self, offset: usize) -> Error {
+    pub(super) fn damaged(&self, offset: usize) -> Error {
         Error::Damaged { file: self.name.clone(), offset: offset as u64 }
     }
 }

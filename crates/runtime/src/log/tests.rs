@@ -1,6 +1,7 @@
 //! The write-ahead log under lost writes, I/O errors, a full disk and corruption.
 
 mod power;
+mod stream;
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -234,21 +235,17 @@ fn owner() -> Owner {
 
 type Read = Vec<(u64, Vec<u8>)>;
 
-/// Opens the log, and returns its records as a process would receive them.
+/// Opens the log, and returns the records that a process would receive, in the order of the log.
 fn open(disk: &Disk) -> Result<(Log, Read), Error> {
+    let (log, mut stream) = Log::open(Arc::new(disk.clone()), owner(), SEGMENT_BYTES)?;
     let mut records: Read = Vec::new();
-    let log = Log::open(
-        Arc::new(disk.clone()),
-        owner(),
-        SEGMENT_BYTES,
-        &mut |token, keep_from, body| {
-            if let Some(keep_from) = keep_from {
-                records.retain(|record| record.0 >= keep_from.0);
-            }
-            records.push((token.0, body.to_vec()));
-            Ok(())
-        },
-    )?;
+    while let Some(read) = stream.next()? {
+        records.push((read.token.0, read.content.to_vec()));
+    }
+    if let Some(first) = records.first().map(|first| first.0) {
+        let older = records.iter().filter(|record| record.0 < first).count();
+        records[..=older].rotate_left(1);
+    }
     Ok((log, records))
 }
 
@@ -505,7 +502,7 @@ fn another_owner_another_version_and_a_missing_segment_are_refused() {
     let (disk, _) = sealed();
     let stranger = Owner { cluster: "other".into(), node: NodeId(1) };
     let folder = Arc::new(disk.clone());
-    let error = Log::open(folder, stranger, SEGMENT_BYTES, &mut |_, _, _| Ok(())).err();
+    let error = Log::open(folder, stranger, SEGMENT_BYTES).err();
     assert!(matches!(error, Some(Error::Foreign { cluster, .. }) if cluster == "test"));
 
     let names = disk.segments();

@@ -1,0 +1,129 @@
+//! The records of a verified log as a stream, in the order that `Recover` specifies.
+//!
+//! | stage | yields |
+//! |---|---|
+//! | checkpoint | the newest checkpoint, if there is one |
+//! | segments | the records from `keep_from` on that are no checkpoints, in log order |
+//!
+//! # Invariants
+//!
+//! 1. `recovery` has verified the whole log before the first record is read.
+//! 2. The stream holds one segment, and decodes a record when it is asked for.
+//! 3. The stream ends at the record at which `recovery` ended, or with an error. So a file that
+//!    changes between the two passes never looks like a shorter log.
+//! 4. Whatever was built from a stream that ended with an error is discarded.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use serde::de::DeserializeOwned;
+use transport::{Bincode, Codec, Stored, Token};
+
+use super::format::SEGMENT_HEADER_BYTES;
+use super::recovery::{Beginning, Record, Segment};
+use super::{Closed, Folder, Log, Owner};
+use crate::Error;
+
+pub(crate) struct Stream {
+    folder: Arc<dyn Folder>,
+    owner: Owner,
+    /// Its checkpoint is taken when it is read.
+    beginning: Beginning,
+    /// The segments that are not read to their end.
+    rest: VecDeque<Closed>,
+    /// The segment that was read last.
+    segment: Option<Segment>,
+    /// The offset of the next record in the first segment of `rest`.
+    offset: usize,
+}
+
+/// A record before it is decoded.
+pub(super) struct Encoded<'a> {
+    pub(super) token: Token,
+    pub(super) content: &'a [u8],
+    file: &'a str,
+    offset: usize,
+}
+
+impl Stream {
+    pub(super) fn new(log: &Log, beginning: Beginning) -> Self {
+        let tail = &log.tail;
+        let mut rest = tail.closed.clone();
+        rest.push_back(Closed { sequence: tail.sequence, newest: tail.newest });
+        let (folder, owner) = (Arc::clone(&log.folder), log.owner.clone());
+        Self { folder, owner, beginning, rest, segment: None, offset: SEGMENT_HEADER_BYTES }
+    }
+
+    /// Passes the decoded records to `consume`, and returns its result unless one was unreadable.
+    pub(crate) fn read<R: DeserializeOwned, T>(
+        mut self,
+        consume: impl FnOnce(&mut dyn Iterator<Item = Stored<R>>) -> T,
+    ) -> Result<T, Error> {
+        let mut failure = None;
+        let next = || self.decode_next().map_err(|error| failure = Some(error)).ok()?;
+        let result = consume(&mut std::iter::from_fn(next).fuse());
+        failure.map_or(Ok(result), Err)
+    }
+
+    fn decode_next<R: DeserializeOwned>(&mut self) -> Result<Option<Stored<R>>, Error> {
+        let Some(Encoded { token, content, file, offset }) = self.next()? else {
+            return Ok(None);
+        };
+        let record = Bincode.decode(content).map_err(|error| Error::Undecodable {
+            file: file.to_owned(),
+            offset: offset as u64,
+            reason: error.to_string(),
+        })?;
+        Ok(Some(Stored { token, record }))
+    }
+
+    pub(super) fn next(&mut self) -> Result<Option<Encoded<'_>>, Error> {
+        let found = match self.beginning.checkpoint.take() {
+            Some((sequence, offset)) => Some((self.record(sequence, offset)?, offset)),
+            None => self.next_in_order()?,
+        };
+        Ok(found.zip(self.segment.as_ref()).map(|((record, offset), segment)| Encoded {
+            token: record.token,
+            content: &segment.bytes[record.content],
+            file: &segment.name,
+            offset,
+        }))
+    }
+
+    /// The next record that is no checkpoint and is still needed, with its offset.
+    fn next_in_order(&mut self) -> Result<Option<(Record, usize)>, Error> {
+        while let Some(&Closed { sequence, newest }) = self.rest.front() {
+            let offset = self.offset;
+            let is_empty = self.load(sequence)?.header.previous_token == newest;
+            let record = if is_empty { None } else { Some(self.record(sequence, offset)?) };
+            match &record {
+                Some(record) if record.token < newest => self.offset = record.content.end,
+                _ => {
+                    self.rest.pop_front();
+                    self.offset = SEGMENT_HEADER_BYTES;
+                }
+            }
+            let keep_from = self.beginning.keep_from;
+            if let Some(record) =
+                record.filter(|it| it.keep_from.is_none() && it.token >= keep_from)
+            {
+                return Ok(Some((record, offset)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// A record that `recovery` has seen.
+    fn record(&mut self, sequence: u64, offset: usize) -> Result<Record, Error> {
+        let segment = self.load(sequence)?;
+        segment.record(offset)?.ok_or_else(|| segment.damaged(offset))
+    }
+
+    fn load(&mut self, sequence: u64) -> Result<&Segment, Error> {
+        let segment = match self.segment.take().filter(|it| it.header.sequence == sequence) {
+            Some(segment) => segment,
+            None => Segment::open(&*self.folder, &self.owner, sequence)?,
+        };
+        Ok(self.segment.insert(segment))
+    }
+}
