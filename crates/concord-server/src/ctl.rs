@@ -2,6 +2,7 @@
 
 mod backup;
 pub(crate) mod client;
+mod import;
 pub(crate) mod members;
 mod rescue;
 mod restore;
@@ -30,11 +31,12 @@ Examples:
   {program} ctl transfer 2             make node 2 the leader
   {program} ctl backup monday.resp     all keys, as Redis commands
   {program} ctl restore monday.resp
+  {program} ctl import redis://10.0.0.9:6379
   {program} ctl rescue /var/lib/shop   forced recovery after quorum loss
 
 To add a node, start it with: {program} serve --join HOST:PORT
 
-Exit codes: 0 success, 1 `status` found a problem, 2 the command failed."))]
+Exit codes: 0 success, 1 `status` or `import` found a problem, 2 failure."))]
 pub struct Ctl {
     /// Any node of the cluster.
     #[arg(long, global = true, value_name = "HOST:PORT", default_value = "127.0.0.1:6379")]
@@ -88,6 +90,7 @@ enum Work {
         /// Backup file.
         file: PathBuf,
     },
+    Import(import::Import),
     /// Forces recovery after quorum loss: a stopped node becomes the only member.
     ///
     /// Without --accept-loss, it only reports what may be lost. It keeps a copy of the data
@@ -153,6 +156,7 @@ impl Ctl {
                 say!("{}: {len} bytes", file.display());
             }
             Work::Restore { file } => restore::run(&mut client, file)?,
+            Work::Import(import) => return import.run(client),
             Work::Verify { .. } | Work::Rescue { .. } => {}
         }
         Ok(Ending::Holds)

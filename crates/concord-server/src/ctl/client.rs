@@ -6,6 +6,7 @@ use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
 use std::path::Path;
 use std::time::Duration;
 
+use redis_machine::Replies;
 use runtime::{Stream, TlsClient};
 
 use crate::exit::BadInput;
@@ -17,10 +18,14 @@ const LONG_PATIENCE: Duration = Duration::from_secs(120);
 const DIAL_MAX: Duration = Duration::from_secs(3);
 const LINE_BYTES_MAX: u64 = 1 << 16;
 const BULK_BYTES_MAX: u64 = 1 << 30;
+/// How deeply the arrays of a reply may be nested.
+const DEPTH_MAX: usize = 8;
 
 /// The password and the certificates with which a client reaches the nodes of a cluster.
 #[derive(Debug)]
 pub(crate) struct Access {
+    /// An ACL user other than the default one.
+    user: Option<String>,
     password: Option<String>,
     tls: Option<TlsClient>,
 }
@@ -33,6 +38,17 @@ pub(crate) struct Client {
     taken: usize,
 }
 
+/// A reply of any type.
+#[derive(Debug, Default)]
+pub(super) enum Reply {
+    #[default]
+    Nil,
+    /// A string, or the digits of an integer.
+    Text(Vec<u8>),
+    List(Vec<Self>),
+    Error(String),
+}
+
 impl Access {
     /// Reads the password file and the CA certificate.
     pub(crate) fn read(
@@ -40,7 +56,13 @@ impl Access {
         authority: Option<&Path>,
     ) -> Result<Self, BadInput> {
         let tls = authority.map(TlsClient::read).transpose();
-        Ok(Self { password: read_password(password)?, tls: tls.map_err(BadInput::new)? })
+        let password = read_password(password)?;
+        Ok(Self { user: None, password, tls: tls.map_err(BadInput::new)? })
+    }
+
+    /// Sets the user, and the password unless a file gave one.
+    pub(super) fn with_login(self, user: Option<String>, password: Option<String>) -> Self {
+        Self { user, password: self.password.or(password), ..self }
     }
 
     /// Connects, and authenticates if there is a password.
@@ -60,7 +82,7 @@ impl Access {
                         taken: 0,
                     };
                     if let Some(password) = &self.password {
-                        client.ask(&["AUTH", password])?;
+                        client.authenticate(self.user.as_deref(), password)?;
                     }
                     return Ok(client);
                 }
@@ -91,14 +113,15 @@ impl Client {
     }
 
     pub(crate) fn send(&mut self, words: &[&[u8]]) -> io::Result<()> {
-        let mut request = format!("*{}\r\n", words.len()).into_bytes();
-        for word in words {
-            write!(request, "${}\r\n", word.len())?;
-            request.extend_from_slice(word);
-            request.extend_from_slice(b"\r\n");
-        }
-        self.stream.write_all(&request)?;
-        self.stream.flush()
+        let mut request = Vec::new();
+        encode(words, &mut request);
+        self.write(&request)
+    }
+
+    /// Sends `count` [encoded](encode) requests at once, and returns their replies.
+    pub(super) fn pipeline(&mut self, requests: &[u8], count: usize) -> io::Result<Vec<Reply>> {
+        self.write(requests)?;
+        self.replies(count, 0)
     }
 
     /// Reads a reply of any type, and discards it. An error reply is an error.
@@ -115,6 +138,42 @@ impl Client {
             }
         }
         Ok(())
+    }
+
+    fn authenticate(&mut self, user: Option<&str>, password: &str) -> io::Result<()> {
+        let reply = match user {
+            Some(user) => self.ask(&["AUTH", user, password]),
+            None => self.ask(&["AUTH", password]),
+        };
+        match reply {
+            // This error of Redis quotes the arguments.
+            Err(error) if error.to_string().contains("unknown command") => {
+                Err(Error::other("the server has no command AUTH"))
+            }
+            reply => reply.map(drop),
+        }
+    }
+
+    fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.stream.write_all(bytes)?;
+        self.stream.flush()
+    }
+
+    fn replies(&mut self, count: usize, depth: usize) -> io::Result<Vec<Reply>> {
+        let mut replies = Vec::new();
+        for _ in 0..count {
+            let line = self.line()?;
+            let text = || String::from_utf8_lossy(&line[1..]);
+            replies.push(match line.first() {
+                Some(b'-') => Reply::Error(text().into_owned()),
+                Some(b'*') if depth < DEPTH_MAX => match text().parse() {
+                    Ok(len) => Reply::List(self.replies(len, depth + 1)?),
+                    Err(_) => Reply::Nil,
+                },
+                _ => self.value(&line)?.map_or(Reply::Nil, Reply::Text),
+            });
+        }
+        Ok(replies)
     }
 
     fn reply(&mut self) -> io::Result<Option<Vec<u8>>> {
@@ -183,6 +242,13 @@ impl Read for Client {
         self.consume(count);
         Ok(count)
     }
+}
+
+/// Appends a request in the Redis protocol.
+pub(super) fn encode(words: &[&[u8]], out: &mut Vec<u8>) {
+    let mut out = Replies::new(out, 2);
+    out.array(words.len());
+    words.iter().for_each(|word| out.bulk(word));
 }
 
 /// The values of `INFO` by their names.

@@ -1,0 +1,309 @@
+//! `ctl import`: copies the keys and functions of a running Redis or Valkey server.
+//!
+//! | pass | scans | purpose |
+//! |---|---|---|
+//! | copy | the source | write each key |
+//! | verify | the source | read each key again, and compare every element and the deadline |
+//! | extra keys | the cluster | name the keys that the source lacks; not with `--replace` |
+//!
+//! The key [`MARKER`] names the source until the last pass has ended. An import with `--replace`
+//! needs no marker. Without that option:
+//!
+//! | marker | other keys | action |
+//! |---|---|---|
+//! | absent | none | set the marker, and run all passes |
+//! | absent | some | reject |
+//! | of this source | any | run all passes |
+//! | of another source | any | reject |
+//!
+//! Invariants:
+//!
+//! - The source receives only reads.
+//! - A key appears in the cluster complete and with its deadline, or not at all. So a batch of keys
+//!   can be repeated after a leader change, and the whole import after an interruption.
+//! - Every key of the source is verified, or named, or expires within [`EXPIRY_MARGIN_MS`].
+
+mod functions;
+mod progress;
+mod reply;
+mod source;
+mod stream;
+mod target;
+mod url;
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::PathBuf;
+use std::time::Instant;
+
+use super::client::{Access, Client};
+use super::retry;
+use crate::exit::{BadInput, Ending};
+use crate::program;
+use crate::say::{log, say};
+use progress::Progress;
+use reply::{Failure, Server, quote};
+use source::Source;
+use target::{Pass, Target};
+use url::Url;
+
+const MARKER: &str = "concord:import";
+/// How far the clocks of the source and the cluster may differ. Deadlines are Unix times.
+const SKEW_MAX_MS: i64 = 2_000;
+/// A key with less time to live may have expired on one side only.
+const EXPIRY_MARGIN_MS: i64 = 2 * SKEW_MAX_MS;
+
+/// Copies all keys and functions from a running Redis or Valkey server.
+///
+/// Stop the writers of that server first. The copy is verified, and each key that is missing or
+/// differs is named. If interrupted, run the command again.
+#[derive(clap::Args, Debug)]
+#[command(after_help = program::fill("\
+Examples:
+  {program} ctl import redis://10.0.0.9:6379
+  {program} ctl import redis://10.0.0.9/3 --source-password-file secret
+  {program} ctl import rediss://old.example.org --source-tls-ca ca.pem
+
+Exit codes: 0 all was copied, 1 some keys were not, 2 the import did not finish."))]
+pub(super) struct Import {
+    /// The source: `redis://[USER:PASSWORD@]HOST[:PORT][/DATABASE]`, or `rediss://` for TLS.
+    url: String,
+    /// File with the source's password. Other users can see a password in the URL.
+    #[arg(long, value_name = "FILE")]
+    source_password_file: Option<PathBuf>,
+    /// Connect to the source with TLS, and trust these CA certificates.
+    #[arg(long, value_name = "FILE")]
+    source_tls_ca: Option<PathBuf>,
+    /// Import into a cluster that has keys, and overwrite those with the same names.
+    #[arg(long)]
+    replace: bool,
+}
+
+/// An import in progress.
+struct Run {
+    source: Source,
+    target: Target,
+    progress: Progress,
+    /// The keys that have been named.
+    failed: BTreeSet<Vec<u8>>,
+}
+
+impl Import {
+    pub(super) fn run(&self, client: Client) -> Result<Ending, BadInput> {
+        let url = Url::parse(&self.url, self.source_password_file.is_some());
+        let url = url.map_err(|error| BadInput::at("the URL", error))?;
+        let name = url.to_string();
+        let source = self.connect(url)?;
+        let staging = format!("{MARKER}:{name}").into_bytes();
+        let target = Target::new(Server::new(client, None)?, staging);
+        let mut run = Run { source, target, progress: Progress::new(), failed: BTreeSet::new() };
+        let is_repeated = self.admit(&mut run, &name);
+        let is_repeated = is_repeated.map_err(|error| BadInput::at("import", error))?;
+        run.all(&name, self.replace, is_repeated).map_err(|error| {
+            let hint = "The import is incomplete: remove the cause, and run the same command again";
+            BadInput::at("import", format_args!("{error}\n{hint}"))
+        })
+    }
+
+    fn connect(&self, url: Url) -> Result<Source, BadInput> {
+        let name = url.to_string();
+        if url.has_tls && self.source_tls_ca.is_none() {
+            let hint = "TLS needs --source-tls-ca. For a public CA, give the system's bundle, \
+                        such as /etc/ssl/certs/ca-certificates.crt";
+            return Err(BadInput::at(name, hint));
+        }
+        let access =
+            Access::read(self.source_password_file.as_deref(), self.source_tls_ca.as_deref())?;
+        let client = access.with_login(url.user, url.password).connect(&url.address);
+        let client = client.map_err(|error| BadInput::at(&name, reply::explain(&error)))?;
+        Ok(Source::new(Server::new(client, Some(name))?, url.database)?)
+    }
+
+    /// Decides whether the import may start, without writing. `true`: an earlier one was interrupted.
+    fn admit(&self, run: &mut Run, name: &str) -> io::Result<bool> {
+        let reject = |text: String| Err(io::Error::other(text));
+        if run.source.is_shard && !self.replace {
+            return reject(format!(
+                "{name} is a node of a Redis Cluster, and has only a part of its keys: import \
+                 each primary in turn, with --replace"
+            ));
+        }
+        let target = &mut run.target.server;
+        let (mut marker, mut keys) = (String::new(), 0);
+        persist(&mut || {
+            marker = target.ask(&[b"GET", MARKER.as_bytes()])?.lossy();
+            keys = target.ask(&[b"DBSIZE"])?.number().unwrap_or(0);
+            Ok(())
+        })?;
+        // The two readings of the source enclose that of the cluster, so a delay is no skew.
+        let before_ms = run.source.server.time_ms()?;
+        let own_ms = target.time_ms()?;
+        let skew_ms = (before_ms - own_ms).max(own_ms - run.source.server.time_ms()?);
+        if skew_ms > SKEW_MAX_MS {
+            return reject(format!(
+                "the clocks of {name} and the cluster differ by {} s, so keys would expire at the \
+                 wrong time: correct the clocks first",
+                skew_ms / 1_000
+            ));
+        }
+        let is_repeated = marker == name;
+        if self.replace || is_repeated || keys == 0 {
+            return Ok(is_repeated);
+        }
+        let hint = "add --replace to overwrite keys with the same names, or delete all keys \
+                    first: redis-cli flushall";
+        reject(match marker.as_str() {
+            "" => format!("the cluster has {keys} keys: {hint}"),
+            _ => format!("an import from {marker} was interrupted: run it again, or {hint}"),
+        })
+    }
+}
+
+impl Run {
+    fn all(&mut self, name: &str, replaces: bool, is_repeated: bool) -> io::Result<Ending> {
+        let marker = MARKER.as_bytes();
+        if !replaces {
+            self.order(&[b"SET", marker, name.as_bytes()])?;
+        }
+        let (mut libraries, mut libraries_failed) = (0, 0);
+        persist(&mut || {
+            let (source, target) = (&mut self.source.server, &mut self.target.server);
+            (libraries, libraries_failed) = functions::copy(source, target, replaces)?;
+            Ok(())
+        })?;
+        self.pass(Pass::Copy)?;
+        self.order(&[b"DEL", &self.target.staging.clone()])?;
+        let verified = self.pass(Pass::Verify)?;
+        if !replaces {
+            self.name_extra_keys()?;
+        }
+        if !replaces || is_repeated {
+            self.order(&[b"DEL", marker])?;
+        }
+        self.progress.clear();
+        self.source.notes.iter().for_each(|note| log!("note: {note}"));
+        say!("{name}: {verified} keys and {libraries} function libraries copied and verified");
+        if self.failed.is_empty() && libraries_failed == 0 {
+            return Ok(Ending::Holds);
+        }
+        say!(
+            "{} keys and {libraries_failed} function libraries failed. After removing the causes, \
+             import again with --replace",
+            self.failed.len()
+        );
+        Ok(Ending::Violated)
+    }
+
+    /// Copies or verifies every key of the source, and returns the number of successes.
+    fn pass(&mut self, pass: Pass) -> io::Result<u64> {
+        let total = self.source.server.ask(&[b"DBSIZE"])?.number().unwrap_or(0);
+        let verb = if pass == Pass::Copy { "copying" } else { "verifying" };
+        self.progress.begin(verb, total.unsigned_abs());
+        let (mut cursor, mut successes) = (Some(b"0".to_vec()), 0);
+        while let Some(position) = cursor {
+            let mut names;
+            (cursor, names) = self.source.server.scan(&position)?;
+            let scanned = names.len();
+            names.retain(|name| !self.failed.contains(name));
+            let mut problems = Vec::new();
+            persist(&mut || {
+                problems = self.batch(pass, &names)?;
+                Ok(())
+            })?;
+            let mut suspects = Vec::new();
+            for (name, problem) in names.into_iter().zip(problems) {
+                match problem {
+                    Some(problem) => suspects.push((name, problem)),
+                    None => successes += 1,
+                }
+            }
+            let lasting = lasting(&mut self.source.server, suspects)?;
+            self.report(lasting);
+            self.progress.advance(scanned);
+        }
+        Ok(successes)
+    }
+
+    /// Copies or verifies some keys, and returns the problem of each.
+    fn batch(&mut self, pass: Pass, names: &[Vec<u8>]) -> io::Result<Vec<Option<String>>> {
+        self.target.start(pass, names.len());
+        let mut keys = self.source.survey(names)?;
+        for index in 0..keys.len() {
+            self.source.prefetch(&mut keys[index..])?;
+            self.target.select(index);
+            let outcome = match &mut keys[index] {
+                Ok(key) => self.source.read(key, &mut self.target, &mut self.progress),
+                Err(problem) => Err(Failure::Key(std::mem::take(problem))),
+            };
+            match outcome {
+                Ok(()) => {}
+                Err(Failure::Key(problem)) => self.target.fail(index, problem),
+                Err(Failure::Fatal(error)) => return Err(error),
+            }
+        }
+        self.target.finish()
+    }
+
+    /// Names the keys that were deleted from the source after an attempt had copied them.
+    fn name_extra_keys(&mut self) -> io::Result<()> {
+        let mut cursor = Some(b"0".to_vec());
+        self.progress.begin("looking for extra keys", self.progress.total());
+        while let Some(position) = cursor.take() {
+            persist(&mut || {
+                let (next, names) = self.target.server.scan(&position)?;
+                let found = self.source.server.for_keys(b"EXISTS", &names)?;
+                let mut extra = Vec::new();
+                for (name, found) in names.iter().zip(found) {
+                    if found.number() == Some(0) && name != MARKER.as_bytes() {
+                        extra.push((name.clone(), "the source does not have it".to_owned()));
+                    }
+                }
+                let lasting = lasting(&mut self.target.server, extra)?;
+                self.report(lasting);
+                self.progress.advance(names.len());
+                cursor = next;
+                Ok(())
+            })?;
+        }
+        Ok(())
+    }
+
+    fn report(&mut self, problems: Vec<(Vec<u8>, String)>) {
+        for (name, problem) in problems {
+            self.progress.say(&format!("key {}: {problem}", quote(&name)));
+            self.failed.insert(name);
+        }
+    }
+
+    fn order(&mut self, words: &[&[u8]]) -> io::Result<()> {
+        persist(&mut || self.target.server.ask(words).map(drop))
+    }
+}
+
+/// Drops the problems of keys that are gone from `server`, or are about to expire there.
+fn lasting(
+    server: &mut Server,
+    mut problems: Vec<(Vec<u8>, String)>,
+) -> io::Result<Vec<(Vec<u8>, String)>> {
+    problems.iter().for_each(|(name, _)| server.queue(&[b"PTTL", name]));
+    let mut lives = server.flush()?.into_iter().map(|reply| reply.number());
+    problems.retain(|_| !matches!(lives.next(), Some(Some(-2 | 0..=EXPIRY_MARGIN_MS))));
+    Ok(problems)
+}
+
+/// Repeats an idempotent step while the cluster has no leader.
+fn persist(step: &mut dyn FnMut() -> io::Result<()>) -> io::Result<()> {
+    let mut first_failure = None;
+    loop {
+        match step() {
+            Err(error)
+                if retry::is_open(&error)
+                    && first_failure.get_or_insert_with(Instant::now).elapsed()
+                        < retry::PATIENCE =>
+            {
+                std::thread::sleep(retry::PAUSE);
+            }
+            outcome => return outcome,
+        }
+    }
+}

@@ -1,0 +1,358 @@
+//! `ctl import` from a real redis-server.
+
+mod site;
+
+use std::fs;
+
+use crate::common::{Client, Reply, certify, wait_for};
+use site::{Action, Site, free_port, interfere, relay, url};
+
+/// The start of the verify pass: the second `DBSIZE` that the source receives.
+const VERIFY: (u32, &str) = (2, "DBSIZE");
+const FAR_MS: &str = "4102444800123";
+
+/// Runs a Lua statement for each `i` from 1 to `count`.
+fn repeat(client: &mut Client, count: u32, statement: &str) {
+    let script = format!("local call = redis.call for i = 1, {count} do {statement} end");
+    client.ask(&[b"EVAL", script.as_bytes(), b"0"]);
+}
+
+/// The value of a key, read at once and independently of the import's code.
+fn contents(client: &mut Client, key: &[u8]) -> Vec<Reply> {
+    let sorted = |reply: Reply, width| {
+        let mut all: Vec<_> = reply.list().chunks(width).map(|it| Reply::List(it.into())).collect();
+        all.sort();
+        all
+    };
+    let fields = |reply: &Reply, names: &[&str]| {
+        let pairs = reply.list().chunks(2).filter(|pair| names.contains(&pair[0].text()));
+        Reply::List(pairs.flatten().cloned().collect())
+    };
+    match client.ask(&[b"TYPE", key]).text() {
+        "string" => vec![client.ask(&[b"GET", key])],
+        "list" => vec![client.ask(&[b"LRANGE", key, b"0", b"-1"])],
+        "set" => sorted(client.ask(&[b"SMEMBERS", key]), 1),
+        "hash" => sorted(client.ask(&[b"HGETALL", key]), 2),
+        "zset" => {
+            let all = client.ask(&[b"ZRANGE", key, b"0", b"-1", b"WITHSCORES"]);
+            let score = |reply: &Reply| reply.text().parse::<f64>().expect("a score");
+            let text = |pair: &[Reply]| format!("{:?} {:e}", pair[0], score(&pair[1]));
+            all.list().chunks(2).map(text).map(Reply::Text).collect()
+        }
+        "stream" => {
+            let mut all = vec![client.ask(&[b"XRANGE", key, b"-", b"+"])];
+            all.push(fields(&client.ask(&[b"XINFO", b"STREAM", key]), &["last-generated-id"]));
+            for group in client.ask(&[b"XINFO", b"GROUPS", key]).list() {
+                all.push(fields(group, &["name", "consumers", "pending", "last-delivered-id"]));
+                let name = group.list()[1].text().as_bytes();
+                let consumers = client.ask(&[b"XINFO", b"CONSUMERS", key, name]);
+                all.extend(consumers.list().iter().map(|it| fields(it, &["name", "pending"])));
+                for pending in client.ask(&[b"XPENDING", key, name, b"-", b"+", b"99999"]).list() {
+                    all.extend([0, 1, 3].map(|index| pending.list()[index].clone()));
+                }
+            }
+            all
+        }
+        other => panic!("{}: {other}", key.escape_ascii()),
+    }
+}
+
+fn assert_copied(site: &mut Site, key: &[u8]) {
+    let is_equal = contents(&mut site.source, key) == contents(&mut site.target, key);
+    assert!(is_equal, "{} differs", key.escape_ascii());
+}
+
+fn assert_all_copied(site: &mut Site) {
+    assert_eq!(site.source.run("DBSIZE"), site.target.run("DBSIZE"));
+    for key in site.source.run("KEYS [a-z]*").list() {
+        assert_copied(site, key.text().as_bytes());
+    }
+}
+
+#[test]
+fn every_type_is_copied_with_its_deadline() {
+    let Some(mut site) = Site::new(&[]) else { return };
+    site.import(&[]).expect(0, &["0 keys"]);
+    let binary = b"\xff\x00\r\n key";
+    let source = &mut site.source;
+    source.ask(&[b"SET", b"", b""]);
+    source.ask(&[b"HSET", binary, binary, binary, b"", b""]);
+    source.run(&format!(
+        "SET string 1; RPUSH list a b a; SADD set 1 2; HSET hash f v; PFADD visitors a b c;
+         ZADD scores inf a -inf b 0.1 c 5e-324 d 1.7976931348623157e308 e 9007199254740993 f;
+         GEOADD places 13.361389 38.115556 Palermo; SETRANGE largest 8388607 x;
+         PEXPIREAT string {FAR_MS}; PEXPIREAT hash {FAR_MS}"
+    ));
+    repeat(source, 2_500, "call('SET', '#' .. i, i)");
+    repeat(
+        source,
+        2_500,
+        "call('RPUSH', 'long-list', i) call('SADD', 'long-set', 'm' .. i)
+         call('HSET', 'long-hash', i, -i) call('ZADD', 'long-scores', i / 7, i)",
+    );
+    // The list, and the one field of the hash, exceed the largest request.
+    repeat(source, 3, "call('RPUSH', 'heavy-list', string.rep(i, 3e6))");
+    repeat(source, 1, "call('HSET', 'heavy-hash', string.rep('f', 1e5), string.rep('v', 2^23))");
+    source.run(&format!("PEXPIREAT long-list {FAR_MS}; SELECT 2; SET other 1; SELECT 0"));
+    let has_functions = site.source_has("FUNCTION");
+    if has_functions {
+        let code = b"#!lua name=shop\nredis.register_function('one', function() return 1 end)";
+        site.source.ask(&[b"FUNCTION", b"LOAD", code]);
+    }
+
+    site.import(&[]).expect(0, &["2516 keys and", "database 2 has 1 keys", "verifying: 2516"]);
+    assert_all_copied(&mut site);
+    for key in [&b""[..], binary, b"#2500"] {
+        assert_copied(&mut site, key);
+    }
+    for key in ["string", "hash", "long-list"] {
+        let deadline = site.target.run(&format!("PEXPIRETIME {key}"));
+        // Redis 6.2, which has no functions, reports no exact deadlines.
+        let digits = if has_functions { 13 } else { 10 };
+        assert_eq!(deadline.text()[..digits], FAR_MS[..digits], "{key}");
+    }
+    assert_eq!(site.target.run("TTL list").text(), "-1");
+    assert_eq!(site.target.run("PFCOUNT visitors").text(), "3");
+    if has_functions {
+        assert_eq!(site.target.run("FCALL one 0").text(), "1");
+    }
+}
+
+#[test]
+fn streams_keep_their_groups_consumers_and_pending_entries() {
+    let Some(mut site) = Site::new(&[]) else { return };
+    repeat(&mut site.source, 2_100, "call('XADD', 'jobs', i .. '-1', 'n', i, 'n', '')");
+    site.source.run(
+        "XGROUP CREATE jobs workers 0; XGROUP CREATE jobs late $; XGROUP CREATE jobs audit 0;
+         XREADGROUP GROUP workers ann COUNT 1500 STREAMS jobs >;
+         XREADGROUP GROUP workers bob STREAMS jobs >; XREADGROUP GROUP audit cy COUNT 9 STREAMS jobs >;
+         XGROUP CREATECONSUMER jobs workers idle; XACK jobs workers 2-1;
+         XCLAIM jobs workers bob 0 1-1 IDLE 3600000 RETRYCOUNT 7;
+         XTRIM jobs MINID 5; XDEL jobs 7-1 1200-1 2100-1; EXPIRE jobs 1000;
+         XGROUP CREATE new group $ MKSTREAM; XADD emptied MAXLEN 0 7-7 f v;
+         XGROUP CREATE bare group $ MKSTREAM; XGROUP DESTROY bare group;
+         XADD trimmed 0-1 f v; XGROUP CREATE trimmed group 0;
+         XREADGROUP GROUP group ann STREAMS trimmed >; XTRIM trimmed MAXLEN 0;
+         XADD ahead 1-1 f v; XSETID ahead 99-0;
+         XADD full 18446744073709551615-18446744073709551615 f v",
+    );
+    site.import(&[]).expect(0, &["7 keys"]);
+    assert_all_copied(&mut site);
+    let idle = site.target.run("XPENDING jobs workers IDLE 3600000 - + 9");
+    assert_eq!(idle.list().len(), 1, "{idle:?}");
+    assert_ne!(site.target.run("TTL jobs").text(), "-1");
+}
+
+#[test]
+fn each_key_that_cannot_be_copied_is_named() {
+    let Some(mut site) = Site::new(&[]) else { return };
+    site.source.run("SET good 1; SETRANGE huge 8388608 x; ZADD json 1 a; SET concord:import x");
+    repeat(&mut site.source, 1, "call('RPUSH', 'bad\\255', 'a', string.rep('x', 2^23 + 1))");
+    let mut expected = vec![
+        "key \"huge\": its value has 8388609 bytes, and the limit is 8388608",
+        "key \"bad\\xff\": an element has 8388609 bytes",
+        "key \"concord:import\": the import itself uses this name",
+        "2 keys and 0 function libraries copied",
+    ];
+    if site.source_has("HEXPIRE") {
+        site.source.run("HSET fields a 1 b 2; HEXPIRE fields 1000 FIELDS 1 b");
+        repeat(&mut site.source, 3_000, "call('HSET', 'many', i, i)");
+        site.source.run("HEXPIRE many 1000 FIELDS 1 2999");
+        expected.extend(["key \"fields\": it has fields with deadlines", "key \"many\": it has"]);
+    }
+    site.import(&[]).expect(1, &expected);
+    assert_eq!(site.target.run("DBSIZE").text(), "2");
+
+    // Debian's redis-server has no modules, so the relay renames a type.
+    site.source.run("FLUSHALL; SET good 1; ZADD json 1 a");
+    site.target.run("FLUSHALL");
+    let port = relay(site.source_port, Some(("+zset", "+ReJSON-RL")), |_| Action::Forward);
+    let named = "key \"json\": the type ReJSON-RL is not supported";
+    site.import_from(&url(port), &[]).expect(1, &[named, "1 keys and 0 function libraries copied"]);
+}
+
+#[test]
+fn verification_names_every_kind_of_difference() {
+    let Some(mut site) = Site::new(&[]) else { return };
+    let streams = ["entries", "last", "groups", "consumers", "pending"];
+    for key in streams {
+        site.source.run(&format!(
+            "XADD {key} 1-1 f v; XGROUP CREATE {key} g 0; XREADGROUP GROUP g c STREAMS {key} >"
+        ));
+    }
+    site.source.run(
+        "MSET same 1 string 1 type 1 lost 1 mortal 1; SET immortal 1 EX 1000;
+         RPUSH list a b; SADD set a b; SADD more a; HSET hash f 1; ZADD scores 0.1 a",
+    );
+    let changes = "SET string 2; DEL type lost; SADD type 1; EXPIRE mortal 1000; PERSIST immortal;
+         LSET list 1 c; SREM set b; SADD set c; SADD more b; HSET hash f 2; SET extra 1;
+         ZADD scores 0.10000000000000002 a; DEL entries; XADD entries 1-1 f w; XSETID last 2-0;
+         XGROUP SETID groups g 0; XGROUP CREATECONSUMER consumers g d;
+         XCLAIM pending g c 0 1-1 RETRYCOUNT 5";
+    let port = interfere(site.source_port, VERIFY, site.target_port, changes);
+    let output = site.import_from(&url(port), &[]).expect(1, &["16 keys and 0 function"]);
+    for (key, problem) in [
+        ("string", "the copy differs in its value"),
+        ("type", "the copy differs in its type or length"),
+        ("more", "the copy differs in its type or length"),
+        ("lost", "the cluster does not have it"),
+        ("extra", "the source does not have it"),
+        ("mortal", "the copy differs in its deadline"),
+        ("immortal", "the copy differs in its deadline"),
+        ("list", "the copy differs in its elements"),
+        ("set", "the copy differs in its elements"),
+        ("hash", "the copy differs in its elements"),
+        ("scores", "the copy differs in its elements"),
+        ("entries", "the copy differs in its entries"),
+        ("last", "the copy differs in its last ID"),
+        ("groups", "the copy differs in its groups"),
+        ("consumers", "the copy differs in its consumers"),
+        ("pending", "the copy differs in its pending entries"),
+    ] {
+        assert!(output.contains(&format!("key \"{key}\": {problem}")), "{key}: {output}");
+    }
+    site.target.run("DEL extra");
+    site.import(&["--replace"]).expect(0, &[]);
+    assert_all_copied(&mut site);
+}
+
+#[test]
+fn a_key_that_expires_during_the_import_is_no_failure_and_leaves_nothing() {
+    let Some(mut site) = Site::new(&[]) else { return };
+    for (moment, key) in [((1, "STRLEN"), "string"), ((2, "LRANGE"), "list"), ((2, "SSCAN"), "set")]
+    {
+        site.source.run("FLUSHALL; SET string 1 EX 1000");
+        site.target.run("FLUSHALL");
+        repeat(&mut site.source, 3_500, "call('RPUSH', 'list', i) call('SADD', 'set', 'm' .. i)");
+        let expire = format!("PEXPIREAT {key} 1");
+        let port = interfere(site.source_port, moment, site.source_port, &expire);
+        site.import_from(&url(port), &[]).expect(0, &["2 keys"]);
+        assert_all_copied(&mut site);
+    }
+}
+
+#[test]
+fn an_interrupted_import_leaves_no_partial_key_and_runs_again() {
+    let Some(mut site) = Site::new(&[]) else { return };
+    repeat(&mut site.source, 3_000, "call('RPUSH', 'list', string.rep(i, 200))");
+    let mut reads = 0;
+    let port = relay(site.source_port, None, move |requests| {
+        reads += u32::from(requests.contains("LRANGE"));
+        if reads == 6 && requests.contains("LRANGE") { Action::Disconnect } else { Action::Forward }
+    });
+    site.import_from(&url(port), &[]).expect(2, &["run the same command again"]);
+    // The marker and the staging key.
+    assert_eq!(site.target.run("KEYS concord:import*").list().len(), 2);
+    assert_eq!(site.target.run("EXISTS list").text(), "0");
+    site.import(&[]).expect(2, &[&format!("an import from 127.0.0.1:{port}/0 was interrupted")]);
+    site.import_from(&url(port), &[]).expect(0, &["1 keys"]);
+    assert_all_copied(&mut site);
+}
+
+#[test]
+fn a_lost_leader_is_waited_for_and_full_memory_stops_the_import() {
+    let Some(mut site) = Site::new(&[]) else { return };
+    site.source.run("RPUSH list a b");
+    let mut is_first = true;
+    let port = relay(site.target_port, None, move |requests| {
+        if requests.contains("EXEC") && std::mem::take(&mut is_first) {
+            return Action::Reply("+OK\r\n+QUEUED\r\n+QUEUED\r\n-UNKNOWN no leader\r\n".into());
+        }
+        Action::Forward
+    });
+    site.import_into(port, &url(site.source_port), &[]).expect(0, &["1 keys"]);
+    assert_all_copied(&mut site);
+
+    repeat(&mut site.source, 30, "call('SET', 'key' .. i, string.rep('x', 1e5))");
+    site.target.run("FLUSHALL; CONFIG SET maxmemory 1mb");
+    site.import(&[]).expect(2, &["OOM", "run the same command again"]);
+    site.target.run("CONFIG SET maxmemory 0");
+    site.import(&[]).expect(0, &["31 keys"]);
+}
+
+#[test]
+fn keys_of_the_cluster_are_overwritten_only_on_request() {
+    let Some(mut site) = Site::new(&[]) else { return };
+    site.source.run("SELECT 3; RPUSH both new");
+    site.target.run("SET both old EX 1000; SET own 1");
+    let url = format!("{}/3", url(site.source_port));
+    site.import_from(&url, &[]).expect(2, &["the cluster has 2 keys", "--replace"]);
+    assert_eq!(site.target.run("GET both").text(), "old");
+    site.import_from(&url, &["--replace"]).expect(0, &["1 keys"]);
+    assert_copied(&mut site, b"both");
+    assert_eq!(site.target.run("TTL both").text(), "-1");
+    assert_eq!(site.target.run("DBSIZE").text(), "2");
+    site.import_from(&format!("{url}00"), &["--replace"]).expect(2, &["SELECT"]);
+}
+
+#[test]
+fn a_shard_and_a_wrong_clock_are_rejected() {
+    let Some(mut site) = Site::new(&["--cluster-enabled", "yes"]) else { return };
+    site.import(&[]).expect(2, &["a node of a Redis Cluster"]);
+    site.source.run(
+        &(0..16_384)
+            .fold("CLUSTER ADDSLOTS".into(), |all: String, slot| all + " " + &slot.to_string()),
+    );
+    wait_for("the slots", || {
+        matches!(site.source.call(&[b"MSET", b"a", b"1"])?, Reply::Text(_)).then_some(())
+    });
+    site.source.run("SADD b 1");
+    site.import(&["--replace"]).expect(0, &["2 keys", "the other primaries"]);
+
+    for seconds in ["1000000000", "4000000000"] {
+        let port = relay(site.source_port, None, move |requests| match requests {
+            "*1\r\n$4\r\nTIME\r\n" => Action::Reply(format!("*2\r\n+{seconds}\r\n+0\r\n")),
+            _ => Action::Forward,
+        });
+        site.import_from(&url(port), &["--replace"]).expect(2, &["correct the clocks"]);
+    }
+}
+
+#[test]
+fn passwords_and_tls_work_and_no_message_shows_a_password() {
+    let certificates = tempfile::tempdir().expect("a directory");
+    certify(certificates.path(), &["127.0.0.1".into()]);
+    let file = |name| certificates.path().join(name).to_str().expect("UTF-8").to_owned();
+    let (authority, tls_port) = (file("ca.crt"), free_port().to_string());
+    let Some(mut site) = Site::new(&[
+        "--requirepass",
+        "s3cret@/",
+        "--tls-port",
+        &tls_port,
+        "--tls-cert-file",
+        &file("tls.crt"),
+        "--tls-key-file",
+        &file("tls.key"),
+        "--tls-auth-clients",
+        "no",
+    ]) else {
+        return;
+    };
+    site.source.run(
+        "AUTH s3cret@/; MSET public 1 private 2;
+         ACL SETUSER reader on >s3cret2 ~public +@read +info +time +select",
+    );
+    if site.source_has("FUNCTION") {
+        site.source.run("ACL SETUSER reader +function|list");
+    }
+    fs::write(site.directory.path().join("password"), "s3cret@/\n").expect("a file");
+    let (plain, tls) = (format!("127.0.0.1:{}", site.source_port), format!("127.0.0.1:{tls_port}"));
+    let echo = "-ERR unknown command 'AUTH', with args beginning with: 's3cret'\r\n";
+    let without_auth = relay(site.source_port, None, |_| Action::Reply(echo.into()));
+    let with_file = ["--source-password-file", "password", "--source-tls-ca", &authority];
+    for (url, options, code, text) in [
+        (format!("redis://{plain}"), &[][..], 2, "Give --source-password-file"),
+        (format!("redis://:s3cret@{plain}"), &[], 2, "WRONGPASS"),
+        (format!("redis://:s3cret@{plain}/x"), &[], 2, "expected redis://"),
+        (format!("redis://:s3cret@127.0.0.1:{without_auth}"), &[], 2, "no command AUTH"),
+        (format!("rediss://:s3cret@{tls}"), &[], 2, "--source-tls-ca"),
+        (format!("rediss://localhost:{tls_port}"), &with_file, 2, "certificate"),
+        (format!("redis://reader:s3cret2@{plain}"), &[], 1, "key \"private\": the source replied"),
+        (format!("redis://:s3cret%40%2F@{plain}"), &[], 0, "2 keys"),
+        (format!("rediss://{tls}"), &with_file, 0, "2 keys"),
+    ] {
+        site.target.run("FLUSHALL");
+        let output = site.import_from(&url, options).expect(code, &[text]);
+        assert!(!output.contains("s3cret"), "{output}");
+    }
+}

@@ -1,0 +1,4 @@
+//! The server among real programs: imports from redis-server, and the files for containers.
+
+mod common;
+mod import;
