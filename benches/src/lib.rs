@@ -38,3 +38,6 @@ pub mod serve;
 
 #[cfg(feature = "suite")]
 pub mod simulator;
+
+#[cfg(feature = "state")]
+pub mod state;

@@ -1,0 +1,140 @@
+//! Memory, start time and log size of nodes whose state is large.
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use benches::state::{Figure, Limited, Place, memory, on_disk, restart};
+use benches::{Error, Options, ended, print_json, print_line};
+use clap::{Parser, ValueEnum};
+use serde_json::json;
+
+/// Memory, start time and log size of nodes whose state is large (Linux)
+///
+/// `cargo xtask bench state` builds the two programs first. The full size takes 4 GB of memory,
+/// 20 GB of disk and about ten minutes.
+#[derive(Parser)]
+#[command(after_help = "Example: cargo xtask bench state -- --only restart --keys 1000000")]
+struct Command {
+    #[command(flatten)]
+    options: Options,
+    /// Run only this part; can be repeated
+    #[arg(long, value_name = "PART")]
+    only: Vec<Part>,
+    /// The program `concord` or `concord-server`, for `restart` and `memory`
+    #[arg(long, value_name = "PATH", env = "CONCORD_BENCH_SERVER")]
+    concord: Option<PathBuf>,
+    /// The example `store` of the crate `service`, for `disk`
+    #[arg(long, value_name = "PATH", env = "CONCORD_BENCH_STORE")]
+    store: Option<PathBuf>,
+    /// `disk`: the larger state in MB; the smaller is a tenth [default: 2000; 100 with --quick]
+    #[arg(long, value_name = "MB", value_parser = clap::value_parser!(u64).range(10..=1_000_000))]
+    disk_mb: Option<u64>,
+    /// `restart`: the number of keys [default: 10000000; 500000 with --quick]
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..1 << 32))]
+    keys: Option<u64>,
+    /// `memory`: the limit in MiB
+    #[arg(long, value_name = "MIB", default_value_t = 256)]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
+    limit_mib: u64,
+    /// `memory`: the size of a value; can be repeated [default: 1000 and 16; 1000 with --quick]
+    #[arg(long, value_name = "BYTES")]
+    value_bytes: Vec<u16>,
+    /// `memory`: the number of nodes [default: 3; 1 with --quick]
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..=9))]
+    nodes: Option<u8>,
+    /// `memory`: how often each key is overwritten
+    #[arg(long, value_name = "COUNT", default_value_t = 5)]
+    overwrites: u16,
+    /// Where the search for free ports begins
+    #[arg(long, value_name = "PORT", default_value_t = 23_000)]
+    first_port: u16,
+    /// A directory on the disk to measure [default: the directory for temporary files]
+    #[arg(long, value_name = "FOLDER")]
+    folder: Option<PathBuf>,
+}
+
+#[derive(Clone, Copy, Eq, PartialEq, ValueEnum)]
+enum Part {
+    /// A service on redb: memory, start after kill -9, and the log directory
+    Disk,
+    /// The restart of the server, beside redis-server
+    Restart,
+    /// The peak memory of the server under a limit
+    Memory,
+}
+
+const METHOD: &str = "\
+Method
+  Nodes, clients and disk share this machine. Memory is the peak resident size of the largest node,
+  without the page cache, which is warm at each start. Times are medians. The service on disk has two
+  nodes and values of 4,000 bytes; a third node joins under writes. The server gets keys of 16 bytes
+  in random order, from 16 connections with pipelines of 64. Redis restarts from an RDB file.
+";
+
+fn main() -> ExitCode {
+    ended(run(&Command::parse()))
+}
+
+fn run(command: &Command) -> Result<(), Error> {
+    let Options { quick, json, .. } = command.options;
+    let samples = command.options.samples();
+    let wants = |part| command.only.is_empty() || command.only.contains(&part);
+    if !json {
+        print_line(METHOD)?;
+    }
+    if wants(Part::Disk) {
+        let store = program(command.store.as_deref(), "--store")?;
+        let large = command.disk_mb.unwrap_or(if quick { 100 } else { 2_000 });
+        command.measure(|place| on_disk(store, place, [large / 10, large], samples))?;
+    }
+    if wants(Part::Restart) {
+        let concord = program(command.concord.as_deref(), "--concord")?;
+        let keys = command.keys.unwrap_or(if quick { 500_000 } else { 10_000_000 });
+        command.measure(|place| restart(concord, place, keys, samples))?;
+    }
+    if wants(Part::Memory) {
+        let concord = program(command.concord.as_deref(), "--concord")?;
+        let usual: &[u16] = if quick { &[1_000] } else { &[1_000, 16] };
+        for &bytes in if command.value_bytes.is_empty() { usual } else { &command.value_bytes } {
+            let load = Limited {
+                nodes: command.nodes.unwrap_or(if quick { 1 } else { 3 }).into(),
+                limit_mib: command.limit_mib,
+                value_bytes: bytes.into(),
+                overwrites: command.overwrites.into(),
+            };
+            command.measure(|place| memory(concord, place, load))?;
+        }
+    }
+    Ok(())
+}
+
+fn program<'a>(path: Option<&'a Path>, option: &str) -> Result<&'a Path, Error> {
+    let why = format!("{option} PATH names it, and --only selects other parts");
+    path.ok_or_else(|| Error::Child { program: "the measured program".to_owned(), why })
+}
+
+impl Command {
+    /// Runs a measurement in a directory of its own, and prints its figures.
+    fn measure(
+        &self,
+        measure: impl FnOnce(&Place) -> Result<Vec<Figure>, Error>,
+    ) -> Result<(), Error> {
+        let parent = self.folder.clone().unwrap_or_else(std::env::temp_dir);
+        let directory = parent.join(format!("concord-bench-{}", std::process::id()));
+        let place = Place { directory, first_port: self.first_port };
+        let output =
+            |error| Error::Output { why: format!("{}: {error}", place.directory.display()) };
+        std::fs::create_dir_all(&place.directory).map_err(output)?;
+        let figures = measure(&place);
+        std::fs::remove_dir_all(&place.directory).map_err(output)?;
+        figures?.iter().try_for_each(|figure| {
+            if !self.options.json {
+                return print_line(&figure.to_string());
+            }
+            let Figure { case, value, unit, at_most } = figure;
+            print_json(&json!({
+                "bench": "state", "case": case, "value": value, "unit": unit, "at_most": at_most,
+            }))
+        })
+    }
+}

@@ -1,0 +1,88 @@
+//! A Redis client that pipelines `SET` over several connections.
+
+use std::io::{self, BufRead, BufReader, Error, Read, Write};
+use std::net::TcpStream;
+use std::ops::Range;
+
+use super::process::PATIENCE;
+
+const CONNECTIONS: usize = 16;
+const PIPELINE: u64 = 64;
+
+/// How many keys [`Client::set`] writes at most.
+pub(super) const ROUND_KEYS: u64 = CONNECTIONS as u64 * PIPELINE;
+
+pub(super) struct Client(Vec<BufReader<TcpStream>>);
+
+impl Client {
+    pub(super) fn connect(address: &str) -> io::Result<Self> {
+        let connect = |_| {
+            let stream = TcpStream::connect(address)?;
+            stream.set_nodelay(true)?;
+            stream.set_read_timeout(Some(PATIENCE))?;
+            Ok(BufReader::new(stream))
+        };
+        (0..CONNECTIONS).map(connect).collect::<io::Result<_>>().map(Self)
+    }
+
+    /// Sends an inline command, and returns the text of its reply. An error reply is an error.
+    pub(super) fn ask(&mut self, command: &str) -> io::Result<String> {
+        let stream = &mut self.0[0];
+        stream.get_mut().write_all(format!("{command}\r\n").as_bytes())?;
+        reply(stream)
+    }
+
+    /// A value of `INFO`.
+    pub(super) fn info(&mut self, name: &str) -> io::Result<String> {
+        let info = self.ask("INFO")?;
+        let value = info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
+        value.map(str::to_owned).ok_or_else(|| Error::other(format!("INFO has no {name}")))
+    }
+
+    /// Sets the keys `number(turn)`, which have 16 bytes and are not in order. It reads all replies
+    /// even after an error, so it can be repeated.
+    pub(super) fn set(
+        &mut self,
+        turns: Range<u64>,
+        number: impl Fn(u64) -> u64,
+        value: &str,
+    ) -> io::Result<()> {
+        let (mut turns, mut counts, len) = (turns, Vec::new(), value.len());
+        for stream in &mut self.0 {
+            let (mut requests, mut count) = (Vec::new(), 0);
+            for turn in turns.by_ref().take(PIPELINE as usize) {
+                // The factor has no divisor in common with the modulus, so all keys differ.
+                let key = u128::from(number(turn)) * 618_033_988_751 % 1_000_000_000_000;
+                write!(
+                    requests,
+                    "*3\r\n$3\r\nSET\r\n$16\r\nkey:{key:012}\r\n${len}\r\n{value}\r\n"
+                )?;
+                count += 1;
+            }
+            stream.get_mut().write_all(&requests)?;
+            counts.push(count);
+        }
+        let mut outcome = Ok(());
+        for (stream, count) in self.0.iter_mut().zip(counts) {
+            for _ in 0..count {
+                outcome = outcome.and(reply(stream).map(drop));
+            }
+        }
+        outcome
+    }
+}
+
+fn reply(stream: &mut BufReader<TcpStream>) -> io::Result<String> {
+    let mut line = String::new();
+    stream.read_line(&mut line)?;
+    match line.trim_end().split_at_checked(1) {
+        Some(("+" | ":", text)) => Ok(text.to_owned()),
+        Some(("$", len)) => {
+            let mut bytes = vec![0; len.parse::<usize>().map_err(Error::other)? + 2];
+            stream.read_exact(&mut bytes)?;
+            String::from_utf8(bytes).map_err(Error::other)
+        }
+        Some((_, text)) => Err(Error::other(text.to_owned())),
+        None => Err(Error::other("the server closed the connection")),
+    }
+}

@@ -1,0 +1,169 @@
+//! A service with its state on disk: the example `store` of the crate `service`, at two sizes.
+
+use std::fs;
+use std::io::{self, BufRead, BufReader, Write};
+use std::path::{Path, PathBuf};
+use std::process::{ChildStdin, Command, Stdio};
+use std::sync::mpsc::{Receiver, channel};
+use std::thread;
+use std::time::Instant;
+
+use super::process::{PATIENCE, Process, free_addresses};
+use super::{Figure, Place, failed, median};
+use crate::Error;
+
+const VALUE_BYTES: u64 = 4_000;
+
+/// How many keys one request writes.
+const FILL_KEYS: u64 = 500;
+
+/// Two snapshot intervals of 16 MiB, two partly needed segments, a spare one, and a margin.
+const LOG_MB_MAX: f64 = 128.0;
+
+/// The figures of one size.
+struct Run {
+    writing_bytes: u64,
+    joining_bytes: u64,
+    log_bytes: u64,
+    start_s: f64,
+    start_cpu_s: f64,
+}
+
+/// At both sizes: fills two nodes, restarts them after `kill -9`, and adds a third under writes.
+///
+/// # Errors
+///
+/// A node exited, rejected a request, or lost keys.
+pub fn on_disk(
+    store: &Path,
+    place: &Place,
+    sizes_mb: [u64; 2],
+    samples: usize,
+) -> Result<Vec<Figure>, Error> {
+    let (mut figures, mut runs) = (Vec::new(), Vec::new());
+    for size_mb in sizes_mb {
+        let place = Place { directory: place.directory.join("store"), ..*place };
+        let run = run(store, &place, size_mb * 1_000_000 / VALUE_BYTES, samples);
+        let removed = fs::remove_dir_all(&place.directory);
+        let run = run.and_then(|run| removed.map(|()| run)).map_err(failed("store"))?;
+        let case = |what: &str| format!("{size_mb} MB on disk: {what}");
+        figures.extend([
+            Figure::megabytes(case("peak memory under writes"), run.writing_bytes).at_most(200.0),
+            Figure::megabytes(case("peak memory during a join"), run.joining_bytes).at_most(200.0),
+            Figure::megabytes(case("largest log directory"), run.log_bytes).at_most(LOG_MB_MAX),
+            Figure::new(case("start after kill -9, until the first read"), run.start_s, "s"),
+            Figure::new(case("start after kill -9, CPU of a node"), run.start_cpu_s, "s"),
+        ]);
+        runs.push(run);
+    }
+    let memory = |run: &Run| run.writing_bytes.max(run.joining_bytes) as f64;
+    let (small, large) = (&runs[0], &runs[1]);
+    figures.extend([
+        Figure::new("large/small: peak memory", memory(large) / memory(small), "x").at_most(1.25),
+        Figure::new("large/small: start", large.start_s / small.start_s, "x").at_most(2.0),
+    ]);
+    Ok(figures)
+}
+
+fn run(store: &Path, place: &Place, keys: u64, samples: usize) -> io::Result<Run> {
+    let addresses = free_addresses(place.first_port, 3)?;
+    let members = format!("1={},2={}", addresses[0], addresses[1]);
+    let start = |id: usize| {
+        let directory = place.directory.join(id.to_string());
+        let mut command = Command::new(store);
+        command.arg(id.to_string()).arg(&directory).args([&addresses[id - 1], &members]);
+        Node::start(&mut command, directory)
+    };
+    let mut nodes = [start(1)?, start(2)?];
+    let mut log_bytes = 0;
+    for first in (0..keys).step_by(FILL_KEYS as usize) {
+        nodes[0].fill(first, keys)?;
+        log_bytes = nodes.iter().map(Node::log_bytes).fold(log_bytes, u64::max);
+    }
+    nodes.iter_mut().try_for_each(|node| node.has(keys))?;
+    let writing_bytes = peak_bytes(&nodes)?;
+
+    let (mut times, mut cpu) = (Vec::new(), Vec::new());
+    for _ in 0..samples {
+        // Each start has uncommitted changes of the database to recover from.
+        nodes[0].fill(0, keys)?;
+        drop(nodes);
+        let begin = Instant::now();
+        nodes = [start(1)?, start(2)?];
+        nodes[0].has(keys)?;
+        times.push(begin.elapsed().as_secs_f64());
+        cpu.push(nodes[0].process.cpu_s()?);
+    }
+
+    let ([mut writer, mut operator], mut new) = (nodes, start(3)?);
+    thread::scope(|scope| {
+        let joining = scope.spawn(|| {
+            operator.ask(&format!("add 3 {}", addresses[2]))?;
+            new.has(keys)
+        });
+        let mut firsts = (0..keys).step_by(FILL_KEYS as usize).cycle();
+        while !joining.is_finished() {
+            writer.fill(firsts.next().unwrap_or(0), keys)?;
+        }
+        joining.join().unwrap_or_else(|_| Err(io::Error::other("the join has panicked")))
+    })?;
+    let joining_bytes = peak_bytes(&[writer, operator, new])?;
+    let (start_s, start_cpu_s) = (median(&times), median(&cpu));
+    Ok(Run { writing_bytes, joining_bytes, log_bytes, start_s, start_cpu_s })
+}
+
+fn peak_bytes(nodes: &[Node]) -> io::Result<u64> {
+    nodes.iter().try_fold(0, |peak, node| Ok(node.process.peak_bytes()?.max(peak)))
+}
+
+/// A process of the example, which answers each line of its input with one line.
+struct Node {
+    process: Process,
+    input: ChildStdin,
+    output: Receiver<String>,
+    directory: PathBuf,
+}
+
+impl Node {
+    fn start(command: &mut Command, directory: PathBuf) -> io::Result<Self> {
+        let mut process = Process::start(command.stdin(Stdio::piped()).stdout(Stdio::piped()))?;
+        let pipes = process.0.stdin.take().zip(process.0.stdout.take());
+        let (input, lines) = pipes.ok_or_else(|| io::Error::other("the node has no pipes"))?;
+        let (sender, output) = channel();
+        let lines = BufReader::new(lines).lines().map_while(Result::ok);
+        thread::spawn(move || {
+            lines.filter(|it| it != "started").try_for_each(|it| sender.send(it))
+        });
+        Ok(Self { process, input, output, directory })
+    }
+
+    /// Repeats a request until it succeeds. All requests of the benchmark are idempotent.
+    fn ask(&mut self, request: &str) -> io::Result<String> {
+        let Self { process, input, output, .. } = self;
+        process.until(|| {
+            writeln!(input, "{request}")?;
+            let line = output.recv_timeout(PATIENCE);
+            let line = line.map_err(io::Error::other)?;
+            if line.starts_with("error") { Err(io::Error::other(line)) } else { Ok(line) }
+        })
+    }
+
+    /// Writes some keys from `first` on, below `keys`.
+    fn fill(&mut self, first: u64, keys: u64) -> io::Result<()> {
+        self.ask(&format!("fill {first} {} {VALUE_BYTES}", FILL_KEYS.min(keys - first))).map(drop)
+    }
+
+    fn has(&mut self, keys: u64) -> io::Result<()> {
+        match self.ask("len")? {
+            found if found == keys.to_string() => Ok(()),
+            found => Err(io::Error::other(format!("a node has {found} of {keys} keys"))),
+        }
+    }
+
+    /// The size of the data directory without the database, which has directories of its own.
+    fn log_bytes(&self) -> u64 {
+        let entries = fs::read_dir(&self.directory).into_iter().flatten().flatten();
+        let files = entries.filter_map(|entry| entry.metadata().ok()).filter(fs::Metadata::is_file);
+        files.map(|file| file.len()).sum()
+    }
+}
