@@ -10,8 +10,9 @@
 //! and string value, but points into that command. When a snapshot is written, the entry is
 //! [redirected](Entry::adopt) to the snapshot's command, and the older commands can be freed.
 
+mod leaf;
+
 use std::borrow::Cow;
-use std::cmp::Ordering;
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
@@ -19,6 +20,7 @@ use transport::Bytes;
 
 use super::number;
 use super::values::{Elements, Typed};
+use leaf::{Head, Leaf};
 
 /// The entries that one change copies at most.
 const LEAF_MAX: usize = 32;
@@ -35,8 +37,6 @@ const EMBEDDED_MAX: usize = 44;
 /// `None`: it is empty, which a walk through the table sees without following a pointer.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Bucket(Option<Arc<Vec<Leaf>>>);
-
-type Leaf = Arc<Vec<Entry>>;
 
 /// A key with its value.
 #[derive(Clone, Debug)]
@@ -247,14 +247,13 @@ impl PartialEq for Entry {
 impl Bucket {
     pub(super) fn get(&self, key: &[u8]) -> Option<&Entry> {
         let (leaf, at) = self.find(key).ok()?;
-        Some(&self.leaves()[leaf][at])
+        Some(&self.leaves()[leaf].entries()[at])
     }
 
     /// An entry, to be changed. A snapshot keeps the old one.
     pub(super) fn get_mut(&mut self, key: &[u8]) -> Option<&mut Entry> {
         let (leaf, at) = self.find(key).ok()?;
-        let leaf = &mut Arc::make_mut(self.0.get_or_insert_default())[leaf];
-        Some(&mut Arc::make_mut(leaf)[at])
+        Some(Arc::make_mut(self.0.get_or_insert_default())[leaf].entry_mut(at))
     }
 
     /// Puts an entry in the place of the one with its key, and returns that.
@@ -262,25 +261,14 @@ impl Bucket {
         let place = self.find(entry.key());
         let leaves = Arc::make_mut(self.0.get_or_insert_default());
         let (at_leaf, at) = match place {
-            Ok((leaf, at)) => {
-                let old = &mut Arc::make_mut(&mut leaves[leaf])[at];
-                return Some(std::mem::replace(old, entry));
-            }
+            Ok((leaf, at)) => return Some(std::mem::replace(leaves[leaf].entry_mut(at), entry)),
             Err(place) => place,
         };
         if leaves.is_empty() {
-            leaves.push(Leaf::default());
+            *leaves = vec![Leaf::default()];
         }
-        let leaf = Arc::make_mut(&mut leaves[at_leaf]);
-        if leaf.len() == leaf.capacity() {
-            // Most of the memory of small keys is here.
-            leaf.reserve_exact(4);
-        }
-        leaf.insert(at, entry);
-        if leaf.len() > LEAF_MAX {
-            let second = leaf.split_off(LEAF_MAX / 2);
-            leaf.shrink_to_fit();
-            leaves.insert(at_leaf + 1, Arc::new(second));
+        if let Some(second) = leaves[at_leaf].insert(at, entry) {
+            leaves.insert(at_leaf + 1, second);
         }
         None
     }
@@ -288,13 +276,14 @@ impl Bucket {
     pub(super) fn remove(&mut self, key: &[u8]) -> Option<Entry> {
         let (at_leaf, at) = self.find(key).ok()?;
         let leaves = Arc::make_mut(self.0.get_or_insert_default());
-        let removed = Arc::make_mut(&mut leaves[at_leaf]).remove(at);
-        if leaves[at_leaf].is_empty() {
+        let removed = leaves[at_leaf].remove(at);
+        let len = |leaf: usize| leaves[leaf].entries().len();
+        if len(at_leaf) == 0 {
             leaves.remove(at_leaf);
-        } else if at_leaf > 0 && leaves[at_leaf - 1].len() + leaves[at_leaf].len() <= LEAF_MAX / 2 {
+        } else if at_leaf > 0 && len(at_leaf - 1) + len(at_leaf) <= LEAF_MAX / 2 {
             // Two leaves that are nearly empty become one.
             let second = leaves.remove(at_leaf);
-            Arc::make_mut(&mut leaves[at_leaf - 1]).extend(second.iter().cloned());
+            leaves[at_leaf - 1].append(&second);
         }
         if leaves.is_empty() {
             self.0 = None;
@@ -307,18 +296,18 @@ impl Bucket {
     }
 
     pub(super) fn len(&self) -> usize {
-        self.leaves().iter().map(|leaf| leaf.len()).sum()
+        self.leaves().iter().map(|leaf| leaf.entries().len()).sum()
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Entry> {
-        self.leaves().iter().flat_map(|leaf| leaf.iter())
+        self.leaves().iter().flat_map(Leaf::entries)
     }
 
     /// The entries from this key on.
     pub(super) fn range(&self, first: &[u8]) -> impl Iterator<Item = &Entry> {
         let (leaf, at) = self.find(first).unwrap_or_else(|place| place);
         let rest = self.leaves().get(leaf..).unwrap_or_default();
-        rest.iter().flat_map(|leaf| leaf.iter()).skip(at)
+        rest.iter().flat_map(Leaf::entries).skip(at)
     }
 
     fn leaves(&self) -> &[Leaf] {
@@ -327,23 +316,15 @@ impl Bucket {
 
     /// The leaf of a key and its place there, or where it belongs.
     fn find(&self, key: &[u8]) -> Result<(usize, usize), (usize, usize)> {
-        let is_before = |leaf: &Leaf| leaf.first().is_some_and(|first| first.key() <= key);
-        // The first keys are far from each other in memory, and most buckets have one leaf.
-        let later = self.leaves().get(1..).unwrap_or_default();
-        let leaf = later.partition_point(is_before);
-        let Some(entries) = self.leaves().get(leaf) else {
-            return Err((0, 0));
+        let leaf = match self.leaves() {
+            [] => return Err((0, 0)),
+            [_] => 0,
+            [_, later @ ..] => {
+                let head = Head::of(key);
+                later.partition_point(|leaf| leaf.begins_by(head, key))
+            }
         };
-        let tag = tag(key);
-        let is_it = |entry: &Entry| entry.revision & !REVISION_MAX == tag && entry.key() == key;
-        if let Some(at) = entries.iter().position(is_it) {
-            return Ok((leaf, at));
-        }
-        let compare = |entry: &Entry| -> Ordering { entry.key().cmp(key) };
-        match entries.binary_search_by(compare) {
-            Ok(at) => Ok((leaf, at)),
-            Err(at) => Err((leaf, at)),
-        }
+        self.leaves()[leaf].find(key).map(|at| (leaf, at)).map_err(|at| (leaf, at))
     }
 }
 
@@ -364,7 +345,7 @@ impl PartialEq for Bucket {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
+    use std::collections::{BTreeMap, BTreeSet};
 
     use quickcheck::quickcheck;
 
@@ -402,10 +383,38 @@ mod tests {
                 }
             }
             let expected = |first| map.range(first..).map(|(key, text)| entry(*key, &[*text]));
-            let leaves = bucket.leaves().iter().map(|leaf| leaf.len());
+            let leaves = bucket.leaves().iter().map(|leaf| leaf.entries().len());
             bucket.iter().cloned().eq(expected(0))
                 && bucket.range(&150_u16.to_be_bytes()).cloned().eq(expected(150))
                 && leaves.clone().all(|len| (1..=LEAF_MAX).contains(&len))
+        }
+    }
+
+    /// Keys that abbreviations tell apart badly: prefixes of each other, with zeros at their end, and with common parts of any length.
+    #[test]
+    fn abbreviations_never_change_the_order_of_keys() {
+        let mut random = 1_u64;
+        let mut draw = |end: u64| {
+            random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            ((random >> 33) % end) as usize
+        };
+        for common in [0, 3, 21, 30] {
+            let (mut bucket, mut keys) = (Bucket::default(), BTreeSet::new());
+            for turn in 0..6_000 {
+                let mut key = vec![7; if draw(20) == 0 { draw(31) } else { common }];
+                key.extend((0..draw(8)).map(|_| [0, 1, 255][draw(3)]));
+                let from = bucket.range(&key).next().map(Entry::key);
+                assert_eq!(from, keys.range(key.clone()..).next().map(Vec::as_slice));
+                // The bucket grows and shrinks in turns, so that leaves split and merge.
+                if turn / 1_000 % 2 == 0 || draw(8) == 0 {
+                    let old = bucket.insert(Entry::text(&Bytes::default(), &key, b""));
+                    assert_eq!(old.is_none(), keys.insert(key));
+                } else {
+                    let key = from.map_or(key, <[u8]>::to_vec);
+                    assert_eq!(bucket.remove(&key).is_some(), keys.remove(&key));
+                }
+            }
+            assert!(bucket.iter().map(Entry::key).eq(keys.iter().map(Vec::as_slice)));
         }
     }
 
@@ -417,10 +426,11 @@ mod tests {
             let snapshot = bucket.clone();
             drop(bucket.insert(entry(50, b"y")));
             let pairs = bucket.leaves().iter().zip(snapshot.leaves());
-            let copied =
-                pairs.filter(|(new, old)| !Arc::ptr_eq(new, old)).map(|(leaf, _)| leaf.len());
+            let copied = pairs
+                .filter(|(new, old)| !new.is_shared_with(old))
+                .map(|(new, _)| new.entries().len());
             let copied: Vec<usize> = copied.collect();
-            assert!(copied.len() == 1 && copied[0] <= LEAF_MAX, "{copied:?} of {keys}");
+            assert!(copied.len() == 1 && copied[0] <= 32, "{copied:?} of {keys}");
             assert_eq!(
                 snapshot.get(&50_u16.to_be_bytes()).and_then(Entry::as_text),
                 Some(&b"x"[..])
