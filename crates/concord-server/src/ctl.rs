@@ -2,6 +2,7 @@
 
 mod backup;
 pub(crate) mod client;
+mod compact;
 mod import;
 pub(crate) mod members;
 mod rescue;
@@ -69,6 +70,10 @@ enum Work {
         /// Node ID.
         node: Option<u32>,
     },
+    /// Replaces the log of each node with a snapshot, to free disk space.
+    ///
+    /// The nodes take turns, and keep serving clients.
+    Compact,
     /// Writes a point-in-time backup of all keys while the cluster runs.
     Backup {
         /// Backup file. `redis-cli --pipe` can load it too.
@@ -149,6 +154,7 @@ impl Ctl {
                 let leader = members::transfer(&mut client, *node).map_err(here)?;
                 say!("node {leader} leads");
             }
+            Work::Compact => compact::run(&mut client, &access)?,
             Work::Backup { file, .. } => {
                 let mut leader = backup::begin(&mut client, &access).map_err(here)?;
                 let len = backup::write(&mut leader, file);

@@ -26,8 +26,8 @@ pub use redis_commands::{
 
 mod node;
 pub use node::{
-    Answer, Event, Forward, Message, Node, NodeConfig, Refusal, Request, SubscriberCount,
-    SubscriptionKind,
+    Answer, Compacting, Event, Forward, Message, Node, NodeConfig, Refusal, Request,
+    SubscriberCount, SubscriptionKind,
 };
 
 mod restore;

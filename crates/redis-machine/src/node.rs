@@ -4,6 +4,7 @@
 
 mod admin;
 mod blocked;
+mod compaction;
 mod config;
 mod display;
 mod eviction;
@@ -23,6 +24,7 @@ use transport::{
 };
 
 use crate::{Calls, Command, Machine, Member, News};
+pub use compaction::Compacting;
 pub use config::NodeConfig;
 #[cfg(feature = "server")]
 pub(crate) use long_replies::LongReply;
@@ -434,8 +436,15 @@ impl Recover for Node {
         config: &NodeConfig,
         records: Vec<Stored<Self::Record>>,
     ) -> Result<Self, RecoverError> {
+        Self::recover_from(config, &mut records.into_iter())
+    }
+
+    fn recover_from(
+        config: &NodeConfig,
+        records: &mut dyn Iterator<Item = Stored<Self::Record>>,
+    ) -> Result<Self, RecoverError> {
         let config = config.0.clone().machine(Service::new(config.1, config.2, config.id().0));
-        let routed = Routed::recover(&config.wait_for_initial_members(), records)?;
+        let routed = Routed::recover_from(&config.wait_for_initial_members(), records)?;
         let raft = routed.raft();
         let mut heard = AddressBook::default();
         let snapshot = raft.snapshot().into_iter();

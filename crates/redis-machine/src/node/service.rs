@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use transport::{Bytes, NodeId, Time};
 
 use super::admin;
+use super::compaction::Compaction;
 use super::config::Options;
 use super::eviction::AccessTimes;
 use super::long_replies::LongReplies;
@@ -71,7 +72,8 @@ const fn ms(time: Time) -> u64 {
 pub(super) struct Service {
     pub(super) machine: Machine,
     /// The snapshot that is being written.
-    snapshot: Option<Snapshot>,
+    pub(super) snapshot: Option<Snapshot>,
+    pub(super) compaction: Compaction,
     /// A reusable buffer.
     replies: Vec<u8>,
     /// The memory options of this node. They apply while it leads, unless the cluster has settings of its own.
@@ -139,6 +141,8 @@ impl Service {
         if self.evicting.get().is_some() && command.calls.first_name() == Some(b"EVICT") {
             self.evicting.set(None);
         }
+        let limit_bytes = self.limit().bytes_max;
+        self.compaction.applied(command, &self.machine, limit_bytes);
         let heard = self.heard.get_mut();
         heard.news.extend(news);
         heard.ready.extend(ready);
@@ -368,14 +372,19 @@ impl replica::Machine for Service {
     fn part(&mut self, is_first: bool) -> Option<(Vec<Command>, bool)> {
         if is_first {
             self.snapshot = Some(self.machine.snapshot().with_layout(self.options.layout));
+            self.compaction.begin(&self.machine);
         }
-        let next = self.snapshot.as_mut().and_then(Iterator::next);
-        next.iter().for_each(|command| self.machine.adopt(command));
-        let is_last = next.is_none();
+        let part = self.snapshot.as_mut().map_or(Vec::new(), |it| self.compaction.part(it));
+        part.iter().for_each(|command| self.machine.adopt(command));
+        let is_last = part.is_empty();
         if is_last {
             self.snapshot = None;
         }
-        Some((next.into_iter().collect(), is_last))
+        Some((part, is_last))
+    }
+
+    fn wants_snapshot(&self) -> bool {
+        self.compaction.is_due(&self.machine, self.limit().bytes_max)
     }
 
     fn thaw(&mut self) {
@@ -385,6 +394,8 @@ impl replica::Machine for Service {
     fn clear(&mut self) {
         self.machine = Machine::default();
         self.heard.get_mut().has_missed = true;
+        // It is abandoned, and would keep the whole former state in memory.
+        self.snapshot = None;
     }
 
     fn load(&mut self, _: Index, command: &Command) {
@@ -393,6 +404,7 @@ impl replica::Machine for Service {
 
     fn loaded(&mut self, index: Index) {
         self.machine.loaded(index);
+        self.compaction.begin(&self.machine);
     }
 
     fn applied(&self) -> Option<Index> {

@@ -5,6 +5,7 @@ mod backup;
 pub(super) mod blocking;
 pub(super) mod client;
 pub(super) mod cluster;
+mod compact;
 mod config;
 mod databases;
 mod handshake;

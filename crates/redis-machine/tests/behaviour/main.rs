@@ -3,6 +3,7 @@
 mod backup;
 mod blocked;
 mod commands;
+mod compaction;
 mod deadlines;
 mod dump;
 mod forwarding;

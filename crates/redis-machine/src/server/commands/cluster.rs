@@ -21,6 +21,7 @@ pub(super) fn cluster(shared: &Shared, call: &[&[u8]], replies: &mut Replies<'_>
             let lines: String = lines.map(|(at, member)| line(shared, at, member)).collect();
             replies.bulk(lines.as_bytes());
         }
+        b"COMPACT" => super::compact::compact(&call[2..], &shared.runtime, replies),
         b"KEYSLOT" => replies.integer(key_slot(call[2])),
         b"HELP" => subcommands::help("CLUSTER", replies),
         _ => replies.error(&subcommands::unknown("CLUSTER", call[1])),

@@ -1,0 +1,149 @@
+//! Log compaction: early snapshots, and their pace under writes.
+//!
+//! `replica` begins a snapshot when the log has grown by the size of the last one. A node begins one
+//! earlier in three cases:
+//!
+//! | case | condition, since the last snapshot began |
+//! |---|---|
+//! | the store has shrunk | the weight is at most half of its peak, and [`SHRUNK_BYTES_MIN`] below it |
+//! | the memory limit is near | the weight and the log exceed the limit by a sixth |
+//! | an operator asks | [`Node::compact`] names an entry that the snapshot does not cover |
+//!
+//! The weight counts two snapshots, the complete one and the one that is being written. So the keys
+//! and the log need at most 7/6 of the limit when a snapshot begins. While it is written, the log
+//! grows by a fraction of its size, which the [pace](Compaction::applied) sets.
+//!
+//! # Invariants
+//!
+//! - Each decision is local, and changes no result and no command of a snapshot.
+//! - A snapshot that has begun ends every condition, so a rejected one is not repeated at once.
+
+use std::cell::Cell;
+
+use raft_core::Index;
+use redis_commands::internal::Layout;
+
+use super::Node;
+use crate::{Command, Machine, Snapshot};
+
+/// A smaller loss of weight is not worth a snapshot: it frees no segment of the log.
+const SHRUNK_BYTES_MIN: usize = 16 << 20;
+
+/// Under any limit the log may grow by so much between snapshots.
+const LOG_BYTES_MIN: usize = 4 << 20;
+
+/// The memory of a log entry besides its calls: the command, its batch, and their allocations.
+const ENTRY_BYTES: usize = 128;
+
+/// Bytes of a snapshot that are written for a byte of the log, without and with a memory limit.
+const PACE: usize = 2;
+const LIMITED_PACE: usize = 8;
+
+/// One step writes at most so much of a snapshot, in some tens of milliseconds.
+const STEP_BYTES_MAX: usize = 8 << 20;
+const STEP_CALLS_MAX: usize = 1 << 15;
+
+/// How far a node is with [`Node::compact`].
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub enum Compacting {
+    /// A snapshot covers the entry. The older log is freed as soon as the snapshot is durable.
+    Done,
+    /// Such a snapshot is due, or is being written or loaded.
+    Pending,
+    /// Raft has rejected the snapshot, with the warning `snapshot-rejected`.
+    Rejected,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Compaction {
+    /// The last entry of the newest snapshot that was begun or loaded.
+    begun: Index,
+    /// The memory of the entries after it.
+    log_bytes: usize,
+    /// The greatest weight since then.
+    peak_bytes: usize,
+    /// By how much the snapshot is behind its pace.
+    owed_bytes: usize,
+    /// The entry that an operator wants a snapshot to cover.
+    requested: Cell<Index>,
+}
+
+impl Compaction {
+    /// Notes that a snapshot of the machine's state has begun, or was loaded.
+    pub(super) fn begin(&mut self, machine: &Machine) {
+        (self.begun, self.peak_bytes) = (machine.applied(), machine.weight_bytes());
+        (self.log_bytes, self.owed_bytes) = (0, 0);
+    }
+
+    /// Notes an entry that the machine has applied. A limit of zero is none.
+    pub(super) fn applied(&mut self, command: &Command, machine: &Machine, limit_bytes: usize) {
+        let bytes = command.calls.bytes_len();
+        let pace = if limit_bytes == 0 { PACE } else { LIMITED_PACE };
+        self.log_bytes = self.log_bytes.saturating_add(bytes + ENTRY_BYTES);
+        self.owed_bytes = self.owed_bytes.saturating_add(bytes.saturating_mul(pace));
+        self.peak_bytes = self.peak_bytes.max(machine.weight_bytes());
+    }
+
+    /// The commands of the snapshot for one step; none at its end.
+    pub(super) fn part(&mut self, snapshot: &mut Snapshot) -> Vec<Command> {
+        const COMMAND_BYTES: usize = Layout::STANDARD.command_bytes;
+        let (mut part, mut bytes, mut calls) = (Vec::new(), 0, 0);
+        for command in snapshot {
+            let len = command.calls.bytes_len();
+            self.owed_bytes = self.owed_bytes.saturating_sub(len.max(COMMAND_BYTES));
+            let is_behind = self.owed_bytes >= COMMAND_BYTES;
+            if is_behind {
+                (bytes, calls) = (bytes + len, calls + command.calls.names().count());
+            }
+            part.push(command);
+            if !is_behind || bytes >= STEP_BYTES_MAX || calls >= STEP_CALLS_MAX {
+                break;
+            }
+        }
+        part
+    }
+
+    /// Whether a snapshot should begin early.
+    pub(super) fn is_due(&self, machine: &Machine, limit_bytes: usize) -> bool {
+        let weight = machine.weight_bytes();
+        let has_shrunk = self.peak_bytes.saturating_sub(weight) >= weight.max(SHRUNK_BYTES_MIN);
+        // Above a lowered limit, the log's share grows with the weight, or snapshots would never pause.
+        let room = limit_bytes.saturating_sub(weight).saturating_add(limit_bytes.max(weight) / 6);
+        let is_crowded = limit_bytes > 0 && self.log_bytes >= room.max(LOG_BYTES_MIN);
+        let is_requested = self.requested.get() > self.begun;
+        // The applied index is zero while a snapshot is loaded.
+        machine.applied() > self.begun && (has_shrunk || is_crowded || is_requested)
+    }
+}
+
+impl Node {
+    /// Asks for a snapshot that covers the entry `index`, or the last applied one if that is
+    /// earlier, and reports the progress. The snapshot begins in the next step. Call it again with
+    /// the same index until the result is not [`Compacting::Pending`].
+    ///
+    /// ```
+    /// use redis_machine::{Compacting, Node, NodeConfig};
+    /// use transport::{NodeId, Recover};
+    /// let config = NodeConfig::new(raft_core::Config::new(NodeId(1), [NodeId(1)])?);
+    /// let node = Node::recover(&config, vec![])?;
+    /// assert_eq!(node.compact(node.machine().applied()), Compacting::Done);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    #[must_use]
+    pub fn compact(&self, index: Index) -> Compacting {
+        let (service, applied) = (self.routed.machine(), self.machine().applied());
+        let covered = self.raft().snapshot().map_or(Index(0), |it| it.position().index);
+        let (compaction, index) = (&service.compaction, index.min(applied));
+        if applied < covered {
+            Compacting::Pending
+        } else if index <= covered {
+            Compacting::Done
+        } else if index <= compaction.begun && service.snapshot.is_none() {
+            Compacting::Rejected
+        } else {
+            compaction.requested.set(compaction.requested.get().max(index));
+            Compacting::Pending
+        }
+    }
+}

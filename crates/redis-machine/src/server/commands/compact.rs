@@ -1,0 +1,44 @@
+//! `CLUSTER COMPACT`: replaces this node's log with a snapshot.
+//!
+//! | call | asks for a snapshot that covers |
+//! |---|---|
+//! | `CLUSTER COMPACT` | the last applied entry |
+//! | `CLUSTER COMPACT index` | that entry, or the last applied one if it is earlier |
+//!
+//! The reply is `done index` or `pending index`. A client repeats the call with that index, so that
+//! later writes do not start one snapshot after another.
+
+use std::time::Duration;
+
+use raft_core::Index;
+use runtime::Runtime;
+
+use crate::{Compacting, Node, Replies};
+
+/// All clients of this node wait meanwhile.
+const PATIENCE: Duration = Duration::from_millis(250);
+
+pub(super) fn compact(arguments: &[&[u8]], runtime: &Runtime<Node>, replies: &mut Replies<'_>) {
+    let index = match arguments {
+        [] => Some(u64::MAX),
+        [index] => std::str::from_utf8(index).ok().and_then(|index| index.parse().ok()),
+        _ => None,
+    };
+    let Some(index) = index else {
+        return replies.error("ERR syntax error");
+    };
+    let look = move |node: &Node| {
+        let index = node.machine().applied().min(Index(index));
+        (node.compact(index), index.0)
+    };
+    match runtime.inspect_within(PATIENCE, look) {
+        Ok((Compacting::Done, index)) => replies.status(&format!("done {index}")),
+        // The index of the snapshot that is being loaded is not known yet.
+        Ok((Compacting::Pending, 0)) => replies.error("TRYAGAIN the node is loading a snapshot"),
+        Ok((Compacting::Pending, index)) => replies.status(&format!("pending {index}")),
+        Ok((Compacting::Rejected, _)) => {
+            replies.error("ERR the snapshot was rejected: the node's log has the reason");
+        }
+        Err(reason) => replies.error(&format!("TRYAGAIN {reason}")),
+    }
+}
