@@ -507,6 +507,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
     /// Writes the next part of a snapshot, if it is time for one.
     fn take_snapshot<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+        if self.machine.wants_snapshot() {
+            self.snapshots.request();
+        }
         let turn = self.snapshots.turn(self.machine.keys_len().unwrap_or(self.snapshot_len));
         if turn == Turn::Rest || !self.backlog.is_empty() {
             return;
