@@ -68,6 +68,9 @@ pub enum Error {
         /// The file.
         file: String,
     },
+    /// The write-ahead log has disappeared from the data directory of the running node.
+    #[error("the data directory was deleted or moved while the node was running")]
+    Deleted,
     /// A record has a valid checksum, but does not decode as the process's record type.
     #[error("{file}: the record at byte {offset} cannot be decoded: {reason}")]
     Undecodable {
@@ -163,8 +166,8 @@ pub enum Error {
         /// The member.
         peer: NodeId,
     },
-    /// The node's data directory belongs to another cluster or an earlier attempt to form this one,
-    /// and the peer has a quorum.
+    /// The node's data directory is older than that of a peer with a quorum. Or the node is a
+    /// cluster of its own, and its member list was edited to name a node of another one.
     #[error(
         "node {} has the folder of another cluster, or an old one, and node {} works with a majority",
         .node.0, .peer.0

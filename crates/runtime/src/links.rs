@@ -9,6 +9,7 @@ mod address;
 mod clocks;
 mod cluster_id;
 mod conflicts;
+mod duplicates;
 mod epochs;
 mod hello;
 mod inbox;

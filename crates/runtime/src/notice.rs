@@ -24,8 +24,9 @@ pub enum Notice {
     /// | `step-beyond-limit` | a step has exceeded [`Config::step_limit`](crate::Config::step_limit) |
     /// | `entry-failed` | the process has panicked while it applied a log entry; the node exits |
     /// | `entry-aborted` | the previous run was aborted or killed while it replayed a log entry |
+    /// | `duplicate-node` | two processes have the ID of a peer, or of this node; the later one waits |
     ///
-    /// Each names the entry that the process has announced with [`Context::applying`](transport::Context::applying).
+    /// Each but the last names the entry that the process has announced with [`Context::applying`](transport::Context::applying).
     Warning(Warning),
     /// A link was closed because the peer sent a message that this node cannot decode. The peer dials again.
     UndecodableMessage {

@@ -299,6 +299,13 @@ impl<P: Process> Runtime<P> {
         self.meeting.is_over.load(Ordering::Acquire)
     }
 
+    /// The random ID of the cluster. A cluster whose process reports members gets one some seconds after all of them have first
+    /// followed one leader. The call is cheap.
+    #[must_use]
+    pub fn cluster_id(&self) -> Option<std::num::NonZeroU64> {
+        std::num::NonZeroU64::new(self.meeting.cluster_id.load(Ordering::Relaxed))
+    }
+
     /// The nodes that this one must reach before its process starts.
     ///
     /// A process that reports members ([`Process::standing`]) and has no log starts when its node

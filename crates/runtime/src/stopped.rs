@@ -1,6 +1,7 @@
 //! Offline access to a write-ahead log: locking, reading, and appending for repairs.
 
 use std::fs::File;
+use std::num::NonZeroU64;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -117,9 +118,31 @@ impl StoppedLog {
     ///
     /// The same.
     pub fn give_up_peers_and(&mut self, others: &[NodeId]) -> Result<(), Error> {
+        self.storage_ids()?.give_up_peers(others)
+    }
+
+    /// Gives a copied data directory another cluster ID. Copies with the same new ID form a cluster of their own, and neither they
+    /// nor the original nodes accept a link from the other side. A directory that has this ID already stays as it is.
+    ///
+    /// # Errors
+    ///
+    /// The file `identity` cannot be read or written.
+    pub fn fork(&mut self, cluster_id: NonZeroU64) -> Result<(), Error> {
+        self.storage_ids()?.fork(cluster_id)
+    }
+
+    /// The [cluster ID](crate::Runtime::cluster_id) in a data directory, if it has one. The directory may be in use.
+    ///
+    /// # Errors
+    ///
+    /// The directory or its file `identity` cannot be read.
+    pub fn cluster_id_in(folder: &Path) -> Result<Option<NonZeroU64>, Error> {
+        StorageIds::read_cluster_id(&OsFolder::new(folder))
+    }
+
+    fn storage_ids(&self) -> Result<StorageIds, Error> {
         // A tool applies no entries, so it accepts any cluster version.
-        let lives = StorageIds::open(Arc::clone(&self.folder), self.owner.node, false, u32::MAX);
-        lives?.give_up_peers(others)
+        StorageIds::open(Arc::clone(&self.folder), self.owner.node, false, u32::MAX)
     }
 }
 

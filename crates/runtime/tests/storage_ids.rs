@@ -651,3 +651,51 @@ fn a_node_checks_the_peer_that_it_dials() {
         down.expect("no link to an old copy").contains("another log")
     });
 }
+
+#[test]
+fn a_copy_of_a_running_node_waits_and_both_sides_warn() {
+    let folder = tempfile::tempdir().unwrap();
+    let (sender, warnings) = std::sync::mpsc::channel();
+    let start = |folder: &Path, id, peer: (NodeId, SocketAddr)| {
+        let sender = sender.clone();
+        let config = config(folder, id, peer).on_notice(move |notice| {
+            if let Notice::Warning(warning) = notice {
+                let _ = sender.send(format!("{}: {warning}", warning.kind));
+            }
+        });
+        Runtime::<Counter>::start(config, &vec![peer.0], |()| {}).unwrap()
+    };
+    let one = start(folder.path(), ONE, (TWO, listen().local_addr().unwrap()));
+    let two = start(folder.path(), TWO, (ONE, one.address()));
+    wait(|| is_linked(&two));
+    let copies = folder.path().join("copies");
+    copy(&folder.path().join("n2"), &copies.join("n2"));
+    two.request(1).unwrap();
+    wait(|| heard(&one) == Some(1));
+
+    let second = start(&copies, TWO, (ONE, one.address()));
+    let mut texts = [(); 2].map(|()| warnings.recv_timeout(Duration::from_secs(20)).unwrap());
+    texts.sort();
+    assert!(texts[0].starts_with("duplicate-node: another process runs as node 2"), "{texts:?}");
+    assert!(texts[1].starts_with("duplicate-node: two processes run as node 2"), "{texts:?}");
+    assert!(second.is_running() && !is_linked(&second) && is_linked(&two));
+    two.stop().unwrap();
+    wait(|| !second.is_running());
+    assert_eq!(second.stop(), Err(Error::OldFolder { node: TWO, peer: ONE }));
+}
+
+#[test]
+fn a_node_exits_when_its_data_directory_is_deleted() {
+    // The mount point of a volume stays.
+    for keeps_directory in [false, true] {
+        let folder = tempfile::tempdir().unwrap();
+        let (node, home) = (start_unaddressed(folder.path()), folder.path().join("n2"));
+        if keeps_directory {
+            fs::remove_file(home.join("00000000000000000001.log")).unwrap();
+        } else {
+            fs::rename(home, folder.path().join("elsewhere")).unwrap();
+        }
+        wait(|| node.status().is_none());
+        assert_eq!(node.stop(), Err(Error::Deleted));
+    }
+}

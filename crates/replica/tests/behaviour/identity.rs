@@ -62,6 +62,13 @@ fn is_other_history(error: &Error, id: u32) -> bool {
     matches!(error, Error::OtherHistory { node, .. } if node.0 == id)
 }
 
+/// Whether a running node takes a peer for one of another cluster.
+fn is_foreign(node: &Node<Greatest>, peer: u32) -> bool {
+    let links = node.runtime.status().expect("it runs").links;
+    let down = links.into_iter().find(|link| link.peer == NodeId(peer)).and_then(|link| link.down);
+    down.is_some_and(|reason| reason.contains("another cluster"))
+}
+
 // hashicorp/raft#122: two new nodes founded a cluster over the data of an old one.
 #[test]
 fn a_single_node_whose_list_was_edited_exits_and_keeps_its_data() {
@@ -98,7 +105,7 @@ fn the_last_member_of_a_cluster_does_not_follow_a_new_one() {
     let [four, five] = site.start([4, 5].map(|id| config(id, &[3, 4, 5])), &[]);
     four.done(&Ask::Raise(7));
     let [three] = site.start([config(3, &[3, 4, 5])], &[&four, &five]);
-    assert!(is_other_history(&three.exit(), 3));
+    wait(|| is_foreign(&three, 4) && is_foreign(&three, 5));
     assert_eq!(five.done(&GET), 7);
     drop((three, four, five));
     let [_one, three] = site.start([1, 3].map(|id| config(id, &[1, 2, 3])), &[]);
@@ -127,13 +134,7 @@ fn a_wrong_address_in_another_cluster_stops_neither() {
     drop(own);
     let own = sites[0].start([1, 2].map(|id| config(id, &[1, 2, 3])), &[]);
     own.iter().for_each(|node| node.runtime.connect(NodeId(3), other[2].runtime.address()));
-    let is_refused = |node: &Node<Greatest>| {
-        let links = node.runtime.status().expect("it runs").links;
-        let down =
-            links.iter().find(|link| link.peer == NodeId(3)).and_then(|link| link.down.clone());
-        down.is_some_and(|reason| reason.contains("another log"))
-    };
-    wait(|| own.iter().all(is_refused));
+    wait(|| own.iter().all(|node| is_foreign(node, 3)));
     own.iter().for_each(|node| assert_eq!(node.done(&GET), 100));
     other.iter().for_each(|node| assert_eq!(node.done(&GET), 0));
 }

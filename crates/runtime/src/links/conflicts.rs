@@ -2,7 +2,8 @@
 //!
 //! Operators edit member lists, restore old data directories, reuse addresses and recover a cluster
 //! twice. So nodes exchange their views of the cluster, and compare them at each handshake and each
-//! second. A node with a quorum does not exit, except in the two rows that say so.
+//! second. A node with a quorum does not exit, except in the two rows that say so. Cluster identities are compared first: what a node
+//! of another cluster knows about a node ID concerns another node.
 //!
 //! | stage of a node | it |
 //! |---|---|
@@ -17,11 +18,12 @@
 //! |---|---|
 //! | new, and a member whose log does not name it | the new one: `Stranger` |
 //! | two new ones with different lists | none, and they do not meet |
-//! | members of two clusters (`cluster_id`) | the one without a majority, after some seconds: `OtherHistory`. If both or neither have one, they reject each other |
+//! | members of two clusters (`cluster_id`) | none: they reject each other. A stale address looks like an old data directory, and only the operator can tell them apart |
+//! | members without a common cluster ID, and one has another data directory than the other one knows | the same: they may be of two new clusters |
 //! | the same, and one is a single-node cluster that was configured with the other, which counts it as a member | the single node, although it is its own quorum: its member list was edited |
 //! | one has another data directory than the other one knows | the one without a majority; one without a log in any case: `OtherFolder` |
 //! | one has lost records that the other one knows | the one without a majority: `PeerRolledBack` or `OldFolder`; if neither has one, the one that lost them |
-//! | a removed node, and a member | the removed one: `Removed`. None if it has a majority and may belong to another cluster |
+//! | a removed node, and a member | the removed one: `Removed`. None if it may belong to another cluster |
 //! | one has given up the other | the one with the lower claim: 0 nothing, 1 rescued, 2 rescued, and clients came since, 3 a majority besides itself. Two of claim 2 both end, although each is its own quorum; of two with claim 1 the one with the greater number: `GivenUp`, `OtherSurvivor` |
 //!
 //! A node that was met in the same term with the same leader works with the same majority: this says nothing for it.
@@ -54,6 +56,9 @@ pub(super) struct Claim {
     /// Whether its configuration lists the peer, which it has never met. Only the node itself knows.
     #[serde(skip)]
     pub(super) lists_unknown_peer: bool,
+    /// Whether it has met the peer's data directory before. Only the node itself knows.
+    #[serde(skip)]
+    pub(super) knows_storage: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
@@ -108,6 +113,7 @@ impl Claim {
             without_peer,
             identity: None,
             lists_unknown_peer: false,
+            knows_storage: false,
         }
     }
 
@@ -142,12 +148,13 @@ impl Claim {
                 && (is_single(self, own, other, theirs) || is_single(other, theirs, self, own))
     }
 
-    /// Whether a member with an unexpected storage ID belongs to another cluster with the same list. A cluster has a random ID only
-    /// after all its members were up, and then none with a lost disk is accepted back. So only one of the two having an ID tells.
-    fn is_other_cluster(&self, other: &Self) -> bool {
-        let has_id = |claim: &Self| claim.identity.map(|it| it.id.random != 0);
-        let are_members = self.stage == Stage::Member && other.stage == Stage::Member;
-        are_members && has_id(self).zip(has_id(other)).is_some_and(|(own, theirs)| own != theirs)
+    /// Whether the two nodes have the same cluster ID. That of the log counts only if neither has a random one: a forked copy keeps it.
+    fn shares_id(&self, other: &Self) -> bool {
+        let random = |claim: &Self| claim.identity.map_or(0, |it| it.id.random);
+        match (random(self), random(other)) {
+            (0, 0) => self.cluster != 0 && self.cluster == other.cluster,
+            (own, theirs) => own == theirs,
+        }
     }
 
     /// Whether the two nodes have a part of their cluster identity in common.
@@ -176,7 +183,14 @@ pub(super) fn compare(
 ) -> Option<Ends> {
     let ends =
         |own: Option<Answer>, peer: Option<Answer>| Some(Ends { own, peer, is_foreign: false });
-    if own.without_peer.is_some() || peer.without_peer.is_some() {
+    let are_members = own.stage == Stage::Member && peer.stage == Stage::Member;
+    let is_unproven = folder == Folder::Other && are_members && !own.shares_id(peer);
+    let is_foreign = own.is_foreign(peer) || is_unproven;
+    // A cluster without an ID gets one after a forced recovery, which its former members do not have.
+    let are_survivors = own.without_peer.is_some() && peer.without_peer.is_some();
+    let were_together = own.knows_storage || are_survivors && folder != Folder::Other;
+    let has_given_up = own.without_peer.is_some() || peer.without_peer.is_some();
+    if has_given_up && (!is_foreign || were_together) {
         let fault = |claim: &Claim| match claim.without_peer {
             Some(_) => Answer::OtherSurvivor,
             None => Answer::GivenUp,
@@ -189,12 +203,10 @@ pub(super) fn compare(
         };
         return ends(own_ends.then(|| fault(own)), peer_ends.then(|| fault(peer)));
     }
-    if own.is_foreign(peer) || folder == Folder::Other && own.is_other_cluster(peer) {
+    if is_foreign {
         let was_edited = own.is_alone && own.lists_unknown_peer && !own.has_peer && peer.has_peer;
-        let own_ends = peer.has_majority() && (!own.has_majority() || was_edited);
-        let peer_ends = own.has_majority() && !peer.has_majority();
-        let [own, peer] = [own_ends, peer_ends].map(|ends| ends.then_some(Answer::OtherHistory));
-        return Some(Ends { own, peer, is_foreign: true });
+        let own = (was_edited && peer.has_majority()).then_some(Answer::OtherHistory);
+        return Some(Ends { own, peer: None, is_foreign: true });
     }
     let is_same_reign = own.has_majority() && own.reign == peer.reign;
     let fault = match folder {
@@ -215,7 +227,9 @@ pub(super) fn compare(
         one.has_majority() && one.commit > 0 && one.commit >= other.commit && !one.has_peer
     };
     let removed = |other: &Claim| {
-        let may_be_foreign = other.has_majority() && !is_same_reign && !own.is_related(peer);
+        let is_stranger = !own.knows_storage && !own.shares_id(peer);
+        let is_rival = other.has_majority() && !is_same_reign && !own.is_related(peer);
+        let may_be_foreign = is_stranger || is_rival;
         (!may_be_foreign).then_some(Answer::Removed)
     };
     match (own.stage, peer.stage) {
@@ -278,8 +292,8 @@ mod tests {
 
     #[test]
     fn no_node_with_a_majority_ends_for_one_without() {
-        let (works, idle) = (working(1), Claim { cluster: 2, ..claim(Stage::Member) });
-        for folder in [Folder::Fits, Folder::Other, Folder::Older] {
+        let (works, idle) = (working(1), Claim { cluster: 1, ..claim(Stage::Member) });
+        for folder in [Folder::Other, Folder::Older] {
             let (own, peer) = ends(&works, &idle, folder).expect("a contradiction");
             assert!(own.is_none() && peer.is_some(), "{folder:?}");
             let history = Some((Some(Answer::OtherHistory), None));
@@ -319,6 +333,45 @@ mod tests {
         assert_eq!(ends(&one, &identified(0, 7, Some(ONE)), Folder::Other), Some((None, None)));
     }
 
+    /// Every combination of quorums, memberships, storage IDs and forced recoveries.
+    #[test]
+    fn a_foreign_node_makes_no_member_exit() {
+        let variants = |random| {
+            (0..24).map(move |it: usize| Claim {
+                has_peer: it & 1 == 0,
+                is_alone: it & 2 == 0,
+                without_peer: [None, Some(false), Some(true)][it / 8],
+                ..identified(random, 7, (it & 4 == 0).then_some(ONE))
+            })
+        };
+        for (one, two) in variants(5).flat_map(|one| variants(6).map(move |two| (one, two))) {
+            assert_eq!(ends(&one, &two, Folder::Other), Some((None, None)), "{one:?} {two:?}");
+            if one.without_peer.is_none() {
+                assert_eq!(ends(&one, &two, Folder::Fits), Some((None, None)), "{one:?} {two:?}");
+            }
+        }
+        // Two clusters of the same list, before they have IDs.
+        for (one, two) in [(None, Some(ONE)), (Some(ONE), None), (Some(ONE), Some(ONE))] {
+            let (one, two) = (identified(0, 7, one), identified(0, 7, two));
+            assert_eq!(ends(&one, &two, Folder::Other), Some((None, None)));
+        }
+    }
+
+    #[test]
+    fn an_id_that_was_drawn_after_a_forced_recovery_hides_no_former_member() {
+        let rescued = |random| Claim {
+            without_peer: Some(true),
+            is_alone: true,
+            has_peer: false,
+            ..identified(random, 7, Some(ONE))
+        };
+        let survivor = || Some(Answer::OtherSurvivor);
+        assert_eq!(ends(&rescued(5), &rescued(6), Folder::Fits), Some((survivor(), survivor())));
+        let [one, others] = [rescued(5), identified(6, 7, Some(TWO))]
+            .map(|claim| Claim { knows_storage: true, ..claim });
+        assert_eq!(ends(&one, &others, Folder::Fits), Some((survivor(), None)));
+    }
+
     #[test]
     fn a_single_node_exits_only_if_its_own_list_was_edited() {
         let others = identified(0, 8, Some(TWO));
@@ -338,6 +391,8 @@ mod tests {
         let present = Claim { has_peer: false, ..identified(5, 0, Some(ONE)) };
         let unknown = identified(0, 8, Some(TWO));
         assert_eq!(ends(&present, &unknown, Folder::Fits), Some((None, None)));
+        let waiting = identified(0, 8, None);
+        assert_eq!(ends(&present, &waiting, Folder::Fits), Some((None, None)));
         let former = identified(5, 8, Some(TWO));
         assert_eq!(ends(&present, &former, Folder::Fits), Some((None, Some(Answer::Removed))));
     }

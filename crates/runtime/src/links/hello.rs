@@ -13,7 +13,7 @@
 //!
 //! A node accepts all versions. One that is rejected for its version dials again with that of its
 //! peer, so a cluster can be upgraded node by node. Version 1 has no check for lost disks, version
-//! 4 compares clusters (`conflicts`), and version 5 adds `epochs` and `cluster_id`.
+//! 4 compares clusters (`conflicts`), and version 5 adds `epochs`, `cluster_id` and `duplicates`.
 //!
 //! # Responses on the same link
 //!
@@ -33,12 +33,14 @@
 //! or, each second, a `Pulse`.
 
 use std::fmt;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use transport::{Bincode, FrameError, Framing, NodeId};
 
 use super::cluster_id::Reported;
 use super::conflicts::Claim;
+use super::duplicates::Run;
 use super::epochs::{Mark, Report};
 use super::{Identity, StorageIds};
 use crate::Error;
@@ -93,6 +95,8 @@ pub(super) struct Lineage {
     pub(super) epochs: Report,
     /// The receiver's token whose epoch the sender wants to know.
     pub(super) asks: u64,
+    /// The random ID of the sender's process.
+    pub(super) run: u64,
 }
 
 /// All that a peer has said about itself in a handshake, as far as its version has it.
@@ -102,6 +106,7 @@ pub(super) struct Seen {
     pub(super) claim: Option<Claim>,
     pub(super) epochs: Option<Report>,
     pub(super) asks: u64,
+    pub(super) run: Run,
 }
 
 impl Seen {
@@ -119,10 +124,11 @@ impl Seen {
         if version < VERSION {
             return Ok((Self { claim: Some(claim), ..seen }, rest));
         }
-        let (Lineage { introduction, cluster, epochs, asks }, rest) = FRAMING.decode_first(rest)?;
+        let (Lineage { introduction, cluster, epochs, asks, run }, rest) =
+            FRAMING.decode_first(rest)?;
         claim.identity = Some(cluster);
         let (introduction, claim, epochs) = (Some(introduction), Some(claim), Some(epochs));
-        Ok((Self { introduction, claim, epochs, asks }, rest))
+        Ok((Self { introduction, claim, epochs, asks, run: Run(Some(Arc::new(run))) }, rest))
     }
 
     /// The mark of a token that the peer reports on this connection.
@@ -206,6 +212,10 @@ pub(super) enum Answer {
     AskEpoch {
         token: u64,
     },
+    /// The two nodes belong to different clusters of the same name. Neither exits.
+    Foreign,
+    /// Another process is linked under the ID of the dialling node, which waits.
+    Duplicate,
 }
 
 impl Hello {
@@ -309,6 +319,8 @@ impl fmt::Display for Answer {
             Self::Removed => f.write_str("this node was removed"),
             Self::OtherSurvivor => f.write_str("both went on without each other"),
             Self::AskEpoch { .. } => f.write_str("it checks an older record of this node first"),
+            Self::Foreign => f.write_str("it belongs to another cluster of the same name"),
+            Self::Duplicate => f.write_str("it is linked to another process with this node's ID"),
         }
     }
 }

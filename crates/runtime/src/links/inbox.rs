@@ -151,9 +151,12 @@ impl Inbox {
         }
     }
 
-    /// Closes connections of peers that do not support the cluster version in force.
+    /// Closes connections of peers that do not support the cluster version in force, and collects the warnings of handshakes.
     pub(crate) fn close_ignorant(&mut self) {
-        let needed = self.identity.lives().rules().begun;
+        let mut lives = self.identity.lives();
+        let needed = lives.rules().begun;
+        self.notices.extend(lives.take_warning().map(Notice::Warning));
+        drop(lives);
         for place in &mut self.connections {
             let peer = place.as_ref().and_then(|connection| connection.peer.as_ref());
             if peer.is_some_and(|peer| peer.known.0 < needed) {
@@ -360,10 +363,14 @@ impl Connection {
                 identity.lives().hears_answers(peer.id, peer.version);
                 Ok(())
             }
-            Some(answer) => Err(match identity.lives().refusal(&answer, peer.id) {
-                Some(refusal) => io::Error::new(ErrorKind::PermissionDenied, refusal),
-                None => ErrorKind::PermissionDenied.into(),
-            }),
+            Some(answer) => {
+                let mut lives = identity.lives();
+                let answer = lives.rejected(answer, peer.id, peer.version);
+                Err(match lives.refusal(&answer, peer.id) {
+                    Some(refusal) => io::Error::new(ErrorKind::PermissionDenied, refusal),
+                    None => ErrorKind::PermissionDenied.into(),
+                })
+            }
         }
     }
 

@@ -206,7 +206,10 @@ impl Link {
                         self.pause = PAUSE_MIN;
                         self.reason.clear();
                     }
-                    Ok((refusal, _)) => return Ok(Some(refusal)),
+                    Ok((refusal, _)) => {
+                        let refusal = identity.lives().rejected(refusal, self.peer, self.version);
+                        return Ok(Some(refusal));
+                    }
                     Err(FrameError::Truncated { .. }) => {
                         received?;
                         self.state = State::Greeting(stream, answer);
@@ -249,10 +252,16 @@ impl Link {
         }
         if reply.is_none_or(|reply| reply.introduction.is_none()) {
             // The peer hears of a conflict when it dials. This node must know now: it may be the one that has to exit.
-            if self.version == VERSION && lives.contradiction(self.peer, &seen, self.mark).is_some()
+            if self.version == VERSION
+                && let Some(answer) = lives.contradiction(self.peer, &seen, self.mark)
             {
+                if answer == Answer::Later {
+                    self.put_off("an earlier process of that node is still linked".into());
+                    return Ok(false);
+                }
                 self.pause = PAUSE_MAX;
-                return Err(io::Error::other(Answer::Apart.to_string()));
+                let reason = if answer == Answer::Foreign { answer } else { Answer::Apart };
+                return Err(io::Error::other(reason.to_string()));
             }
             lives.met(self.peer, seen.claim.as_ref());
             return Ok(true);

@@ -61,6 +61,7 @@ pub(super) fn next<M: DeserializeOwned>(
         };
         let mut lives = identity.lives();
         lives.heard(peer, seen.mark(pulse.newest));
+        lives.hear_run(peer, &seen.run);
         if !lives.hear_pulse(peer, &pulse) {
             let reason = "it has other members or another log than this node";
             return Err(io::Error::new(ErrorKind::PermissionDenied, reason));

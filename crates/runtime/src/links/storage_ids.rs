@@ -13,6 +13,7 @@
 //! | the known ID, and no epoch for the known token | the peer asks for it, and the node dials again |
 //! | another ID | rejected: the data directory was lost or replaced |
 //! | anything, but a forced recovery of this node has excluded it | rejected |
+//! | anything, while another process of that node is linked | it waits: see `duplicates` |
 //! | no introduction (links of version 1) | accepted |
 //!
 //! `conflicts` says which of the two nodes exits then.
@@ -23,30 +24,34 @@
 //! A peer that was dialled introduces itself in its answer. It is compared with the mark that was known when the
 //! greeting left: a later one may have arrived meanwhile, over another connection.
 
+mod deletion;
 mod file;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io::{self, ErrorKind};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::num::NonZeroU64;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use transport::{Founding, NodeId, Rules, Standing, Token};
+use transport::{Founding, NodeId, Rules, Standing, Token, Warning};
 
 use super::clocks::{Clocks, wall_ms};
 use super::cluster_id::{Agreement, ClusterId, Reported};
 use super::conflicts::{Claim, Ends, Folder as Records, Stage, compare};
+use super::duplicates::{Incumbents, Run, Verdict};
 use super::epochs::{Epochs, Mark};
 use super::hello::{Answer, Introduction, Lineage, Pulse, Seen, VERSION};
 use crate::Error;
 use crate::log::Folder;
+use deletion::DeletionCheck;
 use file::{Content, FILE};
 
-/// How long a node must have been without a quorum before it exits because of a node of another cluster. One wrong address must not
-/// stop healthy members that are starting, or electing a leader.
-const FOREIGN_PATIENCE: Duration = Duration::from_secs(4);
+/// Between two warnings about a duplicate node.
+const WARNING_PAUSE: Duration = Duration::from_secs(60);
 /// The token of a peer that was given up: no node has records after it.
 const GIVEN_UP: u64 = u64::MAX;
 /// The life of such a peer, once this node has taken clients without it.
@@ -60,11 +65,13 @@ const PEERS_MAX: usize = 4_096;
 pub(crate) type Refusals = Arc<Mutex<Vec<Error>>>;
 const REFUSALS_MAX: usize = 64;
 
-/// The nodes that a new or forcibly recovered node waits for, before its process starts.
+/// What the handle of a node reads without its loop: whom it waits for before its process starts, and its cluster.
 #[derive(Default)]
 pub(crate) struct Meeting {
     pub(crate) is_over: AtomicBool,
     pub(crate) awaited: Mutex<Vec<NodeId>>,
+    /// The durable random ID of the cluster; 0: none.
+    pub(crate) cluster_id: AtomicU64,
 }
 
 /// The storage IDs of this node and its peers.
@@ -95,8 +102,13 @@ pub(crate) struct StorageIds {
     /// The view of the process, as it was a moment ago.
     standing: Standing,
     founding: Founding,
-    /// When this node last worked with a majority, or started.
-    quorum_at: Instant,
+    /// The random ID of this process.
+    run: u64,
+    incumbents: Incumbents,
+    warning: Option<Warning>,
+    warned: Option<Instant>,
+    /// `None`: no node runs on the data directory.
+    deletion: Option<DeletionCheck>,
     /// The peers that this node has met since its start or before.
     met: BTreeSet<NodeId>,
     meeting: Arc<Meeting>,
@@ -160,7 +172,11 @@ impl StorageIds {
             refusals: Refusals::default(),
             standing: Standing::default(),
             founding: Founding::default(),
-            quorum_at: Instant::now(),
+            run: random(),
+            incumbents: Incumbents::default(),
+            warning: None,
+            warned: None,
+            deletion: None,
             meeting: Arc::default(),
             clocks: Clocks::default(),
             hearing: BTreeMap::new(),
@@ -169,12 +185,35 @@ impl StorageIds {
         if is_new {
             lives.replace()?;
         }
+        lives.publish_cluster_id();
         Ok(lives)
+    }
+
+    /// The random cluster ID in a data directory, which is neither locked nor changed.
+    pub(crate) fn read_cluster_id(folder: &dyn Folder) -> Result<Option<NonZeroU64>, Error> {
+        Ok(file::read(folder)?.and_then(|content| NonZeroU64::new(content.cluster.random)))
+    }
+
+    /// Makes a copied data directory part of another cluster. Its new storage ID makes nodes of earlier releases reject it too.
+    pub(crate) fn fork(&mut self, id: NonZeroU64) -> Result<(), Error> {
+        if self.cluster.id.random == id.get() {
+            return Ok(());
+        }
+        self.cluster.id.random = id.get();
+        self.own.life = random();
+        // A removed node stays removed.
+        self.peers.retain(|&peer, _| peer == self.node);
+        self.replace()
+    }
+
+    fn publish_cluster_id(&self) {
+        self.meeting.cluster_id.store(self.reported().id.random, Ordering::Relaxed);
     }
 
     /// The node starts with the records up to `newest`. On a full disk the last epoch continues: the node can still serve reads.
     pub(crate) fn begin_epoch(&mut self, newest: Token) -> Result<(), Error> {
         self.durable(newest);
+        self.deletion = Some(DeletionCheck::new(Instant::now()));
         let before = self.epochs.clone();
         self.epochs.begin(random(), newest.0);
         match file::replace(&*self.folder, self.content()) {
@@ -195,7 +234,9 @@ impl StorageIds {
         let met: Vec<NodeId> = self.peers.keys().copied().collect();
         for &id in met.iter().chain(others) {
             if !self.is_given_up(id) {
-                self.peers.insert(id, Peer::given_up(0));
+                let mut peer = Peer::given_up(0);
+                peer.mark.epoch = self.storage_id(id).unwrap_or(0);
+                self.peers.insert(id, peer);
             }
         }
         self.replace()
@@ -240,9 +281,6 @@ impl StorageIds {
 
     /// Renews the view of the process.
     pub(crate) fn stand(&mut self, standing: Standing, founding: Founding) {
-        if standing.reign.is_some() {
-            self.quorum_at = Instant::now();
-        }
         let before = self.cluster.id;
         self.cluster.update(self.node, &standing, &founding.initial_members, random);
         (self.standing, self.founding) = (standing, founding);
@@ -260,14 +298,41 @@ impl StorageIds {
         }
     }
 
-    /// Why this node must exit, if a peer's answer says so.
-    pub(super) fn refusal(&self, answer: &Answer, peer: NodeId) -> Option<Error> {
-        let is_early = *answer == Answer::OtherHistory && !self.is_long_without_quorum();
-        answer.refusal(self.node, peer).filter(|_| !is_early)
+    /// Takes note of a peer's rejection, and returns what it means for this node.
+    pub(super) fn rejected(&mut self, answer: Answer, peer: NodeId, version: u32) -> Answer {
+        if answer == Answer::Duplicate {
+            let (node, peer) = (self.node.0, peer.0);
+            self.warn(format_args!(
+                "another process runs as node {node} and is linked to node {peer}: this one waits"
+            ));
+        }
+        // A cluster has an ID only after all its members were upgraded, so a peer of an earlier release is none of them.
+        let is_foreign = version < VERSION && self.cluster.id.random != 0;
+        // An earlier release says `OtherHistory` to a node of another cluster.
+        let is_void =
+            answer == Answer::OtherHistory || is_foreign && self.refusal(&answer, peer).is_some();
+        if is_void { Answer::Foreign } else { answer }
     }
 
-    fn is_long_without_quorum(&self) -> bool {
-        !self.has_majority() && self.quorum_at.elapsed() >= FOREIGN_PATIENCE
+    /// Why this node must exit, if a peer's answer says so.
+    pub(super) const fn refusal(&self, answer: &Answer, peer: NodeId) -> Option<Error> {
+        answer.refusal(self.node, peer)
+    }
+
+    fn warn(&mut self, text: fmt::Arguments<'_>) {
+        if self.warned.is_none_or(|warned| warned.elapsed() >= WARNING_PAUSE) {
+            self.warned = Some(Instant::now());
+            self.warning = Some(Warning::new("duplicate-node", text));
+        }
+    }
+
+    pub(super) const fn take_warning(&mut self) -> Option<Warning> {
+        self.warning.take()
+    }
+
+    /// A pulse of this process of a peer has arrived.
+    pub(super) fn hear_run(&mut self, peer: NodeId, run: &Run) {
+        self.incumbents.hear(peer, run, Instant::now());
     }
 
     /// Whether this node works with a majority, as far as its process says.
@@ -314,6 +379,7 @@ impl StorageIds {
             cluster: self.reported(),
             epochs: self.epochs.report(self.asked.get(&peer).copied().unwrap_or(0)),
             asks: self.mark(peer).token,
+            run: self.run,
         }
     }
 
@@ -383,8 +449,11 @@ impl StorageIds {
         self.clocks.ahead_ms(peer)
     }
 
-    /// Writes new tokens down, if it is time.
+    /// Writes new tokens down and looks for the log, if it is time.
     pub(crate) fn tick(&mut self, now: Instant) {
+        if self.deletion.as_mut().is_some_and(|check| check.poll(&self.folder, now)) {
+            self.ending.get_or_insert(Error::Deleted);
+        }
         if now >= self.keep_at {
             self.keep_at = now + KEEP_PAUSE;
             self.keep();
@@ -439,6 +508,16 @@ impl StorageIds {
         self.known(peer).map_or(Mark::default(), |known| known.mark)
     }
 
+    /// The storage ID with which this node has met a peer, also one that it has given up since.
+    fn storage_id(&self, peer: NodeId) -> Option<u64> {
+        let known = self.peers.get(&peer)?;
+        if known.is_given_up() {
+            Some(known.mark.epoch).filter(|&id| id != 0)
+        } else {
+            Some(known.life)
+        }
+    }
+
     fn known(&self, peer: NodeId) -> Option<&Peer> {
         self.peers.get(&peer).filter(|known| !known.is_given_up())
     }
@@ -486,32 +565,48 @@ impl StorageIds {
         let Some(records) = records else {
             return Some(Answer::AskEpoch { token: mark.token });
         };
-        let own = self.claim(peer);
+        let life = seen.introduction.map(|introduction| introduction.life);
+        let knows_storage = life.is_some() && life == self.storage_id(peer);
+        let mut own = self.claim(peer);
+        own.knows_storage = knows_storage;
         let theirs = seen.claim.unwrap_or_default();
-        let Ends { own: ending, peer: answer, is_foreign } =
-            compare((self.node, &own), (peer, &theirs), records)?;
+        let ends = compare((self.node, &own), (peer, &theirs), records);
+        if !ends.as_ref().is_some_and(|ends| ends.is_foreign) {
+            match self.incumbents.check(peer, &seen.run, Instant::now()) {
+                Verdict::Sole => {}
+                Verdict::Undecided => return Some(Answer::Later),
+                Verdict::Duplicate => {
+                    self.warn(format_args!(
+                        "two processes run as node {}: the later one is rejected",
+                        peer.0
+                    ));
+                    return Some(Answer::Duplicate);
+                }
+            }
+        }
+        let Ends { own: ending, peer: answer, is_foreign } = ends?;
         // A node of an earlier build does not say whether it works with a majority.
         let may_work = seen.claim.is_none() && own.stage == Stage::Member && !own.has_majority();
         if may_work && records == Records::Other {
             return Some(Answer::Later);
         }
         let ending = match ending {
-            Some(_) if is_foreign && !own.has_majority() && !self.is_long_without_quorum() => None,
             Some(Answer::OtherHistory) if records == Records::Older && !is_foreign => {
                 Some(Error::PeerRolledBack { node: self.node, peer, lost: Token(mark.token) })
             }
             ending => ending.and_then(|answer| answer.refusal(self.node, peer)),
         };
         self.ending = self.ending.take().or(ending);
-        Some(answer.unwrap_or(Answer::Apart))
+        let knows_foreign = is_foreign && theirs.identity.is_some();
+        Some(answer.unwrap_or(if knows_foreign { Answer::Foreign } else { Answer::Apart }))
     }
 
     /// Whether a peer still has the record of `mark`. `None`: it has not reported the epoch of that record.
     fn records(&self, peer: NodeId, seen: &Seen, mark: Mark) -> Option<Records> {
-        let Some((known, introduction)) = self.known(peer).zip(seen.introduction) else {
+        let Some((life, introduction)) = self.storage_id(peer).zip(seen.introduction) else {
             return Some(Records::Fits);
         };
-        if known.life != introduction.life {
+        if life != introduction.life {
             return Some(Records::Other);
         }
         let is_older = mark.token > introduction.newest
@@ -576,6 +671,7 @@ impl StorageIds {
     fn settle(&mut self) {
         if let Some(Ok(Ok((version, took)))) = self.writing.take().map(JoinHandle::join) {
             self.kept = version;
+            self.publish_cluster_id();
             self.keep_at = self.keep_at.max(Instant::now() + 20 * took);
         }
     }
@@ -583,6 +679,7 @@ impl StorageIds {
     fn replace(&mut self) -> Result<(), Error> {
         file::replace(&*self.folder, self.content()).map_err(Error::io(format!("write {FILE}")))?;
         self.kept = self.version;
+        self.publish_cluster_id();
         Ok(())
     }
 }

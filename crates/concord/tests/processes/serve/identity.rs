@@ -150,7 +150,7 @@ fn a_machine_that_was_rolled_back_is_refused_and_nothing_is_lost() {
 }
 
 #[test]
-fn an_old_member_that_is_switched_on_ends_and_nobody_else() {
+fn an_old_member_that_is_switched_on_is_rejected_and_nobody_exits() {
     let here = folder("serve-old-member");
     let port = free_ports();
     let first_try: Vec<Served> = (1..=3).map(|node| start(&here, port, node)).collect();
@@ -166,9 +166,10 @@ fn an_old_member_that_is_switched_on_ends_and_nobody_else() {
     drop(nodes.pop());
     fs::remove_dir_all(here.join("3")).expect("a folder");
     fs::rename(here.join("old"), here.join("3")).expect("a folder");
-    assert_ended(expected_to_end(&here, port, 3, &[1, 2, 3]), &["node 3 ", "--join"]);
+    nodes.push(start(&here, port, 3));
+    hear(port + 2, "-CLUSTERDOWN");
     for node in &mut nodes {
-        assert!(node.process.try_wait().expect("a state").is_none(), "a healthy node has ended");
+        assert!(node.process.try_wait().expect("a state").is_none(), "a node has exited");
     }
     assert_eq!(ask(port + 1, &["GET", "paid"]), ["$3", "yes"]);
 }

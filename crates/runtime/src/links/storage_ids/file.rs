@@ -7,7 +7,7 @@
 //! | 2 | as 1, with the epoch after each peer's token; then the random cluster ID and the checksum of the initial members; then the ID and the starting token of each own epoch |
 //!
 //! The newest token of a peer that was given up is the greatest number. Its storage ID is then 0, and 1 as soon as this node has taken
-//! clients without it. A node that was removed has such an entry for itself, with the number of the member that said so as
+//! clients without it; in format 2, its former storage ID takes the place of the epoch. A node that was removed has such an entry for itself, with the number of the member that said so as
 //! its storage ID.
 //!
 //! All formats are read, and format 2 is written. An earlier release cannot open it: it would write records without an epoch.

@@ -90,3 +90,22 @@ fn identities_that_say_more_than_lives_open_for_ever() {
     assert_eq!(removed.check_removed(), Err(by));
     assert!(!removed.is_given_up(NodeId(1)));
 }
+
+#[test]
+fn a_fork_is_not_stopped_by_the_original() {
+    let directory = tempfile::tempdir().unwrap();
+    let folder = Arc::new(OsFolder::new(directory.path()));
+    let mut lives = StorageIds::open(folder.clone(), NodeId(1), false, 0).unwrap();
+    while lives.meet(NodeId(2), &seen(7, 5)) == Answer::Later {
+        thread::yield_now();
+    }
+    assert_eq!(lives.rejected(Answer::OtherFolder, NodeId(2), 4), Answer::OtherFolder);
+    let (original, id) = (lives.own().life, NonZeroU64::MAX);
+    lives.fork(id).unwrap();
+    assert_eq!(StorageIds::read_cluster_id(&*folder), Ok(Some(id)));
+    let forked = lives.own().life;
+    lives.fork(id).unwrap();
+    assert!(forked != original && lives.own().life == forked);
+    assert_eq!(lives.meet(NodeId(2), &seen(8, 0)), Answer::Later, "the copy of that peer is new");
+    assert_eq!(lives.rejected(Answer::OtherFolder, NodeId(2), 4), Answer::Foreign);
+}
