@@ -9,6 +9,7 @@ mod config;
 mod display;
 mod eviction;
 mod long_replies;
+pub(crate) mod relay;
 mod service;
 mod statistics;
 mod subscribers;
@@ -122,6 +123,13 @@ pub enum Event {
     Address(Member),
     /// Commands that scripts have called, while a client of this node runs `MONITOR`. Long arguments are truncated.
     ScriptCalls(Calls),
+    /// Another server has sent a command for this one, or the reply to such a command (`CLUSTER RELAY`).
+    Relayed {
+        /// The other node.
+        node: NodeId,
+        /// The content, which only the server interprets.
+        calls: Calls,
+    },
     /// The subscriber counts of another node have changed: see [`Request::subscribers`].
     Subscribers {
         /// The other node.
@@ -381,6 +389,9 @@ impl Process for Node {
     const RULES: u32 = Routed::<Service>::RULES;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
+        if Self::relays(&input, cx) {
+            return;
+        }
         if self.counts_subscribers(&input, cx) || self.announces(&input, cx) {
             return;
         }

@@ -12,6 +12,7 @@ mod handshake;
 mod info;
 mod introspection;
 mod memory;
+pub(super) mod operator;
 pub(super) mod sentinel;
 mod transaction;
 
@@ -40,6 +41,9 @@ impl Shared {
         if matches!(&name[..], b"POST" | b"HOST:") {
             self.warn_of_http(connection);
             return Some(Next::Close);
+        }
+        if connection.is_on_probation && !self.passes_probation(call, connection) {
+            return None;
         }
         if !connection.is_authenticated
             && !matches!(&name[..], b"AUTH" | b"HELLO" | b"QUIT" | b"RESET")
@@ -75,6 +79,9 @@ impl Shared {
         if let Some(calls) = cluster::order(call) {
             connection.stage = Stage::Waiting(Pending::Calls(1, Vec::new()));
             return Some(Next::Ask { calls, is_read: false });
+        }
+        if operator::is_for_connection(call) {
+            return self.operate(call, connection);
         }
         if let Some((kind, begins)) = Kind::of(&name) {
             return self.listen(kind, begins, call, connection);
@@ -163,6 +170,9 @@ impl Shared {
             b"OBJECT" => subcommands::help("OBJECT", replies),
             b"SCRIPT" => subcommands::help("SCRIPT", replies),
             b"COMMAND" => introspection::command(call, replies),
+            b"CLUSTER" if call.len() == 2 && operator::is(call, "CLUSTER", "ID") => {
+                self.cluster_id(replies)
+            }
             b"CLUSTER" => cluster::cluster(self, call, replies),
             b"SENTINEL" => sentinel::sentinel(self, call, replies),
             b"PUBSUB" => channels::pubsub(call, &self.channels, replies),

@@ -16,6 +16,7 @@ use std::net::Shutdown;
 use std::time::Instant;
 
 use runtime::Stream;
+use transport::NodeId;
 
 use super::parser::Parser;
 use super::subscriptions::{Kind, Subscriptions};
@@ -44,6 +45,8 @@ pub(super) struct Connection {
     pub(super) stage: Stage,
     pub(super) protocol: u8,
     pub(super) is_authenticated: bool,
+    /// It is beyond the client limit, and has not named itself as an operator yet.
+    pub(super) is_on_probation: bool,
     /// Its client has asked for a database that does not exist. No command reaches the keys until it asks for database 0.
     pub(super) has_wrong_database: bool,
     /// Its next command is held: see `pause`.
@@ -143,7 +146,7 @@ pub(super) enum Pop {
     Waiting,
     /// `CLIENT UNBLOCK`, with the error that stands for nil.
     Unblocked(Option<&'static str>),
-    /// The server stops. Without an element the connection closes without a reply, so that its client repeats the command elsewhere.
+    /// The server stops, or is cut off. Without an element the connection closes without a reply, so that its client repeats the command elsewhere.
     Stopping,
 }
 
@@ -192,6 +195,8 @@ pub(super) enum Next {
     Survey(Call),
     /// Try a command that waits for an element.
     Wait(Call),
+    /// Execute a command at this member.
+    Relay(NodeId, Call),
     /// Forget the connection.
     Close,
 }
@@ -209,6 +214,7 @@ impl Connection {
             stage: Stage::Ready,
             protocol: 2,
             is_authenticated,
+            is_on_probation: false,
             has_wrong_database: false,
             is_held: false,
             awaits_report: false,

@@ -2,7 +2,9 @@
 
 mod blocked;
 mod long_replies;
+mod relay;
 mod reports;
+mod reserve;
 mod responses;
 mod startup;
 
@@ -19,12 +21,15 @@ use transport::RequestId;
 
 use super::commands::client::Clients;
 use super::commands::cluster;
+use super::commands::operator::TOO_MANY_CLIENTS;
 use super::connection::{CLIENTS_MAX, Connection, Next, PLACE_BITS, Pop, Stage};
 use super::counters::Failure;
 use super::mailbox::Mailbox;
 use super::shared::{Settings, Shared};
 use crate::{Calls, Event, Node, Request};
 use long_replies::PartialReplies;
+use relay::Relays;
+use reserve::Reserve;
 use startup::StartupQueue;
 
 pub(super) const WAKER: Token = Token(0);
@@ -35,6 +40,8 @@ const FIRST: usize = 2;
 const LEAVE_MAX: Duration = Duration::from_secs(2);
 /// How long a silent network, or a client that has vanished, may keep a connection.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
+/// How long subscribers and blocked clients stay at a node that has lost its leader. Some elections take less.
+const LEADERLESS_MAX: Duration = Duration::from_secs(10);
 /// How often to retry what the node could not take yet.
 const EARLY_PAUSE: Duration = Duration::from_millis(10);
 
@@ -51,6 +58,10 @@ pub(super) struct EventLoop {
     scratch: Vec<u8>,
     early: StartupQueue,
     parts: PartialReplies,
+    relays: Relays,
+    reserve: Reserve,
+    /// When to close the connections that wait for the cluster, unless a leader is known by then.
+    cut_off_at: Option<Instant>,
     /// Connections that another one has changed.
     woken: Vec<usize>,
     /// Requests that end waits, while the node is too busy to take them. One for each connection, and one for its end.
@@ -82,6 +93,9 @@ impl EventLoop {
             scratch: vec![0; 1 << 16],
             early: StartupQueue::new(),
             parts: PartialReplies::default(),
+            relays: Relays::default(),
+            reserve: Reserve::default(),
+            cut_off_at: None,
             woken: Vec::new(),
             unsent: VecDeque::new(),
             shared: Shared::new(mailbox, runtime, settings, address),
@@ -143,6 +157,7 @@ impl EventLoop {
         let due = due
             .chain(self.shared.addresses.next_announcement(&self.shared.settings.members))
             .chain(self.shared.busy_until.get());
+        let due = due.chain(self.relays.due()).chain(self.reserve.due()).chain(self.cut_off_at);
         let due = due.min().map(|due| due.saturating_duration_since(Instant::now()));
         early.into_iter().chain(due).min()
     }
@@ -157,6 +172,15 @@ impl EventLoop {
         }
         if self.shared.busy_until.get_mut().take_if(|until| *until <= now).is_some() {
             self.clients().retry_held();
+        }
+        self.expire_relays(now);
+        self.end_probations(now);
+        if self.cut_off_at.take_if(|at| *at <= now).is_some() {
+            // These clients send nothing, so no error would tell them to try another node.
+            self.close_subscribers();
+            for at in 0..self.connections.len() {
+                self.end_wait(at, Pop::Stopping);
+            }
         }
         self.send_unsent();
     }
@@ -220,12 +244,14 @@ impl EventLoop {
                     return;
                 }
             };
-            if self.shared.clients() >= self.shared.settings.clients_max {
+            let clients = self.shared.clients();
+            let is_beyond_limit = clients - self.reserve.len() >= self.shared.settings.clients_max;
+            if is_beyond_limit && self.reserve.is_full() || clients == CLIENTS_MAX {
                 self.shared.warn_of_clients();
                 // Before the handshake of TLS there is no way to say so.
                 if self.shared.settings.tls.is_none() {
-                    let text = b"-ERR max number of clients reached\r\n";
-                    let _ = io::Write::write(&mut stream, text);
+                    let text = format!("-{TOO_MANY_CLIENTS}\r\n");
+                    let _ = io::Write::write(&mut stream, text.as_bytes());
                 }
                 continue;
             }
@@ -253,7 +279,12 @@ impl EventLoop {
             self.shared.mailbox.counts.clients.fetch_add(1, Ordering::Relaxed);
             let id = self.accepted << PLACE_BITS | at as u64;
             let is_authenticated = self.shared.settings.password.is_none();
-            self.connections[at] = Some(Connection::new(stream, id, is_authenticated));
+            let mut connection = Connection::new(stream, id, is_authenticated);
+            if is_beyond_limit {
+                connection.is_on_probation = true;
+                self.reserve.add(id);
+            }
+            self.connections[at] = Some(connection);
         }
     }
 
@@ -306,6 +337,7 @@ impl EventLoop {
                 }
                 Next::Ask { calls, is_read } => self.ask(at, calls, is_read),
                 Next::Wait(call) => self.wait(at, &call),
+                Next::Relay(node, call) => self.relay(at, node, &call),
             }
         }
     }
@@ -334,6 +366,7 @@ impl EventLoop {
 
     fn close(&mut self, at: usize) {
         if let Some(mut connection) = self.connections[at].take() {
+            self.reserve.remove(connection.id);
             self.abandon_wait(&connection);
             self.shared.monitor.forget(&connection);
             if !connection.subscriptions.is_empty() {

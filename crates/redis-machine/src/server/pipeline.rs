@@ -169,6 +169,7 @@ fn access(call: &[&[u8]], connection: &Connection) -> Option<(&'static str, Acce
     let name = call.first()?;
     if connection.transaction.is_some()
         || !connection.is_authenticated
+        || connection.is_on_probation
         || connection.has_wrong_database
         || connection.only_listens()
     {

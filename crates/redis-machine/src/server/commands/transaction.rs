@@ -3,7 +3,7 @@
 //! The keyspace commands form one log entry. Connection commands are executed locally once that
 //! entry is applied, and their replies are merged in at their positions.
 
-use super::cluster;
+use super::{cluster, operator};
 use crate::server::channels::Channels;
 use crate::server::connection::{Addition, Connection, Next, Part, Pending, Stage, Transaction};
 use crate::server::shared::Shared;
@@ -27,8 +27,8 @@ impl Shared {
         }
         let is_local =
             spec.access() == Access::Connection || subcommands::is_answered_here(spec.name, call);
-        if is_local && (cluster::order(call).is_some() || matches!(spec.name, "BACKUP" | "MONITOR"))
-        {
+        let is_administrative = cluster::order(call).is_some() || operator::is_for_connection(call);
+        if is_local && (is_administrative || matches!(spec.name, "BACKUP" | "MONITOR")) {
             return connection.fail("ERR Command not allowed inside a transaction");
         }
         // The commands after it would work on the one database that there is.

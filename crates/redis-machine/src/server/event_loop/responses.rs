@@ -5,9 +5,10 @@ use std::time::Instant;
 use redis_commands::internal::{NOT_BEGUN, first_len};
 use transport::{Ends, NodeId};
 
-use super::EventLoop;
 use super::long_replies::Answer;
+use super::{EventLoop, LEADERLESS_MAX};
 use crate::node::ANNOUNCEMENT;
+use crate::node::relay::RELAY;
 use crate::server::channels;
 use crate::server::commands::sentinel;
 use crate::server::connection::{Activity, Addition, Next, Part, Pending, Stage};
@@ -37,6 +38,8 @@ impl EventLoop {
                 self.shared.liveness.count_round(Instant::now());
                 return None;
             }
+            Event::Done { id: RELAY, .. } => return None,
+            Event::Relayed { node, calls } => return self.hear_relayed(node, &calls),
             Event::Done { id, replies } => (id, Ok(replies)),
             Event::Refused { id, refusal: Refusal::NoLeader } => (id, Err(Failure::NoLeader)),
             Event::Refused { id, refusal: Refusal::Overloaded } => (id, Err(Failure::Overloaded)),
@@ -226,6 +229,8 @@ impl EventLoop {
     /// Another node leads, or none.
     fn follow(&mut self, leader: Option<NodeId>) {
         self.shared.leader = leader;
+        let cut_off_at = self.cut_off_at.unwrap_or_else(|| Instant::now() + LEADERLESS_MAX);
+        self.cut_off_at = leader.is_none().then_some(cut_off_at);
         // A moment without any is no news for clients that wait for another master.
         let Some(new) = self.shared.leader_member() else { return };
         let old = self.shared.last_leader.replace(new);
@@ -254,8 +259,8 @@ impl EventLoop {
         }
     }
 
-    /// This node has loaded a snapshot in place of entries, and does not know their messages.
-    fn close_subscribers(&mut self) {
+    /// This node misses messages: it has loaded a snapshot in place of entries, or is cut off.
+    pub(super) fn close_subscribers(&mut self) {
         for (at, connection) in self.connections.iter_mut().enumerate() {
             if let Some(connection) = connection
                 && !connection.subscriptions.is_empty()

@@ -1,0 +1,114 @@
+//! The commands with which `ctl` administers a cluster through one node.
+//!
+//! | call | reply |
+//! |---|---|
+//! | `CLUSTER ID` | the cluster ID as 16 hexadecimal digits; nil until the cluster has one |
+//! | `CLUSTER RELAY node command...` | that member's reply, in RESP2 |
+//! | `CLUSTER POSITION` | the index of a log entry at or after every acknowledged write; a linearizable read |
+//! | `CLUSTER SNAPSHOT index` | the last entry that this node has applied. If that is `index` or later, also as `BACKUP BEGIN` |
+
+use transport::NodeId;
+
+use super::info;
+use crate::server::arguments::parse;
+use crate::server::connection::{Connection, Next, Pending, Stage};
+use crate::server::mailbox::INSPECTION_MAX;
+use crate::server::shared::Shared;
+use crate::server::subcommands;
+use crate::{Access, Calls, Replies, find_command};
+
+pub(in crate::server) const TOO_MANY_CLIENTS: &str = "ERR max number of clients reached";
+/// The name with which a connection keeps a reserved place.
+const OPERATOR: &[u8] = b"concord-ctl";
+const BUSY: &str = "TRYAGAIN the node is busy";
+
+/// Whether a call is one of those that need a connection of their own.
+pub(super) fn is_for_connection(call: &[&[u8]]) -> bool {
+    ["RELAY", "POSITION", "SNAPSHOT"].iter().any(|word| is(call, "CLUSTER", word))
+}
+
+pub(super) fn is(call: &[&[u8]], name: &str, subcommand: &str) -> bool {
+    matches!(call, [first, second, ..]
+        if first.eq_ignore_ascii_case(name.as_bytes()) && second.eq_ignore_ascii_case(subcommand.as_bytes()))
+}
+
+impl Shared {
+    /// Answers a call for which [`is_for_connection`] holds.
+    pub(super) fn operate(&self, call: &[&[u8]], connection: &mut Connection) -> Option<Next> {
+        let number = call.get(2).and_then(|word| parse::<u64>(word));
+        let node = number.and_then(|number| number.try_into().ok()).map(NodeId);
+        let next = match (&call[1].to_ascii_uppercase()[..], call.len(), number, node) {
+            (b"RELAY", 4.., _, Some(node)) => {
+                Next::Relay(node, call[3..].iter().map(|word| word.to_vec()).collect())
+            }
+            (b"POSITION", 2, ..) => {
+                Next::Ask { calls: Calls::new([&["POSITION"][..]]), is_read: true }
+            }
+            (b"SNAPSHOT", 3, Some(index), _) => {
+                self.snapshot_from(index, connection);
+                return None;
+            }
+            _ => return connection.fail("ERR syntax error"),
+        };
+        connection.stage = Stage::Waiting(Pending::Calls(1, Vec::new()));
+        Some(next)
+    }
+
+    /// The index and the state come from one inspection: between two, a follower may begin to load a snapshot.
+    fn snapshot_from(&self, index: u64, connection: &mut Connection) {
+        let look = move |node: &crate::Node| {
+            let applied = node.machine().applied().0;
+            (applied, (applied >= index.max(1)).then(|| Box::new(node.machine().snapshot())))
+        };
+        let Some((applied, snapshot)) =
+            self.is_idle().then(|| self.runtime.inspect(look)).flatten()
+        else {
+            return connection.replies().error(BUSY);
+        };
+        connection.backup = snapshot;
+        connection.replies().integer(applied as i64);
+    }
+
+    pub(super) fn cluster_id(&self, replies: &mut Replies<'_>) {
+        let id = self.runtime.cluster_id().map(|id| format!("{id:016x}"));
+        replies.optional(id.as_ref().map(String::as_bytes));
+    }
+
+    /// The reply to a relayed command. `blocked` is the number of blocked clients.
+    pub(in crate::server) fn answer_relayed(&self, call: &[&[u8]], blocked: usize) -> Vec<u8> {
+        let mut reply = Vec::new();
+        let mut replies = Replies::new(&mut reply, 2);
+        let spec = call.first().and_then(|name| find_command(name)).filter(|spec| {
+            spec.access() == Access::Connection
+                && spec.takes(call.len())
+                && subcommands::fault(spec.name, call).is_none()
+        });
+        match spec {
+            None => replies.error("ERR this command cannot be relayed"),
+            Some(_) if !self.is_idle() => replies.error(BUSY),
+            Some(spec) if spec.name == "INFO" => {
+                replies.bulk(info::text(self, blocked, &call[1..]).as_bytes());
+            }
+            Some(spec) => self.report(spec.name.as_bytes(), call, &mut replies),
+        }
+        reply
+    }
+
+    /// Whether the node can be inspected without blocking all connections.
+    fn is_idle(&self) -> bool {
+        self.runtime.inspect_within(INSPECTION_MAX, |_| ()).is_ok()
+    }
+
+    /// Whether a connection on probation may execute this call. If not, it is closed.
+    pub(super) fn passes_probation(&mut self, call: &[&[u8]], connection: &mut Connection) -> bool {
+        if is(call, "CLIENT", "SETNAME") && call[2..] == [OPERATOR] {
+            connection.is_on_probation = !connection.is_authenticated;
+        } else if !call[0].eq_ignore_ascii_case(b"AUTH") {
+            self.warn_of_clients();
+            connection.replies().error(TOO_MANY_CLIENTS);
+            (connection.stage, connection.is_on_probation) = (Stage::Closing, false);
+            return false;
+        }
+        true
+    }
+}
