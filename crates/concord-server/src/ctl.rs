@@ -3,15 +3,19 @@
 mod backup;
 pub(crate) mod client;
 mod compact;
+pub(crate) mod identity;
 mod import;
 pub(crate) mod members;
+mod reach;
 mod rescue;
 mod restore;
 pub(crate) mod retry;
 mod status;
 mod stopped;
+pub(crate) mod volume;
 
 use std::io;
+use std::num::NonZeroU64;
 use std::path::PathBuf;
 
 use raft_core::Index;
@@ -19,11 +23,12 @@ use raft_core::Index;
 use crate::exit::{BadInput, Ending};
 use crate::program;
 use crate::say::say;
-use client::Access;
+use client::{Access, Client};
+use reach::Reach;
 
 /// Inspects and administers a cluster.
 ///
-/// Connect to any node: it forwards requests to the leader.
+/// Connect to any node, also through a forwarded port: it passes requests on to the others.
 #[derive(clap::Args, Debug)]
 #[command(after_help = program::fill("\
 Examples:
@@ -34,6 +39,7 @@ Examples:
   {program} ctl restore monday.resp
   {program} ctl import redis://10.0.0.9:6379
   {program} ctl rescue /var/lib/shop   forced recovery after quorum loss
+  {program} ctl fork copy1 copy2       copies become a cluster of their own
 
 To add a node, start it with: {program} serve --join HOST:PORT
 
@@ -48,6 +54,9 @@ pub struct Ctl {
     /// Connect with TLS, and trust this CA certificate.
     #[arg(long, global = true, value_name = "FILE")]
     tls_ca: Option<PathBuf>,
+    /// Do nothing unless the node belongs to the cluster with this ID.
+    #[arg(long, global = true, value_name = "ID", value_parser = identity::parse)]
+    cluster_id: Option<NonZeroU64>,
     #[command(subcommand)]
     work: Work,
 }
@@ -99,7 +108,7 @@ enum Work {
     /// Forces recovery after quorum loss: a stopped node becomes the only member.
     ///
     /// Without --accept-loss, it only reports what may be lost. It keeps a copy of the data
-    /// directory next to the original.
+    /// directory next to the original, or inside it if that is a volume.
     Rescue {
         /// Data directory of the node.
         data: PathBuf,
@@ -114,11 +123,26 @@ enum Work {
         #[arg(long)]
         accept_loss: bool,
     },
+    /// Gives copied data directories a new cluster ID, so that they cannot join the original.
+    ///
+    /// Run it before their first start. The original cluster rejects them from then on.
+    Fork {
+        /// Copies of the data directories of one cluster.
+        #[arg(required = true, value_name = "DIR")]
+        data: Vec<PathBuf>,
+        /// The new ID, for copies on several machines. [default: a random one]
+        #[arg(long, value_name = "ID", value_parser = identity::parse)]
+        new_id: Option<NonZeroU64>,
+    },
 }
 
 impl Ctl {
     /// Runs the subcommand.
     pub fn run(&self) -> Result<Ending, BadInput> {
+        self.check_directories()?;
+        if let Work::Fork { data, new_id } = &self.work {
+            return identity::fork(data, *new_id);
+        }
         if let Work::Rescue { data, lost, before, accept_loss } = &self.work {
             return rescue::run(data, lost, before.map(Index), *accept_loss);
         }
@@ -133,18 +157,16 @@ impl Ctl {
         }
         let access = Access::read(self.password_file.as_deref(), self.tls_ca.as_deref())?;
         let here = |error: io::Error| BadInput::at(&self.server, error);
-        let mut client = access.connect(&self.server).map_err(|error| match error.kind() {
-            io::ErrorKind::ConnectionRefused => {
-                BadInput::at(&self.server, "no node listens here; --server names another one")
-            }
-            _ => here(error),
-        })?;
+        let mut client = self.connect(&access)?;
+        let reach = |client: &mut Client| Reach::new(&access, &self.server, client).map_err(here);
         match &self.work {
             Work::Status { json } => {
-                return status::run(&mut client, &access, *json).map_err(here);
+                let reach = reach(&mut client)?;
+                return status::run(&mut client, &reach, *json).map_err(here);
             }
             Work::Remove { node } => {
-                let removed = members::remove(&mut client, &access, *node);
+                let reach = reach(&mut client)?;
+                let removed = members::remove(&mut client, &reach, *node);
                 removed.map_err(|error| BadInput::at("remove", error))?;
                 say!(
                     "node {node} was removed, and exits if it is running: delete its data directory"
@@ -154,17 +176,47 @@ impl Ctl {
                 let leader = members::transfer(&mut client, *node).map_err(here)?;
                 say!("node {leader} leads");
             }
-            Work::Compact => compact::run(&mut client, &access)?,
+            Work::Compact => {
+                let reach = reach(&mut client)?;
+                compact::run(&mut client, &reach)?;
+            }
             Work::Backup { file, .. } => {
-                let mut leader = backup::begin(&mut client, &access).map_err(here)?;
-                let len = backup::write(&mut leader, file);
+                let reach = reach(&mut client)?;
+                let mut source = backup::begin(client, &reach).map_err(here)?;
+                let len = backup::write(&mut source, file);
                 let len = len.map_err(|error| BadInput::at(file.display(), error))?;
                 say!("{}: {len} bytes", file.display());
             }
             Work::Restore { file } => restore::run(&mut client, file)?,
             Work::Import(import) => return import.run(client),
-            Work::Verify { .. } | Work::Rescue { .. } => {}
+            Work::Verify { .. } | Work::Rescue { .. } | Work::Fork { .. } => {}
         }
         Ok(Ending::Holds)
+    }
+
+    /// Connects to `--server`, and checks `--cluster-id`.
+    fn connect(&self, access: &Access) -> Result<Client, BadInput> {
+        let here = |error: io::Error| BadInput::at(&self.server, error);
+        let mut client =
+            reach::connect(access, &self.server).map_err(|error| match error.kind() {
+                io::ErrorKind::ConnectionRefused => {
+                    BadInput::at(&self.server, "no node listens here; --server names another one")
+                }
+                _ => here(error),
+            })?;
+        identity::expect(&mut client, self.cluster_id).map_err(here)?;
+        Ok(client)
+    }
+
+    /// Checks `--cluster-id` for the commands that work on data directories.
+    fn check_directories(&self) -> Result<(), BadInput> {
+        let directories = match &self.work {
+            Work::Rescue { data, .. } | Work::Backup { folder: Some(data), .. } => {
+                std::slice::from_ref(data)
+            }
+            Work::Fork { data, .. } => data,
+            _ => &[],
+        };
+        directories.iter().try_for_each(|data| identity::expect_in(data, self.cluster_id))
     }
 }

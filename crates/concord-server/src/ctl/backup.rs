@@ -18,9 +18,10 @@ use std::time::{Duration, Instant};
 use crc32fast::Hasher;
 use redis_machine::Machine;
 
-use super::client::{Access, Client, info};
+use super::client::{Client, info};
 use super::members::members;
-use super::retry::PAUSE;
+use super::reach::Reach;
+use super::retry::{PAUSE, order};
 use crate::program;
 
 const END: &str = "end of backup after";
@@ -29,12 +30,42 @@ const ECHO: &[u8] = b"*2\r\n$4\r\nECHO\r\n";
 /// How long a backup waits for a leader.
 const ELECTION_MAX: Duration = Duration::from_secs(4);
 
-/// Connects to the leader, and makes it take a snapshot that includes every acknowledged write.
-pub(super) fn begin(client: &mut Client, access: &Access) -> io::Result<Client> {
+/// Makes a node take a snapshot that includes every acknowledged write: the queried one if it can, or else the leader.
+pub(super) fn begin(mut client: Client, reach: &Reach<'_>) -> io::Result<Client> {
+    client.allow_long_steps()?;
+    match catch_up(&mut client) {
+        Ok(true) => Ok(client),
+        _ => begin_at_leader(&mut client, reach),
+    }
+}
+
+/// Waits until a node has applied every acknowledged write, and has taken a snapshot. `false`: it has stopped catching up.
+fn catch_up(node: &mut Client) -> io::Result<bool> {
+    let number = |text: &str| text.parse::<u64>().map_err(Error::other);
+    let position = node.ask_text(&["CLUSTER", "POSITION"])?;
+    let (mut applied, mut since) = (0, Instant::now());
+    while since.elapsed() < ELECTION_MAX {
+        let now = number(&order(node, &["CLUSTER", "SNAPSHOT", &position])?)?;
+        if now >= number(&position)? {
+            return Ok(true);
+        }
+        if now > applied {
+            (applied, since) = (now, Instant::now());
+        }
+        std::thread::sleep(PAUSE);
+    }
+    Ok(false)
+}
+
+/// For a node that lags, or runs an earlier release.
+fn begin_at_leader(client: &mut Client, reach: &Reach<'_>) -> io::Result<Client> {
     let start = Instant::now();
     loop {
         let first = &members(client)?[0];
-        let kept = access.connect(&first.address).and_then(keep);
+        let kept = match info(client)?.get("raft_leader_id") {
+            Some(leader) if leader == "none" => Ok(None),
+            _ => reach.connect_verified(first).and_then(keep),
+        };
         if let Ok(Some(leader)) = kept {
             return Ok(leader);
         }
@@ -66,10 +97,10 @@ fn term_as_leader(node: &mut Client) -> io::Result<Option<String>> {
     Ok(info.remove("raft_current_term").filter(|_| leads))
 }
 
-/// Writes the leader's snapshot to a file, and returns its length. The file appears only when it is
+/// Writes a node's snapshot to a file, and returns its length. The file appears only when it is
 /// complete.
-pub(super) fn write(leader: &mut Client, path: &Path) -> io::Result<u64> {
-    write_parts(path, || leader.ask(&["BACKUP", "NEXT"]))
+pub(super) fn write(node: &mut Client, path: &Path) -> io::Result<u64> {
+    write_parts(path, || node.ask(&["BACKUP", "NEXT"]))
 }
 
 /// Writes the keys of a machine to a file, and returns its length.

@@ -6,8 +6,9 @@
 use std::io::{self, Error};
 use std::time::{Duration, Instant};
 
-use super::client::{Access, Client};
+use super::client::Client;
 use super::members::{Entry, members};
+use super::reach::Reach;
 use super::retry::{PAUSE, is_open};
 use crate::exit::BadInput;
 use crate::say::say;
@@ -15,12 +16,12 @@ use crate::say::say;
 /// How long one member may take.
 const PATIENCE: Duration = Duration::from_secs(3_600);
 
-pub(super) fn run(client: &mut Client, access: &Access) -> Result<(), BadInput> {
+pub(super) fn run(client: &mut Client, reach: &Reach<'_>) -> Result<(), BadInput> {
     let members = members(client).map_err(|error| BadInput::at("compact", error))?;
     let mut failures = Vec::new();
     // The leader comes last.
     for member @ Entry { node, address, .. } in members.iter().rev() {
-        match compact(access, member) {
+        match compact(reach, member) {
             Ok(index) => say!("node {node}: compacted up to log entry {index}"),
             Err(error) => failures.push(format!("node {node} at {address}: {error}")),
         }
@@ -29,12 +30,11 @@ pub(super) fn run(client: &mut Client, access: &Access) -> Result<(), BadInput> 
 }
 
 /// Returns the entry that the member's snapshot covers at least.
-fn compact(access: &Access, member: &Entry) -> io::Result<String> {
-    let mut client = access.connect(&member.address)?;
+fn compact(reach: &Reach<'_>, member: &Entry) -> io::Result<String> {
     let begin = Instant::now();
     let mut index = u64::MAX.to_string();
     while begin.elapsed() < PATIENCE {
-        match client.ask_text(&["CLUSTER", "COMPACT", &index]) {
+        match reach.ask(member, &["CLUSTER", "COMPACT", &index]) {
             Ok(reply) => match reply.split_once(' ') {
                 Some(("done", index)) => return Ok(index.to_owned()),
                 Some(("pending", pending)) => pending.clone_into(&mut index),

@@ -3,7 +3,8 @@
 use std::io::{self, Error};
 use std::time::{Duration, Instant};
 
-use super::client::{Access, Client, info};
+use super::client::{Client, info};
+use super::reach::{Reach, node_id};
 use super::retry::{PATIENCE, PAUSE, order};
 use crate::program;
 
@@ -29,21 +30,34 @@ pub(crate) fn members(client: &mut Client) -> io::Result<Vec<Entry>> {
 /// How long a cluster may need to elect a leader.
 const ELECTION_MAX: Duration = Duration::from_secs(4);
 
-/// Removes a node. The request goes to another node, because this one exits when it learns of it.
-pub(super) fn remove(client: &mut Client, access: &Access, node: u32) -> io::Result<()> {
+/// Removes a node. If possible, the request goes to another node, because this one exits when it learns of it.
+pub(super) fn remove(client: &mut Client, reach: &Reach<'_>, node: u32) -> io::Result<()> {
     let known = members(client)?;
     if !known.iter().any(|member| member.node == node) {
         return Err(Error::other(format!("no member has the number {node}")));
     }
-    await_leader(client, access, &known)?;
+    await_leader(client, reach, &known)?;
     if members(client)?[0].node == node && known.len() > 1 {
         // A leadership transfer avoids an election timeout. If it fails, the removal proceeds
         // anyway.
         let _ = transfer(client, None);
     }
-    let others = known.iter().filter(|member| member.node != node);
-    let mut other = others.filter_map(|member| access.connect(&member.address).ok()).next();
-    order(other.as_mut().unwrap_or(client), &["CLUSTER", "FORGET", &node.to_string()]).map(drop)
+    let forget =
+        |client: &mut Client| order(client, &["CLUSTER", "FORGET", &node.to_string()]).map(drop);
+    if node_id(client)? != Some(node) {
+        return forget(client);
+    }
+    let mut others = known.iter().filter(|member| member.node != node && !reach.is_forwarded());
+    if let Some(mut other) = others.find_map(|member| reach.connect_verified(member).ok()) {
+        return forget(&mut other);
+    }
+    forget(client).map_err(|error| match client.ask(&["PING"]) {
+        Ok(_) => error,
+        Err(_) => Error::other(format!(
+            "node {node} has exited before it replied, as a removed node does. Query another node: {} ctl status",
+            program::name()
+        )),
+    })
 }
 
 /// Transfers leadership, and returns the new leader once this server knows it.
@@ -65,14 +79,14 @@ pub(super) fn transfer(client: &mut Client, node: Option<u32>) -> io::Result<u32
 }
 
 /// Waits for a leader, and fails early if the cluster has no quorum.
-fn await_leader(client: &mut Client, access: &Access, known: &[Entry]) -> io::Result<()> {
+fn await_leader(client: &mut Client, reach: &Reach<'_>, known: &[Entry]) -> io::Result<()> {
     let begin = Instant::now();
     while info(client)?.get("raft_leader_id").is_none_or(|leader| leader == "none") {
         if begin.elapsed() < ELECTION_MAX {
             std::thread::sleep(PAUSE);
             continue;
         }
-        let absent = known.iter().filter(|member| access.connect(&member.address).is_err());
+        let absent = known.iter().filter(|member| reach.ask(member, &["PING"]).is_err());
         let absent: Vec<String> =
             absent.map(|member| format!("{} at {}", member.node, member.address)).collect();
         return Err(Error::other(format!(

@@ -12,7 +12,7 @@ use redis_machine::Node;
 use runtime::StoppedLog;
 use transport::{NodeId, Process, Stored};
 
-use super::stopped;
+use super::{stopped, volume};
 use crate::exit::{BadInput, Ending};
 use crate::program;
 use crate::say::say;
@@ -124,16 +124,24 @@ fn explain(
     say!("");
 }
 
-/// Copies the data directory to a sibling directory.
+/// Copies the data directory, or leaves nothing behind.
 fn copy(data: &Path) -> io::Result<PathBuf> {
-    let mut name = data.canonicalize()?.into_os_string();
-    name.push("-before-rescue");
-    let target = PathBuf::from(name);
-    fs::create_dir(&target).map_err(|error| {
+    let target = volume::companion(&data.canonicalize()?, "before-rescue");
+    let there = |error: io::Error| {
         let exists = error.kind() == io::ErrorKind::AlreadyExists;
         let hint = if exists { "; move the copy of the earlier rescue away" } else { "" };
         io::Error::other(format!("{}: {error}{hint}", target.display()))
-    })?;
+    };
+    fs::create_dir(&target).map_err(there)?;
+    if let Err(error) = copy_files(data, &target) {
+        // A partial copy may have filled the disk, and would block the next attempt.
+        let _ = fs::remove_dir_all(&target);
+        return Err(there(error));
+    }
+    Ok(target)
+}
+
+fn copy_files(data: &Path, target: &Path) -> io::Result<()> {
     for entry in fs::read_dir(data)? {
         let entry = entry?;
         if entry.file_type()?.is_file() && entry.file_name() != "lock" {
@@ -146,5 +154,5 @@ fn copy(data: &Path) -> io::Result<PathBuf> {
     for directory in target.ancestors().take(2) {
         File::open(directory)?.sync_all()?;
     }
-    Ok(target)
+    Ok(())
 }

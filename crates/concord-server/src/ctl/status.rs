@@ -14,8 +14,9 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use serde_json::json;
 
-use super::client::{Access, Client, info};
+use super::client::{Client, info};
 use super::members::{Entry, members};
+use super::reach::Reach;
 use crate::exit::Ending;
 use crate::program;
 use crate::say::say;
@@ -52,17 +53,17 @@ struct Row {
     problems: Vec<String>,
 }
 
-pub(super) fn run(client: &mut Client, access: &Access, is_json: bool) -> io::Result<Ending> {
+pub(super) fn run(client: &mut Client, reach: &Reach<'_>, is_json: bool) -> io::Result<Ending> {
     let mut entries = members(client)?;
     entries.sort_by_key(|entry| entry.node);
     let asked = number(&info(client)?, "raft_node_id");
     let is_removed = !entries.iter().any(|entry| Some(entry.node.into()) == asked);
     let look = |entry: Entry| {
-        let look = Look::at(&entry, access);
+        let look = Look::at(&entry, reach);
         Row { entry, look, behind: 0, problems: Vec::new() }
     };
     let mut rows: Vec<Row> = entries.into_iter().map(look).collect();
-    let has_leader = find_problems(&mut rows, access);
+    let has_leader = find_problems(&mut rows, reach);
     let is_partial =
         has_leader && matches!(client.ask(&["GET", redis_machine::Restore::MARKER]), Ok(Some(_)));
     let mut is_well = has_leader && !is_removed && !is_partial;
@@ -104,7 +105,7 @@ pub(super) fn run(client: &mut Client, access: &Access, is_json: bool) -> io::Re
 }
 
 /// Finds the problems of all nodes. Returns whether a node leads.
-fn find_problems(rows: &mut [Row], access: &Access) -> bool {
+fn find_problems(rows: &mut [Row], reach: &Reach<'_>) -> bool {
     let leader = rows.iter().filter_map(|row| row.look.as_ref().ok());
     let leader = leader.filter(|look| is(&look.info, "raft_role", "leader"));
     let leader = leader.max_by_key(|look| number(&look.info, "raft_current_term"));
@@ -138,7 +139,7 @@ fn find_problems(rows: &mut [Row], access: &Access) -> bool {
         };
         while behind(look) > 0 && begin.elapsed() < LAG_MAX {
             std::thread::sleep(PAUSE);
-            if let Ok(again) = Look::at(&row.entry, access) {
+            if let Ok(again) = Look::at(&row.entry, reach) {
                 *look = again;
             }
         }
@@ -194,12 +195,13 @@ fn held_back(members: &[(u32, Option<u32>, Option<u32>)]) -> Option<String> {
 }
 
 impl Look {
-    fn at(entry: &Entry, access: &Access) -> io::Result<Self> {
-        let mut client = access.connect(&entry.address)?;
+    fn at(entry: &Entry, reach: &Reach<'_>) -> io::Result<Self> {
         let now = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64();
-        let before = now();
-        let mut info = info(&mut client)?;
-        let middle = f64::midpoint(before, now());
+        let (text, round_trip) = reach.ask_timed(entry, &["INFO"])?;
+        let middle = now() - round_trip.as_secs_f64() / 2.0;
+        let lines = text.lines().filter_map(|line| line.split_once(':'));
+        let mut info: BTreeMap<String, String> =
+            lines.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         let clock = number(&info, "server_time_usec").map(|time| time as f64 / 1e6 - middle);
         let keys = info.get("db0").and_then(|db| db.strip_prefix("keys="));
         let keys = keys.and_then(|keys| keys.split(',').next());
@@ -255,6 +257,7 @@ impl Row {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ctl::client::Access;
 
     fn row(node: u32, role: &str, applied: &str, clock: f64, more: (&str, &str)) -> Row {
         let entry = Entry { node, address: "127.0.0.1:1".into(), peer_port: 2 };
@@ -280,11 +283,14 @@ mod tests {
             // It receives the log.
             row(5, "follower", "2", 0.0, ("raft_is_voter", "0")),
         ];
-        assert!(find_problems(&mut rows, &access));
+        assert!(find_problems(&mut rows, &Reach::direct(&access)));
         let problems = rows.map(|row| row.problems.join("; "));
         let clock = "its clock is 6.0 s behind that of the leader";
         assert_eq!(problems, ["", "its disk is full", "behind by 6 entries", clock, ""]);
-        assert!(!find_problems(&mut [row(1, "candidate", "10", 0.0, ("disk_full", "0"))], &access));
+        assert!(!find_problems(
+            &mut [row(1, "candidate", "10", 0.0, ("disk_full", "0"))],
+            &Reach::direct(&access)
+        ));
     }
 
     #[test]
@@ -292,7 +298,7 @@ mod tests {
         let access = Access::read(None, None).expect("no files");
         let row = |node, role, clock| row(node, role, "10", clock, ("disk_full", "0"));
         let mut rows = [row(1, "leader", 60.0), row(2, "follower", 0.0), row(3, "follower", 0.2)];
-        find_problems(&mut rows, &access);
+        find_problems(&mut rows, &Reach::direct(&access));
         let problems = rows.map(|row| row.problems.join("; "));
         assert_eq!(problems, ["its clock is 60.0 s ahead of that of the majority", "", ""]);
     }
@@ -306,7 +312,7 @@ mod tests {
         };
         let leader = row(1, "leader", "10", 0.0, ("raft_learners", "12,5"));
         let mut rows = [leader, absent(2), absent(5)];
-        assert!(find_problems(&mut rows, &access));
+        assert!(find_problems(&mut rows, &Reach::direct(&access)));
         let problems = rows.map(|row| row.problems.join("; "));
         assert_eq!(problems[1], "does not answer: refused");
         assert!(problems[2].ends_with("remove it: concord ctl remove 5"), "{}", problems[2]);

@@ -1,14 +1,17 @@
 //! Recovery advice for a node that exits because it conflicts with its cluster.
 
 use std::net::{SocketAddr, TcpStream};
+use std::num::NonZeroU64;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use redis_machine::{Member, Node, Server};
-use runtime::Error;
+use runtime::{Error, StoppedLog};
 use transport::NodeId;
 
 use super::{Serve, member};
+use crate::ctl::client::Access;
+use crate::ctl::{identity, volume};
 use crate::exit::BadInput;
 use crate::program;
 
@@ -101,10 +104,24 @@ impl Serve {
         BadInput::new(format_args!("{error}.\n{advice}"))
     }
 
+    /// The ID that makes other clusters reject the printed commands: that of the data directory, or else that of `server` now.
+    fn advised_cluster(&self, advice: &str, server: Option<&str>) -> Option<NonZeroU64> {
+        // These tell the node to join a cluster that may have another ID than its own.
+        let is_leaving = [OTHER_HISTORY, SURVIVOR, GIVEN_UP].contains(&advice);
+        let own = StoppedLog::cluster_id_in(&self.data).ok().flatten().filter(|_| !is_leaving);
+        own.or_else(|| {
+            let access = Access::read(self.password_file.as_deref(), self.tls.authority()).ok()?;
+            identity::of(&mut access.connect(server?).ok()?).ok()?
+        })
+    }
+
     /// Puts the options of this node into the commands.
     fn fill(&self, advice: &str, own: Member, peer: NodeId, contacts: &Contacts) -> String {
         let server = contacts.server(own, peer);
-        let server = server.map_or("HOST:PORT".to_owned(), |address| address.to_string());
+        let server = server.map(|address| address.to_string());
+        let id = self.advised_cluster(advice, server.as_deref());
+        let id = id.map_or(String::new(), |id| format!(" --cluster-id {id:016x}"));
+        let server = server.unwrap_or_else(|| "HOST:PORT".to_owned());
         let file = self.password_file.as_deref().map(Path::display);
         let password = file.map(|file| format!(" --password-file {file}"));
         let password = password.unwrap_or_default();
@@ -123,9 +140,10 @@ impl Serve {
         }
         let data = self.data.display().to_string();
         let program = program::name();
-        let remove = format!("{program} ctl --server {server}{password}{authority} remove");
+        let remove = format!("{program} ctl --server {server}{id}{password}{authority} remove");
+        let new = volume::companion(&self.data, "new").display().to_string();
         let join = format!(
-            "{program} serve --join {server} --address {address} --data {data}-new{cluster}{password}{tls}"
+            "{program} serve --join {server} --address {address} --data {new}{cluster}{password}{tls}"
         );
         let words = [
             ("{remove}", remove),

@@ -1,0 +1,135 @@
+//! Access to each member of a cluster: at its own address, or relayed by the node of `--server`.
+//!
+//! | `--server` is | first | if that fails |
+//! |---|---|---|
+//! | the address by which that node knows itself | the member's address | the relay |
+//! | any other: a forwarded port, or a load balancer | the relay | the member's address |
+//!
+//! A member's address may lead elsewhere from this machine. So the node there must confirm its ID, and must not name another cluster.
+
+use std::io::{self, Error, ErrorKind};
+use std::num::NonZeroU64;
+use std::time::{Duration, Instant};
+
+use super::client::{Access, Client, resolve};
+use super::identity;
+use super::members::{Entry, members};
+use super::retry::PAUSE;
+
+/// How long a command is repeated while its node is busy.
+const BUSY_MAX: Duration = Duration::from_secs(10);
+
+#[derive(Debug)]
+pub(super) struct Reach<'a> {
+    access: &'a Access,
+    /// The node that relays.
+    server: Option<&'a str>,
+    cluster: Option<NonZeroU64>,
+    is_forwarded: bool,
+}
+
+/// Connects as an operator, for whom a node has places beyond its client limit.
+pub(super) fn connect(access: &Access, address: &str) -> io::Result<Client> {
+    let mut client = access.connect(address)?;
+    client.ask(&["CLIENT", "SETNAME", "concord-ctl"])?;
+    Ok(client)
+}
+
+impl<'a> Reach<'a> {
+    /// `client` is connected to `server`.
+    pub(super) fn new(
+        access: &'a Access,
+        server: &'a str,
+        client: &mut Client,
+    ) -> io::Result<Self> {
+        let (known, own) = (members(client)?, node_id(client)?);
+        let dialled = resolve(server)?;
+        let is_dialled = |entry: &Entry| {
+            entry.address == server || entry.address.parse().is_ok_and(|it| dialled.contains(&it))
+        };
+        let is_forwarded = !known.iter().any(|entry| Some(entry.node) == own && is_dialled(entry));
+        Ok(Self { access, server: Some(server), cluster: identity::of(client)?, is_forwarded })
+    }
+
+    /// Access without a relay.
+    #[cfg(test)]
+    pub(super) const fn direct(access: &'a Access) -> Self {
+        Self { access, server: None, cluster: None, is_forwarded: false }
+    }
+
+    /// Executes a command that a node answers by itself, such as `INFO`, at a member.
+    pub(super) fn ask(&self, entry: &Entry, words: &[&str]) -> io::Result<String> {
+        self.ask_timed(entry, words).map(|(reply, _)| reply)
+    }
+
+    /// As [`ask`](Self::ask), with the round-trip time of the attempt that succeeded.
+    pub(super) fn ask_timed(
+        &self,
+        entry: &Entry,
+        words: &[&str],
+    ) -> io::Result<(String, Duration)> {
+        let direct = || timed(&mut self.connect(entry)?, words);
+        let Some(server) = self.server else { return direct() };
+        let relayed = || {
+            let node = entry.node.to_string();
+            let mut client = connect(self.access, server)?;
+            timed(&mut client, &[&["CLUSTER", "RELAY", &node], words].concat())
+        };
+        if self.is_forwarded {
+            // An earlier release relays nothing.
+            let is_earlier =
+                |error: &Error| error.to_string().starts_with("ERR unknown subcommand");
+            return relayed().or_else(|first| {
+                direct().map_err(|second| if is_earlier(&first) { second } else { first })
+            });
+        }
+        match direct() {
+            // A node that hangs would make the relay wait too.
+            Err(first) if first.kind() != ErrorKind::WouldBlock => relayed().map_err(|_| first),
+            reply => reply,
+        }
+    }
+
+    /// Connects to the address of a member.
+    pub(super) fn connect(&self, entry: &Entry) -> io::Result<Client> {
+        let mut client = connect(self.access, &entry.address)?;
+        if identity::of(&mut client)?.zip(self.cluster).is_some_and(|(found, own)| found != own) {
+            return Err(Error::other("its address leads to another cluster"));
+        }
+        if node_id(&mut client)? != Some(entry.node) {
+            return Err(Error::other("its address leads to another node"));
+        }
+        Ok(client)
+    }
+
+    /// As [`connect`](Self::connect), for a change or a backup: a node without the cluster's ID does not count.
+    pub(super) fn connect_verified(&self, entry: &Entry) -> io::Result<Client> {
+        let mut client = self.connect(entry)?;
+        identity::expect(&mut client, self.cluster)?;
+        Ok(client)
+    }
+
+    pub(super) const fn is_forwarded(&self) -> bool {
+        self.is_forwarded
+    }
+}
+
+fn timed(client: &mut Client, words: &[&str]) -> io::Result<(String, Duration)> {
+    let begin = Instant::now();
+    loop {
+        let sent = Instant::now();
+        match client.ask_text(words) {
+            Err(error)
+                if error.to_string().starts_with("TRYAGAIN") && begin.elapsed() < BUSY_MAX =>
+            {
+                std::thread::sleep(PAUSE);
+            }
+            reply => return reply.map(|reply| (reply, sent.elapsed())),
+        }
+    }
+}
+
+/// The ID of the node at the other end.
+pub(super) fn node_id(client: &mut Client) -> io::Result<Option<u32>> {
+    Ok(u32::from_str_radix(&client.ask_text(&["CLUSTER", "MYID"])?, 16).ok())
+}
