@@ -9,6 +9,7 @@ use core::time::Duration;
 /// | `patience` | 4 s | the timeout of a [`Routed`](crate::Routed) request, excluding long steps |
 /// | `requests_max` | 65,536 | the most open requests of a [`Routed`](crate::Routed) node, and the most blocked ones |
 /// | `wait_for_initial_members` | no | whether the first start of a cluster needs all members instead of a majority |
+/// | `reject_state_without_log` | only with a [`Database`](crate::Database) | whether a persistent state beside an empty log keeps the node out of the cluster |
 /// | `snapshots` | 65,536 entries, 16 MiB | how much the log grows before a snapshot replaces it |
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Config<M> {
@@ -18,6 +19,7 @@ pub struct Config<M> {
     pub(crate) requests_max: usize,
     pub(crate) snapshots: (u64, usize),
     pub(crate) waits_for_initial_members: bool,
+    pub(crate) rejects_state_without_log: bool,
 }
 
 impl<M> Config<M> {
@@ -31,6 +33,7 @@ impl<M> Config<M> {
             requests_max: 65_536,
             snapshots: (65_536, 16 << 20),
             waits_for_initial_members: false,
+            rejects_state_without_log: false,
         }
     }
 
@@ -43,8 +46,15 @@ impl<M> Config<M> {
     /// Replaces the machine, and keeps the settings.
     #[must_use]
     pub fn machine<N>(self, machine: N) -> Config<N> {
-        let Self { raft, patience, requests_max, snapshots, waits_for_initial_members, .. } = self;
-        Config { raft, machine, patience, requests_max, snapshots, waits_for_initial_members }
+        Config {
+            raft: self.raft,
+            machine,
+            patience: self.patience,
+            requests_max: self.requests_max,
+            snapshots: self.snapshots,
+            waits_for_initial_members: self.waits_for_initial_members,
+            rejects_state_without_log: self.rejects_state_without_log,
+        }
     }
 
     /// Sets the request timeout, after which a request is rejected or ends as unknown. Time that
@@ -65,6 +75,18 @@ impl<M> Config<M> {
     #[must_use]
     pub const fn wait_for_initial_members(mut self) -> Self {
         self.waits_for_initial_members = true;
+        self
+    }
+
+    /// Keeps a node out of the cluster if its log is empty and its machine has
+    /// [applied](crate::Machine::applied) entries, as after a restore of the machine's files alone.
+    /// This is recommended for a machine that persists itself.
+    ///
+    /// Without it, the node warns and follows a leader. If that leader has begun a new log, the
+    /// node skips its first entries.
+    #[must_use]
+    pub const fn reject_state_without_log(mut self) -> Self {
+        self.rejects_state_without_log = true;
         self
     }
 

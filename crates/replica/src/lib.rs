@@ -15,6 +15,9 @@ extern crate std;
 mod config;
 pub use config::Config;
 
+mod database;
+pub use database::{Database, DatabaseFailed};
+
 mod describe;
 
 #[cfg(any(doc, doctest))]

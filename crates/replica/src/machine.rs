@@ -7,7 +7,7 @@ use core::time::Duration;
 use raft_core::{Index, Members, Raft};
 use transport::{NodeId, Time};
 
-use crate::Rule;
+use crate::{Database, Rule};
 
 /// A deterministic state machine: its state is a function of the commands in the log.
 ///
@@ -24,7 +24,8 @@ use crate::Rule;
 /// | snapshots of more than about 100,000 commands | `part`, `thaw`, `load`, `loaded`, `keys_len`, `wants_snapshot` |
 /// | timers and leases | `time`, `due`, `alarm`, `set_step_limit` |
 /// | time of day | `clock`, `tolerates_clock` |
-/// | a state that persists itself | `applied`, `reached` |
+/// | a state in memory that also persists itself | `applied`, `reached` |
+/// | a state larger than memory | `database` |
 /// | cluster versions: see [`Rule`] | `RULES`, `known_rules`, `rules`, `rule`, `said` |
 ///
 /// ```
@@ -124,8 +125,16 @@ pub trait Machine: Sized {
     fn reached(&mut self, _index: Index) {}
 
     /// The last applied index, for a machine that persists itself. After a restart it receives only
-    /// later commands.
+    /// later commands. Set
+    /// [`Config::reject_state_without_log`](crate::Config::reject_state_without_log) too.
+    ///
+    /// Snapshots still pass through memory, unless the machine has a [`database`](Self::database).
     fn applied(&self) -> Option<Index> {
+        None
+    }
+
+    /// The storage of a state that stays on disk. A machine returns `Some` always or never.
+    fn database(&mut self) -> Option<&mut dyn Database<Self::Command>> {
         None
     }
 

@@ -10,15 +10,18 @@
 //! | waiting | a command changes the state | planned again |
 //! | waiting | the node loses the leadership | rejected |
 //!
-//! `routes` has the stages of a forwarded request, and `apply` the handling of slow commands. The
-//! replica stores no records besides Raft's.
+//! `routes` has the stages of a forwarded request, `apply` the handling of slow commands, and
+//! `storage` a state on disk. The replica stores no records besides Raft's.
 
 mod apply;
 mod clock;
 mod identity;
+mod recovery;
 mod shutdown;
+mod storage;
 mod wall_clock;
 
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::mem;
@@ -26,16 +29,18 @@ use core::time::Duration;
 
 use raft_core::{Command as _, Index, Outcome, Raft, Record, SnapshotSchedule, Term, Turn};
 use transport::{
-    Context, Effect, Effects, Founding, Input, LimitError, Limits, NodeId, Process, Recover,
-    RequestId, Rules, Standing, Stored, Time, Token,
+    Context, Effect, Effects, Founding, Input, LimitError, Limits, NodeId, Process, RequestId,
+    Rules, Standing, Time, Token,
 };
 
 use crate::message::{Fate, MessageOf, Origin, Wire};
 use crate::routes::Routes;
 use crate::rules::Agreement;
 use crate::unhashed::Unhashed;
-use crate::{Config, Event, EventOf, Machine, Message, Plan, Refusal, Request};
+use crate::{Event, EventOf, Machine, Message, Plan, Refusal, Request};
 use identity::Identity;
+use recovery::LogGuard;
+use storage::Storage;
 use wall_clock::WallClocks;
 
 /// The request IDs that the replica reserves for itself.
@@ -63,6 +68,9 @@ const ALARM_PAUSE: Duration = Duration::from_millis(5);
 pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> {
     pub(crate) raft: Raft<M::Command>,
     machine: M,
+    /// Only for a machine with a [`Database`](crate::Database).
+    storage: Option<Box<Storage>>,
+    log_guard: LogGuard,
     /// The outbox of the Raft node, empty between steps.
     effects: Effects<Raft<M::Command>>,
     /// The requests without an answer.
@@ -170,7 +178,15 @@ impl<M: Machine, W> Replica<M, W> {
     /// The numbers of snapshots taken and loaded since this node started.
     #[must_use]
     pub const fn snapshots(&self) -> (u64, u64) {
-        self.snapshots.counts()
+        let (taken, loaded) = self.snapshots.counts();
+        (taken, if let Some(storage) = &self.storage { loaded + storage.installs } else { loaded })
+    }
+
+    /// Whether the machine's [`Database`](crate::Database) has returned an error. The node then
+    /// takes no part in the cluster, and its owner should stop it.
+    #[must_use]
+    pub fn has_failed(&self) -> bool {
+        self.storage.as_ref().is_some_and(|storage| storage.has_failed)
     }
 
     /// The number of requests without a final event.
@@ -200,8 +216,15 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         P: Process<Message = W, Event: From<EventOf<M>>, Record = Record<M::Command>>,
         P::Request: Into<Request<M::Request>>,
     {
+        if self.has_failed() {
+            if let Input::Request(request) = input {
+                self.shut_down_within(alloc::vec![request], cx);
+            }
+            return;
+        }
         match input {
             Input::Start => {
+                self.log_guard.warn_if_lost(cx);
                 if W::IS_ROUTED {
                     self.routes.sent.life = cx.choose(u64::MAX);
                     self.routes.taken.first_term = self.raft.term().0;
@@ -210,14 +233,18 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 self.reset_clock(cx);
                 self.step_raft(Input::Start, cx);
             }
+            Input::Message { .. } if self.log_guard.ignores_peers() => {}
             Input::Message { from, message } => self.on_message(from, message.receive(), cx),
             Input::Request(request) => self.on_request(request.into(), cx),
             Input::Durable(token) => {
+                if self.log_guard == LogGuard::AwaitsRecord {
+                    self.log_guard = LogGuard::Open;
+                }
                 self.snapshots.durable(token);
                 self.step_raft(Input::Durable(token), cx);
             }
             Input::Wake => {
-                let (has_backlog, leader) = (!self.backlog.is_empty(), self.raft.leader());
+                let (has_backlog, leader) = (self.has_backlog(), self.raft.leader());
                 self.sound_alarm(cx);
                 if self.raft.deadline().is_some_and(|due| due <= cx.now()) {
                     self.step_raft(Input::Wake, cx);
@@ -241,9 +268,19 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         if self.has_new_rules() {
             self.agree_on_rules(cx);
         }
-        self.take_snapshot(cx);
+        if self.machine.wants_snapshot() {
+            self.snapshots.request();
+        }
+        if self.machine.database().is_none() {
+            self.take_snapshot(cx);
+        } else if self.serve_database(cx).is_err() {
+            self.storage.get_or_insert_default().has_failed = true;
+            cx.withdraw_keepalives();
+            return self.shut_down_within(Vec::new(), cx);
+        }
         self.alarm_at = self.next_alarm(cx);
-        self.wake_at = if self.waiting.due > 0 || !self.backlog.is_empty() {
+        let has_tasks = self.storage.as_ref().is_some_and(|it| it.has_tasks || self.has_changed);
+        self.wake_at = if self.waiting.due > 0 || self.has_backlog() || has_tasks {
             Some(Time::ZERO)
         } else {
             let poll_at = self.wall_clocks.as_ref().map(|clocks| clocks.due);
@@ -384,6 +421,15 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     ) {
         let mut effects = mem::take(&mut self.effects);
         cx.nested(&mut effects, |cx| self.raft.step(input, cx));
+        self.carry_out(effects, cx);
+    }
+
+    #[inline]
+    fn carry_out<P: Around<M>>(
+        &mut self,
+        mut effects: Effects<Raft<M::Command>>,
+        cx: &mut Context<'_, P>,
+    ) {
         for effect in effects.drain() {
             match effect {
                 Effect::Emit { event, after } => self.take_event(event, after, cx),
@@ -507,9 +553,6 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
     /// Writes the next part of a snapshot, if it is time for one.
     fn take_snapshot<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
-        if self.machine.wants_snapshot() {
-            self.snapshots.request();
-        }
         let turn = self.snapshots.turn(self.machine.keys_len().unwrap_or(self.snapshot_len));
         if turn == Turn::Rest || !self.backlog.is_empty() {
             return;
@@ -578,7 +621,7 @@ impl<M: Machine, W: Wire<M>> Process for Replica<M, W> {
     }
 
     fn deadline(&self) -> Option<Time> {
-        earlier(self.raft.deadline(), self.wake_at)
+        earlier(self.raft.deadline(), self.wake_at).filter(|_| !self.has_failed())
     }
 }
 
@@ -587,59 +630,5 @@ fn earlier(first: Option<Time>, second: Option<Time>) -> Option<Time> {
     match (first, second) {
         (Some(first), Some(second)) => Some(first.min(second)),
         _ => first.or(second),
-    }
-}
-
-impl<M: Machine + Clone, W: Wire<M>> Recover for Replica<M, W> {
-    type Config = Config<M>;
-    type Error = raft_core::RecoverError;
-
-    fn recover(
-        config: &Config<M>,
-        records: Vec<Stored<Self::Record>>,
-    ) -> Result<Self, raft_core::RecoverError> {
-        Self::recover_from(config, &mut records.into_iter())
-    }
-
-    fn recover_from(
-        config: &Config<M>,
-        records: &mut dyn Iterator<Item = Stored<Self::Record>>,
-    ) -> Result<Self, raft_core::RecoverError> {
-        let applied = config.machine.applied().unwrap_or_default();
-        let raft = config.raft.clone().last_applied(applied);
-        // Every routed node reads by itself when the leader's reply is too long for a link.
-        let raft = if W::IS_ROUTED { raft.follower_reads() } else { raft };
-        let raft = Raft::recover_from(&raft, records)?;
-        Ok(Self {
-            identity: Unhashed(Identity::recovered(&raft, config.waits_for_initial_members)),
-            recovered_to: Unhashed(raft.log().last().index),
-            raft,
-            machine: config.machine.clone(),
-            effects: Effects::new(),
-            open: BTreeMap::new(),
-            planned: 0,
-            waiting: Waiting::default(),
-            has_changed: false,
-            results: Vec::new(),
-            backlog: VecDeque::new(),
-            routes: Routes {
-                patience: config.patience,
-                requests_max: config.requests_max,
-                reads_locally: config.raft.has_follower_reads(),
-                ..Routes::default()
-            },
-            snapshots: SnapshotSchedule::new(config.snapshots.0, config.snapshots.1),
-            rest: VecDeque::new(),
-            snapshot_len: 0,
-            alarm_at: None,
-            wake_at: None,
-            alarm_from: Time::ZERO,
-            clock: None,
-            wall_clocks: None,
-            answers_probes: BTreeSet::new(),
-            applied_term: Term(0),
-            agreement: Agreement::default(),
-            link_limits: Unhashed(None),
-        })
     }
 }

@@ -12,10 +12,10 @@
 
 use core::mem;
 
-use raft_core::{Batch, Entries, Event, Index, Outcome};
+use raft_core::{Batch, Entries, Event, Index, Outcome, Position};
 use transport::{Context, Time, Token};
 
-use super::{Around, ROUND, Replica};
+use super::{Around, LogGuard, ROUND, Replica};
 use crate::Machine;
 use crate::message::{Fate, Wire};
 
@@ -33,7 +33,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             Event::Leader { .. } => false,
             _ if !self.backlog.is_empty() => true,
             Event::Committed(_) | Event::Restore { .. } | Event::Readable { .. } => {
-                cx.should_yield()
+                self.log_guard == LogGuard::AwaitsRecord || cx.should_yield()
             }
             _ => false,
         };
@@ -42,6 +42,12 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         } else {
             self.on_raft_event(event, after, cx);
         }
+    }
+
+    /// Whether events of the backlog can be handled now.
+    #[inline]
+    pub(super) fn has_backlog(&self) -> bool {
+        !self.backlog.is_empty() && self.log_guard != LogGuard::AwaitsRecord
     }
 
     /// Handles events of the backlog: at least one, and more until the step has taken long.
@@ -110,6 +116,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
         cx.applying(None, false);
         self.machine.reached(index);
+        if let Some(storage) = &mut self.storage {
+            storage.applied = Position { term: batch.term(), index };
+        }
         if index == batch.last() {
             return self.follow_clock(batch, cx);
         }

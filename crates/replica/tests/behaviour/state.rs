@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use raft_core::Index;
+use raft_core::{Index, Message, Position, Term};
 use replica::{Config, Replica};
+use transport::Input;
 use transport::cluster::Cluster;
 
 use crate::queue::{Ask, IDS, Queue, config};
@@ -123,4 +124,51 @@ fn a_restored_database_beside_an_empty_log_swallows_no_write() {
         cluster.events(IDS[0]),
         [replica::Event::Refused { request, leader: None, refusal }]
     );
+}
+
+/// Node 2 has a database with this index, and the guard. The others are new.
+fn with_one_database(applied: u64) -> Cluster<Replica<Queue>> {
+    let configure = move |id| {
+        let mut queue = Queue::with_database();
+        queue.applied = Some(Index(if id == IDS[2] { applied } else { 0 }));
+        Config::new(raft_core::Config::new(id, IDS).unwrap(), queue).reject_state_without_log()
+    };
+    Cluster::<Replica<Queue>>::new(IDS, configure).start().unwrap()
+}
+
+#[test]
+fn a_restored_database_does_not_follow_the_leader_of_a_new_log() {
+    let mut cluster = with_one_database(20);
+    cluster.wake(IDS[0]).unwrap();
+    cluster.settle().unwrap();
+    for id in 1..=30 {
+        cluster.request(IDS[0], request(id, Ask::Push(id))).unwrap();
+    }
+    cluster.run(Duration::from_secs(1)).unwrap();
+    assert_eq!(cluster.process(IDS[1]).unwrap().machine().numbers().len(), 30);
+    let restored = cluster.process(IDS[2]).unwrap();
+    assert_eq!((restored.machine().executed, restored.raft().log().last().index), (0, Index(0)));
+}
+
+#[test]
+fn a_new_node_applies_nothing_before_its_log_has_a_durable_record() {
+    let mut cluster = with_one_database(0);
+    cluster.partition(&[IDS[2]]);
+    cluster.wake(IDS[0]).unwrap();
+    cluster.settle().unwrap();
+    cluster.request(IDS[0], request(1, Ask::Push(1))).unwrap();
+    cluster.settle().unwrap();
+    let leader = cluster.process(IDS[0]).unwrap().raft();
+    let (term, commit) = (leader.term(), leader.commit());
+    for batch in leader.log().batches().to_vec() {
+        let index = Index(batch.first().0 - 1);
+        let previous = Position { term: if index.0 == 0 { Term(0) } else { term }, index };
+        let entries = raft_core::Entries::new([batch]).unwrap();
+        let message = Message::Append { term, round: 1, previous, entries, commit };
+        cluster.step(IDS[2], Input::Message { from: IDS[0], message }).unwrap();
+    }
+    let node = cluster.process(IDS[2]).unwrap();
+    assert_eq!((node.raft().commit(), node.machine().applied), (commit, Some(Index(0))));
+    cluster.run(Duration::from_millis(1)).unwrap();
+    assert_eq!(cluster.process(IDS[2]).unwrap().machine().numbers(), [1]);
 }

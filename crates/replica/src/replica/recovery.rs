@@ -1,0 +1,144 @@
+//! Recovery from the log, and the guard against a state whose log is lost.
+//!
+//! A machine that persists itself skips the entries up to its own index. Beside a new log, those
+//! are other entries than it has applied. A node with the guard tells that case from a crash:
+//!
+//! | at the start | the node |
+//! |---|---|
+//! | the log has a record | runs |
+//! | the log and the state are empty | applies nothing until its first record is durable |
+//! | the log is empty, and the state is not | ignores its peers, so its log stays empty |
+
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::vec::Vec;
+
+use raft_core::{Index, Raft, Record, RecoverError, SnapshotSchedule, Term};
+use transport::{Context, Effects, Process, Recover, Stored, Time, Token, Warning};
+
+use super::{Identity, Replica, Storage, Waiting};
+use crate::message::Wire;
+use crate::routes::Routes;
+use crate::rules::Agreement;
+use crate::unhashed::Unhashed;
+use crate::{Config, Machine};
+
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(super) enum LogGuard {
+    Open,
+    AwaitsRecord,
+    /// The state has reached this index without a log. With `is_enforced`, peers are ignored.
+    Lost {
+        applied: Index,
+        is_enforced: bool,
+    },
+}
+
+impl LogGuard {
+    /// Whether a snapshot must wait for the first record.
+    pub(super) fn holds_tasks<P: Process>(self, cx: &Context<'_, P>) -> bool {
+        self == Self::AwaitsRecord && cx.last_token() > Token::NONE
+    }
+
+    pub(super) const fn ignores_peers(self) -> bool {
+        matches!(self, Self::Lost { is_enforced: true, .. })
+    }
+
+    pub(super) fn warn_if_lost<P: Process>(self, cx: &mut Context<'_, P>) {
+        if let Self::Lost { applied, .. } = self {
+            let cause = raft_core::Refusal::StateAheadOfLog { applied, last: Index(0) };
+            cx.warn(Warning::new("state-ahead-of-log", cause));
+        }
+    }
+}
+
+impl<M: Machine, W: Wire<M>> Replica<M, W> {
+    /// Like [`Recover::recover_from`], for a machine that cannot be cloned, such as one with an open
+    /// [`Database`](crate::Database). A wrapping process opens the machine in its own `recover`.
+    ///
+    /// # Errors
+    ///
+    /// The records are no valid log, or the database lacks entries that the log has compacted.
+    pub fn recover_owned(
+        mut config: Config<M>,
+        records: &mut dyn Iterator<Item = Stored<Record<M::Command>>>,
+    ) -> Result<Self, RecoverError> {
+        let position = config.machine.database().map(|database| database.position());
+        let applied = position.map(|it| it.index).or(config.machine.applied()).unwrap_or_default();
+        let raft = match position {
+            Some(position) => config.raft.clone().external_snapshots(position),
+            None => config.raft.clone().last_applied(applied),
+        };
+        // Every routed node reads by itself when the leader's reply is too long for a link.
+        let raft = if W::IS_ROUTED { raft.follower_reads() } else { raft };
+        let mut has_log = false;
+        let raft = Raft::recover_from(&raft, &mut records.inspect(|_| has_log = true))?;
+        let is_enforced = config.rejects_state_without_log || position.is_some();
+        let compacted = raft.snapshot().map_or(Index(0), |it| it.position().index);
+        let log_guard = match applied {
+            // An imported state begins a log with its snapshot.
+            _ if has_log || compacted > Index(0) => LogGuard::Open,
+            Index(0) if is_enforced => LogGuard::AwaitsRecord,
+            Index(0) => LogGuard::Open,
+            applied => LogGuard::Lost { applied, is_enforced },
+        };
+        let mut snapshots = SnapshotSchedule::new(config.snapshots.0, config.snapshots.1);
+        // The schedule never sees the entries that the database has already, so frequent restarts
+        // would let the log grow without a bound.
+        if position.is_some() && applied > compacted {
+            snapshots.request();
+        }
+        Ok(Self {
+            identity: Unhashed(Identity::recovered(&raft, config.waits_for_initial_members)),
+            recovered_to: Unhashed(raft.log().last().index),
+            raft,
+            machine: config.machine,
+            storage: position.map(|position| Box::new(Storage::at(position))),
+            log_guard,
+            effects: Effects::new(),
+            open: BTreeMap::new(),
+            planned: 0,
+            waiting: Waiting::default(),
+            has_changed: false,
+            results: Vec::new(),
+            backlog: VecDeque::new(),
+            routes: Routes {
+                patience: config.patience,
+                requests_max: config.requests_max,
+                reads_locally: config.raft.has_follower_reads(),
+                ..Routes::default()
+            },
+            snapshots,
+            rest: VecDeque::new(),
+            snapshot_len: 0,
+            alarm_at: None,
+            wake_at: None,
+            alarm_from: Time::ZERO,
+            clock: None,
+            wall_clocks: None,
+            answers_probes: BTreeSet::new(),
+            applied_term: Term(0),
+            agreement: Agreement::default(),
+            link_limits: Unhashed(None),
+        })
+    }
+}
+
+impl<M: Machine + Clone, W: Wire<M>> Recover for Replica<M, W> {
+    type Config = Config<M>;
+    type Error = RecoverError;
+
+    fn recover(
+        config: &Config<M>,
+        records: Vec<Stored<Self::Record>>,
+    ) -> Result<Self, RecoverError> {
+        Self::recover_from(config, &mut records.into_iter())
+    }
+
+    fn recover_from(
+        config: &Config<M>,
+        records: &mut dyn Iterator<Item = Stored<Self::Record>>,
+    ) -> Result<Self, RecoverError> {
+        Self::recover_owned(config.clone(), records)
+    }
+}

@@ -1,0 +1,149 @@
+//! Driving a [`Database`]: commits, log compaction and snapshot transfers, at the end of each step.
+//!
+//! | condition | calls |
+//! |---|---|
+//! | the step has applied entries | `commit` |
+//! | the log has grown by the snapshot interval | a durable `commit`; then Raft compacts the log |
+//! | a peer needs a snapshot | `open_view`, `read_view` for each part, `close_view` |
+//! | a snapshot arrives | `discard`, `stage` for each part, `install` |
+//! | a call has failed | none; the replica is stopped |
+//!
+//! # Invariants
+//!
+//! - Between steps, the database has committed everything that the machine has applied.
+//! - The log is compacted only up to a durable commit.
+//! - Raft's tasks wait for the backlog, so an installation follows all earlier entries.
+
+use alloc::vec::Vec;
+use core::mem;
+
+use raft_core::{Index, Position, SnapshotReport, SnapshotTask, Turn, ViewId};
+use transport::{Context, Input};
+
+use super::{Around, Replica};
+use crate::message::Wire;
+use crate::{Database, DatabaseFailed, Machine};
+
+#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
+pub(super) struct Storage {
+    /// The last entry that the machine has applied.
+    pub(super) applied: Position,
+    committed: Position,
+    views: Vec<(ViewId, Position)>,
+    pub(super) installs: u64,
+    /// Whether a long step has left tasks of Raft for the next one.
+    pub(super) has_tasks: bool,
+    pub(super) has_failed: bool,
+}
+
+type Served<T> = Result<T, DatabaseFailed>;
+
+impl Storage {
+    pub(super) fn at(position: Position) -> Self {
+        Self { applied: position, committed: position, ..Self::default() }
+    }
+
+    fn commit<C>(&mut self, database: &mut dyn Database<C>, is_durable: bool) -> Served<()> {
+        if is_durable || self.committed != self.applied {
+            database.commit(self.applied, is_durable)?;
+            self.committed = self.applied;
+        }
+        Ok(())
+    }
+
+    fn execute<C>(
+        &mut self,
+        task: SnapshotTask<C>,
+        database: &mut dyn Database<C>,
+    ) -> Served<Option<SnapshotReport<C>>> {
+        self.commit(database, false)?;
+        Ok(match task {
+            SnapshotTask::Read { view, is_first, .. } => {
+                if is_first {
+                    database.open_view(view)?;
+                    self.views.push((view, self.committed));
+                }
+                // An installation has closed the view, and its transfer times out.
+                let Some(&(_, position)) = self.views.iter().find(|(open, _)| *open == view) else {
+                    return Ok(None);
+                };
+                let (commands, is_last) = database.read_view(view)?;
+                Some(SnapshotReport::Read { view, position, commands, is_last })
+            }
+            SnapshotTask::Close { view } => {
+                if let Some(at) = self.views.iter().position(|(open, _)| *open == view) {
+                    self.views.remove(at);
+                    database.close_view(view);
+                }
+                None
+            }
+            SnapshotTask::Store { position, commands, is_first } => {
+                if is_first {
+                    database.discard()?;
+                }
+                database.stage(position, &commands)?;
+                Some(SnapshotReport::Stored)
+            }
+            SnapshotTask::Install { position } => {
+                for (view, _) in mem::take(&mut self.views) {
+                    database.close_view(view);
+                }
+                database.install(position)?;
+                (self.applied, self.committed) = (position, position);
+                self.installs += 1;
+                Some(SnapshotReport::Installed)
+            }
+            SnapshotTask::Discard => {
+                database.discard()?;
+                None
+            }
+        })
+    }
+}
+
+impl<M: Machine, W: Wire<M>> Replica<M, W> {
+    pub(super) fn serve_database<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) -> Served<()> {
+        self.compact(cx)?;
+        while let (Some(storage), Some(database)) = (&mut self.storage, self.machine.database()) {
+            let is_free = self.backlog.is_empty() && !self.log_guard.holds_tasks(cx);
+            let task = if is_free { self.raft.next_snapshot_task(cx.now()) } else { None };
+            storage.has_tasks = task.is_some();
+            let Some(task) = task else {
+                break;
+            };
+            if let Some(report) = storage.execute(task, database)? {
+                if matches!(report, SnapshotReport::Installed) {
+                    self.has_changed = true;
+                    self.reset_clock(cx);
+                }
+                let mut effects = mem::take(&mut self.effects);
+                cx.nested(&mut effects, |cx| self.raft.report_snapshot(report, cx));
+                self.carry_out(effects, cx);
+            }
+            if cx.should_yield() {
+                break;
+            }
+        }
+        match (&mut self.storage, self.machine.database()) {
+            (Some(storage), Some(database)) => storage.commit(database, false),
+            _ => Ok(()),
+        }
+    }
+
+    /// Makes the state durable and lets Raft compact the log, if it is time for that.
+    fn compact<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) -> Served<()> {
+        let (Some(storage), Some(database)) = (&mut self.storage, self.machine.database()) else {
+            return Ok(());
+        };
+        let compacted = self.raft.snapshot().map_or(Index(0), |it| it.position().index);
+        let index = storage.applied.index;
+        // After a restart, the database can be ahead of the entries that are known to be committed.
+        let is_possible = compacted < index && index <= self.raft.applied();
+        if is_possible && self.snapshots.turn(0) == Turn::Begin {
+            storage.commit(database, true)?;
+            let request = self.snapshots.part(index, Vec::new(), true);
+            self.step_raft(Input::Request(request), cx);
+        }
+        Ok(())
+    }
+}
