@@ -4,49 +4,92 @@
 //! and reject commands that its build cannot decode, and one simulation can mix two builds.
 
 use std::any::Any;
+use std::path::Path;
 use std::time::Duration;
 
 use crate::codec::{self, COMMAND_DEPTH_MAX, STATE_DEPTH_MAX};
-use crate::{Context, Service};
+use crate::error::Halt;
+use crate::{Commit, Context, DiskError, DiskService, MetadataRow, Replicated, Service};
 
-/// One build of a service.
+/// One build of a service. It is public only for the hidden methods of [`Replicated`].
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Build {
+pub struct Build {
     pub(crate) version: u32,
-    pub(crate) new: fn() -> Box<dyn Application>,
-    /// Decodes the result of [`Application::save`].
-    pub(crate) load: Load,
+    pub(crate) kind: Kind,
 }
 
-type Load = fn(&[u8]) -> Result<Box<dyn Application>, String>;
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Kind {
+    Memory { new: fn() -> Box<dyn InMemory>, load: Load },
+    Disk(Open),
+}
+
+/// Decodes the result of [`InMemory::save`].
+pub(crate) type Load = fn(&[u8]) -> Result<Box<dyn InMemory>, String>;
+pub(crate) type Open = fn(&Path) -> Result<Box<dyn Database>, DiskError>;
+pub(crate) type Parts = Box<dyn Iterator<Item = Result<Vec<u8>, DiskError>> + Send>;
 
 impl Build {
-    pub(crate) fn of<S: Service>() -> Self {
-        Self {
-            version: S::VERSION,
+    pub(crate) fn of<S: Replicated>() -> Self {
+        S::replicated_build()
+    }
+
+    pub(crate) fn in_memory<S: Service>() -> Self {
+        let kind = Kind::Memory {
             new: || Box::new(S::default()),
             load: |bytes| Ok(Box::new(codec::decode::<S>(bytes, STATE_DEPTH_MAX)?)),
-        }
+        };
+        Self { version: S::VERSION, kind }
+    }
+
+    pub(crate) fn on_disk<D: DiskService>() -> Self {
+        let kind = Kind::Disk(|directory| Ok(Box::new(Opened(D::open(directory)?))));
+        Self { version: D::VERSION, kind }
     }
 }
 
 /// The encoded reply to a command that was applied, or why it cannot be encoded.
 pub(crate) type Reply = Result<Vec<u8>, String>;
 
-pub(crate) trait Application: Any + Send {
-    /// An error means that the command cannot be decoded, and the state is unchanged.
-    fn execute(&mut self, command: &[u8], context: Context) -> Result<Reply, String>;
+pub(crate) trait Application: Send {
+    /// The user's value, for queries.
+    fn state(&self) -> &dyn Any;
+
+    fn execute(&mut self, command: &[u8], context: Context) -> Result<Reply, Halt>;
 
     fn timer(&self) -> Option<Duration>;
 
-    fn fire_timer(&mut self, context: Context);
+    fn fire_timer(&mut self, context: Context) -> Result<(), Halt>;
+}
 
+pub(crate) trait InMemory: Application {
     fn save(&self) -> Result<Vec<u8>, String>;
 }
 
+/// The storage methods of [`DiskService`].
+pub(crate) trait Database: Application {
+    fn applied(&self) -> Result<u64, DiskError>;
+
+    fn metadata(&self) -> Result<Vec<MetadataRow>, DiskError>;
+
+    fn commit(&mut self, commit: &Commit) -> Result<(), DiskError>;
+
+    fn view(&self) -> Result<Parts, DiskError>;
+
+    fn load(&mut self, part: &[u8]) -> Result<(), DiskError>;
+}
+
+fn undecodable(context: Context) -> impl FnOnce(String) -> Halt {
+    move |cause| Halt::Undecodable { index: context.index, cause }
+}
+
 impl<S: Service> Application for S {
-    fn execute(&mut self, command: &[u8], context: Context) -> Result<Reply, String> {
-        let command = codec::decode(command, COMMAND_DEPTH_MAX)?;
+    fn state(&self) -> &dyn Any {
+        self
+    }
+
+    fn execute(&mut self, command: &[u8], context: Context) -> Result<Reply, Halt> {
+        let command = codec::decode(command, COMMAND_DEPTH_MAX).map_err(undecodable(context))?;
         Ok(codec::encode(&self.apply(command, context)))
     }
 
@@ -54,11 +97,61 @@ impl<S: Service> Application for S {
         self.next_timer()
     }
 
-    fn fire_timer(&mut self, context: Context) {
+    fn fire_timer(&mut self, context: Context) -> Result<(), Halt> {
         self.on_timer(context);
+        Ok(())
     }
+}
 
+impl<S: Service> InMemory for S {
     fn save(&self) -> Result<Vec<u8>, String> {
         codec::encode(self)
+    }
+}
+
+struct Opened<D>(D);
+
+fn failed(context: Context) -> impl FnOnce(DiskError) -> Halt {
+    move |error| Halt::database(format_args!("apply log entry {}", context.index), &*error)
+}
+
+impl<D: DiskService> Application for Opened<D> {
+    fn state(&self) -> &dyn Any {
+        &self.0
+    }
+
+    fn execute(&mut self, command: &[u8], context: Context) -> Result<Reply, Halt> {
+        let command = codec::decode(command, COMMAND_DEPTH_MAX).map_err(undecodable(context))?;
+        Ok(codec::encode(&self.0.apply(command, context).map_err(failed(context))?))
+    }
+
+    fn timer(&self) -> Option<Duration> {
+        self.0.next_timer()
+    }
+
+    fn fire_timer(&mut self, context: Context) -> Result<(), Halt> {
+        self.0.on_timer(context).map_err(failed(context))
+    }
+}
+
+impl<D: DiskService> Database for Opened<D> {
+    fn applied(&self) -> Result<u64, DiskError> {
+        self.0.applied()
+    }
+
+    fn metadata(&self) -> Result<Vec<MetadataRow>, DiskError> {
+        self.0.metadata()
+    }
+
+    fn commit(&mut self, commit: &Commit) -> Result<(), DiskError> {
+        self.0.commit(commit)
+    }
+
+    fn view(&self) -> Result<Parts, DiskError> {
+        Ok(Box::new(self.0.view()?))
+    }
+
+    fn load(&mut self, part: &[u8]) -> Result<(), DiskError> {
+        self.0.load(part)
     }
 }

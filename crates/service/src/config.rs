@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use transport::NodeId;
 
-use crate::application::Build;
+use crate::application::{Build, Kind};
+use crate::machine::Location;
 use crate::node::WATCH_READS_MAX;
 use crate::server::{Limits, Settings};
 use crate::{Failure, Tls};
@@ -32,6 +33,8 @@ pub struct Config {
     tls: Option<Tls>,
     election_timeout: Duration,
     step_limit: Duration,
+    imports: bool,
+    transfer_log_bytes_max: usize,
     limits: Limits,
 }
 
@@ -65,6 +68,8 @@ impl Config {
             tls: None,
             election_timeout: Duration::from_millis(150),
             step_limit: Duration::from_secs(10),
+            imports: false,
+            transfer_log_bytes_max: 64 << 20,
             limits: Limits::default(),
         }
     }
@@ -146,9 +151,25 @@ impl Config {
     }
 
     /// Sets the number of log entries after which a snapshot is due. Default: 65,536. A snapshot
-    /// is also due after 64 MiB of commands. Both thresholds grow with a large state.
+    /// is also due after 64 MiB of commands, or 16 MiB for a state on disk. For a large state in
+    /// memory, both thresholds grow.
     pub const fn snapshot_entries(mut self, entries: u64) -> Self {
         self.limits.snapshot_entries = entries;
+        self
+    }
+
+    /// Sets how many bytes of log entries this node keeps in memory while it sends a state on disk
+    /// to a peer. If more is written during the transfer, it starts over. Default: 64 MiB.
+    pub const fn transfer_log_bytes_max(mut self, bytes_max: usize) -> Self {
+        self.transfer_log_bytes_max = bytes_max;
+        self
+    }
+
+    /// Begins a new cluster from the database of a [`DiskService`](crate::DiskService) in the
+    /// subdirectory `state` of the data directory: see the [guide](crate::docs::disk). This node
+    /// must be the only initial member. It has no effect once the node has a log.
+    pub const fn import(mut self) -> Self {
+        self.imports = true;
         self
     }
 
@@ -166,6 +187,7 @@ impl Config {
             let (action, reason) = (format!("listen on {local}"), error.to_string());
             Failure::Runtime(runtime::Error::Io { action, reason })
         })?;
+        let location = Location::new(&self.directory, self.imports);
         let mut runtime = runtime::Config::new(self.cluster, raft.id(), self.directory, listener)
             .supported_version(build.version)
             .step_limit(self.step_limit)
@@ -177,7 +199,8 @@ impl Config {
         if let Some(tls) = self.tls {
             runtime = runtime.tls(tls);
         }
-        let settings = Settings { build, raft, address: self.address, limits: self.limits };
+        let settings =
+            Settings { build, raft, address: self.address, limits: self.limits, location };
         Ok(Parts { runtime, settings, initial_members: self.initial_members.into_iter().collect() })
     }
 
@@ -191,6 +214,14 @@ impl Config {
             (!key_window.is_zero(), "`key_window` must not be zero"),
             (!self.step_limit.is_zero(), "`step_limit` must not be zero"),
             (snapshot_entries > 0, "`snapshot_entries` must not be zero"),
+            (
+                !self.imports || matches!(build.kind, Kind::Disk(_)),
+                "`import` needs a `DiskService`",
+            ),
+            (
+                !self.imports || matches!(self.initial_members[..], [(id, _)] if id == self.id),
+                "with `import`, this node must be the only initial member: add the others later",
+            ),
         ];
         if let Some((_, rule)) = rules.iter().find(|(holds, _)| !holds) {
             return Err((*rule).to_owned());
@@ -221,6 +252,7 @@ impl Config {
         } else {
             raft_core::Config::joining(id)?
         };
+        let raft = raft.transfer_log_bytes_max(self.transfer_log_bytes_max);
         // Each call checks the two against each other, so the heartbeat gets out of the way first.
         raft.heartbeat_interval(Duration::from_nanos(1))?
             .election_timeout(self.election_timeout)?

@@ -3,6 +3,11 @@
 #[doc = include_str!("../docs/design.md")]
 pub mod design {}
 
+/// [testing]: testing
+///
+#[doc = include_str!("../docs/disk.md")]
+pub mod disk {}
+
 #[doc = include_str!("../docs/operations.md")]
 pub mod operations {}
 

@@ -23,6 +23,8 @@ pub(crate) enum Entry {
     Tables(Bytes),
     /// In a snapshot: the next bytes of the user's state.
     State(Bytes),
+    /// In a snapshot of a state on disk: the last bytes of one of the user's parts.
+    PartEnd(Bytes),
     /// In place of a snapshot that must not replace the log. It cannot be encoded, so Raft rejects
     /// the snapshot. It has no number in the format, and must remain the last variant.
     #[serde(skip)]
@@ -127,7 +129,7 @@ impl Command for Entry {
         OVERHEAD_BYTES
             + match self {
                 Self::Stamped(_, action) => action.payload_len(),
-                Self::Tables(bytes) | Self::State(bytes) => bytes.len(),
+                Self::Tables(bytes) | Self::State(bytes) | Self::PartEnd(bytes) => bytes.len(),
                 Self::Supports(..) | Self::NoSnapshot => 0,
             }
     }

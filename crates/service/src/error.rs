@@ -2,6 +2,9 @@
 
 use std::fmt;
 
+/// The runtime passes an error of recovery on as text, in which this marks one of the database.
+const DATABASE_PREFIX: &str = "database: ";
+
 /// Why a request has no result.
 ///
 /// ```
@@ -110,6 +113,10 @@ pub enum Failure {
         /// The error of the decoder.
         cause: String,
     },
+    /// A method of the [`DiskService`](crate::DiskService) has returned an error, or its database
+    /// does not belong to the log. The text names the operation and the cause.
+    #[error("{DATABASE_PREFIX}{0}")]
+    Database(String),
     /// The service has panicked.
     #[error("panic{}: {message}", .index.map_or(String::new(), |it| format!(" at log entry {it}")))]
     Panicked {
@@ -141,6 +148,9 @@ impl Failure {
                 Self::Version { in_force: needed, supported: known }
             }
             runtime::Error::Panicked { reason } => Self::Panicked { index, message: reason },
+            runtime::Error::Recover { reason } if reason.starts_with(DATABASE_PREFIX) => {
+                Self::Database(reason[DATABASE_PREFIX.len()..].to_owned())
+            }
             other => Self::Runtime(other),
         }
     }
@@ -151,6 +161,41 @@ impl Failure {
 pub(crate) enum Halt {
     Version { in_force: u32, supported: u32 },
     Undecodable { index: u64, cause: String },
+    Database(String),
+}
+
+impl Halt {
+    /// Includes the sources of the error, unless its own text has them.
+    pub(crate) fn database(action: fmt::Arguments<'_>, error: &dyn std::error::Error) -> Self {
+        let mut text = format!("cannot {action}: {error}");
+        for source in std::iter::successors(error.source(), |it| it.source()).take(8) {
+            let source = source.to_string();
+            if !text.contains(&source) {
+                text = format!("{text}: {source}");
+            }
+        }
+        Self::Database(text)
+    }
+}
+
+/// Why a node cannot recover from its data directory.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Unrecoverable {
+    #[error(transparent)]
+    Log(raft_core::RecoverError),
+    #[error("{}", Failure::from(.0.clone()))]
+    State(Halt),
+}
+
+impl From<raft_core::RecoverError> for Unrecoverable {
+    fn from(error: raft_core::RecoverError) -> Self {
+        match error {
+            raft_core::RecoverError::StateBehindLog { .. } => {
+                Self::State(Halt::Database(error.to_string()))
+            }
+            error => Self::Log(error),
+        }
+    }
 }
 
 impl From<Halt> for Failure {
@@ -158,6 +203,7 @@ impl From<Halt> for Failure {
         match halt {
             Halt::Version { in_force, supported } => Self::Version { in_force, supported },
             Halt::Undecodable { index, cause } => Self::Undecodable { index, cause },
+            Halt::Database(text) => Self::Database(text),
         }
     }
 }

@@ -1,4 +1,5 @@
 //! [design]: crate::docs::design
+//! [disk]: crate::docs::disk
 //! [operations]: crate::docs::operations
 //! [testing]: crate::docs::testing
 //! [upgrades]: crate::docs::upgrades
@@ -13,6 +14,9 @@ mod config;
 pub use config::Config;
 pub use runtime::Tls;
 
+mod disk;
+pub use disk::{Commit, DiskError, DiskService, MetadataRow, OnDisk};
+
 #[cfg(any(doc, doctest))]
 pub mod docs;
 
@@ -26,6 +30,9 @@ mod machine;
 mod node;
 pub use node::{Node, Watch};
 
+mod replicated;
+pub use replicated::Replicated;
+
 mod server;
 
 mod service;
@@ -34,7 +41,7 @@ pub use service::{Context, Service};
 #[cfg(feature = "simulate")]
 mod simulate;
 #[cfg(feature = "simulate")]
-pub use simulate::{Random, Report, Simulation, Violation, simulate};
+pub use simulate::{Inspect, Random, Report, Simulated, Simulation, Violation, simulate};
 
 mod status;
 pub use status::{Member, Status};

@@ -7,9 +7,14 @@
 //!   no snapshot.
 //! - A snapshot is installed at once, when its last part has arrived.
 //! - A snapshot replaces the log only after this build has decoded it.
+//!
+//! `store` has the commits and snapshots of a state on disk.
 
+mod directory;
+pub(crate) use directory::Location;
 mod keys;
 mod plan;
+mod store;
 mod tables;
 pub(crate) use tables::Tables;
 
@@ -19,14 +24,15 @@ use std::mem;
 use std::time::Duration;
 
 use raft_core::{Index, Raft};
-use replica::{Machine, Plan, Rule};
+use replica::{Database, Machine, Plan, Rule};
 use transport::Time;
 
 use crate::Context;
-use crate::application::{Application, Build};
+use crate::application::{Application, Build, InMemory, Kind, Load};
 use crate::codec::{self, STATE_DEPTH_MAX};
 use crate::entry::{Action, Call, Entry, Outcome};
 use crate::error::Halt;
+use store::Store;
 
 const SNAPSHOT_PART_BYTES: usize = 256 << 10;
 
@@ -42,7 +48,7 @@ pub(crate) const TIMER_STUCK: &str =
 
 pub(crate) struct StateMachine {
     build: Build,
-    application: Box<dyn Application>,
+    state: State,
     tables: Tables,
     applied: u64,
     /// Counts the changes of the tables that a status shows.
@@ -58,26 +64,40 @@ pub(crate) struct StateMachine {
     snapshot_error: Option<(u64, String)>,
 }
 
+enum State {
+    Memory(Box<dyn InMemory>, Load),
+    Disk(Box<Store>),
+}
+
 impl StateMachine {
-    pub(crate) fn new(build: Build) -> Self {
-        Self {
+    /// The initial state in memory, or the state in the database at `location`.
+    pub(crate) fn open(build: Build, location: &Location, has_log: bool) -> Result<Self, Halt> {
+        let (state, tables, applied) = match build.kind {
+            Kind::Memory { new, load } => (State::Memory(new(), load), Tables::default(), 0),
+            Kind::Disk(open) => {
+                let (store, tables) = Store::open(open, location, has_log)?;
+                let applied = store.position.index.0;
+                (State::Disk(Box::new(store)), tables, applied)
+            }
+        };
+        Ok(Self {
+            halt: check_version(tables.version(), build.version).err(),
             build,
-            application: (build.new)(),
-            tables: Tables::default(),
-            applied: 0,
+            state,
+            tables,
+            applied,
             revision: 0,
-            halt: None,
             is_timer_stuck: false,
             incoming: Default::default(),
             outgoing: VecDeque::new(),
             snapshot_bytes: 0,
             snapshot_error: None,
-        }
+        })
     }
 
     /// The user's state.
     pub(crate) fn state(&self) -> &dyn Any {
-        &*self.application
+        self.state.application().map_or(&(), Application::state)
     }
 
     #[cfg(feature = "simulate")]
@@ -115,18 +135,18 @@ impl StateMachine {
         self.tables.advance(time);
         let time = self.tables.time().since(Time::ZERO);
         let context = Context { index, time, version: self.tables.version() };
-        if self.application.timer().is_some_and(|due| due <= time) {
-            self.application.fire_timer(context);
-            self.is_timer_stuck = self.application.timer().is_some_and(|next| next <= time);
+        let Some(application) = self.state.application_mut() else {
+            return Ok(Some(Outcome::Skipped));
+        };
+        if application.timer().is_some_and(|due| due <= time) {
+            application.fire_timer(context)?;
+            self.is_timer_stuck = application.timer().is_some_and(|next| next <= time);
         }
         self.revision += u64::from(!matches!(action, Action::Write(_) | Action::Tick));
         Ok(Some(match action {
             Action::Write(write) => self.tables.write(write, || {
-                match self.application.execute(&write.command, context) {
-                    Ok(Ok(reply)) => Ok(Outcome::Reply(reply.into())),
-                    Ok(Err(cause)) => Ok(Outcome::Unencodable(cause)),
-                    Err(cause) => Err(Halt::Undecodable { index, cause }),
-                }
+                let reply = application.execute(&write.command, context)?;
+                Ok(reply.map_or_else(Outcome::Unencodable, |it| Outcome::Reply(it.into())))
             })?,
             Action::Tick => Outcome::Done,
             Action::Open(open) => self.tables.open(index, open),
@@ -143,8 +163,7 @@ impl StateMachine {
     }
 
     const fn check_version(&self, in_force: u32) -> Result<(), Halt> {
-        let supported = self.build.version;
-        if in_force > supported { Err(Halt::Version { in_force, supported }) } else { Ok(()) }
+        check_version(in_force, self.build.version)
     }
 
     fn install(&mut self, index: u64) -> Result<(), Halt> {
@@ -155,7 +174,10 @@ impl StateMachine {
         let tables: Tables =
             codec::decode_lenient(&tables, STATE_DEPTH_MAX).map_err(undecodable)?;
         self.check_version(tables.version())?;
-        self.application = (self.build.load)(&state).map_err(undecodable)?;
+        let State::Memory(application, load) = &mut self.state else {
+            return Err(undecodable("it is that of a `Service` in memory".to_owned()));
+        };
+        *application = load(&state).map_err(undecodable)?;
         self.tables = tables;
         self.revision += 1;
         Ok(())
@@ -165,20 +187,34 @@ impl StateMachine {
         if self.halt.is_some() {
             return Err("the node has failed".to_owned());
         }
-        let (tables, state) = (codec::encode(&self.tables)?, self.application.save()?);
-        (self.build.load)(&state)?;
+        let State::Memory(application, load) = &self.state else {
+            return Err("the state is on disk".to_owned());
+        };
+        let (tables, state) = (codec::encode(&self.tables)?, application.save()?);
+        load(&state)?;
         let tables = tables.chunks(SNAPSHOT_PART_BYTES).map(|part| Entry::Tables(part.into()));
         let state = state.chunks(SNAPSHOT_PART_BYTES).map(|part| Entry::State(part.into()));
         Ok(tables.chain(state).collect())
     }
 }
 
-/// A machine of the same build in its *initial* state. `replica` clones only the machine of its
-/// configuration, which has applied nothing, and a service need not implement `Clone`.
-impl Clone for StateMachine {
-    fn clone(&self) -> Self {
-        debug_assert_eq!(self.applied, 0, "only an empty machine is cloned");
-        Self::new(self.build)
+const fn check_version(in_force: u32, supported: u32) -> Result<(), Halt> {
+    if in_force > supported { Err(Halt::Version { in_force, supported }) } else { Ok(()) }
+}
+
+impl State {
+    fn application(&self) -> Option<&dyn Application> {
+        match self {
+            Self::Memory(state, _) => Some(&**state),
+            Self::Disk(store) => Some(store.database.as_deref()?),
+        }
+    }
+
+    fn application_mut(&mut self) -> Option<&mut dyn Application> {
+        match self {
+            Self::Memory(state, _) => Some(&mut **state),
+            Self::Disk(store) => Some(store.database.as_deref_mut()?),
+        }
     }
 }
 
@@ -207,6 +243,10 @@ impl Machine for StateMachine {
         if self.halt.is_none() {
             self.applied = index.0;
         }
+    }
+
+    fn database(&mut self) -> Option<&mut dyn Database<Entry>> {
+        if matches!(self.state, State::Disk(_)) { Some(self) } else { None }
     }
 
     fn read(&self, _: &Call) -> Outcome {
@@ -252,7 +292,7 @@ impl Machine for StateMachine {
         match entry {
             Entry::Tables(part) => self.incoming.0.extend_from_slice(part),
             Entry::State(part) => self.incoming.1.extend_from_slice(part),
-            Entry::Stamped(..) | Entry::Supports(..) | Entry::NoSnapshot => {}
+            Entry::Stamped(..) | Entry::Supports(..) | Entry::PartEnd(_) | Entry::NoSnapshot => {}
         }
     }
 
@@ -268,7 +308,7 @@ impl Machine for StateMachine {
     }
 
     fn due(&self) -> Option<Time> {
-        let due = Time::ZERO + self.application.timer()?;
+        let due = Time::ZERO + self.state.application()?.timer()?;
         Some(due.min(self.tables.time() + TICK_INTERVAL))
     }
 

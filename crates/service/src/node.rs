@@ -25,11 +25,14 @@ use transport::{Bytes, NodeId};
 use crate::application::Build;
 use crate::codec::{self, STATE_DEPTH_MAX};
 use crate::server::{Operation, Query};
-use crate::{Config, Error, Failure, Reason, Service, Status, config};
+use crate::{Config, Error, Failure, Reason, Replicated, Status, config};
 use shared::lock;
 use supervisor::Handle;
 
 /// A handle to one node of a cluster. Clones are cheap, and refer to the same node.
+///
+/// `S` is a [`Service`](crate::Service), or [`OnDisk`](crate::OnDisk) of a
+/// [`DiskService`](crate::DiskService).
 ///
 /// Every node accepts every request, whether it is the leader or not. The `async` methods work on
 /// any executor, and each has a `_blocking` form. Dropping a future does not cancel its request.
@@ -41,7 +44,7 @@ pub struct Node<S> {
     service: PhantomData<fn() -> S>,
 }
 
-impl<S: Service> Node<S> {
+impl<S: Replicated> Node<S> {
     /// Reads the data directory and starts the node on threads of its own. It does not wait for
     /// other nodes: requests do.
     ///
@@ -103,7 +106,7 @@ impl<S: Service> Node<S> {
     /// [`Error::NotExecuted`], for example if no majority is reachable.
     pub async fn read<T: Send + 'static>(
         &self,
-        query: impl FnOnce(&S) -> T + Send + 'static,
+        query: impl FnOnce(&S::State) -> T + Send + 'static,
     ) -> Result<T, Error> {
         Self::query(|it| self.handle.submit(Operation::Read(it)), query).await
     }
@@ -111,26 +114,27 @@ impl<S: Service> Node<S> {
     /// As [`read`](Self::read), without contacting another node. It works without a majority.
     ///
     /// The state can be arbitrarily old. It may lack a write that this node has just acknowledged,
-    /// and after a restart it begins at the initial state until the log is replayed.
+    /// and after a restart it begins at the initial state, or at the last commit of a database,
+    /// until the log is replayed.
     ///
     /// # Errors
     ///
     /// The node is overloaded or has stopped, or the cluster has not formed.
     pub async fn read_stale<T: Send + 'static>(
         &self,
-        query: impl FnOnce(&S) -> T + Send + 'static,
+        query: impl FnOnce(&S::State) -> T + Send + 'static,
     ) -> Result<T, Error> {
         Self::query(|it| self.handle.submit(Operation::ReadStale(it)), query).await
     }
 
     async fn query<T: Send + 'static, F: Future<Output = Result<Bytes, Error>>>(
         submit: impl FnOnce(Query) -> F,
-        query: impl FnOnce(&S) -> T + Send + 'static,
+        query: impl FnOnce(&S::State) -> T + Send + 'static,
     ) -> Result<T, Error> {
         let (query, result) = (Mutex::new(Some(query)), Arc::new(Mutex::new(None)));
         let slot = Arc::clone(&result);
         let run = move |state: &dyn Any| {
-            let call = lock(&query).take().zip(state.downcast_ref::<S>());
+            let call = lock(&query).take().zip(state.downcast_ref::<S::State>());
             *lock(&slot) = call.map(|(query, it)| catch_unwind(AssertUnwindSafe(|| query(it))));
             Bytes::default()
         };
@@ -141,7 +145,7 @@ impl<S: Service> Node<S> {
     }
 
     /// Watches the value that `query` computes from the state: see [`Watch`].
-    pub fn watch<T>(&self, query: impl Fn(&S) -> T + Send + Sync + 'static) -> Watch<S, T> {
+    pub fn watch<T>(&self, query: impl Fn(&S::State) -> T + Send + Sync + 'static) -> Watch<S, T> {
         Watch::new(self.clone(), Arc::new(query))
     }
 

@@ -28,15 +28,16 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem;
 use std::time::Duration;
 
-use raft_core::{Index, Members, Record, RecoverError, Term};
+use raft_core::{Index, Members, Record, Term};
 use replica::{MessageOf, Routed};
 use transport::{
     Context, Effect, Effects, Ended, Ends, Founding, Input, LimitError, NodeId, Process, Recover,
     Rules, Standing, Stored, Time, Token, Warning,
 };
 
+use crate::application::Kind;
 use crate::entry::{Action, Call, Entry, Outcome};
-use crate::error::Halt;
+use crate::error::{Halt, Unrecoverable};
 use crate::machine::{StateMachine, TIMER_STUCK};
 use crate::{Member, Reason, Status};
 use addresses::Addresses;
@@ -45,6 +46,8 @@ use tasks::Task;
 /// The longest wait for one attempt. It matters only if a message is lost while the leader stays.
 const ATTEMPT_MAX: Duration = Duration::from_secs(2);
 const SNAPSHOT_LOG_BYTES: usize = 64 << 20;
+/// For a state on disk a snapshot costs only an fsync, and the log is most of the node's memory.
+const DISK_SNAPSHOT_LOG_BYTES: usize = 16 << 20;
 
 type Inner = Routed<StateMachine>;
 type Cx<'a> = Context<'a, Server>;
@@ -311,23 +314,39 @@ impl Process for Server {
 
 impl Recover for Server {
     type Config = Settings;
-    type Error = RecoverError;
+    type Error = Unrecoverable;
 
     fn recover(
         settings: &Settings,
         records: Vec<Stored<Self::Record>>,
-    ) -> Result<Self, RecoverError> {
+    ) -> Result<Self, Unrecoverable> {
+        Self::recover_from(settings, &mut records.into_iter())
+    }
+
+    /// A log that cannot be read looks empty here. Opening a database loses nothing even then.
+    fn recover_from(
+        settings: &Settings,
+        records: &mut dyn Iterator<Item = Stored<Self::Record>>,
+    ) -> Result<Self, Unrecoverable> {
+        let (Settings { build, location, .. }, mut records) = (settings, records.peekable());
+        let machine = StateMachine::open(*build, location, records.peek().is_some());
         let raft = settings.raft.clone().members_change().follower_reads();
-        let config = replica::Config::new(raft, StateMachine::new(settings.build))
+        let raft = if location.imports { raft.import_state() } else { raft };
+        let log_bytes = match build.kind {
+            Kind::Memory { .. } => SNAPSHOT_LOG_BYTES,
+            Kind::Disk(_) => DISK_SNAPSHOT_LOG_BYTES,
+        };
+        let config = replica::Config::new(raft, machine.map_err(Unrecoverable::State)?)
             .patience(ATTEMPT_MAX.min(settings.limits.timeout / 2))
-            .snapshots(settings.limits.snapshot_entries, SNAPSHOT_LOG_BYTES)
+            .snapshots(settings.limits.snapshot_entries, log_bytes)
             .wait_for_initial_members();
         let mut addresses = Addresses::default();
-        records.iter().for_each(|stored| addresses.observe(&stored.record));
+        let mut records = records.inspect(|stored| addresses.observe(&stored.record));
+        let replica = Inner::recover_owned(config, &mut records)?;
         Ok(Self {
             addresses,
             settings: settings.clone(),
-            replica: Inner::recover(&config, records)?,
+            replica,
             effects: Effects::new(),
             tasks: BTreeMap::new(),
             task_count: 0,

@@ -18,31 +18,63 @@
 //! compared after every entry, so each count stands for one state and one reply.
 
 mod difference;
+mod disk;
+pub use disk::Inspect;
 mod operator;
 mod report;
 pub use report::{Report, Violation};
 mod view;
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Debug};
 use std::ops::Range;
+use std::path::Path;
 use std::sync::Arc;
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use simulator::{Campaign, Environment, SlowSteps, Specification};
 use transport::{Choose, Ended, RequestId};
 
-use crate::application::Build;
+use crate::application::{Build, Kind};
 use crate::codec::{self, COMMAND_DEPTH_MAX, STATE_DEPTH_MAX};
 use crate::server::{Event, Operation, Query, Request, Server};
-use crate::{Error, Service};
+use crate::{Error, OnDisk, Replicated, Service};
 use operator::{Operator, Scenario};
-use view::{Simulated, View};
+use view::{Candidate, View};
 
 /// The first seed runs again this much later, to expose a state that depends on the system clock.
 const RERUN_DELAY: Duration = Duration::from_millis(1_050);
+
+/// A state on disk is copied to a new database after so many entries, because that is slow.
+const TRANSFER_INTERVAL: u64 = 16;
+
+/// What can be simulated: a [`Service`] with `Clone`, `Debug` and `PartialEq`, and [`OnDisk`] of a
+/// service with [`Inspect`]. Replies need `Debug` and `PartialEq`.
+pub trait Simulated: Replicated<Reply: Debug + PartialEq> {
+    /// What is compared between nodes.
+    type Contents: Debug + PartialEq;
+
+    #[doc(hidden)]
+    fn simulated_build() -> Candidate<Self::Contents>;
+}
+
+impl<S: Service<Reply: Debug + PartialEq> + Clone + Debug + PartialEq> Simulated for S {
+    type Contents = S;
+
+    fn simulated_build() -> Candidate<S> {
+        Candidate::current()
+    }
+}
+
+impl<D: Inspect<Reply: Debug + PartialEq>> Simulated for OnDisk<D> {
+    type Contents = D::Contents;
+
+    fn simulated_build() -> Candidate<D::Contents> {
+        disk::candidate::<D>()
+    }
+}
 
 /// Runs a service in a simulated cluster, once for each of `seeds` seeds. `command` draws the
 /// commands of the clients.
@@ -52,16 +84,16 @@ const RERUN_DELAY: Duration = Duration::from_millis(1_050);
 /// linearizability, and for most seeds it compares the replicas and restores a snapshot after every
 /// entry. [`Simulation`] adds upgrades, and the [guide](crate::docs::testing) has an example.
 ///
+/// A state on disk runs on real files in a temporary directory. Its commits fail at random, and a
+/// crash loses what the database has not written to its files.
+///
 /// # Errors
 ///
 /// The first violation, with its seed and cause.
-pub fn simulate<S>(
+pub fn simulate<S: Simulated>(
     seeds: u64,
     command: impl Fn(&mut Random<'_>) -> S::Command,
-) -> Result<Report, Violation>
-where
-    S: Service<Reply: Debug + PartialEq> + Clone + Debug + PartialEq,
-{
+) -> Result<Report, Violation> {
     Simulation::<S>::new().run(0..seeds, command)
 }
 
@@ -93,30 +125,36 @@ impl Debug for Random<'_> {
 /// [`simulate`] with options: a range of seeds, and a rolling upgrade from an earlier build.
 #[derive(Debug)]
 #[must_use]
-pub struct Simulation<S> {
-    previous: Option<Simulated<S>>,
+pub struct Simulation<S: Simulated> {
+    previous: Option<Candidate<S::Contents>>,
 }
 
 /// What one seed leaves for the report.
-struct Run<S: Service> {
+struct Run<S: Simulated> {
     report: Report,
     /// The first view after each entry.
     views: BTreeMap<u64, View<S>>,
 }
 
-impl<S> Simulation<S>
-where
-    S: Service<Reply: Debug + PartialEq> + Clone + Debug + PartialEq,
-{
-    /// A simulation in which all nodes run `S`.
-    pub const fn new() -> Self {
-        Self { previous: None }
-    }
-
+impl<S: Service<Reply: Debug + PartialEq> + Clone + Debug + PartialEq> Simulation<S> {
     /// Starts all nodes with the build `Old`, and restarts them with `S` one by one. Some are
     /// rolled back in between. Old and new replicas must agree until the new version is in force.
     pub fn upgrade_from<Old: Service>(self) -> Self {
-        Self { previous: Some(Simulated::previous::<Old>()) }
+        Self { previous: Some(Candidate::previous::<Old>()) }
+    }
+}
+
+impl<D: Inspect<Reply: Debug + PartialEq>> Simulation<OnDisk<D>> {
+    /// As for a state in memory. Each build opens the other one's databases, and loads its views.
+    pub fn upgrade_from<Old: Inspect<Contents = D::Contents>>(self) -> Self {
+        Self { previous: Some(disk::candidate::<Old>()) }
+    }
+}
+
+impl<S: Simulated> Simulation<S> {
+    /// A simulation in which all nodes run `S`.
+    pub const fn new() -> Self {
+        Self { previous: None }
     }
 
     /// Runs each seed, and takes at least a second. To reproduce a violation, pass its seed alone.
@@ -184,11 +222,16 @@ where
         seed: u64,
         command: &impl Fn(&mut Random<'_>) -> S::Command,
     ) -> Result<Run<S>, Violation> {
-        let (has_retries, current) = (seed & 1 == 1, Simulated::<S>::current());
-        let builds: Vec<&Simulated<S>> =
+        let (has_retries, current) = (seed & 1 == 1, S::simulated_build());
+        let builds: Vec<&Candidate<S::Contents>> =
             [Some(&current), self.previous.as_ref()].into_iter().flatten().collect();
         let previous: Option<Build> = self.previous.as_ref().map(|it| it.build);
+        let directory = matches!(current.build.kind, Kind::Disk(_)).then(tempfile::tempdir);
+        let directory = directory.transpose().map_err(|error| {
+            Violation::new(seed, "inconclusive", format!("no temporary directory: {error}"))
+        })?;
         let scenario = Scenario {
+            directory: directory.as_ref().map(tempfile::TempDir::path),
             current: current.build,
             previous,
             has_retries,
@@ -202,7 +245,7 @@ where
                 part.borrow_mut().get_or_insert_with(|| difference::describe(one, other));
             }
         };
-        let unusable = RefCell::new(None);
+        let (unusable, transferred) = (RefCell::new(None), RefCell::new(BTreeSet::new()));
 
         let campaign = Campaign::<Server>::open(scenario.nodes(), |node, _| scenario.first(node))
             .environment(environment(seed & 4 != 0))
@@ -222,8 +265,18 @@ where
             }
             own
         };
-        let restored = |server: &Server, index| {
-            let restored = View::restored(server.machine(), index, &builds);
+        let restored = |server: &Server, index: u64| {
+            let machine = server.machine();
+            let is_due = index.is_multiple_of(TRANSFER_INTERVAL) && machine.halt().is_none();
+            let restored = match scenario.directory {
+                None => View::restored(machine, index, &builds),
+                Some(directory) if is_due && transferred.borrow_mut().insert(index) => {
+                    let directory = directory.join("restored");
+                    empty_directory(&directory);
+                    View::transferred(machine, &directory, &builds)
+                }
+                Some(_) => return View::of(machine, &builds),
+            };
             note_difference(&View::of(server.machine(), &builds), &restored);
             restored
         };
@@ -280,7 +333,7 @@ where
     }
 }
 
-impl<S> Default for Simulation<S> {
+impl<S: Simulated> Default for Simulation<S> {
     fn default() -> Self {
         Self { previous: None }
     }
@@ -291,6 +344,12 @@ impl<S> Default for Simulation<S> {
 enum Access {
     Read,
     Write,
+}
+
+fn empty_directory(directory: &Path) {
+    if directory.exists() {
+        fs::remove_dir_all(directory).expect("the temporary directory is writable");
+    }
 }
 
 fn environment(has_slow_steps: bool) -> Environment<Server> {

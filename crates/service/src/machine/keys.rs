@@ -16,7 +16,8 @@ const KEY_OVERHEAD_BYTES: usize = 128;
 
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(super) struct Keys {
-    outcomes: BTreeMap<Bytes, Outcome>,
+    /// With the expiry.
+    outcomes: BTreeMap<Bytes, (Time, Outcome)>,
     expiries: BTreeSet<(Time, Bytes)>,
     bytes: u64,
 }
@@ -26,19 +27,29 @@ impl Keys {
     pub(super) fn insert(&mut self, name: Bytes, expiry: Time, outcome: Outcome) {
         self.bytes += cost(&name, &outcome);
         self.expiries.insert((expiry, name.clone()));
-        self.outcomes.insert(name, outcome);
+        self.outcomes.insert(name, (expiry, outcome));
     }
 
-    pub(super) fn expire(&mut self, now: Time) {
+    pub(super) fn expire(&mut self, now: Time, mut on_expiry: impl FnMut(Bytes)) {
         while self.expiries.first().is_some_and(|(expiry, _)| *expiry <= now)
             && let Some((_, name)) = self.expiries.pop_first()
         {
-            self.bytes -= self.outcomes.remove(&name).map_or(0, |outcome| cost(&name, &outcome));
+            self.bytes -=
+                self.outcomes.remove(&name).map_or(0, |(_, outcome)| cost(&name, &outcome));
+            on_expiry(name);
         }
     }
 
     pub(super) fn get(&self, name: &Bytes) -> Option<&Outcome> {
+        self.row(name).map(|(_, outcome)| outcome)
+    }
+
+    pub(super) fn row(&self, name: &Bytes) -> Option<&(Time, Outcome)> {
         self.outcomes.get(name)
+    }
+
+    pub(super) fn names(&self) -> impl Iterator<Item = &Bytes> {
+        self.outcomes.keys()
     }
 
     #[cfg(feature = "simulate")]

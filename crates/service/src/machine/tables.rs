@@ -22,6 +22,8 @@
 //!   start of a node cannot replace the session, or the version, of its present start.
 //! - The cluster version never exceeds the version of an open session.
 
+mod rows;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
@@ -29,6 +31,7 @@ use transport::{NodeId, Time};
 
 use super::keys::Keys;
 use crate::entry::{Open, Outcome, Write};
+use rows::{Changes, Row};
 
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
@@ -38,6 +41,8 @@ pub(crate) struct Tables {
     addresses: BTreeMap<NodeId, String>,
     sessions: BTreeMap<NodeId, Session>,
     keys: Keys,
+    #[serde(skip)]
+    changes: Changes,
 }
 
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -54,15 +59,15 @@ struct Session {
 
 impl Default for Tables {
     fn default() -> Self {
-        let (addresses, sessions, keys) = Default::default();
-        Self { time: Time::ZERO, version: 1, addresses, sessions, keys }
+        let (addresses, sessions, keys, changes) = Default::default();
+        Self { time: Time::ZERO, version: 1, addresses, sessions, keys, changes }
     }
 }
 
 impl Tables {
     pub(super) fn advance(&mut self, time: Time) {
         self.time = self.time.max(time);
-        self.keys.expire(self.time);
+        self.keys.expire(self.time, |name| self.changes.mark(|| Row::Key(name)));
     }
 
     /// Calls `execute` unless the write is a repetition or is rejected.
@@ -92,14 +97,17 @@ impl Tables {
             let outcome = execute()?;
             if let Some(key) = key {
                 self.keys.insert(key.name.clone(), self.time + key.window, outcome.clone());
+                self.changes.mark(|| Row::Key(key.name.clone()));
             }
             outcome
         };
         session.outcomes.insert(write.sequence, outcome.clone());
+        self.changes.mark(|| Row::Outcome(write.node, write.sequence));
         session.ended_below = session.ended_below.max(write.ended_below);
         while let Some(oldest) = session.outcomes.first_entry()
             && *oldest.key() < session.ended_below
         {
+            self.changes.mark(|| Row::Outcome(write.node, *oldest.key()));
             oldest.remove();
         }
         Ok(outcome)
@@ -115,7 +123,8 @@ impl Tables {
         }
         let outcomes = BTreeMap::new();
         let session = Session { id: index, version: open.version, ended_below: 0, outcomes };
-        self.sessions.insert(open.node, session);
+        let replaced = self.sessions.insert(open.node, session);
+        self.changes.mark_session(open.node, replaced.as_ref());
         self.addresses.insert(open.node, open.address.clone());
         Outcome::Opened(index)
     }
@@ -130,7 +139,7 @@ impl Tables {
 
     pub(super) fn forget(&mut self, node: NodeId) -> Outcome {
         self.addresses.remove(&node);
-        self.sessions.remove(&node);
+        self.changes.mark_session(node, self.sessions.remove(&node).as_ref());
         Outcome::Done
     }
 

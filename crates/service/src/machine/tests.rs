@@ -36,6 +36,10 @@ impl Service for Sum {
     }
 }
 
+fn machine(build: Build) -> StateMachine {
+    StateMachine::open(build, &Location::default(), false).unwrap()
+}
+
 struct Log {
     machine: StateMachine,
     time: Time,
@@ -44,7 +48,7 @@ struct Log {
 impl Log {
     /// Entry 1 opens the session of `NODE`.
     fn new() -> Self {
-        let mut log = Self { machine: StateMachine::new(Build::of::<Sum>()), time: Time::ZERO };
+        let mut log = Self { machine: machine(Build::of::<Sum>()), time: Time::ZERO };
         assert_eq!(log.open(0, 2), Outcome::Opened(1));
         log
     }

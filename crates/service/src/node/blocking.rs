@@ -1,10 +1,10 @@
 //! Blocking forms of the methods of `Node`.
 
-use crate::{Error, Failure, Node, Service};
+use crate::{Error, Failure, Node, Replicated};
 
 /// Each method blocks the calling thread, and otherwise behaves as the `async` one. It panics
 /// inside a query of the same node, which it would deadlock.
-impl<S: Service> Node<S> {
+impl<S: Replicated> Node<S> {
     /// Blocking form of [`write`](Self::write).
     pub fn write_blocking(&self, command: S::Command) -> Result<S::Reply, Error> {
         self.handle.block_on(self.write(command))
@@ -22,7 +22,7 @@ impl<S: Service> Node<S> {
     /// Blocking form of [`read`](Self::read).
     pub fn read_blocking<T: Send + 'static>(
         &self,
-        query: impl FnOnce(&S) -> T + Send + 'static,
+        query: impl FnOnce(&S::State) -> T + Send + 'static,
     ) -> Result<T, Error> {
         self.handle.block_on(self.read(query))
     }
@@ -30,7 +30,7 @@ impl<S: Service> Node<S> {
     /// Blocking form of [`read_stale`](Self::read_stale).
     pub fn read_stale_blocking<T: Send + 'static>(
         &self,
-        query: impl FnOnce(&S) -> T + Send + 'static,
+        query: impl FnOnce(&S::State) -> T + Send + 'static,
     ) -> Result<T, Error> {
         self.handle.block_on(self.read_stale(query))
     }

@@ -8,7 +8,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::server::Operation;
-use crate::{Error, Node, Service};
+use crate::{Error, Node, Replicated};
+
+type Query<S, T> = Arc<dyn Fn(&S) -> T + Send + Sync>;
 
 /// The successive values of a query, from [`Node::watch`].
 ///
@@ -26,20 +28,20 @@ use crate::{Error, Node, Service};
 ///     Ok(())
 /// }
 /// ```
-pub struct Watch<S, T> {
+pub struct Watch<S: Replicated, T> {
     node: Node<S>,
-    query: Arc<dyn Fn(&S) -> T + Send + Sync>,
+    query: Query<S::State, T>,
     /// The last value, and a log index that the state had reached before it was computed.
     last: Option<(T, u64)>,
 }
 
-impl<S, T> Watch<S, T> {
-    pub(super) fn new(node: Node<S>, query: Arc<dyn Fn(&S) -> T + Send + Sync>) -> Self {
+impl<S: Replicated, T> Watch<S, T> {
+    pub(super) fn new(node: Node<S>, query: Query<S::State, T>) -> Self {
         Self { node, query, last: None }
     }
 }
 
-impl<S: Service, T: Clone + PartialEq + Send + 'static> Watch<S, T> {
+impl<S: Replicated, T: Clone + PartialEq + Send + 'static> Watch<S, T> {
     /// The first call returns the current value, by a linearizable read. Each later call waits,
     /// without a timeout, until the value differs from the last one. It is cancel safe.
     ///
@@ -53,10 +55,11 @@ impl<S: Service, T: Clone + PartialEq + Send + 'static> Watch<S, T> {
                 shared.applied_beyond(*index).await;
             }
             let (index, query) = (shared.applied(), Arc::clone(&self.query));
-            let query = move |state: &S| query(state);
+            let query = move |state: &S::State| query(state);
             let operation =
                 if self.last.is_none() { Operation::Read } else { Operation::ReadStale };
-            let value = Node::query(|it| handle.submit_for_watch(operation(it)), query).await?;
+            let value =
+                Node::<S>::query(|it| handle.submit_for_watch(operation(it)), query).await?;
             let previous = self.last.replace((value.clone(), index));
             if previous.is_none_or(|(previous, _)| previous != value) {
                 return Ok(value);
@@ -70,7 +73,7 @@ impl<S: Service, T: Clone + PartialEq + Send + 'static> Watch<S, T> {
     }
 }
 
-impl<S, T> fmt::Debug for Watch<S, T> {
+impl<S: Replicated, T> fmt::Debug for Watch<S, T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Watch").finish_non_exhaustive()
     }

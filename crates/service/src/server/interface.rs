@@ -11,7 +11,8 @@ use transport::{Bytes, Ends, NodeId, RequestId};
 use crate::application::Build;
 use crate::codec::{self, COMMAND_DEPTH_MAX};
 use crate::error::Halt;
-use crate::{Error, Reason, Service, Status};
+use crate::machine::Location;
+use crate::{Error, Reason, Replicated, Status};
 
 const COMMAND_BYTES_MAX: usize = 4 << 20;
 const KEY_BYTES_MAX: usize = 256;
@@ -22,6 +23,7 @@ pub(crate) struct Settings {
     pub(crate) raft: raft_core::Config,
     pub(crate) address: String,
     pub(crate) limits: Limits,
+    pub(crate) location: Location,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -68,7 +70,7 @@ impl Operation {
     }
 
     /// Encodes a command, and checks that it decodes: in the log it would stop every node.
-    pub(crate) fn write<S: Service>(
+    pub(crate) fn write<S: Replicated>(
         key: Option<&[u8]>,
         command: &S::Command,
     ) -> Result<Self, Reason> {
@@ -84,7 +86,7 @@ impl Operation {
             return Err(Reason::Invalid(why));
         }
         let decoded = codec::decode(&bytes, COMMAND_DEPTH_MAX).map_err(unusable)?;
-        let required_version = S::required_version(&decoded);
+        let required_version = S::replicated_version(&decoded);
         Ok(Self::Write { command: bytes.into(), required_version, key: key.map(Bytes::from) })
     }
 }

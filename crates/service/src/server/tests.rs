@@ -8,6 +8,7 @@ use transport::{Bytes, RequestId};
 
 use super::*;
 use crate::application::Build;
+use crate::machine::Location;
 use crate::{Error, Service, codec};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
@@ -61,7 +62,8 @@ fn settings<S: Service>(id: NodeId) -> Settings {
         _ => raft_core::Config::new(id, IDS),
     };
     let limits = Limits { timeout: 4 * SECOND, requests_max: 2, ..Limits::default() };
-    Settings { build: Build::of::<S>(), raft: raft.unwrap(), address: format!("{id}:1"), limits }
+    let (build, raft, address) = (Build::of::<S>(), raft.unwrap(), format!("{id}:1"));
+    Settings { build, raft, address, limits, location: Location::default() }
 }
 
 fn increment(twice: bool) -> Operation {

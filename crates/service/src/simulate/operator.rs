@@ -1,19 +1,21 @@
 //! The simulated operator: leadership transfers, membership changes, upgrades and rollbacks.
 //!
 //! It acts at random while there are faults, and completes its work afterwards. It also watches
-//! for nodes that halt. Only one halt is legitimate: that of an old build which started too late
-//! to hold the new version back, and so has not opened a session.
+//! for nodes that halt. Two halts are legitimate: one after an injected disk error, and that of an
+//! old build which started too late to hold the new version back, and so has not opened a session.
 
 use std::cell::RefCell;
+use std::path::Path;
 use std::time::Duration;
 
 use simulator::{OPERATOR_TIMER, Violation, Workload, WorkloadContext};
 use transport::{NodeId, RequestId};
 
-use super::Report;
+use super::{Report, disk, empty_directory};
 use crate::Failure;
 use crate::application::Build;
 use crate::error::Halt;
+use crate::machine::Location;
 use crate::server::{Event, Limits, Operation, Request, Server, Settings};
 
 const INITIAL_MEMBERS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
@@ -23,19 +25,25 @@ const DOWNTIME: Duration = Duration::from_millis(20);
 type Cx<'a> = WorkloadContext<'a, Server>;
 
 #[derive(Clone, Copy)]
-pub(super) struct Scenario {
+pub(super) struct Scenario<'a> {
     pub(super) current: Build,
     pub(super) previous: Option<Build>,
     pub(super) has_retries: bool,
     pub(super) changes_members: bool,
+    /// The parent of the nodes' data directories, for a state on disk.
+    pub(super) directory: Option<&'a Path>,
 }
 
-impl Scenario {
+impl Scenario<'_> {
     pub(super) fn nodes(&self) -> u32 {
         3 + u32::from(self.changes_members)
     }
 
+    /// Prepares the first start of a node in a run.
     pub(super) fn first(&self, node: NodeId) -> Settings {
+        if let Some(directory) = self.directory {
+            empty_directory(&directory.join(node.to_string()));
+        }
         self.settings(node, self.previous.unwrap_or(self.current))
     }
 
@@ -52,7 +60,12 @@ impl Scenario {
         if !self.has_retries {
             (limits.key_window, limits.key_bytes_max) = (Duration::from_millis(500), 400);
         }
-        Settings { build, raft, address: address(node), limits }
+        Settings { build, raft, address: address(node), limits, location: self.location(node) }
+    }
+
+    fn location(&self, node: NodeId) -> Location {
+        let data = self.directory.map(|directory| directory.join(node.to_string()));
+        Location::new(&data.unwrap_or_default(), false)
     }
 }
 
@@ -61,7 +74,7 @@ fn address(node: NodeId) -> String {
 }
 
 pub(super) struct Operator<'a> {
-    scenario: Scenario,
+    scenario: Scenario<'a>,
     report: &'a RefCell<Report>,
     nodes: Vec<NodeState>,
     /// The membership changes that remain, last first.
@@ -84,7 +97,7 @@ struct NodeState {
 }
 
 impl<'a> Operator<'a> {
-    pub(super) fn new(scenario: Scenario, report: &'a RefCell<Report>) -> Self {
+    pub(super) fn new(scenario: Scenario<'a>, report: &'a RefCell<Report>) -> Self {
         let node = NodeState { is_old: scenario.previous.is_some(), ..NodeState::default() };
         Self {
             scenario,
@@ -129,6 +142,14 @@ impl<'a> Operator<'a> {
         let was_ready = self.nodes[node.0 as usize].was_ready && self.removed != Some(node);
         match halt {
             Halt::Version { .. } if !was_ready => self.restart(node, false, cx),
+            Halt::Database(cause) if cause.ends_with(disk::INJECTED) => {
+                self.report.borrow_mut().disk_errors += 1;
+                cx.note(format!("{node} stops: {cause}"));
+                cx.restart(node, DOWNTIME);
+            }
+            Halt::Database(cause) => {
+                cx.violate(Violation::new("database", format!("{node} stops: {cause}")));
+            }
             halt => {
                 let detail = format!("{node} stops: {}", Failure::from(halt));
                 cx.violate(Violation::new("upgrade", detail));
@@ -161,6 +182,10 @@ impl Workload<Server> for Operator<'_> {
         }
         if !cx.is_healed() && cx.choose(4) == 1 {
             self.request(Operation::StepDown, cx);
+        }
+        if self.scenario.directory.is_some() && !cx.is_healed() && cx.choose(4) == 1 {
+            let location = self.scenario.location(self.any_node(cx));
+            disk::inject_error(&location).expect("the temporary directory is writable");
         }
         let pause = Duration::from_millis(1 + cx.choose(500));
         cx.set_timer(pause, OPERATOR_TIMER);

@@ -22,6 +22,8 @@ pub struct Report {
     pub upgrades: u64,
     /// Restarts of an upgraded node with the old build.
     pub rollbacks: u64,
+    /// Commits of a state on disk that were made to fail. Each is a crash with an open transaction.
+    pub disk_errors: u64,
     pub(super) faults: FaultCounts,
 }
 
@@ -34,6 +36,7 @@ impl Report {
         self.membership_changes += other.membership_changes;
         self.upgrades += other.upgrades;
         self.rollbacks += other.rollbacks;
+        self.disk_errors += other.disk_errors;
         self.faults.merge(&other.faults);
     }
 }
@@ -45,6 +48,9 @@ impl fmt::Display for Report {
         write!(f, "{snapshots_loaded} snapshots loaded, {membership_changes} membership changes")?;
         if self.upgrades > 0 {
             write!(f, ", {} upgrades, {} rollbacks", self.upgrades, self.rollbacks)?;
+        }
+        if self.disk_errors > 0 {
+            write!(f, ", {} disk errors", self.disk_errors)?;
         }
         write!(f, "; faults: {}", self.faults)
     }

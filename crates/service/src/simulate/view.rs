@@ -2,24 +2,27 @@
 
 use std::any::Any;
 use std::fmt::{self, Debug};
+use std::path::Path;
 use std::time::Duration;
 
 use raft_core::Index;
 use replica::Machine as _;
 use serde::{Deserialize, Serialize};
 
+use super::Simulated;
 use crate::application::Build;
 use crate::codec::{self, COMMAND_DEPTH_MAX, STATE_DEPTH_MAX};
 use crate::entry::Outcome;
-use crate::machine::{StateMachine, TIMER_STUCK};
+use crate::error::Halt;
+use crate::machine::{Location, StateMachine, TIMER_STUCK};
 use crate::server::Operation;
-use crate::{Context, Service};
+use crate::{Context, Failure, Replicated, Service};
 
 /// A service that also counts its commands, and returns the count with each reply.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 pub(super) struct Counted<S> {
-    count: u64,
-    state: S,
+    pub(super) count: u64,
+    pub(super) state: S,
 }
 
 impl<S: Service> Service for Counted<S> {
@@ -42,20 +45,21 @@ impl<S: Service> Service for Counted<S> {
     }
 }
 
-/// A build in a simulation of `S`. Its functions return `None` for the state of another build.
+/// A build in a simulation that compares values of `S`. Its functions return `None` for the state
+/// of another build. It is public only for the hidden method of [`Simulated`].
 #[derive(Debug)]
-pub(super) struct Simulated<S> {
+pub struct Candidate<S> {
     pub(super) build: Build,
     pub(super) count: fn(&dyn Any) -> Option<u64>,
     /// Turns an encoded command into the nearest write of this build, if it has one.
     pub(super) rewrite: Rewrite,
-    state: fn(&dyn Any) -> Option<Converted<S>>,
+    pub(super) state: fn(&dyn Any) -> Option<Converted<S>>,
 }
 
 type Rewrite = fn(Option<&[u8]>, &[u8]) -> Option<Operation>;
 type Converted<S> = Result<Counted<S>, String>;
 
-impl<S: Service + Clone> Simulated<S> {
+impl<S: Service + Clone> Candidate<S> {
     pub(super) fn current() -> Self {
         Self {
             build: Build::of::<Counted<S>>(),
@@ -83,7 +87,7 @@ impl<S: Service + Clone> Simulated<S> {
     }
 }
 
-fn rewrite<S: Service>(key: Option<&[u8]>, command: &[u8]) -> Option<Operation> {
+pub(super) fn rewrite<S: Replicated>(key: Option<&[u8]>, command: &[u8]) -> Option<Operation> {
     Operation::write::<S>(key, &codec::decode_lenient(command, COMMAND_DEPTH_MAX).ok()?).ok()
 }
 
@@ -91,8 +95,11 @@ fn count<S: Service>(state: &dyn Any) -> Option<u64> {
     state.downcast_ref::<Counted<S>>().map(|counted| counted.count)
 }
 
-/// An error is something that cannot be encoded or decoded.
-pub(super) struct View<S: Service>(Result<Parts<S, S::Reply>, String>);
+/// An error is something that cannot be encoded or decoded. `None` is a node whose database has
+/// failed: its state is not defined, and equals any other.
+pub(super) struct View<S: Simulated>(Option<Viewed<S>>);
+
+type Viewed<S> = Result<Parts<<S as Simulated>::Contents, <S as Replicated>::Reply>, String>;
 
 #[derive(PartialEq)]
 struct Parts<S, R> {
@@ -105,8 +112,13 @@ struct Parts<S, R> {
     keys_len: usize,
 }
 
-impl<S: Service> View<S> {
-    pub(super) fn of(machine: &StateMachine, builds: &[&Simulated<S>]) -> Self {
+impl<S: Simulated> View<S> {
+    pub(super) fn of(machine: &StateMachine, builds: &[&Candidate<S::Contents>]) -> Self {
+        let has_failed = matches!(machine.halt(), Some(Halt::Database(_)));
+        Self((!has_failed).then(|| Self::parts(machine, builds)))
+    }
+
+    fn parts(machine: &StateMachine, builds: &[&Candidate<S::Contents>]) -> Viewed<S> {
         let counted = builds.iter().find_map(|build| (build.state)(machine.state()));
         let counted = counted.unwrap_or_else(|| Err("the state of an unknown build".to_owned()));
         let tables = machine.tables();
@@ -117,7 +129,7 @@ impl<S: Service> View<S> {
             Outcome::Unencodable(cause) => Err(format!("a reply cannot be encoded: {cause}")),
             rejection => Ok(Err(format!("{rejection:?}"))),
         };
-        Self(counted.and_then(|counted| {
+        counted.and_then(|counted| {
             Ok(Parts {
                 counted,
                 replies: tables.outcomes().map(reply).collect::<Result<_, _>>()?,
@@ -125,38 +137,60 @@ impl<S: Service> View<S> {
                 version: tables.version(),
                 keys_len: tables.keys_len(),
             })
-        }))
+        })
     }
 
     pub(super) fn error(&self) -> Option<&str> {
-        self.0.as_ref().err().map(String::as_str)
+        self.0.as_ref()?.as_ref().err().map(String::as_str)
     }
 
     /// The view of a new machine that has loaded a snapshot of this one.
-    pub(super) fn restored(machine: &StateMachine, index: u64, builds: &[&Simulated<S>]) -> Self {
+    pub(super) fn restored(
+        machine: &StateMachine,
+        index: u64,
+        builds: &[&Candidate<S::Contents>],
+    ) -> Self {
         if machine.halt().is_some() {
             return Self::of(machine, builds);
         }
-        Self(machine.try_snapshot().and_then(|snapshot| {
-            let mut restored = StateMachine::new(machine.build());
+        Self(Some(machine.try_snapshot().and_then(|snapshot| {
+            let restored = StateMachine::open(machine.build(), &Location::default(), false);
+            let mut restored = restored.map_err(describe)?;
             snapshot.iter().for_each(|part| restored.load(Index(index), part));
             restored.loaded(Index(index));
-            Self::of(&restored, builds).0
-        }))
+            Self::parts(&restored, builds)
+        })))
     }
+
+    /// The same for a state on disk. The new database is in `directory`, which must be empty.
+    pub(super) fn transferred(
+        machine: &StateMachine,
+        directory: &Path,
+        builds: &[&Candidate<S::Contents>],
+    ) -> Self {
+        let restored = StateMachine::open(machine.build(), &Location::new(directory, false), false);
+        let restored = restored.and_then(|mut it| machine.copy_to(&mut it).map(|()| it));
+        Self(Some(restored.map_err(describe).and_then(|it| Self::parts(&it, builds))))
+    }
+}
+
+fn describe(halt: Halt) -> String {
+    Failure::from(halt).to_string()
 }
 
 /// A view with an error equals none, so it is always reported.
-impl<S: Service<Reply: PartialEq> + PartialEq> PartialEq for View<S> {
+impl<S: Simulated> PartialEq for View<S> {
     fn eq(&self, other: &Self) -> bool {
-        matches!((&self.0, &other.0), (Ok(one), Ok(other)) if one == other)
+        let views = self.0.as_ref().zip(other.0.as_ref());
+        views.is_none_or(|views| matches!(views, (Ok(one), Ok(other)) if one == other))
     }
 }
 
-impl<S: Service<Reply: Debug> + Debug> Debug for View<S> {
+impl<S: Simulated> Debug for View<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
-            Ok(Parts { counted, replies, time, version, keys_len }) => f
+            None => f.write_str("Failed"),
+            Some(Ok(Parts { counted, replies, time, version, keys_len })) => f
                 .debug_struct("Replica")
                 .field("state", &counted.state)
                 .field("recent_replies", replies)
@@ -165,7 +199,9 @@ impl<S: Service<Reply: Debug> + Debug> Debug for View<S> {
                 .field("version", version)
                 .field("keys", keys_len)
                 .finish(),
-            Err(cause) => f.debug_struct("Replica").field("cannot_be_decoded", cause).finish(),
+            Some(Err(cause)) => {
+                f.debug_struct("Replica").field("cannot_be_decoded", cause).finish()
+            }
         }
     }
 }

@@ -1,5 +1,9 @@
 //! Tests of the public API: nodes on sockets and disks, and the simulation.
 
+mod disk;
+#[cfg(feature = "simulate")]
+mod disk_simulation;
+mod journal;
 mod nodes;
 #[cfg(feature = "simulate")]
 mod simulation;

@@ -56,22 +56,22 @@ impl<const VERSION: u32> Service for Store<VERSION> {
 }
 
 /// Keeps the ports bound while nodes restart. The last one is for a node that joins.
-struct Cluster {
-    data: TempDir,
+pub(crate) struct Cluster {
+    pub(crate) data: TempDir,
     listeners: Vec<TcpListener>,
 }
 
 impl Cluster {
-    fn new(size: u32) -> Self {
+    pub(crate) fn new(size: u32) -> Self {
         let listeners = (0..=size).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
         Self { data: tempfile::tempdir().unwrap(), listeners }
     }
 
-    fn address(&self, id: u32) -> String {
+    pub(crate) fn address(&self, id: u32) -> String {
         format!("localhost:{}", self.listeners[id as usize].local_addr().unwrap().port())
     }
 
-    fn config(&self, id: u32) -> Config {
+    pub(crate) fn config(&self, id: u32) -> Config {
         Config::new("test", id, self.address(id), self.data.path().join(id.to_string()))
             .initial_members((0..self.listeners.len() as u32 - 1).map(|id| (id, self.address(id))))
             .listener(self.listeners[id as usize].try_clone().unwrap())
@@ -84,7 +84,7 @@ impl Cluster {
     }
 }
 
-fn wait(what: &str, mut holds: impl FnMut() -> bool) {
+pub(crate) fn wait(what: &str, mut holds: impl FnMut() -> bool) {
     let start = Instant::now();
     while !holds() {
         assert!(start.elapsed() < PATIENCE, "waited too long for {what}");

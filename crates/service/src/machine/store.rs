@@ -1,0 +1,337 @@
+//! A state on disk: opening the user's database, committing to it, and transferring it.
+//!
+//! | at the start, `state` has | the log is empty | the log has records |
+//! |---|---|---|
+//! | nothing | a database is created; with an import, an error | a database is created, and the log must begin at entry 1 |
+//! | a database without metadata | adopted with an import, otherwise an error | an error |
+//! | a database that has applied nothing | opened | opened |
+//! | a database that has applied entries | opened with an import, otherwise an error | opened |
+//!
+//! A view is sent as `Tables` entries, and then each of the user's parts as `State` entries with a
+//! final `PartEnd`. The receiver loads them into a second database, which `directory` installs.
+//!
+//! # Invariants
+//!
+//! - The user's data, the tables and the log position change in one transaction.
+//! - A machine that has halted commits nothing, because its transaction may hold half a command.
+//! - A build loads no part of a snapshot whose cluster version it does not support.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::mem;
+
+use raft_core::{Batch, Entries, Index, Position, Term, ViewId};
+use replica::DatabaseFailed;
+
+use super::{Location, SNAPSHOT_PART_BYTES, State, StateMachine, Tables, check_version};
+use crate::application::{Database, Open, Parts};
+use crate::codec::{self, STATE_DEPTH_MAX};
+use crate::entry::Entry;
+use crate::error::Halt;
+use crate::{Commit, DiskError};
+
+/// An incoming database gets a durable commit after so many bytes. That bounds the last fsync, and
+/// what the database keeps in memory.
+const UNSYNCED_BYTES_MAX: usize = 16 << 20;
+
+pub(super) struct Store {
+    /// Views are declared first, so that they are dropped before their database.
+    views: BTreeMap<ViewId, View>,
+    /// `None` only after a failed installation.
+    pub(super) database: Option<Box<dyn Database>>,
+    incoming: Option<Incoming>,
+    pub(super) position: Position,
+    open: Open,
+    location: Location,
+}
+
+struct View {
+    /// The rest of the tables, or of the current part.
+    entries: VecDeque<Entry>,
+    parts: Parts,
+}
+
+struct Incoming {
+    database: Box<dyn Database>,
+    encoded_tables: Vec<u8>,
+    tables: Option<Tables>,
+    part: Vec<u8>,
+    unsynced_bytes: usize,
+}
+
+fn failed<E: Into<DiskError>>(action: &str) -> impl FnOnce(E) -> Halt {
+    move |error| Halt::database(format_args!("{action}"), &*error.into())
+}
+
+impl Store {
+    pub(super) fn open(
+        open: Open,
+        location: &Location,
+        has_log: bool,
+    ) -> Result<(Self, Tables), Halt> {
+        let action = format!("open {}", location.state().display());
+        Self::try_open(open, location, has_log).map_err(failed(&action))
+    }
+
+    fn try_open(
+        open: Open,
+        location: &Location,
+        has_log: bool,
+    ) -> Result<(Self, Tables), DiskError> {
+        let imports = location.imports && !has_log;
+        if !location.recover()? {
+            if imports {
+                return Err("`Config::import` is set, and there is no database to import".into());
+            }
+            let mut database = open(&location.stage()?)?;
+            database.commit(&Tables::default().commit(Position::default(), true)?)?;
+            drop(database);
+            location.install()?;
+        }
+        let mut database = open(&location.state())?;
+        let applied = database.applied()?;
+        let stored = Tables::from_rows(database.metadata()?)
+            .map_err(|cause| format!("its metadata is invalid: {cause}"))?;
+        if let Some((_, Position { index: Index(index), .. })) = stored
+            && index != applied
+        {
+            let why = "`commit` must store both in one transaction";
+            return Err(format!(
+                "`applied` is {applied}, and the metadata is of entry {index}: {why}"
+            )
+            .into());
+        }
+        let (tables, position) = match stored {
+            Some(stored) if applied > 0 && (has_log || imports) => stored,
+            Some(stored) if applied == 0 && !imports => stored,
+            Some(_) if !imports => {
+                let advice = "restore the whole data directory, or begin a new cluster with `Config::import`";
+                return Err(format!(
+                    "it has applied {applied} entries, and the log is empty: {advice}"
+                )
+                .into());
+            }
+            None if !imports => {
+                let advice = "begin a new cluster from it with `Config::import`, on an empty log";
+                return Err(format!("it has no metadata of this crate: {advice}").into());
+            }
+            _ => {
+                let mut tables = Tables::default();
+                let position = Position { term: Term(1), index: Index(applied.max(1)) };
+                tables.mark_all();
+                database.commit(&tables.commit(position, true)?)?;
+                (tables, position)
+            }
+        };
+        let (views, database, location) = (BTreeMap::new(), Some(database), location.clone());
+        Ok((Self { views, database, incoming: None, position, open, location }, tables))
+    }
+
+    fn database(&mut self) -> Result<&mut dyn Database, DiskError> {
+        match &mut self.database {
+            Some(database) => Ok(&mut **database),
+            None => Err("the database is closed".into()),
+        }
+    }
+
+    fn commit(
+        &mut self,
+        tables: &mut Tables,
+        at: Position,
+        is_durable: bool,
+    ) -> Result<(), DiskError> {
+        self.database()?.commit(&tables.commit(at, is_durable)?)?;
+        self.position = at;
+        Ok(())
+    }
+
+    fn take_incoming(&mut self) -> Result<Incoming, DiskError> {
+        if let Some(incoming) = self.incoming.take() {
+            return Ok(incoming);
+        }
+        let database = (self.open)(&self.location.stage()?)?;
+        let (encoded_tables, part) = Default::default();
+        Ok(Incoming { database, encoded_tables, tables: None, part, unsynced_bytes: 0 })
+    }
+
+    fn install(&mut self, mut staged: Box<dyn Database>, commit: &Commit) -> Result<(), DiskError> {
+        staged.commit(commit)?;
+        drop(staged);
+        self.database = None;
+        self.location.install()?;
+        self.database = Some((self.open)(&self.location.state())?);
+        Ok(())
+    }
+}
+
+#[cfg(feature = "simulate")]
+impl StateMachine {
+    /// Transfers a snapshot of this state on disk to another one.
+    pub(crate) fn copy_to(&self, target: &mut Self) -> Result<(), Halt> {
+        let State::Disk(store) = &self.state else {
+            return Ok(());
+        };
+        let mut view = View::open(store, &self.tables).map_err(failed("open a view"))?;
+        while let Some(entry) = view.next().map_err(failed("read a view"))? {
+            target.receive(store.position, &entry)?;
+        }
+        target.install_incoming(store.position)
+    }
+}
+
+impl View {
+    fn open(store: &Store, tables: &Tables) -> Result<Self, DiskError> {
+        let tables = codec::encode(tables)?;
+        let entries = tables.chunks(SNAPSHOT_PART_BYTES).map(|it| Entry::Tables(it.into()));
+        let parts = store.database.as_ref().ok_or("the database is closed")?.view()?;
+        Ok(Self { entries: entries.collect(), parts })
+    }
+
+    fn next(&mut self) -> Result<Option<Entry>, DiskError> {
+        if self.entries.is_empty()
+            && let Some(part) = self.parts.next().transpose()?
+        {
+            let mut chunks = part.chunks(SNAPSHOT_PART_BYTES);
+            let last = Entry::PartEnd(chunks.next_back().unwrap_or_default().into());
+            self.entries.extend(chunks.map(|chunk| Entry::State(chunk.into())).chain([last]));
+        }
+        Ok(self.entries.pop_front())
+    }
+}
+
+impl Incoming {
+    /// Takes the tables, which are complete once anything else arrives.
+    fn take_tables(&mut self, at: Position, supported: u32) -> Result<Tables, Halt> {
+        if let Some(tables) = self.tables.take() {
+            return Ok(tables);
+        }
+        let encoded = mem::take(&mut self.encoded_tables);
+        let tables: Tables = codec::decode_lenient(&encoded, STATE_DEPTH_MAX).map_err(|cause| {
+            Halt::Undecodable { index: at.index.0, cause: format!("in its snapshot: {cause}") }
+        })?;
+        check_version(tables.version(), supported)?;
+        Ok(tables)
+    }
+
+    fn load(&mut self, end: &[u8]) -> Result<(), DiskError> {
+        self.part.extend_from_slice(end);
+        let part = mem::take(&mut self.part);
+        self.database.load(&part)?;
+        self.unsynced_bytes += part.len();
+        let is_durable = self.unsynced_bytes >= UNSYNCED_BYTES_MAX;
+        if is_durable {
+            self.unsynced_bytes = 0;
+        }
+        self.database.commit(&Commit { is_durable, ..Commit::default() })
+    }
+}
+
+impl StateMachine {
+    fn store(&mut self) -> Result<(&mut Store, &mut Tables), Halt> {
+        match &mut self.state {
+            State::Disk(store) => Ok((store, &mut self.tables)),
+            State::Memory(..) => Err(Halt::Database("the state is not on disk".to_owned())),
+        }
+    }
+
+    /// Runs an operation unless the machine has halted, and halts it after an error.
+    fn attempt<T>(
+        &mut self,
+        operation: impl FnOnce(&mut Self) -> Result<T, Halt>,
+    ) -> Result<T, DatabaseFailed> {
+        if self.halt.is_some() {
+            return Err(DatabaseFailed);
+        }
+        operation(self).map_err(|halt| {
+            self.halt = Some(halt);
+            DatabaseFailed
+        })
+    }
+
+    fn receive(&mut self, position: Position, entry: &Entry) -> Result<(), Halt> {
+        let (supported, (store, _)) = (self.build.version, self.store()?);
+        let incoming = store.take_incoming().map_err(failed("receive a snapshot"))?;
+        let incoming = store.incoming.insert(incoming);
+        match entry {
+            Entry::Tables(chunk) => incoming.encoded_tables.extend_from_slice(chunk),
+            Entry::State(chunk) => incoming.part.extend_from_slice(chunk),
+            Entry::PartEnd(chunk) => {
+                incoming.tables = Some(incoming.take_tables(position, supported)?);
+                incoming.load(chunk).map_err(failed("load a snapshot"))?;
+            }
+            Entry::Stamped(..) | Entry::Supports(..) | Entry::NoSnapshot => {}
+        }
+        Ok(())
+    }
+
+    fn install_incoming(&mut self, position: Position) -> Result<(), Halt> {
+        const ACTION: &str = "install a snapshot";
+        let (supported, (store, own)) = (self.build.version, self.store()?);
+        let mut incoming = store.take_incoming().map_err(failed(ACTION))?;
+        let mut tables = incoming.take_tables(position, supported)?;
+        tables.mark_all();
+        let commit = tables.commit(position, true).map_err(failed(ACTION))?;
+        store.install(incoming.database, &commit).map_err(failed(ACTION))?;
+        (store.position, *own) = (position, tables);
+        self.applied = position.index.0;
+        self.revision += 1;
+        Ok(())
+    }
+}
+
+impl replica::Database<Entry> for StateMachine {
+    fn position(&self) -> Position {
+        if let State::Disk(store) = &self.state { store.position } else { Position::default() }
+    }
+
+    fn commit(&mut self, position: Position, is_durable: bool) -> Result<(), DatabaseFailed> {
+        self.attempt(|machine| {
+            let (store, tables) = machine.store()?;
+            store.commit(tables, position, is_durable).map_err(failed("commit"))
+        })
+    }
+
+    fn open_view(&mut self, view: ViewId) -> Result<(), DatabaseFailed> {
+        self.attempt(|machine| {
+            let (store, tables) = machine.store()?;
+            let opened = View::open(store, tables).map_err(failed("open a view"))?;
+            store.views.insert(view, opened);
+            Ok(())
+        })
+    }
+
+    fn read_view(&mut self, view: ViewId) -> Result<(Vec<Entry>, bool), DatabaseFailed> {
+        self.attempt(|machine| {
+            let view = machine.store()?.0.views.get_mut(&view).ok_or("it is closed".into());
+            let entry = view.and_then(View::next).map_err(failed("read a view"))?;
+            let is_last = entry.is_none();
+            Ok((entry.into_iter().collect(), is_last))
+        })
+    }
+
+    fn close_view(&mut self, view: ViewId) {
+        if let State::Disk(store) = &mut self.state {
+            store.views.remove(&view);
+        }
+    }
+
+    fn stage(
+        &mut self,
+        position: Position,
+        entries: &Entries<Entry>,
+    ) -> Result<(), DatabaseFailed> {
+        let mut entries = entries.batches().flat_map(Batch::entries);
+        self.attempt(|machine| entries.try_for_each(|entry| machine.receive(position, entry)))
+    }
+
+    fn discard(&mut self) -> Result<(), DatabaseFailed> {
+        self.attempt(|machine| {
+            let (store, _) = machine.store()?;
+            store.incoming = None;
+            store.location.discard().map_err(failed("delete a partial snapshot"))
+        })
+    }
+
+    fn install(&mut self, position: Position) -> Result<(), DatabaseFailed> {
+        self.attempt(|machine| machine.install_incoming(position))
+    }
+}

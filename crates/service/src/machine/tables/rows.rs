@@ -1,0 +1,192 @@
+//! The tables as rows of the user's database, so that a commit writes only what has changed.
+//!
+//! Keys are CBOR of [`Row`], and values are CBOR too:
+//!
+//! | row | value |
+//! |---|---|
+//! | `Head` | the log position, and the tables without outcomes and idempotency keys |
+//! | `Outcome` | the outcome of one write in a node's session |
+//! | `Key` | the expiry and the outcome of one idempotency key |
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
+
+use raft_core::Position;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use transport::{Bytes, NodeId, Time};
+
+use super::{Keys, Session, Tables};
+use crate::codec::{self, STATE_DEPTH_MAX};
+use crate::{Commit, MetadataRow};
+
+#[derive(Clone, Debug, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
+pub(super) enum Row {
+    Head,
+    Outcome(NodeId, u64),
+    Key(Bytes),
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+struct Head {
+    position: Position,
+    time: Time,
+    version: u32,
+    addresses: BTreeMap<NodeId, String>,
+    /// The ID, the version and `ended_below`.
+    sessions: BTreeMap<NodeId, (u64, u32, u64)>,
+}
+
+/// The rows that have changed since the last commit. `None` for a state in memory.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(super) struct Changes(Option<BTreeSet<Row>>);
+
+impl Changes {
+    pub(super) fn mark(&mut self, row: impl FnOnce() -> Row) {
+        if let Some(rows) = &mut self.0 {
+            rows.insert(row());
+        }
+    }
+
+    pub(super) fn mark_session(&mut self, node: NodeId, session: Option<&Session>) {
+        for &sequence in session.iter().flat_map(|session| session.outcomes.keys()) {
+            self.mark(|| Row::Outcome(node, sequence));
+        }
+    }
+}
+
+fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
+    codec::decode_lenient(bytes, STATE_DEPTH_MAX)
+}
+
+impl Tables {
+    /// Reads the rows of a database. `None`: it has none.
+    pub(crate) fn from_rows(rows: Vec<MetadataRow>) -> Result<Option<(Self, Position)>, String> {
+        if rows.is_empty() {
+            return Ok(None);
+        }
+        let head_key = codec::encode(&Row::Head)?;
+        let head = rows.iter().find(|(key, _)| *key == head_key).ok_or("the head row is absent")?;
+        let Head { position, time, version, addresses, sessions } = decode(&head.1)?;
+        let sessions = sessions.into_iter().map(|(node, (id, version, ended_below))| {
+            (node, Session { id, version, ended_below, outcomes: BTreeMap::new() })
+        });
+        let (sessions, changes) = (sessions.collect(), Changes(Some(BTreeSet::new())));
+        let mut tables =
+            Self { time, version, addresses, sessions, keys: Keys::default(), changes };
+        for (key, value) in rows {
+            match decode(&key)? {
+                Row::Head => {}
+                Row::Outcome(node, sequence) => {
+                    let session = tables.sessions.get_mut(&node);
+                    let session = session.ok_or("a deleted row is still present")?;
+                    session.outcomes.insert(sequence, decode(&value)?);
+                }
+                Row::Key(name) if tables.keys.get(&name).is_some() => {
+                    return Err("a key occurs twice".to_owned());
+                }
+                Row::Key(name) => {
+                    let (expiry, outcome) = decode(&value)?;
+                    tables.keys.insert(name, expiry, outcome);
+                }
+            }
+        }
+        Ok(Some((tables, position)))
+    }
+
+    /// Makes the next commit write every row, for an empty database.
+    pub(crate) fn mark_all(&mut self) {
+        self.changes = Changes(Some(self.keys.names().cloned().map(Row::Key).collect()));
+        for (node, session) in &self.sessions {
+            self.changes.mark_session(*node, Some(session));
+        }
+    }
+
+    /// The commit with the changes since the last one.
+    pub(crate) fn commit(
+        &mut self,
+        position: Position,
+        is_durable: bool,
+    ) -> Result<Commit, String> {
+        let changed = self.changes.0.as_mut().map(mem::take).unwrap_or_default();
+        let row = |row: Row| Ok((codec::encode(&row)?, self.value(&row, position).transpose()?));
+        let metadata = [Row::Head].into_iter().chain(changed).map(row);
+        let metadata = metadata.collect::<Result<_, String>>()?;
+        Ok(Commit { index: position.index.0, metadata, is_durable })
+    }
+
+    fn value(&self, row: &Row, position: Position) -> Option<Result<Vec<u8>, String>> {
+        Some(match row {
+            Row::Head => {
+                let sessions = self.sessions.iter();
+                let sessions =
+                    sessions.map(|(node, it)| (*node, (it.id, it.version, it.ended_below)));
+                codec::encode(&Head {
+                    position,
+                    time: self.time,
+                    version: self.version,
+                    addresses: self.addresses.clone(),
+                    sessions: sessions.collect(),
+                })
+            }
+            Row::Outcome(node, sequence) => {
+                codec::encode(self.sessions.get(node)?.outcomes.get(sequence)?)
+            }
+            Row::Key(name) => codec::encode(self.keys.row(name)?),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::entry::{Key, Open, Outcome, Write};
+
+    type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
+
+    #[track_caller]
+    fn commit(tables: &mut Tables, rows: &mut Rows) -> usize {
+        let metadata = tables.commit(Position::default(), false).unwrap().metadata;
+        for (key, value) in metadata.clone() {
+            match value {
+                Some(value) => rows.insert(key, value),
+                None => rows.remove(&key),
+            };
+        }
+        let (read, _) = Tables::from_rows(rows.clone().into_iter().collect()).unwrap().unwrap();
+        assert_eq!(read, *tables);
+        metadata.len()
+    }
+
+    #[test]
+    fn the_rows_equal_the_tables_after_each_commit_of_their_changes() {
+        let (mut tables, rows, node) = (Tables::default(), &mut Rows::new(), NodeId(1));
+        tables.mark_all();
+        for (previous, session) in [(0, 1), (1, 2)] {
+            tables.open(session, &Open { node, previous, version: 1, address: "a:1".into() });
+            commit(&mut tables, rows);
+            for sequence in 0..20_u64 {
+                tables.advance(tables.time() + Duration::from_secs(1));
+                let (name, window) = (sequence.to_string().into(), Duration::from_secs(10));
+                let write = Write {
+                    node,
+                    session,
+                    sequence,
+                    ended_below: sequence.saturating_sub(3),
+                    key: Some(Key { name, window, table_bytes_max: 1 << 20 }),
+                    required_version: 1,
+                    command: Bytes::default(),
+                };
+                tables.write(&write, || Ok::<_, ()>(Outcome::Opened(sequence))).unwrap();
+                assert!(commit(&mut tables, rows) <= 5, "a commit has only the changes");
+            }
+        }
+        tables.mark_all();
+        commit(&mut tables, &mut Rows::new());
+        tables.forget(node);
+        commit(&mut tables, rows);
+    }
+}

@@ -1,0 +1,191 @@
+//! Nodes with a state on disk, on real sockets and data directories.
+
+use std::fs;
+use std::path::PathBuf;
+
+use service::{Config, Failure, Node, OnDisk};
+
+use crate::journal::{CORRECT, File, Journal, Sums};
+use crate::nodes::{Cluster, wait};
+
+type DiskNode = Node<OnDisk<Journal>>;
+
+fn start(cluster: &Cluster, id: u32) -> DiskNode {
+    Node::start(cluster.config(id)).unwrap()
+}
+
+fn path(cluster: &Cluster, id: u32, name: &str) -> PathBuf {
+    cluster.data.path().join(id.to_string()).join(name)
+}
+
+fn sums(node: &DiskNode) -> Sums {
+    node.read_blocking(Journal::sums).unwrap()
+}
+
+fn increment(node: &DiskNode, count: u64) {
+    (0..count).for_each(|_| _ = node.write_blocking((0, 1)).unwrap());
+}
+
+#[track_caller]
+fn assert_rejected(config: Config, cause: &str) {
+    let failure = DiskNode::start(config).unwrap_err();
+    assert!(matches!(&failure, Failure::Database(text) if text.contains(cause)), "{failure}");
+}
+
+/// The database of node 0 after 25 increments, of which the first has the key `key`.
+fn used() -> (Cluster, (u64, u64)) {
+    let cluster = Cluster::new(1);
+    let node = start(&cluster, 0);
+    let first = node.write_with_key_blocking("key", (0, 1)).unwrap();
+    increment(&node, 24);
+    assert!(node.status().snapshots_taken >= 2);
+    (cluster, first)
+}
+
+/// A new data directory for node 0, with only this database.
+fn beside_a_new_log(database: &File) -> Cluster {
+    let cluster = Cluster::new(1);
+    fs::create_dir_all(path(&cluster, 0, "state")).unwrap();
+    database.write(&path(&cluster, 0, "state")).unwrap();
+    cluster
+}
+
+#[test]
+fn a_restart_replays_only_the_entries_after_the_durable_commit_and_keeps_the_keys() {
+    let (cluster, first) = used();
+    let node = start(&cluster, 0);
+    assert_eq!(node.write_with_key_blocking("key", (0, 1)), Ok(first));
+    assert_eq!(sums(&node), [(0, 25)].into());
+    let (applies, _) = node.read_blocking(|journal| journal.calls).unwrap();
+    assert!(applies < 10, "{applies}");
+}
+
+#[test]
+fn a_node_that_catches_up_commits_once_for_many_entries() {
+    let cluster = Cluster::new(1);
+    let start = |id| DiskNode::start(cluster.config(id).snapshot_entries(1_000)).unwrap();
+    increment(&start(0), 100);
+    let (applies, commits) = start(0).read_blocking(|journal| journal.calls).unwrap();
+    assert!(applies == 100 && commits < 50, "{applies} commands in {commits} commits");
+}
+
+#[test]
+fn frequent_restarts_do_not_let_the_log_grow() {
+    let cluster = Cluster::new(1);
+    let start = || DiskNode::start(cluster.config(0).snapshot_entries(1_000)).unwrap();
+    let node = start();
+    fs::write(path(&cluster, 0, "write-always"), "").unwrap();
+    increment(&node, 5);
+    drop(node);
+    let node = start();
+    increment(&node, 1);
+    assert_eq!((sums(&node)[&0], node.status().snapshots_taken), (6, 1));
+}
+
+// dragonboat#381, hashicorp/raft#307: a state machine cannot report an error of its disk.
+#[test]
+fn a_disk_error_stops_one_node_with_its_reason_and_loses_nothing() {
+    let cluster = Cluster::new(3);
+    let mut nodes = [0, 1, 2].map(|id| start(&cluster, id));
+    for (round, method) in [(1, "apply"), (2, "commit")] {
+        nodes.iter().for_each(|node| drop(sums(node)));
+        let id = nodes.iter().find_map(|node| node.status().leader).unwrap_or(0);
+        let (broken, other) = (path(&cluster, id, &format!("broken-{method}")), (id + 1) % 3);
+        fs::write(&broken, "").unwrap();
+        increment(&nodes[other as usize], 3);
+        let failure = nodes[id as usize].stopped_blocking().unwrap_err().to_string();
+        assert!(failure.starts_with(&format!("database: cannot {method}")), "{failure}");
+        assert!(failure.ends_with(&format!("bad sector in {method}")), "{failure}");
+        fs::remove_file(broken).unwrap();
+        nodes[id as usize] = start(&cluster, id);
+        assert_eq!(sums(&nodes[id as usize]), [(0, 3 * round)].into());
+    }
+}
+
+#[test]
+fn half_a_command_is_never_committed() {
+    let cluster = Cluster::new(1);
+    let start = || DiskNode::start(cluster.config(0).snapshot_entries(1)).unwrap();
+    let (node, broken) = (start(), path(&cluster, 0, "broken-apply"));
+    increment(&node, 1);
+    fs::write(&broken, "").unwrap();
+    node.write_blocking((0, 1)).unwrap_err();
+    node.stopped_blocking().unwrap_err();
+    assert_eq!(File::read(&path(&cluster, 0, "state")).unwrap().sums, [(0, 1)].into());
+    fs::remove_file(broken).unwrap();
+    assert_eq!(sums(&start()), [(0, 2)].into());
+}
+
+// influxdb#1947, braft#111: a cluster starts while only one node has data.
+#[test]
+fn an_imported_database_reaches_a_new_member_as_a_snapshot() {
+    // The second sum makes a part that is longer than several messages.
+    let mut existing = File::default();
+    existing.sums = [(0, 5), (1, 600_000)].into();
+    let cluster = beside_a_new_log(&existing);
+    assert_rejected(cluster.config(0), "no metadata");
+    let import = || DiskNode::start(cluster.config(0).import()).unwrap();
+    increment(&import(), 1);
+    let (first, second) = (import(), start(&cluster, 1));
+    fs::write(path(&cluster, 1, "broken-load"), "").unwrap();
+    std::thread::scope(|threads| {
+        let add = threads.spawn(|| first.add_blocking(1, cluster.address(1)));
+        let failure = second.stopped_blocking().unwrap_err().to_string();
+        assert_eq!(failure, "database: cannot load a snapshot: bad sector in load");
+        fs::remove_file(path(&cluster, 1, "broken-load")).unwrap();
+        let second = start(&cluster, 1);
+        add.join().unwrap().unwrap();
+        increment(&second, 1);
+        assert_eq!(sums(&second), [(0, 7), (1, 600_000)].into());
+        assert_eq!(second.status().snapshots_loaded, 1);
+    });
+    assert_eq!(sums(&start(&cluster, 1)), sums(&first));
+}
+
+#[test]
+fn a_backup_beside_a_new_log_starts_only_as_an_import_and_keeps_keys_and_indexes() {
+    let (old, first) = used();
+    let backup = File::read(&path(&old, 0, "state")).unwrap();
+    let cluster = beside_a_new_log(&backup);
+    assert_rejected(cluster.config(0), "and the log is empty");
+    let node = DiskNode::start(cluster.config(0).import()).unwrap();
+    assert_eq!(node.write_with_key_blocking("key", (0, 1)), Ok(first));
+    let (sum, index) = node.write_blocking((0, 1)).unwrap();
+    assert!(sum == backup.sums[&0] + 1 && index > 20, "{sum} at {index}");
+}
+
+#[test]
+fn a_database_that_is_behind_its_log_is_rejected() {
+    let (cluster, _) = used();
+    fs::remove_dir_all(path(&cluster, 0, "state")).unwrap();
+    assert_rejected(cluster.config(0), "the log is compacted");
+}
+
+#[test]
+fn an_index_that_was_not_committed_with_the_metadata_is_rejected() {
+    let (cluster, _) = used();
+    let mut database = File::read(&path(&cluster, 0, "state")).unwrap();
+    database.applied += 1;
+    database.write(&path(&cluster, 0, "state")).unwrap();
+    assert_rejected(cluster.config(0), "in one transaction");
+}
+
+#[test]
+fn an_import_needs_a_database_and_a_single_initial_member() {
+    assert_rejected(Cluster::new(1).config(0).import(), "no database to import");
+    let failure = DiskNode::start(Cluster::new(3).config(0).import()).unwrap_err();
+    assert!(matches!(&failure, Failure::Config(why) if why.contains("only initial")), "{failure}");
+}
+
+#[test]
+fn an_old_build_does_not_apply_entries_to_a_database_of_a_newer_version() {
+    let old = Cluster::new(1);
+    let node = Node::<OnDisk<Journal<CORRECT, 2>>>::start(old.config(0).snapshot_entries(1));
+    let node = node.unwrap();
+    wait("version 2", || node.status().version == 2);
+    node.write_blocking((0, 1)).unwrap();
+    drop(node);
+    let cluster = beside_a_new_log(&File::read(&path(&old, 0, "state")).unwrap());
+    let result = DiskNode::start(cluster.config(0).import()).and_then(|it| it.stopped_blocking());
+    assert_eq!(result, Err(Failure::Version { in_force: 2, supported: 1 }));
+}

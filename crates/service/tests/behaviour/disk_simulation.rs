@@ -1,0 +1,62 @@
+//! `simulate` accepts a correct state on disk, and finds the bugs that only a database can have.
+
+use service::{DiskError, Inspect, OnDisk, Random, Simulation, Violation, simulate};
+
+use crate::journal::{
+    CORRECT, IGNORES_DURABILITY, Journal, Sums, VIEW_CHANGES, VIEW_OMITS_A_KEY,
+    WRITES_OUTSIDE_TRANSACTION,
+};
+
+impl<const BUG: u8, const VERSION: u32> Inspect for Journal<BUG, VERSION> {
+    type Contents = Sums;
+
+    fn contents(&self) -> Result<Sums, DiskError> {
+        Ok(self.sums())
+    }
+}
+
+fn command(random: &mut Random<'_>) -> (u64, u64) {
+    (random.below(12), 1 + random.below(9))
+}
+
+fn violation<const BUG: u8>() -> Violation {
+    simulate::<OnDisk<Journal<BUG>>>(40, command).unwrap_err()
+}
+
+#[test]
+fn a_correct_database_survives_crashes_disk_errors_and_transfers() {
+    let seeds = std::env::var("SEEDS").map_or(8, |it| it.parse().unwrap());
+    let report = simulate::<OnDisk<Journal>>(seeds, command).unwrap();
+    println!("{report}");
+    assert!(report.disk_errors > 0 && report.snapshots_loaded > 0, "{report}");
+}
+
+#[test]
+fn a_database_is_upgraded_and_rolled_back() {
+    let simulation = Simulation::<OnDisk<Journal<CORRECT, 2>>>::new().upgrade_from::<Journal>();
+    assert!(simulation.run(0..3, command).unwrap().upgrades > 0);
+}
+
+#[test]
+fn a_write_outside_the_transaction_is_applied_twice_after_a_crash() {
+    let violation = violation::<WRITES_OUTSIDE_TRANSACTION>();
+    assert_eq!(violation.rule, "divergence", "{violation}");
+}
+
+#[test]
+fn a_view_that_omits_data_is_found() {
+    let violation = violation::<VIEW_OMITS_A_KEY>();
+    assert!(violation.detail.contains("first difference: `state."), "{violation}");
+}
+
+#[test]
+fn a_view_that_sees_later_commits_is_found() {
+    let violation = violation::<VIEW_CHANGES>();
+    assert_eq!(violation.rule, "divergence", "{violation}");
+}
+
+#[test]
+fn a_durable_commit_that_is_lost_is_found() {
+    let violation = violation::<IGNORES_DURABILITY>();
+    assert_eq!(violation.rule, "recovery", "{violation}");
+}
