@@ -2,11 +2,13 @@
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Serialize, de::DeserializeOwned};
 use transport::{Bincode, Codec, FrameError, Limits, NodeId};
 
+use crate::bootstrap::Desk;
 use crate::links::{Address, host_of};
 use crate::log::CLUSTER_BYTES_MAX;
 use crate::notice::Notifier;
@@ -56,6 +58,7 @@ pub struct Config {
     pub(crate) may_lose_disks: bool,
     pub(crate) tls: Option<Tls>,
     pub(crate) notifier: Notifier,
+    pub(crate) desk: Option<Arc<Desk>>,
 }
 
 impl Config {
@@ -87,6 +90,7 @@ impl Config {
             may_lose_disks: false,
             tls: None,
             notifier: Notifier::default(),
+            desk: None,
         }
     }
 

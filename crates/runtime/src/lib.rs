@@ -8,6 +8,8 @@
 mod alarm;
 pub use alarm::Alarm;
 
+pub mod bootstrap;
+
 mod config;
 pub use config::Config;
 

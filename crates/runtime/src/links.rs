@@ -20,8 +20,8 @@ mod queue;
 mod reader;
 mod storage_ids;
 
-pub(crate) use address::Address;
 pub use address::host_of;
+pub(crate) use address::{Address, Host};
 pub(crate) use inbox::Inbox;
 pub(crate) use outbox::{LinkState, Outbox};
 pub(crate) use storage_ids::{Meeting, Refusals, StorageIds};
@@ -32,6 +32,7 @@ use mio::Token;
 use transport::{Bincode, Framing, NodeId};
 
 use crate::Tls;
+use crate::bootstrap::Desk;
 use hello::PARCEL_BYTES;
 
 pub(crate) const WAKER: Token = Token(0);
@@ -50,6 +51,8 @@ pub(crate) struct Identity {
     pub(crate) tls: Option<Tls>,
     /// The newest cluster version that the process supports.
     pub(crate) known: u32,
+    /// Responds to the queries of nodes that bootstrap by name.
+    pub(crate) desk: Option<Arc<Desk>>,
     pub(crate) lives: Arc<Mutex<StorageIds>>,
 }
 

@@ -28,7 +28,10 @@ use session::{Client, Server};
 /// Any certificate from the authority admits its holder as a node, so the authority should sign
 /// nothing else. Clones share their certificates: [`replace`](Self::replace) renews them for all.
 #[derive(Clone, Debug)]
-pub struct Tls(Arc<RwLock<Parts>>);
+pub struct Tls {
+    parts: Arc<RwLock<Parts>>,
+    accepts_ip: bool,
+}
 
 #[derive(Clone, Debug)]
 struct Parts {
@@ -63,7 +66,16 @@ impl Tls {
         let files = [authority.as_ref(), certificate.as_ref(), key.as_ref()];
         let (peers, clients, client) = session::read(files)?;
         let dialling = TlsClient(client);
-        Ok(Self(Arc::new(RwLock::new(Parts { peers, clients, dialling }))))
+        let parts = Arc::new(RwLock::new(Parts { peers, clients, dialling }));
+        Ok(Self { parts, accepts_ip: false })
+    }
+
+    /// Also accepts a peer that is dialled by name, and whose certificate is valid only for the IP
+    /// address of that name. A cluster can then change from one kind to the other node by node.
+    #[must_use]
+    pub const fn accept_ip_certificates(mut self) -> Self {
+        self.accepts_ip = true;
+        self
     }
 
     /// Uses the certificates of `new` for future connections. Open connections are not affected.
@@ -79,8 +91,8 @@ impl Tls {
     /// }
     /// ```
     pub fn replace(&self, new: &Self) {
-        if !Arc::ptr_eq(&self.0, &new.0) {
-            let mut parts = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        if !Arc::ptr_eq(&self.parts, &new.parts) {
+            let mut parts = self.parts.write().unwrap_or_else(PoisonError::into_inner);
             parts.clone_from(&new.parts());
         }
     }
@@ -92,7 +104,7 @@ impl Tls {
     }
 
     fn parts(&self) -> RwLockReadGuard<'_, Parts> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
+        self.parts.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Checks that the certificate is valid for this host name or IP address.

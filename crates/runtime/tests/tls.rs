@@ -156,6 +156,21 @@ fn a_peer_that_is_dialled_by_name_needs_a_certificate_for_that_name() {
     wait("the link", || dialling.down().is_none());
 }
 
+#[test]
+fn a_certificate_for_the_ip_of_a_name_is_accepted_on_request() {
+    let authority = Authority::new("cluster");
+    authority.sign("other", "127.0.0.9", 4_000);
+    let [ca, pem, key] = ["ca.pem", "other.pem", "other.key"].map(|name| authority.file(name));
+    let other = Node::start(1, Some(Tls::read(ca, pem, key).unwrap()), nowhere());
+    let unnamed = Node::start(1, Some(authority.tls()), nowhere());
+    let dialling = Node::start(2, Some(authority.tls().accept_ip_certificates()), nowhere());
+    let name = |node: &Node| format!("localhost:{}", node.runtime.address().port());
+    dialling.runtime.connect_by_name(NodeId(1), name(&other));
+    wait("a rejection", || dialling.down().expect("no link").contains("certificate"));
+    dialling.runtime.connect_by_name(NodeId(1), name(&unnamed));
+    wait("the link", || dialling.down().is_none());
+}
+
 fn nowhere() -> SocketAddr {
     "127.0.0.1:1".parse().unwrap()
 }

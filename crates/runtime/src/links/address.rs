@@ -4,7 +4,7 @@
 //! at most, and polls it. If a name has several addresses, each failed dial moves on to the next.
 
 use std::io;
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::thread::{self, JoinHandle};
 
 /// Returns the host of an address of the form `host:port`, without the brackets of an IPv6
@@ -39,6 +39,13 @@ impl Address {
     pub(crate) fn parse(address: String) -> Self {
         address.parse().map_or(Self::Name(address), Self::Fixed)
     }
+}
+
+/// The host that was dialled, for the verification of its certificate.
+pub(crate) struct Host {
+    /// A host name, or the text of `ip`.
+    pub(crate) name: String,
+    pub(crate) ip: IpAddr,
 }
 
 /// The address of a link, with the state of its resolution.
@@ -95,8 +102,12 @@ impl Target {
     }
 
     /// What the peer's certificate must be valid for.
-    pub(super) fn host(&self) -> String {
-        self.name().and_then(host_of).map_or_else(|| self.resolved.ip().to_string(), str::to_owned)
+    pub(super) fn host(&self) -> Host {
+        let ip = self.resolved.ip();
+        Host {
+            name: self.name().and_then(host_of).map_or_else(|| ip.to_string(), str::to_owned),
+            ip,
+        }
     }
 }
 
@@ -129,6 +140,6 @@ mod tests {
         target.keep();
         assert_eq!(dial(&mut target), Ok(1));
         *PORTS.lock().unwrap() = vec![3];
-        assert_eq!((dial(&mut target), target.host()), (Ok(3), "peer".into()));
+        assert_eq!((dial(&mut target), target.host().name), (Ok(3), "peer".into()));
     }
 }

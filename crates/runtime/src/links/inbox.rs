@@ -312,6 +312,13 @@ impl Connection {
     }
 
     fn greet(&mut self, identity: &Identity) -> io::Result<()> {
+        if let Some(desk) = &identity.desk {
+            let query =
+                self.reader.take(|bytes| Ok((desk.respond(bytes, &mut self.stream), bytes)));
+            if query.map_err(invalid)?.transpose()? == Some(true) {
+                return Ok(());
+            }
+        }
         let Some((hello, known, seen)) = self.reader.take(greeting).map_err(invalid)? else {
             return Ok(());
         };

@@ -231,6 +231,10 @@ impl Outbox {
     pub(crate) fn awaited(&self, has_patience: bool) -> Vec<NodeId> {
         let lives = self.identity.lives();
         let mut awaited = lives.awaited();
+        if self.identity.desk.is_some() {
+            // The bootstrap has heard all initial members, and one may be lost since.
+            awaited.clear();
+        }
         if has_patience {
             let untried = self.links.iter().filter(|link| !link.is_tried && !link.is_closed());
             awaited.extend(untried.map(|link| link.peer).filter(|&peer| lives.is_given_up(peer)));

@@ -1,6 +1,7 @@
 //! Uninhabited stand-ins for the types of `session`, for builds without the feature `tls`.
 
 use std::io::{self, Write};
+use std::net::IpAddr;
 use std::path::Path;
 use std::time::SystemTime;
 
@@ -45,7 +46,7 @@ impl Client {
         Err(absent(authority))
     }
 
-    pub(super) const fn dial(&self, _host: &str) -> io::Result<Session> {
+    pub(super) const fn dial(&self, _host: &str, _ip: Option<IpAddr>) -> io::Result<Session> {
         match *self {}
     }
 }

@@ -1,11 +1,12 @@
 //! Certificates and connections of `rustls`. No other module depends on that crate.
 
 use std::io::{self, BufRead, ErrorKind, Write};
+use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use rustls::client::danger::ServerCertVerifier;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, WebPkiServerVerifier};
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::{self, PemObject};
@@ -13,7 +14,8 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::{
     AlertDescription as Alert, CertificateError, ClientConfig, ClientConnection, Connection,
-    InvalidMessage, RootCertStore, ServerConfig, ServerConnection,
+    DigitallySignedStruct, InvalidMessage, RootCertStore, ServerConfig, ServerConnection,
+    SignatureScheme,
 };
 
 use crate::Error;
@@ -44,7 +46,15 @@ struct Own {
 
 /// The dialling side.
 #[derive(Clone, Debug)]
-pub(super) struct Client(Arc<ClientConfig>);
+pub(super) struct Client {
+    config: Arc<ClientConfig>,
+    /// The verifier in `config`, for a client that dials peers.
+    verifier: Option<Arc<WebPkiServerVerifier>>,
+}
+
+/// Accepts a certificate for the dialled name, or for its IP address.
+#[derive(Debug)]
+struct NameOrIp(Arc<WebPkiServerVerifier>, IpAddr);
 
 /// One connection.
 #[derive(Debug)]
@@ -84,7 +94,7 @@ pub(super) fn read(
     let for_peers = for_peers.with_single_cert(chain.clone(), secret.clone_key());
     let client = dialling(provider, &roots)
         .and_then(|builder| builder.with_client_auth_cert(chain.clone(), secret));
-    let client = Client::new(client.map_err(refuse)?);
+    let client = Client::new(client.map_err(refuse)?, Some(Arc::clone(&verifier)));
 
     let shown = peers.verify_client_cert(&chain[0], &chain[1..], UnixTime::now());
     shown.map_err(refuse)?;
@@ -221,19 +231,62 @@ impl Client {
         let roots = Arc::new(roots(authority)?);
         let builder = dialling(provider(), &roots);
         let builder = builder.map_err(|error| fault(authority, error))?;
-        Ok(Self::new(builder.with_no_client_auth()))
+        Ok(Self::new(builder.with_no_client_auth(), None))
     }
 
-    fn new(mut config: ClientConfig) -> Self {
+    fn new(mut config: ClientConfig, verifier: Option<Arc<WebPkiServerVerifier>>) -> Self {
         config.resumption = Resumption::disabled();
-        Self(Arc::new(config))
+        Self { config: Arc::new(config), verifier }
     }
 
-    pub(super) fn dial(&self, host: &str) -> io::Result<Session> {
+    /// The certificate must be valid for `host`, or for `ip`.
+    pub(super) fn dial(&self, host: &str, ip: Option<IpAddr>) -> io::Result<Session> {
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-        let connection = ClientConnection::new(Arc::clone(&self.0), name);
+        let mut config = Arc::clone(&self.config);
+        if let Some((verifier, ip)) = self.verifier.clone().zip(ip) {
+            let verifier = Arc::new(NameOrIp(verifier, ip));
+            Arc::make_mut(&mut config).dangerous().set_certificate_verifier(verifier);
+        }
+        let connection = ClientConnection::new(config, name);
         let connection = connection.map_err(|error| refused(&error))?;
         Ok(Session::new(Connection::Client(connection)))
+    }
+}
+
+impl ServerCertVerifier for NameOrIp {
+    fn verify_server_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        chain: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        let verify =
+            |name: &ServerName<'_>| self.0.verify_server_cert(certificate, chain, name, ocsp, now);
+        verify(name).or_else(|error| verify(&ServerName::from(self.1)).map_err(|_| error))
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        self.0.verify_tls12_signature(message, certificate, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        self.0.verify_tls13_signature(message, certificate, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.0.supported_verify_schemes()
     }
 }
 

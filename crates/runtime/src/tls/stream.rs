@@ -7,6 +7,7 @@ use socket2::{SockRef, TcpKeepalive};
 
 use super::session::Session;
 use super::{Tls, TlsClient};
+use crate::links::Host;
 
 /// So many bytes are encrypted at once, and may then wait for the socket beside the caller's own buffer.
 const BATCH_BYTES: usize = 1 << 16;
@@ -61,13 +62,14 @@ impl<S: Read + Write> Stream<S> {
     ///
     /// No certificate can be valid for `host`.
     pub fn connect(socket: S, tls: Option<&TlsClient>, host: &str) -> io::Result<Self> {
-        let session = tls.map(|tls| tls.0.dial(host));
+        let session = tls.map(|tls| tls.0.dial(host, None));
         Self::new(socket, session)
     }
 
     /// A connection to a peer.
-    pub(crate) fn connect_peer(socket: S, tls: Option<&Tls>, host: &str) -> io::Result<Self> {
-        let session = tls.map(|tls| tls.parts().dialling.0.dial(host));
+    pub(crate) fn connect_peer(socket: S, tls: Option<&Tls>, host: &Host) -> io::Result<Self> {
+        let ip = |tls: &Tls| tls.accepts_ip.then_some(host.ip);
+        let session = tls.map(|tls| tls.parts().dialling.0.dial(&host.name, ip(tls)));
         Self::new(socket, session)
     }
 

@@ -1,0 +1,301 @@
+//! Random schedules of the state machine, with delayed reports, crashes and lost volumes.
+
+use transport::NodeId;
+
+use super::machine::{Change, Machine, Query, Reply, Report, Stage, State, View, Waiting};
+
+const PODS: usize = 4;
+
+fn name(pod: usize) -> String {
+    format!("pod-{pod}:1")
+}
+
+fn list() -> Vec<String> {
+    (0..3).map(name).collect()
+}
+
+fn empty(pod: usize, token: u64) -> Machine {
+    Machine::new(name(pod), list(), State { token, ..State::default() })
+}
+
+fn report(machine: &Machine) -> Report {
+    Report { address: machine.address.clone(), state: machine.state.clone(), ..Report::default() }
+}
+
+/// A round in which each pod responds at once.
+fn replies(pods: &[Machine]) -> Vec<Reply> {
+    pods.iter().map(|pod| (pod.address.clone(), Ok(report(pod)))).collect()
+}
+
+struct Pod {
+    machine: Machine,
+    /// The open round: its query, the targets that have not responded, and the replies so far.
+    round: Option<(Query, Vec<String>, Vec<Reply>)>,
+}
+
+/// The pods, and an ideal Raft: it has a leader while a majority of its voters has a volume.
+struct World {
+    pods: Vec<Pod>,
+    /// The token of the data directory that has used each ID since all initial members were empty.
+    used: Vec<(NodeId, u64)>,
+    view: View,
+    last_id: u32,
+    random: u64,
+}
+
+impl World {
+    fn new(seed: u64) -> Self {
+        let pods = (0..PODS).map(|at| Pod { machine: empty(at, at as u64), round: None }).collect();
+        Self { pods, used: Vec::new(), view: View::default(), last_id: 0, random: seed }
+    }
+
+    /// The generator of Knuth's MMIX.
+    fn below(&mut self, bound: u64) -> u64 {
+        self.random = self.random.wrapping_mul(6_364_136_223_846_793_005);
+        self.random = self.random.wrapping_add(1_442_695_040_888_963_407);
+        (self.random >> 33) % bound
+    }
+
+    fn stage(&self, pod: usize) -> Stage {
+        self.pods[pod].machine.state.stage
+    }
+
+    fn leader(&self) -> Option<usize> {
+        let votes =
+            |pod: &usize| self.stage(*pod).id().is_some_and(|id| self.view.voters.contains(&id));
+        let mut voters = (0..PODS).filter(votes);
+        (2 * voters.clone().count() > self.view.voters.len()).then(|| voters.next())?
+    }
+
+    /// Begins a round, lets one target respond, or ends the round.
+    fn advance(&mut self, pod: usize, is_lossy: bool) {
+        let Some((query, mut targets, mut replies)) = self.pods[pod].round.take() else {
+            let (query, targets) = self.pods[pod].machine.round();
+            return self.pods[pod].round = Some((query, targets, Vec::new()));
+        };
+        if targets.is_empty() {
+            self.pods[pod].machine.step(&replies);
+            return self.check(pod);
+        }
+        let target = targets.swap_remove(self.below(targets.len() as u64) as usize);
+        let mut at = (0..PODS).find(|at| name(*at) == target).expect("a pod");
+        let fault = if is_lossy { self.below(40) } else { 2 };
+        if fault == 0 {
+            // A stale name.
+            at = self.below(PODS as u64) as usize;
+        }
+        let mut response = report(&self.pods[at].machine);
+        if self.leader() == Some(at) && query.stage.is_some() {
+            response.verdict = self.admit(at, pod, &query);
+        }
+        replies.push((target, if fault == 1 { Err("lost".to_owned()) } else { Ok(response) }));
+        self.pods[pod].round = Some((query, targets, replies));
+    }
+
+    fn admit(&mut self, leader: usize, pod: usize, query: &Query) -> Option<Result<Stage, String>> {
+        self.view.leader = self.stage(leader).id();
+        self.view.connected = (0..PODS).filter_map(|pod| self.stage(pod).id()).collect();
+        self.pods[leader].machine.observe(&self.view);
+        let named = Ok(report(&self.pods[pod].machine));
+        let change = self.pods[leader].machine.state.admit(&self.view, query, named).ok()?;
+        let View { members, voters, addresses, connected, .. } = &mut self.view;
+        match &change {
+            Change::Reserve(_) => self.last_id += 1,
+            Change::Remove(id) => {
+                assert!(!connected.contains(id), "a running member is removed");
+                members.retain(|it| it != id);
+                voters.retain(|it| it != id);
+            }
+            Change::Learn(id, address) if !members.contains(id) => {
+                members.push(*id);
+                addresses.push((*id, address.clone()));
+            }
+            Change::Promote(id, _) if !voters.contains(id) => voters.push(*id),
+            _ => {}
+        }
+        change.completed(NodeId(self.last_id)).map(Ok)
+    }
+
+    /// Two data directories with one ID could each be part of a majority: two clusters.
+    fn check(&mut self, pod: usize) {
+        let State { stage, token, .. } = self.pods[pod].machine.state;
+        let Some(id) = stage.id() else { return };
+        if self.used.is_empty() {
+            self.view = View::default();
+            self.view.members = (1..=3).map(NodeId).collect();
+            self.view.voters = self.view.members.clone();
+            self.last_id = self.last_id.max(3);
+        }
+        assert!(self.used.iter().all(|it| it.0 != id || it.1 == token), "{id:?} is used twice");
+        if !self.used.contains(&(id, token)) {
+            self.used.push((id, token));
+        }
+    }
+
+    fn crash(&mut self, pod: usize) {
+        let stored = self.pods[pod].machine.state.encode();
+        let state = State::decode(stored.as_bytes()).expect("a state");
+        self.pods[pod] = Pod { machine: Machine::new(name(pod), list(), state), round: None };
+    }
+
+    /// `false`: the last trace of the cluster on an initial member is gone, while others have one.
+    fn lose_volume(&mut self, pod: usize, token: u64) -> bool {
+        self.pods[pod] = Pod { machine: empty(pod, token), round: None };
+        if (0..3).all(|pod| self.stage(pod) == Stage::Empty) {
+            // A cluster that has had a majority may have added nodes, or reserved IDs.
+            if self.used.len() > 1 {
+                return false;
+            }
+            self.used.clear();
+            self.view = View::default();
+        }
+        true
+    }
+
+    /// Runs a schedule in which each pod has its own speed. `false`: it has left the guarantee.
+    fn run(&mut self, mut losses: u64) -> bool {
+        let mut speeds = [1; PODS];
+        for step in 0..250 {
+            if step % 25 == 0 {
+                speeds = speeds.map(|_| self.below(3).pow(2));
+            }
+            let pod = self.below(PODS as u64) as usize;
+            match self.below(50) {
+                0 => self.crash(pod),
+                1 | 2 if losses > 0 && (self.stage(pod) != Stage::Empty || self.below(4) == 0) => {
+                    losses -= 1;
+                    if !self.lose_volume(pod, 100 + step) {
+                        return false;
+                    }
+                }
+                _ => (0..speeds[pod]).for_each(|_| self.advance(pod, true)),
+            }
+        }
+        true
+    }
+}
+
+#[test]
+fn no_schedule_of_crashes_delays_and_lost_volumes_founds_two_clusters() {
+    let completed = (0..2_000).filter(|&seed| World::new(seed).run(1 + seed % 4)).count();
+    assert!(completed > 1_500, "{completed}");
+}
+
+#[test]
+fn every_pod_becomes_a_voter_although_one_volume_is_lost_at_any_time() {
+    let mut replaced = 0;
+    for seed in 0..400 {
+        let mut world = World::new(seed);
+        assert!(world.run(1), "seed {seed}");
+        (0..80 * PODS).for_each(|step| world.advance(step % PODS, false));
+        let ids: Vec<_> = (0..PODS).map(|pod| world.stage(pod)).collect();
+        let is_voter =
+            |stage: &Stage| world.view.voters.iter().any(|id| *stage == Stage::Member(*id));
+        assert!(ids.iter().all(is_voter), "seed {seed}: {ids:?}");
+        assert_eq!(world.view.members.len(), PODS, "seed {seed}");
+        replaced += u32::from(ids[..3].iter().any(|stage| stage.id() > Some(NodeId(3))));
+    }
+    assert!(replaced > 50, "{replaced}");
+}
+
+#[test]
+fn reports_of_different_times_found_nothing() {
+    let mut pods = [empty(0, 10), empty(1, 11), empty(2, 12)];
+    let early = replies(&pods);
+    // Pods 0 and 1 found the cluster and commit writes. Then pod 1 loses its volume.
+    for pod in [0, 0, 1] {
+        let round = replies(&pods);
+        pods[pod].step(&round);
+    }
+    assert_eq!(pods[1].state.stage, Stage::Member(NodeId(2)), "a late founder");
+    pods[1] = empty(1, 21);
+    let mixed = [early[0].clone(), replies(&pods)[1].clone(), early[2].clone()];
+    pods[2].step(&early);
+    pods[2].step(&mixed);
+    assert_eq!(pods[2].state.stage, Stage::Empty);
+    let round = replies(&pods);
+    pods[1].step(&round);
+    assert_eq!((pods[1].state.stage, &pods[1].waiting), (Stage::Empty, &Some(Waiting::NoLeader)));
+}
+
+#[test]
+fn founding_needs_each_listed_name_to_report_empty_with_the_same_list() {
+    let other_list = Machine::new(name(1), (0..2).map(name).collect(), State::default());
+    for (at, reply, why) in [
+        (1, Err("silence".to_owned()), "silence"),
+        (1, Ok(report(&other_list)), "another list"),
+        (1, Ok(report(&empty(3, 13))), "leads to pod-3"),
+        (0, Ok(report(&empty(0, 20))), "two nodes"),
+    ] {
+        let mut pods = [empty(0, 10), empty(1, 11), empty(2, 12)];
+        let mut round = replies(&pods);
+        round[at].1 = reply;
+        (0..3).for_each(|_| pods[0].step(&round));
+        assert_eq!(pods[0].state.stage, Stage::Empty, "{why}");
+        assert!(pods[0].waiting.as_ref().is_some_and(|it| it.to_string().contains(why)), "{why}");
+    }
+    let (mut unlisted, round) = (empty(3, 13), replies(&[empty(0, 0), empty(1, 1), empty(2, 2)]));
+    (0..3).for_each(|_| unlisted.step(&round));
+    assert_eq!(unlisted.waiting, Some(Waiting::Unlisted));
+}
+
+/// Node 1 of four members, and its view as the leader.
+fn leader() -> (State, View) {
+    let peers: Vec<_> = (1..).map(NodeId).zip((0..PODS).map(name)).collect();
+    let members: Vec<_> = peers.iter().map(|peer| peer.0).collect();
+    let (leader, voters, addresses) = (Some(NodeId(1)), members.clone(), peers.clone());
+    let state = State { stage: Stage::Member(NodeId(1)), list: list(), peers, ..State::default() };
+    (state, View { leader, members, voters, addresses, connected: Vec::new() })
+}
+
+#[test]
+fn the_leader_replaces_only_a_silent_namesake_and_adds_no_removed_node() {
+    let (state, mut view) = leader();
+    let query = |stage| Query { address: name(1), token: 7, stage: Some(stage) };
+    let (new, named) = (query(Stage::Reserved(NodeId(5))), || Ok(report(&empty(1, 7))));
+    assert_eq!(state.admit(&view, &new, named()), Ok(Change::Remove(NodeId(2))));
+    assert!(state.admit(&view, &new, Ok(report(&empty(1, 8)))).is_err(), "another process");
+    assert!(state.admit(&view, &new, Err("silence".into())).is_err());
+    assert!(state.admit(&view, &query(Stage::Learner(NodeId(5))), named()).is_err(), "removed");
+    view.connected.push(NodeId(2));
+    assert!(state.admit(&view, &new, named()).is_err(), "the namesake runs");
+
+    let state = State { stage: Stage::Reserved(NodeId(2)), ..state };
+    let mut voter = Machine::new(name(1), list(), state);
+    voter.observe(&view);
+    assert_eq!(voter.round().0.stage, Some(Stage::Learner(NodeId(2))), "its log names it");
+}
+
+#[test]
+fn a_copy_never_dials_the_addresses_of_the_original() {
+    let (state, view) = leader();
+    let copies: Vec<String> = (0..3).map(|pod| format!("copy-{pod}:1")).collect();
+    let mut machine = Machine::new(copies[0].clone(), copies.clone(), state);
+    for _restart in 0..2 {
+        machine.observe(&view);
+        assert_eq!(machine.round().1, copies);
+        assert!(machine.state.peers.iter().map(|peer| &peer.1).eq(&copies));
+        machine = Machine::new(copies[0].clone(), copies.clone(), machine.state);
+    }
+    let mut corrected = Machine::new(name(0), list(), machine.state);
+    corrected.observe(&view);
+    assert_eq!(corrected.state.peers, view.addresses);
+
+    // Neither another order nor a longer list replaces an address.
+    for edited in [[1, 0, 2].map(name).to_vec(), (0..5).map(name).collect()] {
+        assert_eq!(Machine::new(name(0), edited, leader().0).state.peers, view.addresses);
+    }
+}
+
+#[test]
+fn a_line_with_any_changed_byte_is_rejected() {
+    let verdict = Some(Err("no room".to_owned()));
+    let report = Report { address: name(0), state: leader().0, has_leader: true, verdict };
+    let line = report.encode(9).into_bytes();
+    assert_eq!(Report::decode(&line), Some((9, report)));
+    for at in 0..line.len() {
+        let mut changed = line.clone();
+        changed[at] ^= 1;
+        assert_eq!((Report::decode(&changed), Report::decode(&line[..at])), (None, None));
+    }
+}

@@ -1,0 +1,167 @@
+//! The text form of queries, reports and the file `member`.
+//!
+//! Each is one line: a keyword, and `name=value` fields separated by spaces. Lists have commas, and
+//! unknown fields are ignored. The last field, `sum`, is the CRC-32 of the bytes before its space.
+//!
+//! | keyword | fields |
+//! |---|---|
+//! | `STATE` | `token`, `stage`, `founders`, `list`, `peers`, `replaced` |
+//! | `QUERY` | `cluster` (the CRC-32 of its name), `address`, `token`, and `stage` for a request |
+//! | `REPORT` | `cluster`, `address`, `leader`, those of `STATE`, and `next` or `wait` for a verdict |
+
+use std::str::FromStr;
+
+use transport::NodeId;
+
+use super::machine::{ADDRESSES_MAX, Query, Report, Stage, State};
+
+pub(super) const QUERY: &str = "QUERY ";
+/// Three full lists of the longest addresses.
+pub(super) const LINE_BYTES_MAX: usize = 128 << 10;
+const ADDRESS_BYTES_MAX: usize = 300;
+
+/// Whether a text can be a value in a list.
+pub(super) fn is_address(text: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_graphic() && !matches!(byte, b',' | b'=');
+    (1..=ADDRESS_BYTES_MAX).contains(&text.len()) && text.bytes().all(is_allowed)
+}
+
+impl State {
+    pub(super) fn encode(&self) -> String {
+        seal(format!("STATE {}", self.fields()))
+    }
+
+    pub(super) fn decode(line: &[u8]) -> Option<Self> {
+        Fields::open("STATE ", line)?.state()
+    }
+
+    fn fields(&self) -> String {
+        let founders: Vec<String> = self.founders.iter().map(u64::to_string).collect();
+        let peers: Vec<String> =
+            self.peers.iter().map(|(id, address)| format!("{}={address}", id.0)).collect();
+        format!(
+            "token={} stage={} founders={} list={} peers={} replaced={}",
+            self.token,
+            encode_stage(self.stage),
+            founders.join(","),
+            self.list.join(","),
+            peers.join(","),
+            self.replaced.join(",")
+        )
+    }
+}
+
+impl Query {
+    pub(super) fn encode(&self, cluster: u32) -> String {
+        let Self { address, token, stage } = self;
+        let stage = stage.map_or(String::new(), |it| format!(" stage={}", encode_stage(it)));
+        seal(format!("{QUERY}cluster={cluster} address={address} token={token}{stage}"))
+    }
+
+    /// Also returns the cluster.
+    pub(super) fn decode(line: &[u8]) -> Option<(u32, Self)> {
+        let fields = Fields::open(QUERY, line)?;
+        let stage = fields.get("stage").and_then(decode_stage);
+        let query = Self { address: fields.address()?, token: fields.number("token")?, stage };
+        Some((fields.number("cluster")?, query))
+    }
+}
+
+impl Report {
+    pub(super) fn encode(&self, cluster: u32) -> String {
+        let verdict = match &self.verdict {
+            None => String::new(),
+            Some(Ok(stage)) => format!(" next={}", encode_stage(*stage)),
+            Some(Err(why)) => format!(" wait={}", why.replace([' ', '\r', '\n'], "+")),
+        };
+        let (address, leader, state) = (&self.address, self.has_leader, self.state.fields());
+        seal(format!("REPORT cluster={cluster} address={address} leader={leader} {state}{verdict}"))
+    }
+
+    /// Also returns the cluster.
+    pub(super) fn decode(line: &[u8]) -> Option<(u32, Self)> {
+        let fields = Fields::open("REPORT ", line)?;
+        let next = fields.get("next").and_then(decode_stage).map(Ok);
+        let report = Self {
+            address: fields.address()?,
+            state: fields.state()?,
+            has_leader: fields.get("leader")? == "true",
+            verdict: next.or_else(|| fields.get("wait").map(|why| Err(why.replace('+', " ")))),
+        };
+        Some((fields.number("cluster")?, report))
+    }
+}
+
+fn seal(text: String) -> String {
+    format!("{text} sum={}\n", crc32fast::hash(text.as_bytes()))
+}
+
+fn encode_stage(stage: Stage) -> String {
+    match stage {
+        Stage::Empty => "empty".to_owned(),
+        Stage::Reserved(id) => format!("reserved:{}", id.0),
+        Stage::Learner(id) => format!("learner:{}", id.0),
+        Stage::Member(id) => format!("member:{}", id.0),
+    }
+}
+
+fn decode_stage(text: &str) -> Option<Stage> {
+    let Some((name, id)) = text.split_once(':') else {
+        return (text == "empty").then_some(Stage::Empty);
+    };
+    let id = NodeId(id.parse().ok()?);
+    match name {
+        "reserved" => Some(Stage::Reserved(id)),
+        "learner" => Some(Stage::Learner(id)),
+        "member" => Some(Stage::Member(id)),
+        _ => None,
+    }
+}
+
+struct Fields<'a>(&'a str);
+
+impl<'a> Fields<'a> {
+    fn open(keyword: &str, line: &'a [u8]) -> Option<Self> {
+        let (text, sum) = str::from_utf8(line).ok()?.strip_suffix('\n')?.rsplit_once(" sum=")?;
+        let is_whole = sum.parse() == Ok(crc32fast::hash(text.as_bytes()));
+        text.strip_prefix(keyword).filter(|_| is_whole).map(Self)
+    }
+
+    fn get(&self, name: &str) -> Option<&'a str> {
+        self.0.split(' ').find_map(|field| field.strip_prefix(name)?.strip_prefix('='))
+    }
+
+    fn number<T: FromStr>(&self, name: &str) -> Option<T> {
+        self.get(name)?.parse().ok()
+    }
+
+    fn address(&self) -> Option<String> {
+        address(self.get("address")?)
+    }
+
+    fn list<T>(&self, name: &str, item: fn(&str) -> Option<T>) -> Option<Vec<T>> {
+        let mut items = Vec::new();
+        for text in self.get(name)?.split_terminator(',').take(ADDRESSES_MAX) {
+            items.push(item(text)?);
+        }
+        Some(items)
+    }
+
+    fn state(&self) -> Option<State> {
+        Some(State {
+            token: self.number("token")?,
+            stage: decode_stage(self.get("stage")?)?,
+            founders: self.list("founders", |token| token.parse().ok())?,
+            list: self.list("list", address)?,
+            peers: self.list("peers", |peer| {
+                let (id, text) = peer.split_once('=')?;
+                Some((NodeId(id.parse().ok()?), address(text)?))
+            })?,
+            replaced: self.list("replaced", address)?,
+        })
+    }
+}
+
+fn address(text: &str) -> Option<String> {
+    is_address(text).then(|| text.to_owned())
+}
