@@ -17,5 +17,8 @@ pub use machine::{
 mod member;
 pub use member::Member;
 
+mod endpoint;
+pub use endpoint::Endpoint;
+
 mod reply;
 pub use reply::Replies;

@@ -210,6 +210,12 @@ impl Machine {
         self.members.members()
     }
 
+    /// Returns the addresses in the log, including those with host names.
+    #[doc(hidden)]
+    pub const fn address_book(&self) -> &AddressBook {
+        &self.members
+    }
+
     /// Returns the cluster version in force and the random cluster ID. Both are zero until the log
     /// sets the first version.
     #[must_use]

@@ -5,7 +5,8 @@ use std::net::SocketAddr;
 
 use transport::NodeId;
 
-use crate::{Calls, Command};
+use crate::machine::METERED;
+use crate::{Calls, Command, Endpoint};
 
 /// The ID and the addresses of a cluster member.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -47,16 +48,22 @@ impl Member {
 /// | call | effect |
 /// |---|---|
 /// | `MEET client peer last` | assigns these addresses a node ID above `last` and above all IDs assigned before |
-/// | `MEMBER id client peer` | restores such a node from a snapshot |
+/// | `MEMBER id client peer` | restores such a node from a snapshot. From cluster version 5 on also an entry, with which a node records its own addresses |
 /// | `KNOWS id version` | none here: the node supports this cluster version |
 /// | `RULES version random` | activates a cluster version. The first random number becomes the cluster ID |
 /// | `CLOCK milliseconds` | none here: the offset of the wall clock from log time |
+///
+/// From cluster version 5 on, the addresses may have host names.
 ///
 /// An ID is assigned once, and an address that joins again gets a new one: a node that lost its
 /// disk has forgotten its votes, and must not return under its old ID.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct AddressBook {
     members: BTreeMap<NodeId, Member>,
+    /// The members with a host name, in the order of their IDs. They are not in `members`.
+    named: Vec<Endpoint>,
+    /// A hash of all addresses, which tells cheaply that one has changed. Zero without any.
+    pub fingerprint: u64,
     /// The cluster version in force.
     pub rules: u32,
     /// The cluster ID; zero before the first cluster version.
@@ -69,11 +76,17 @@ impl AddressBook {
         self.members.values()
     }
 
+    /// All members, with or without a host name.
+    pub fn endpoints(&self) -> Vec<Endpoint> {
+        self.members().map(|member| Endpoint::from(*member)).chain(self.named.clone()).collect()
+    }
+
     /// Executes a call, if it is one of these, and returns its number. `None`: it is not.
     pub fn apply(&mut self, call: &[&[u8]]) -> Option<u32> {
         let (id, client, peer) = match call {
             [b"MEET", client, peer, last] => {
                 let greatest = self.members.keys().next_back().map_or(0, |id| id.0);
+                let greatest = greatest.max(self.named.last().map_or(0, |it| it.id().0));
                 let id = greatest.max(parse(last)?).checked_add(1)?;
                 (id, client, peer)
             }
@@ -89,8 +102,25 @@ impl AddressBook {
             _ => return None,
         };
         let id = NodeId(id);
-        let member = Member { id, peer_address: parse(peer)?, client_address: parse(client)? };
-        self.members.insert(id, member);
+        let endpoint = Endpoint::new(id, str::from_utf8(client).ok()?, str::from_utf8(peer).ok()?)?;
+        let member = endpoint.member();
+        if member.is_none() && self.rules < METERED {
+            return None;
+        }
+        self.named.retain(|other| other.id() != id);
+        if let Some(member) = member {
+            self.members.insert(id, member);
+        } else {
+            self.members.remove(&id);
+            self.named.insert(self.named.partition_point(|other| other.id() < id), endpoint);
+        }
+        self.fingerprint = 0;
+        for endpoint in self.endpoints() {
+            // FNV-1a's step.
+            let mix = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
+            let text = format!("{} {endpoint} ", endpoint.id().0);
+            self.fingerprint = text.bytes().fold(self.fingerprint, mix);
+        }
         Some(id.0)
     }
 
@@ -114,6 +144,11 @@ impl AddressBook {
         if self.rules > 0 {
             let (rules, cluster) = (self.rules.to_string(), self.cluster.to_string());
             builder.push([&b"RULES"[..], rules.as_bytes(), cluster.as_bytes()]);
+        }
+        // After the version that allows them.
+        for endpoint in &self.named {
+            let id = endpoint.id().0.to_string();
+            builder.push(["MEMBER", &id, endpoint.client(), endpoint.peer()].map(str::as_bytes));
         }
         if wall_ahead_ms != 0 {
             builder.push([&b"CLOCK"[..], wall_ahead_ms.to_string().as_bytes()]);
@@ -148,6 +183,25 @@ mod tests {
         let mut copy = AddressBook::default();
         let calls = book.calls(0).unwrap();
         copy.hear(&Command { time_ms: 0, calls });
+        assert_eq!(copy, book);
+    }
+
+    #[test]
+    fn names_are_recorded_from_cluster_version_5_on() {
+        let mut book = AddressBook { rules: METERED - 1, cluster: 9, ..AddressBook::default() };
+        let meet: [&[u8]; 4] = [b"MEET", b"Store-3:1", b"store-3:2", b"3"];
+        assert_eq!(book.apply(&meet), None);
+        book.rules = METERED;
+        assert_eq!([book.apply(&meet), book.apply(&meet)], [Some(4), Some(5)]);
+        assert_eq!(book.apply(&[b"MEMBER", b"1", b"a b:1", b"a:2"]), None);
+        let before = book.fingerprint;
+        assert_eq!(book.apply(&[b"MEMBER", b"4", b"10.0.0.1:1", b"10.0.0.1:2"]), Some(4));
+        assert_ne!(book.fingerprint, before);
+        let texts: Vec<String> = book.endpoints().iter().map(Endpoint::to_string).collect();
+        assert_eq!(texts, ["10.0.0.1:1@2", "store-3:1@2"]);
+
+        let mut copy = AddressBook::default();
+        copy.hear(&Command { time_ms: 0, calls: book.calls(0).unwrap() });
         assert_eq!(copy, book);
     }
 }

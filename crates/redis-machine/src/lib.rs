@@ -20,8 +20,8 @@ pub mod docs;
 
 #[doc(inline)]
 pub use redis_commands::{
-    Access, Calls, CallsBuilder, Command, CommandSpec, Eviction, Machine, Member, News, Replies,
-    Snapshot, VALUE_BYTES_MAX, commands, find_command,
+    Access, Calls, CallsBuilder, Command, CommandSpec, Endpoint, Eviction, Machine, Member, News,
+    Replies, Snapshot, VALUE_BYTES_MAX, commands, find_command,
 };
 
 mod node;
@@ -36,4 +36,4 @@ pub use restore::{Restore, RestoreScan};
 #[cfg(feature = "server")]
 mod server;
 #[cfg(feature = "server")]
-pub use server::{Server, ServerConfig, Warning};
+pub use server::{Naming, Server, ServerConfig, StartupProbes, Warning};

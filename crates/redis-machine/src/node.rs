@@ -24,7 +24,7 @@ use transport::{
     Rules, Standing, Stored, Time,
 };
 
-use crate::{Calls, Command, Machine, Member, News};
+use crate::{Calls, Command, Endpoint, Machine, Member, News};
 pub use compaction::Compacting;
 pub use config::NodeConfig;
 #[cfg(feature = "server")]
@@ -121,6 +121,10 @@ pub enum Event {
     Missed,
     /// A member has announced its addresses: see [`Request::announcement`].
     Address(Member),
+    /// The same for addresses with a host name.
+    NamedAddress(Endpoint),
+    /// The addresses with a host name that the log records. [`Event::Members`] follows, with the others.
+    LoggedNames(Vec<Endpoint>),
     /// Commands that scripts have called, while a client of this node runs `MONITOR`. Long arguments are truncated.
     ScriptCalls(Calls),
     /// Another server has sent a command for this one, or the reply to such a command (`CLUSTER RELAY`).
@@ -195,9 +199,11 @@ pub struct Node {
     blocked: blocked::Blocked,
     /// Addresses in the recovered log. The leader may be at one of them, and nothing is known to be
     /// committed until the node hears from it.
-    heard: Vec<Member>,
-    /// How many addresses of the log it has reported.
-    told: usize,
+    heard: Vec<Endpoint>,
+    /// The end of the recovered log. Until it is applied, `heard` is newer than the machine.
+    heard_to: Index,
+    /// The fingerprint of the addresses that it has reported.
+    told: u64,
     statistics: Collector,
     subscribers: Subscribers,
 }
@@ -307,12 +313,20 @@ impl Node {
     /// ```
     #[must_use]
     pub fn addresses(&self) -> Vec<Member> {
-        let mut joined = self.heard.clone();
-        for member in self.machine().members() {
-            joined.retain(|other| other.id != member.id);
-            joined.push(*member);
+        self.endpoints().iter().filter_map(Endpoint::member).collect()
+    }
+
+    /// As [`addresses`](Self::addresses), including those with a host name.
+    #[must_use]
+    pub fn endpoints(&self) -> Vec<Endpoint> {
+        let (mut older, mut newer) =
+            (self.heard.clone(), self.machine().address_book().endpoints());
+        if self.machine().applied() < self.heard_to {
+            std::mem::swap(&mut older, &mut newer);
         }
-        joined
+        older.retain(|old| newer.iter().all(|new| new.id() != old.id()));
+        older.append(&mut newer);
+        older
     }
 
     /// Whether the input is an announcement of an address, by this node or to it.
@@ -331,8 +345,8 @@ impl Node {
                     return false;
                 };
                 // A node may announce only its own address: the link has authenticated it.
-                if let Some(member) = Member::named(&ask.calls).filter(|it| it.id == *from) {
-                    cx.emit_early(Event::Address(member));
+                if let Some(told) = Endpoint::named(&ask.calls).filter(|it| it.id() == *from) {
+                    cx.emit_early(told.member().map_or(Event::NamedAddress(told), Event::Address));
                 }
                 true
             }
@@ -375,7 +389,12 @@ impl Node {
 
     fn tell_members(&mut self, cx: &mut Context<'_, Self>) {
         let joined = self.addresses();
-        self.told = self.machine().members().count();
+        self.told = self.machine().address_book().fingerprint;
+        let mut named = self.endpoints();
+        named.retain(|endpoint| endpoint.member().is_none());
+        if !named.is_empty() {
+            cx.emit_early(Event::LoggedNames(named));
+        }
         let ids = self.raft().members().map_or(Vec::new(), Members::ids);
         cx.emit_early(Event::Members { ids, joined });
     }
@@ -400,7 +419,7 @@ impl Process for Node {
         self.routed.machine().long.borrow_mut().pass(life, cx.now(), cx.step_limit());
         self.step_with_blocked(input, cx);
         self.statistics.collect(&self.routed.machine().machine, self.routed.raft().applied(), cx);
-        if is_start || self.machine().members().count() > self.told {
+        if is_start || self.machine().address_book().fingerprint != self.told {
             self.tell_members(cx);
         }
     }
@@ -468,10 +487,11 @@ impl Recover for Node {
         for batch in raft.log().range(after.next(), raft.log().last().index) {
             batch.entries().iter().for_each(|entry| heard.hear(entry));
         }
-        let heard = heard.members().copied().collect();
+        let (heard, heard_to) = (heard.endpoints(), raft.log().last().index);
         let statistics = Collector::new(raft.log().last().index);
         Ok(Self {
             heard,
+            heard_to,
             routed,
             told: 0,
             statistics,

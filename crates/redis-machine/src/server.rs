@@ -18,6 +18,7 @@ mod command_stats;
 mod commands;
 mod connection;
 mod counters;
+mod errands;
 mod event_loop;
 mod http;
 mod inline;
@@ -27,6 +28,7 @@ mod monitor;
 mod parser;
 mod pause;
 mod pipeline;
+mod probes;
 mod shared;
 mod slowlog;
 mod subcommands;
@@ -40,13 +42,17 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use runtime::bootstrap::Cluster;
 use runtime::{Alarm, Error, Runtime, Tls};
 use transport::RequestId;
 
-use crate::{Calls, Event, Member, Node, NodeConfig, Request};
+use crate::{Calls, Endpoint, Event, Member, Node, NodeConfig, Request};
+pub use addresses::Naming;
 use counters::Counts;
+use errands::{Admission, Errands};
 use event_loop::EventLoop;
 use mailbox::{Mailbox, MailboxWriter};
+pub use probes::StartupProbes;
 use subscribers::RemoteCounts;
 pub use warning::Warning;
 
@@ -58,8 +64,8 @@ pub struct ServerConfig {
     pub runtime: runtime::Config,
     /// The configuration of the replicated node.
     pub node: NodeConfig,
-    /// All members, including this one. With membership changes enabled, the membership in the log
-    /// takes precedence.
+    /// All members, including this one. With membership changes enabled, the log decides who is
+    /// a member. These addresses take precedence over those in the log.
     pub members: Vec<Member>,
     /// The listener for clients.
     pub listener: TcpListener,
@@ -94,7 +100,7 @@ impl Server {
     ///
     /// Fails if the node cannot start, or the listener cannot be used.
     pub fn start(config: ServerConfig) -> Result<Self, Error> {
-        Self::start_with(config, None)
+        Self::start_with_names(config, None, Naming::default())
     }
 
     /// Like [`start`](Self::start), but serves clients over TLS. Connections between nodes have
@@ -114,10 +120,20 @@ impl Server {
     ///
     /// Those of [`start`](Self::start).
     pub fn start_with_tls(config: ServerConfig, tls: Tls) -> Result<Self, Error> {
-        Self::start_with(config, Some(tls))
+        Self::start_with_names(config, Some(tls), Naming::default())
     }
 
-    fn start_with(config: ServerConfig, tls: Option<Tls>) -> Result<Self, Error> {
+    /// Like [`start`](Self::start) or [`start_with_tls`](Self::start_with_tls), for members with
+    /// host names.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`start`](Self::start).
+    pub fn start_with_names(
+        config: ServerConfig,
+        tls: Option<Tls>,
+        mut naming: Naming,
+    ) -> Result<Self, Error> {
         let io = |error: std::io::Error| Error::Io {
             action: "listen to clients".into(),
             reason: error.to_string(),
@@ -129,16 +145,18 @@ impl Server {
         let mailbox = Arc::new(Mailbox {
             events: Mutex::default(),
             warnings: Mutex::default(),
+            introduced: Mutex::default(),
+            errands: Errands::default(),
             counts: Counts::default(),
             subscribers: RemoteCounts::default(),
             alarm: Alarm::new(&poll, event_loop::WAKER).map_err(io)?,
             is_closed: AtomicBool::new(false),
         });
         let writer = MailboxWriter { mailbox: Arc::clone(&mailbox), events: Vec::new() };
-        let members = config.members.iter();
-        let runtime = members
-            .filter(|member| member.has_address())
-            .fold(config.runtime, |runtime, member| runtime.peer(member.id, member.peer_address));
+        naming.complete(&config.members);
+        let peers = naming.endpoints.iter().filter(|peer| peer.ports().1 != 0);
+        let runtime =
+            peers.fold(config.runtime, |runtime, it| runtime.peer_by_name(it.id(), it.peer()));
         let runtime =
             Runtime::start_with_bulk(runtime, &config.node, writer, crate::Message::is_bulk)?;
         let runtime = Arc::new(runtime);
@@ -150,6 +168,7 @@ impl Server {
             shared::Settings {
                 id: config.node.id(),
                 members: config.members,
+                naming,
                 password: config.password,
                 clients_max: config.clients_max,
                 memory: config.node.memory(),
@@ -176,14 +195,30 @@ impl Server {
         &self.runtime
     }
 
-    /// Sets the addresses of a member, for example after its host name resolves to a new address.
+    /// Sets the addresses of a member, as [`ServerConfig::members`] does at the start.
     pub fn introduce(&self, member: Member) {
-        let joined = vec![member];
+        self.introduce_endpoint(member.into());
+    }
+
+    /// Like [`introduce`](Self::introduce), for addresses that may have a host name.
+    pub fn introduce_endpoint(&self, endpoint: Endpoint) {
+        let introduced = self.mailbox.introduced.lock();
+        addresses::put(&mut introduced.unwrap_or_else(PoisonError::into_inner), endpoint);
         let mailbox = self.mailbox.events.lock();
         let mut mailbox = mailbox.unwrap_or_else(PoisonError::into_inner);
-        mailbox.push(Event::Members { ids: Vec::new(), joined });
+        mailbox.push(Event::Members { ids: Vec::new(), joined: Vec::new() });
         drop(mailbox);
         let _ = self.mailbox.alarm.ring();
+    }
+
+    /// Returns this server's side of a [bootstrap by name](runtime::bootstrap), whose addresses have
+    /// the form of [`Endpoint::parse`].
+    #[must_use]
+    pub fn cluster(&self) -> Arc<dyn Cluster> {
+        Arc::new(Admission {
+            runtime: Arc::clone(&self.runtime),
+            mailbox: Arc::clone(&self.mailbox),
+        })
     }
 
     /// Takes the queued events that [need an operator's attention](Warning::is_fault).
@@ -199,7 +234,7 @@ impl Server {
         std::mem::take(&mut *warnings.unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Serves `GET /health` and `GET /metrics` on this listener until the server stops.
+    /// Serves `/live`, `/ready`, `/health` and `/metrics` over HTTP until the server stops.
     ///
     /// # Errors
     ///

@@ -51,6 +51,10 @@ impl Machine {
                         None => out.error("ERR not two addresses"),
                     }
                 }
+                b"MEMBER" if rules >= METERED => match self.members.apply(&call) {
+                    Some(_) => out.ok(),
+                    None => out.error("ERR not two addresses"),
+                },
                 // These four stand before other calls, and have no replies.
                 b"EVICT" if rules >= STREAMS => self.keys.evict(&call[1..]),
                 b"FULL" if rules >= STREAMS => {

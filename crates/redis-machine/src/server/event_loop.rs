@@ -165,8 +165,7 @@ impl EventLoop {
     fn watch_time(&mut self) {
         let now = Instant::now();
         self.shared.rate.measure(self.shared.commands, now);
-        let Shared { addresses, settings, runtime, .. } = &mut self.shared;
-        addresses.announce(now, settings.id, &settings.members, runtime);
+        self.shared.announce(now);
         if self.shared.pause.is_some_and(|pause| pause.until <= now) {
             self.clients().resume();
         }

@@ -1,4 +1,4 @@
-//! The HTTP endpoints `/health` and `/metrics`. The metric names follow those of etcd.
+//! The HTTP endpoints `/health` and `/metrics`, and the route to those of `probes`. The metric names follow those of etcd.
 
 use std::fmt::Display;
 use std::io::{self, ErrorKind, Read, Write};
@@ -12,14 +12,15 @@ use transport::NodeId;
 
 use super::counters::{Counts, resident_bytes};
 use super::mailbox::Mailbox;
+use super::probes;
 use crate::Node;
 use crate::node::Totals;
 
-const PAUSE: Duration = Duration::from_millis(50);
+pub(super) const PAUSE: Duration = Duration::from_millis(50);
 /// A slow reader delays the next one by so much at most.
 const PATIENCE: Duration = Duration::from_secs(1);
 /// How long a request waits for a node that is in a long step.
-const STEP_WAIT_MAX: Duration = Duration::from_millis(200);
+pub(super) const STEP_WAIT_MAX: Duration = Duration::from_millis(200);
 const REQUEST_BYTES_MAX: usize = 4_096;
 
 /// Answers one request after the other until the server ends.
@@ -34,7 +35,7 @@ pub(super) fn serve(
         match listener.accept() {
             Ok((stream, _)) => {
                 // A reader that goes away has no use for an error.
-                let _ = answer(&stream, runtime, &mailbox.counts, tls, &mut view);
+                let _ = answer(&stream, runtime, mailbox, tls, &mut view);
             }
             Err(error) if error.kind() == ErrorKind::Interrupted => {}
             Err(_) => std::thread::sleep(PAUSE),
@@ -43,11 +44,28 @@ pub(super) fn serve(
 }
 
 fn answer(
-    mut stream: &TcpStream,
+    stream: &TcpStream,
     runtime: &Runtime<Node>,
-    counts: &Counts,
+    mailbox: &Mailbox,
     tls: Option<&Tls>,
     view: &mut Option<View>,
+) -> io::Result<()> {
+    respond(stream, &mut |path| match path {
+        "/health" => health(runtime),
+        "/live" => probes::live(runtime),
+        "/ready" => probes::ready(runtime, mailbox),
+        "/metrics" => match refresh(view, runtime) {
+            Some(view) => ("200 OK", metrics(view, &mailbox.counts, tls)),
+            None => ("503 Service Unavailable", String::new()),
+        },
+        _ => ("404 Not Found", "try /live, /ready, /health or /metrics\n".to_owned()),
+    })
+}
+
+/// Reads a request, and writes the status and the body that `route` has for its path.
+pub(super) fn respond(
+    mut stream: &TcpStream,
+    route: &mut dyn FnMut(&str) -> (&'static str, String),
 ) -> io::Result<()> {
     let begin = Instant::now();
     stream.set_nonblocking(false)?;
@@ -66,14 +84,7 @@ fn answer(
     }
     let line = String::from_utf8_lossy(&request);
     let path = line.split_whitespace().nth(1).unwrap_or_default();
-    let (status, body) = match path {
-        "/health" => health(runtime),
-        "/metrics" => match refresh(view, runtime) {
-            Some(view) => ("200 OK", metrics(view, counts, tls)),
-            None => ("503 Service Unavailable", String::new()),
-        },
-        _ => ("404 Not Found", "try /health or /metrics\n".to_owned()),
-    };
+    let (status, body) = route(path);
     let len = body.len();
     write!(
         stream,

@@ -7,9 +7,10 @@ use std::time::Duration;
 use runtime::{Alarm, Handler};
 
 use super::counters::Counts;
+use super::errands::Errands;
 use super::subscribers::RemoteCounts;
 use super::warning::Warning;
-use crate::Event;
+use crate::{Endpoint, Event};
 
 /// How long the connection loop waits to inspect the node.
 pub(super) const INSPECTION_MAX: Duration = Duration::from_millis(20);
@@ -22,6 +23,9 @@ const WARNINGS_MAX: usize = 64;
 pub(super) struct Mailbox {
     pub(super) events: Mutex<Vec<Event>>,
     pub(super) warnings: Mutex<Vec<Warning>>,
+    /// Addresses from the program, which the next `Event::Members` puts into effect.
+    pub(super) introduced: Mutex<Vec<Endpoint>>,
+    pub(super) errands: Errands,
     pub(super) counts: Counts,
     pub(super) subscribers: RemoteCounts,
     pub(super) alarm: Alarm,
@@ -37,6 +41,7 @@ pub(super) struct MailboxWriter {
 impl Handler<Event> for MailboxWriter {
     fn event(&mut self, event: Event) {
         match event {
+            _ if self.mailbox.errands.takes(&event) => return,
             Event::Leader { leader } => {
                 self.mailbox.counts.led_by(leader);
                 self.mailbox.warn(Warning::Leader { leader });

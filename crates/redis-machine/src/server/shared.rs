@@ -10,7 +10,7 @@ use redis_commands::internal::Memory;
 use runtime::{Runtime, Tls};
 use transport::NodeId;
 
-use super::addresses::Addresses;
+use super::addresses::{Addresses, Naming};
 use super::channels::Channels;
 use super::command_stats::CommandStats;
 use super::counters::Rate;
@@ -28,7 +28,10 @@ const MISSING_AGE_MAX: Duration = Duration::from_secs(1);
 
 pub(super) struct Settings {
     pub(super) id: NodeId,
+    /// With the last IP address of each host name.
     pub(super) members: Vec<Member>,
+    /// Moved to `Shared::addresses` at the start.
+    pub(super) naming: Naming,
     pub(super) password: Option<String>,
     pub(super) clients_max: usize,
     pub(super) memory: Memory,
@@ -86,11 +89,12 @@ impl Shared {
     pub(super) fn new(
         mailbox: Arc<Mailbox>,
         runtime: Arc<Runtime<Node>>,
-        settings: Settings,
+        mut settings: Settings,
         address: SocketAddr,
     ) -> Self {
         Self {
             channels: Channels::new(mailbox.subscribers.clone()),
+            addresses: Addresses::new(std::mem::take(&mut settings.naming)),
             mailbox,
             runtime,
             settings,
@@ -106,7 +110,6 @@ impl Shared {
             slow: SlowLog::default(),
             refused_before: 0,
             totals_before: Totals::default(),
-            addresses: Addresses::default(),
             liveness: Liveness::default(),
             interest: (false, false),
             pause: None,
@@ -163,7 +166,7 @@ impl Shared {
     /// The end of an error that sends a client to the leader.
     pub(super) fn leader_address(&self) -> String {
         self.leader_member()
-            .map_or(String::new(), |leader| format!(" at {}", leader.client_address))
+            .map_or(String::new(), |leader| format!(" at {}", self.located(&leader)))
     }
 
     /// Once a minute, so that a storm of clients does not fill the log.
@@ -187,7 +190,7 @@ impl Shared {
             let missing = ids.into_iter().filter(|&id| id != self.settings.id && !is_up(id));
             let names = missing.map(|id| match members.iter().find(|member| member.id == id) {
                 Some(member) if member.has_address() => {
-                    format!("node {} at {}", id.0, member.client_address)
+                    format!("node {} at {}", id.0, self.located(member))
                 }
                 // Perhaps the list was edited.
                 _ => format!("node {}, for which --member has no address", id.0),
@@ -200,25 +203,6 @@ impl Shared {
             self.missing = Some((Instant::now(), text));
         }
         self.missing.as_ref().map_or("", |(_, text)| text)
-    }
-
-    /// Connects to the members of the log, and to no other node.
-    pub(super) fn renew_members(&mut self, ids: &[NodeId], joined: Vec<Member>) {
-        if !ids.is_empty() {
-            self.ids = ids.to_vec();
-        }
-        for member in joined {
-            self.settings.members.retain(|old| old.id != member.id);
-            self.settings.members.push(self.addresses.correct(member));
-        }
-        let own = self.settings.id;
-        for member in self.settings.members.iter().filter(|it| it.id != own) {
-            if !self.ids.is_empty() && !self.ids.contains(&member.id) {
-                self.runtime.disconnect(member.id);
-            } else if member.has_address() {
-                self.runtime.connect(member.id, member.peer_address);
-            }
-        }
     }
 
     /// The members with their addresses, in the order of their numbers.

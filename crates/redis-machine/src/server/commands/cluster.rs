@@ -22,6 +22,12 @@ pub(super) fn cluster(shared: &Shared, call: &[&[u8]], replies: &mut Replies<'_>
             replies.bulk(lines.as_bytes());
         }
         b"COMPACT" => super::compact::compact(&call[2..], &shared.runtime, replies),
+        // For `serve --join`: each member as `--member` takes it, with its host name.
+        b"ADDRESSES" => {
+            let known = shared.members().into_iter().filter_map(|it| shared.addresses.of(it.id));
+            let lines: String = known.map(|it| format!("{}={it}\n", it.id().0)).collect();
+            replies.bulk(lines.as_bytes());
+        }
         b"KEYSLOT" => replies.integer(key_slot(call[2])),
         b"HELP" => subcommands::help("CLUSTER", replies),
         _ => replies.error(&subcommands::unknown("CLUSTER", call[1])),
@@ -82,8 +88,9 @@ fn slots(shared: &Shared, replies: &mut Replies<'_>) {
     replies.integer(SLOTS - 1);
     for member in members {
         replies.array(3);
-        replies.bulk(member.client_address.ip().to_string().as_bytes());
-        replies.integer(member.client_address.port().into());
+        let (host, port) = shared.shown(&member);
+        replies.bulk(host.as_bytes());
+        replies.integer(port.into());
         replies.bulk(name(member.id.0).as_bytes());
     }
 }
@@ -98,7 +105,7 @@ fn info(shared: &Shared) -> String {
 }
 
 fn line(shared: &Shared, at: usize, member: &Member) -> String {
-    let Member { id, peer_address, client_address } = member;
+    let Member { id, peer_address, .. } = member;
     let myself = if *id == shared.settings.id { "myself," } else { "" };
     let first = ordered(shared)[0].id;
     let (role, master, slots) = match at {
@@ -108,7 +115,7 @@ fn line(shared: &Shared, at: usize, member: &Member) -> String {
     let bus = peer_address.port();
     let name = name(id.0);
     // Redis writes no brackets around an address of IPv6.
-    let (ip, port) = (client_address.ip(), client_address.port());
+    let (ip, port) = shared.shown(member);
     format!("{name} {ip}:{port}@{bus} {myself}{role} {master} 0 0 1 connected{slots}\n")
 }
 
@@ -119,7 +126,7 @@ pub(in crate::server) fn shutdown_error(shared: &Shared) -> String {
         return Failure::Unknown.text().to_owned();
     };
     let member = shared.settings.members.iter().find(|member| member.id == peer);
-    let other = member.map_or("another node".to_owned(), |it| it.client_address.to_string());
+    let other = member.map_or("another node".to_owned(), |it| shared.located(it));
     format!(
         "UNKNOWN This node was removed from the cluster: connect to {other}. The command may have been executed"
     )

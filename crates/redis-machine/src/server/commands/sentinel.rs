@@ -10,8 +10,6 @@
 //! Every master name refers to this cluster. `SENTINEL MASTERS` calls it `mymaster`, like the Redis
 //! documentation. A leader change is published on `+switch-master`.
 
-use std::net::SocketAddr;
-
 use transport::NodeId;
 
 use crate::server::shared::Shared;
@@ -28,10 +26,10 @@ pub(super) fn sentinel(shared: &Shared, call: &[&[u8]], replies: &mut Replies<'_
         }
         (b"MASTER", [name]) => describe_master(shared, name, replies),
         (b"GET-MASTER-ADDR-BY-NAME", [_]) => {
-            let address = master(shared).client_address;
+            let (host, port) = shared.shown(&master(shared));
             replies.array(2);
-            replies.bulk(address.ip().to_string().as_bytes());
-            replies.bulk(address.port().to_string().as_bytes());
+            replies.bulk(host.as_bytes());
+            replies.bulk(port.to_string().as_bytes());
         }
         (b"REPLICAS" | b"SLAVES", [_]) => replies.array(0),
         (b"SENTINELS", [_]) => {
@@ -39,7 +37,7 @@ pub(super) fn sentinel(shared: &Shared, call: &[&[u8]], replies: &mut Replies<'_
             replies.array(others.len());
             for other in &others {
                 let name = super::cluster::name(other.id.0);
-                describe(name.as_bytes(), &fields(other, "sentinel", &reachable), replies);
+                describe(name.as_bytes(), &fields(shared, other, "sentinel", &reachable), replies);
             }
         }
         (b"CKQUORUM", [_]) => check_quorum(shared, replies),
@@ -49,8 +47,8 @@ pub(super) fn sentinel(shared: &Shared, call: &[&[u8]], replies: &mut Replies<'_
 }
 
 /// The message for clients that wait for another master.
-pub(in crate::server) fn switched(old: SocketAddr, new: SocketAddr) -> News {
-    let text = format!("{MASTER} {} {} {} {}", old.ip(), old.port(), new.ip(), new.port());
+pub(in crate::server) fn switched(old: (String, u16), new: (String, u16)) -> News {
+    let text = format!("{MASTER} {} {} {} {}", old.0, old.1, new.0, new.1);
     News::local("+switch-master", &text)
 }
 
@@ -95,7 +93,7 @@ fn check_quorum(shared: &Shared, replies: &mut Replies<'_>) {
 
 fn describe_master(shared: &Shared, name: &[u8], replies: &mut Replies<'_>) {
     let others = others(shared).len();
-    let mut fields = fields(&master(shared), "master", &reachable(shared));
+    let mut fields = fields(shared, &master(shared), "master", &reachable(shared));
     fields.extend([
         ("role-reported", "master".to_owned()),
         ("config-epoch", "0".to_owned()),
@@ -109,12 +107,18 @@ fn describe_master(shared: &Shared, name: &[u8], replies: &mut Replies<'_>) {
 }
 
 /// The fields that a master and a sentinel have in common.
-fn fields(member: &Member, role: &str, reachable: &[NodeId]) -> Vec<(&'static str, String)> {
+fn fields(
+    shared: &Shared,
+    member: &Member,
+    role: &str,
+    reachable: &[NodeId],
+) -> Vec<(&'static str, String)> {
     let is_up = reachable.contains(&member.id);
     let flags = if is_up { role.to_owned() } else { format!("s_down,{role},disconnected") };
+    let (host, port) = shared.shown(member);
     vec![
-        ("ip", member.client_address.ip().to_string()),
-        ("port", member.client_address.port().to_string()),
+        ("ip", host),
+        ("port", port.to_string()),
         ("runid", super::cluster::name(member.id.0)),
         ("flags", flags),
         ("link-pending-commands", "0".to_owned()),

@@ -13,7 +13,6 @@ use crate::server::channels;
 use crate::server::commands::sentinel;
 use crate::server::connection::{Activity, Addition, Next, Part, Pending, Stage};
 use crate::server::counters::Failure;
-use crate::server::shared::Shared;
 use crate::server::subscribers;
 use crate::server::subscriptions::Kind;
 use crate::server::warning::Warning;
@@ -58,9 +57,15 @@ impl EventLoop {
                 return None;
             }
             Event::Address(member) => {
-                self.shared.liveness.hear(member.id);
-                let Shared { addresses, settings, runtime, mailbox, .. } = &mut self.shared;
-                addresses.hear_address(member, &mut settings.members, runtime, mailbox);
+                self.shared.hear_address(member.into());
+                return None;
+            }
+            Event::NamedAddress(endpoint) => {
+                self.shared.hear_address(endpoint);
+                return None;
+            }
+            Event::LoggedNames(named) => {
+                named.into_iter().for_each(|endpoint| self.shared.addresses.log(endpoint));
                 return None;
             }
             Event::ScriptCalls(calls) => {
@@ -234,8 +239,9 @@ impl EventLoop {
         // A moment without any is no news for clients that wait for another master.
         let Some(new) = self.shared.leader_member() else { return };
         let old = self.shared.last_leader.replace(new);
-        if let Some(old) = old.filter(|old| old.client_address != new.client_address) {
-            self.deliver(&sentinel::switched(old.client_address, new.client_address));
+        let (old, new) = (old.map(|old| self.shared.shown(&old)), self.shared.shown(&new));
+        if let Some(old) = old.filter(|old| *old != new) {
+            self.deliver(&sentinel::switched(old, new));
         }
     }
 
