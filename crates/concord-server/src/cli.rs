@@ -6,9 +6,9 @@ use clap::Parser;
 
 use crate::ctl::Ctl;
 use crate::exit::{BAD_INPUT, BadInput, Ending};
-use crate::program;
 use crate::say::{self, log};
 use crate::serve::Serve;
+use crate::{environment, program};
 
 /// A Redis-compatible server, replicated with Raft, and its administration tool.
 #[derive(Debug, Parser)]
@@ -36,7 +36,19 @@ pub fn main(version: &'static str) -> ExitCode {
 /// usage error.
 pub fn parse<C: Parser>(version: &'static str) -> C {
     let mut command = C::command().version(version);
-    let matches = command.get_matches_mut();
+    let mut words: Vec<_> = std::env::args_os().collect();
+    let name = words.get(1).filter(|name| *name == "serve" || *name == "ctl");
+    let subcommand = name.and_then(|name| command.find_subcommand(name));
+    let implied = subcommand.map_or(Vec::new(), |it| environment::arguments(it, &words));
+    let rest = words.split_off(words.len().min(2));
+    words.extend_from_slice(&implied);
+    words.extend(rest);
+    let matches = command.try_get_matches_from_mut(words).unwrap_or_else(|error| {
+        if error.use_stderr() && !implied.is_empty() {
+            log!("note: CONCORD_ variables add {}", implied.join(" ".as_ref()).display());
+        }
+        error.exit()
+    });
     C::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit())
 }
 

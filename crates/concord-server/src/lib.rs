@@ -12,6 +12,7 @@ pub use cli::{finish, main, parse};
 mod ctl;
 pub use ctl::Ctl;
 
+mod environment;
 mod journal;
 mod program;
 

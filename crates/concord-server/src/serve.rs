@@ -1,26 +1,31 @@
 //! `serve`: configuration and main loop of a server node.
 
 mod advice;
+mod by_name;
 mod file;
 mod join;
 mod local;
 mod member;
 mod notices;
 mod peers;
+mod place;
 mod tls;
+mod units;
 mod watch;
 
-use std::net::{SocketAddr, TcpListener};
-use std::path::PathBuf;
+use std::net::TcpListener;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use advice::Contacts;
+use by_name::Admitted;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use redis_machine::{Eviction, Member, NodeConfig, Server, ServerConfig};
-use runtime::{Error, Notice, Tls};
-use transport::NodeId;
+use place::{Local, Place};
+use redis_machine::{Eviction, Member, NodeConfig, Server, ServerConfig, StartupProbes};
+use runtime::bootstrap::Bootstrap;
+use runtime::{Error, Tls};
 
 use crate::ctl::client::{Access, Client, read_password};
 use crate::exit::{BadInput, Ending};
@@ -57,6 +62,12 @@ Examples:
   Add a node to that cluster (see also `{program} ctl`):
     {program} serve --join 10.0.0.1:6379 --address 10.0.0.4:6379 \\
         --data /var/lib/shop --password-file secret
+  The same command in every container, to found, join or replace:
+    {program} serve --initial-members db-0.db,db-1.db,db-2.db \\
+        --listen 0.0.0.0 --data /data --password-file secret
+
+Every option has an environment variable, such as CONCORD_MEMORY_MAX for
+--memory-max. It overrides --config, and the command line overrides both.
 
 Exit codes: 0 stopped by SIGTERM or Ctrl-C; 2 bad usage, a corrupt log, a disk
 failure, or a lost data directory."))]
@@ -78,14 +89,26 @@ pub struct Serve {
     node: Option<u32>,
     /// A member's ID and client address; repeat it for each member. The peer port is the client
     /// port plus 1000, or the port after an @.
-    #[arg(long, value_name = "NUMBER=HOST:PORT", requires = "node")]
+    #[arg(long, value_name = "NUMBER=HOST:PORT", requires = "node", value_delimiter = ',')]
     member: Vec<String>,
     /// Join the running cluster that has a node at this address. Later starts need only --data and
     /// the password and TLS options.
     #[arg(long, value_name = "HOST:PORT", conflicts_with = "local")]
     join: Option<String>,
-    /// With --join, the address at which clients and peers reach this node. [default: 127.0.0.1 and
-    /// --port]
+    /// The addresses of the initial members, separated by commas, and the same on every node. With
+    /// an empty data directory, the node founds the cluster with them, joins it, or replaces a lost
+    /// node of its name. IDs are assigned automatically.
+    #[arg(long, value_name = "HOST[:PORT]", value_delimiter = ',')]
+    #[arg(conflicts_with_all = ["local", "node", "member", "join"])]
+    initial_members: Vec<String>,
+    /// The address at which clients and peers reach this node. [default: its --member entry; with
+    /// --initial-members, the host name in their domain; else --listen, or 127.0.0.1]
+    #[arg(long, value_name = "HOST[:PORT]", conflicts_with = "local")]
+    advertise: Option<String>,
+    /// The local address for clients and peers, such as 0.0.0.0. [default: the advertised address]
+    #[arg(long, value_name = "HOST[:PORT]", conflicts_with = "local")]
+    listen: Option<String>,
+    /// With --join, an older name for --advertise.
     #[arg(long, value_name = "HOST:PORT", requires = "join")]
     address: Option<String>,
     /// TOML file with options, such as data = "..." and member = ["1=...", "2=..."]
@@ -108,9 +131,9 @@ pub struct Serve {
     /// Maximum number of client connections.
     #[arg(long, value_name = "CLIENTS", default_value_t = 10_000)]
     clients_max: usize,
-    /// Memory limit for the keys, such as 2G. Above it, writes are rejected; reads and DEL still
+    /// Memory limit for the keys, such as 2G or 512Mi. Above it, writes are rejected; reads and DEL still
     /// work. Use the same value on every node. [default: no limit]
-    #[arg(long, value_name = "BYTES", value_parser = bytes)]
+    #[arg(long, value_name = "BYTES", value_parser = units::bytes)]
     memory_max: Option<usize>,
     /// Eviction policy at the memory limit, for caches.
     #[arg(long, value_name = "POLICY", requires = "memory_max", value_parser = policies())]
@@ -118,9 +141,16 @@ pub struct Serve {
     memory_policy: Eviction,
     /// How long one command may block a node before its peers treat it as failed. Use the same
     /// value on every node. With 0, a blocked node counts as failed.
-    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = seconds)]
+    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = units::seconds)]
     step_limit: Duration,
-    /// Serve /health and /metrics on this loopback port.
+    /// How long a follower waits for the leader before it starts an election: between this and
+    /// twice this. Use the same value on every node.
+    #[arg(long, value_name = "TIME", default_value = "500ms", value_parser = units::election_timeout)]
+    election_timeout: Duration,
+    /// Serve /live, /ready, /health and /metrics at this address, such as 0.0.0.0:9121.
+    #[arg(long, value_name = "HOST:PORT", conflicts_with = "local")]
+    metrics_listen: Option<String>,
+    /// Serve them on this loopback port.
     #[arg(long, value_name = "PORT", conflicts_with = "local")]
     metrics_port: Option<u16>,
     /// Which events to log to standard error.
@@ -134,19 +164,29 @@ pub struct Serve {
     until_eof: bool,
 }
 
+/// A node that knows its place and has its ports.
+struct Prepared {
+    place: Place,
+    local: Local,
+    clients: TcpListener,
+    links: TcpListener,
+    bootstrap: Option<Bootstrap>,
+}
+
 impl Serve {
     /// Runs the node until a signal or a fatal error stops it.
     pub fn run(&self) -> Result<Ending, BadInput> {
         if let Some(file) = &self.config {
-            return file::read(file, &file::command_line())?.serve();
+            return file::read(file, None)?.serve(Some(file));
         }
-        self.serve()
+        self.serve(None)
     }
 
-    fn serve(&self) -> Result<Ending, BadInput> {
+    fn serve(&self, config: Option<&Path>) -> Result<Ending, BadInput> {
         let kept = join::file(&self.data);
-        if self.local.is_none() && self.member.is_empty() && kept.exists() {
-            return file::read(&kept, &file::command_line())?.serve_as_told();
+        let has_members = !self.member.is_empty() || !self.initial_members.is_empty();
+        if self.local.is_none() && !has_members && kept.exists() {
+            return file::read(&kept, config)?.serve_as_told();
         }
         self.serve_as_told()
     }
@@ -175,19 +215,51 @@ impl Serve {
                 stop.store(true, Ordering::Relaxed);
             });
         }
-        // Invalid TLS files must be detected before the node joins.
+        self.run_node(&stop, &reload)
+    }
+
+    fn run_node(&self, stop: &AtomicBool, reload: &AtomicBool) -> Result<Ending, BadInput> {
+        // Invalid files must be detected before the node joins.
         let tls = self.tls.read()?;
-        let (own, members) = self.members()?;
+        let password = read_password(self.password_file.as_deref())?;
+        let http = self.listen_for_http()?;
+        let probes = http.as_ref().map(StartupProbes::start).transpose()?;
+        let Some(prepared) = self.prepare(tls.as_ref(), stop)? else {
+            return Ok(Ending::Holds);
+        };
+        let Prepared { place, local, clients, links, mut bootstrap } = prepared;
+        let (members, naming) = self.naming(&place, &local);
+        let own = Member { id: place.own.id(), ..local.resolved };
         let journal = Arc::new(Journal::new(own.id.0, self.log_level));
         let (notify, notices) = mpsc::sync_channel(NOTICES_MAX);
         let logger = notices::log(notices, Arc::clone(&journal))?;
-        let server = self.start(own, members.clone(), tls.clone(), notify)?;
-        let mut contacts = Contacts::new(members.clone());
-        contacts.learn(&server);
-        if let Some(port) = self.metrics_port {
-            let listener = listen(SocketAddr::from(([127, 0, 0, 1], port)))?;
-            server.observe(listener).map_err(BadInput::new)?;
+        let mut runtime = runtime::Config::new(&self.cluster, own.id, &self.data, links)
+            .step_limit(self.step_limit)
+            .on_notice(move |notice| drop(notify.try_send(notice)));
+        if let Some(tls) = &tls {
+            runtime = runtime.tls(tls.clone());
         }
+        if let Some(bootstrap) = &mut bootstrap {
+            runtime = bootstrap.configure(runtime);
+        }
+        let config = ServerConfig {
+            runtime,
+            node: self.node_config(&place)?,
+            members: members.clone(),
+            listener: clients,
+            password,
+            clients_max: self.clients(),
+        };
+        let mut contacts = Contacts::new(members.clone());
+        let ended = |error: &Error, contacts: &Contacts| {
+            self.ended_by_name(error).unwrap_or_else(|| self.ended(error, own, contacts))
+        };
+        let server = Server::start_with_names(config, tls.clone(), naming);
+        let server = server.map_err(|error| ended(&error, &contacts))?;
+        let mut admitted = bootstrap.map(|it| Admitted::start(it, own.id, &server)).transpose()?;
+        contacts.learn(&server);
+        drop(probes);
+        http.map(|listener| server.observe(listener)).transpose()?;
         let address = server.address();
         note!("node {} serves clients at {address}", own.id.0);
         if !self.until_eof {
@@ -195,20 +267,17 @@ impl Serve {
             note!("connect with: redis-cli -p {port}{tls}");
         }
         if self.is_joining() {
-            self.take_part(own, members.clone())?;
+            self.take_part(&place)?;
         }
-        let listed = if self.is_joining() { &[][..] } else { &members };
+        let listed = if self.is_joining() || admitted.is_some() { &[][..] } else { &members };
         let mut watch = watch::Watch::new(&journal, tls.clone(), listed);
-        let found = member::look_up(&self.member, &members, own.id);
         while server.runtime().is_running() && !stop.load(Ordering::Relaxed) {
             std::thread::sleep(PAUSE);
             if reload.swap(false, Ordering::Relaxed) {
-                watch.renewed(self.tls.renew(tls.as_ref(), own));
+                watch.renewed(self.tls.renew(tls.as_ref(), &place.own, own.peer_address.ip()));
             }
-            for member in found.try_iter() {
-                let (node, address) = (member.id.0, member.client_address);
-                journal.info(format_args!("the name of node {node} means {address} now"));
-                server.introduce(member);
+            if let Some(admitted) = &mut admitted {
+                admitted.look(&server);
             }
             contacts.learn(&server);
             watch.look(&server);
@@ -216,14 +285,15 @@ impl Serve {
         if stop.load(Ordering::Relaxed) {
             journal.info("stops after a signal");
         }
-        let ended = server.stop();
+        drop(admitted);
+        let result = server.stop();
         let failed_entry = logger.join().unwrap_or_default();
-        ended.map_err(|mut error| {
+        result.map_err(|mut error| {
             journal.error("ends by itself, for the reason that follows");
             if let (Error::Panicked { reason }, Some(text)) = (&mut error, failed_entry) {
                 *reason = text;
             }
-            self.ended(&error, own, &contacts)
+            ended(&error, &contacts)
         })?;
         journal.info("has stopped");
         Ok(Ending::Holds)
@@ -252,15 +322,16 @@ impl Serve {
     }
 
     /// Completes the join in the background.
-    fn take_part(&self, own: Member, members: Vec<Member>) -> Result<(), BadInput> {
+    fn take_part(&self, place: &Place) -> Result<(), BadInput> {
+        let (own, members) = (place.own.id(), place.members.clone());
         let mut client = self.contact()?;
         let (data, cluster) = (self.data.clone(), self.cluster.clone());
         std::thread::spawn(move || {
-            let done = join::take_part(&mut client, own.id)
+            let done = join::take_part(&mut client, own)
                 .and_then(|()| join::keep(&data, &cluster, own, &members, None));
             match done {
                 Ok(()) => {
-                    note!("node {} is a member", own.id.0);
+                    note!("node {} is a member", own.0);
                     if members.len() == 2 {
                         log!(
                             "warning: a cluster of two nodes stops when one of them fails: add a third one"
@@ -269,7 +340,7 @@ impl Serve {
                 }
                 Err(error) => log!(
                     "error: node {0} has not joined: {error}; start it again, or remove it: {1} ctl remove {0}",
-                    own.id.0,
+                    own.0,
                     program::name()
                 ),
             }
@@ -285,117 +356,51 @@ impl Serve {
             .map_err(|error| BadInput::at(format_args!("--join {contact}"), error))
     }
 
-    /// Obtains a node ID and the membership from the cluster.
-    fn join(&self) -> Result<(Member, Vec<Member>), BadInput> {
-        let address = match &self.address {
-            Some(address) => address.clone(),
-            None => format!("127.0.0.1:{}", self.port()),
+    /// Finds this node's place, and binds its ports. `None`: a signal has ended the wait for it.
+    fn prepare(&self, tls: Option<&Tls>, stop: &AtomicBool) -> Result<Option<Prepared>, BadInput> {
+        if self.initial_members.is_empty() {
+            let place = self.place(tls)?;
+            let local = self.local(&place.own, tls)?;
+            // The client port comes first, so that an error names the port that the operator gave.
+            let clients = place::listen(local.bound.client_address)?;
+            let links = self.listen_for_peers(&local)?;
+            return Ok(Some(Prepared { place, local, clients, links, bootstrap: None }));
+        }
+        let names = self.names()?;
+        let local = self.local(&names.0, tls)?;
+        // A check only: during the wait, a client should be refused instead of left hanging.
+        drop(place::listen(local.bound.client_address)?);
+        let links = self.listen_for_peers(&local)?;
+        let Some((place, bootstrap)) = self.bootstrap(names, &links, tls, stop)? else {
+            return Ok(None);
         };
-        let own = member::parse(&format!("0={address}"))?;
-        let contact = self.join.as_deref().unwrap_or_default();
-        let there = |error: std::io::Error| BadInput::at(format_args!("--join {contact}"), error);
-        let (own, members) = join::ask(&mut self.contact()?, own).map_err(there)?;
-        let is_far = |member: &Member| !member.client_address.ip().is_loopback();
-        if !is_far(&own) && members.iter().any(is_far) {
-            let error = "the other members cannot reach 127.0.0.1: give --address";
-            return Err(BadInput::at(format_args!("--join {contact}"), error));
-        }
-        join::keep(&self.data, &self.cluster, own, &members, Some(contact))
-            .map_err(|error| BadInput::at(self.data.display(), error))?;
-        Ok((own, members))
+        let clients = place::listen(local.bound.client_address)?;
+        Ok(Some(Prepared { place, local, clients, links, bootstrap: Some(bootstrap) }))
     }
 
-    /// This node, and all members.
-    fn members(&self) -> Result<(Member, Vec<Member>), BadInput> {
-        if self.member.is_empty() {
-            if self.join.is_some() {
-                return self.join();
-            }
-            let client_address = SocketAddr::from(([127, 0, 0, 1], self.port()));
-            let own = Member {
-                id: NodeId(1),
-                client_address,
-                peer_address: member::peer_address(client_address),
-            };
-            return Ok((own, vec![own]));
-        }
-        let members = self.member.iter().map(|text| member::parse_for(text, self.node));
-        let members: Vec<Member> = members.collect::<Result<_, _>>()?;
-        let own = members.iter().find(|member| Some(member.id.0) == self.node);
-        let own = own.ok_or_else(|| {
-            let node = self.node.unwrap_or_default();
-            BadInput::at("--node", format_args!("no --member has the number {node}"))
-        })?;
-        let port = own.client_address.port();
-        if let Some(ignored) = self.port.filter(|&ignored| ignored != port) {
-            log!("warning: --port {ignored} is ignored: --member names port {port} for this node");
-        }
-        Ok((*own, members))
-    }
-
-    fn start(
-        &self,
-        own: Member,
-        members: Vec<Member>,
-        tls: Option<Tls>,
-        notify: mpsc::SyncSender<Notice>,
-    ) -> Result<Server, BadInput> {
-        let password = read_password(self.password_file.as_deref())?;
-        if !own.client_address.ip().is_loopback() && password.is_none() && !self.open {
-            return Err(BadInput::at(
-                own.client_address,
-                "other machines can reach this address: give --password-file, or --open to serve them without one",
-            ));
-        }
-        let raft = if self.join.is_some() || self.joined {
-            raft_core::Config::joining(own.id)
+    fn node_config(&self, place: &Place) -> Result<NodeConfig, BadInput> {
+        let raft = if place.voters.is_empty() {
+            raft_core::Config::joining(place.own.id())
         } else {
-            raft_core::Config::new(own.id, members.iter().map(|member| member.id))
+            raft_core::Config::new(place.own.id(), place.voters.iter().copied())
         };
+        let timeout = self.election_timeout;
+        // Each call checks the two intervals against each other, so the heartbeat is set twice.
         let raft = raft
-            .and_then(|raft| raft.election_timeout(Duration::from_millis(500)))
-            .and_then(|raft| raft.heartbeat_interval(Duration::from_millis(50)))
+            .and_then(|raft| raft.heartbeat_interval(Duration::from_millis(1)))
+            .and_then(|raft| raft.election_timeout(timeout))
+            .and_then(|raft| raft.heartbeat_interval(timeout / 10))
             .map_err(|error| BadInput::at("--member", error))?
             .members_change()
-            .fate_patience(Duration::from_secs(1));
-        // The client port comes first, so that an error names the port that the operator gave.
-        let listener = listen(own.client_address)?;
-        let links = match listen(own.peer_address) {
-            // A lone node needs the port only when another one joins it.
-            Err(_) if self.member.is_empty() && self.join.is_none() => {
-                listen(SocketAddr::from(([127, 0, 0, 1], 0)))?
-            }
-            Err(error) => {
-                let why = "this is the peer port; choose another port after an @ in --member";
-                return Err(BadInput::new(format_args!("{error} ({why})")));
-            }
-            Ok(links) => links,
-        };
+            .fate_patience(Duration::from_secs(1).max(2 * timeout));
         let mut node = NodeConfig::new(raft).memory_max(self.memory_max.unwrap_or_default());
         node = node.eviction(self.memory_policy);
+        // A request must outlast an election.
+        node = node.patience(Duration::from_secs(4).max(4 * timeout));
         if let Some(entries) = self.snapshot_entries {
             node = node.snapshots(entries, 16 << 20);
         }
-        let mut runtime = runtime::Config::new(&self.cluster, own.id, &self.data, links)
-            .step_limit(self.step_limit)
-            .on_notice(move |notice| drop(notify.try_send(notice)));
-        if let Some(tls) = &tls {
-            tls::check(tls, own)?;
-            runtime = runtime.tls(tls.clone());
-        }
-        let config = ServerConfig {
-            runtime,
-            node,
-            members: members.clone(),
-            listener,
-            password,
-            clients_max: self.clients(),
-        };
-        let server = match tls {
-            Some(tls) => Server::start_with_tls(config, tls),
-            None => Server::start(config),
-        };
-        server.map_err(|error| self.ended(&error, own, &Contacts::new(members)))
+        Ok(node)
     }
 }
 
@@ -403,29 +408,4 @@ impl Serve {
 fn policies() -> impl TypedValueParser<Value = Eviction> {
     let names = PossibleValuesParser::new(Eviction::names());
     names.map(|name| Eviction::from_name(&name).unwrap_or_default())
-}
-
-/// A duration of up to an hour.
-fn seconds(text: &str) -> Result<Duration, String> {
-    let seconds = text.parse().ok().filter(|seconds| (0.0..=3_600.0).contains(seconds));
-    seconds.map(Duration::from_secs_f64).ok_or_else(|| "expected a number from 0 to 3600".into())
-}
-
-/// Parses a number of bytes, with an optional suffix K, M or G for powers of 1024.
-fn bytes(text: &str) -> Result<usize, String> {
-    let digits = text.trim_end_matches(['K', 'M', 'G', 'k', 'm', 'g']);
-    let shift = match &text[digits.len()..] {
-        "" => 0,
-        "K" | "k" => 10,
-        "M" | "m" => 20,
-        "G" | "g" => 30,
-        _ => return Err("expected a number such as 2G or 500M".into()),
-    };
-    let number: usize = digits.parse().map_err(|_| "expected a number such as 2G or 500M")?;
-    let bytes = number.checked_mul(1 << shift).filter(|&bytes| bytes > 0);
-    bytes.ok_or_else(|| "the size must be above 0 and fit the address space".into())
-}
-
-fn listen(address: SocketAddr) -> Result<TcpListener, BadInput> {
-    TcpListener::bind(address).map_err(|error| BadInput::at(address, error))
 }

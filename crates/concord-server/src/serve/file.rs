@@ -1,4 +1,5 @@
-//! Configuration file (`--config`): the options of `serve` as TOML. The command line overrides it.
+//! Configuration file (`--config`): the options of `serve` as TOML. The command line and
+//! environment variables override it.
 //!
 //! ```toml
 //! node = 1
@@ -17,18 +18,36 @@ use clap::{Args, FromArgMatches};
 use toml::de::{DeTable, DeValue};
 
 use super::Serve;
+use crate::environment;
 use crate::exit::BadInput;
 
-/// Parses the options of the file, then those of the command line.
-pub(super) fn read(file: &Path, command_line: &[OsString]) -> Result<Serve, BadInput> {
+/// Parses the options of the files, then those of the environment and the command line.
+pub(super) fn read(first: &Path, second: Option<&Path>) -> Result<Serve, BadInput> {
+    let command = Serve::augment_args(clap::Command::new("concord serve")).args_override_self(true);
+    let given = command_line(&command);
+    let mut words = vec![OsString::from("concord serve")];
+    for file in [first].into_iter().chain(second) {
+        words.extend(arguments(file, &given)?);
+    }
+    words.extend(given);
+    let there = |error: clap::Error| BadInput::at(first.display(), reason(&error));
+    Serve::from_arg_matches(&command.try_get_matches_from(words).map_err(there)?).map_err(there)
+}
+
+/// The options in a file, as arguments that the `given` ones will follow.
+fn arguments(file: &Path, given: &[OsString]) -> Result<Vec<OsString>, BadInput> {
     let there = |message: String| BadInput::at(file.display(), message);
     let text = std::fs::read_to_string(file).map_err(|error| there(error.to_string()))?;
     let table = DeTable::parse(&text).map_err(|error| there(error.to_string()))?;
-    let mut words = vec![OsString::from("concord serve")];
+    let mut words = Vec::new();
     for (key, value) in table.get_ref() {
         let key = key.get_ref();
         if key == "config" {
             return Err(there("a configuration file cannot contain `config`".into()));
+        }
+        // The parser would join the two lists.
+        if key == "initial-members" && environment::has_option(given, key) {
+            continue;
         }
         let values = match value.get_ref() {
             DeValue::Array(values) => values.iter().map(|value| value.get_ref()).collect(),
@@ -49,11 +68,7 @@ pub(super) fn read(file: &Path, command_line: &[OsString]) -> Result<Serve, BadI
             words.push(word.into());
         }
     }
-    words.extend_from_slice(command_line);
-    let command = Serve::augment_args(clap::Command::new("concord serve")).args_override_self(true);
-    let matches = command.try_get_matches_from(words);
-    let matches = matches.map_err(|error| there(reason(&error)))?;
-    Serve::from_arg_matches(&matches).map_err(|error| there(reason(&error)))
+    Ok(words)
 }
 
 /// The first line of an error, which is all that concerns a file.
@@ -63,9 +78,10 @@ fn reason(error: &clap::Error) -> String {
     line.trim_start_matches("error: ").to_owned()
 }
 
-/// The options after `serve`, without `--config`.
-pub(super) fn command_line() -> Vec<OsString> {
-    let mut words = std::env::args_os().skip_while(|word| word != "serve").skip(1);
+/// The options of the environment and those after `serve`, without `--config`.
+fn command_line(command: &clap::Command) -> Vec<OsString> {
+    let given: Vec<_> = std::env::args_os().skip_while(|word| word != "serve").skip(1).collect();
+    let mut words = environment::arguments(command, &given).into_iter().chain(given);
     let mut kept = Vec::new();
     while let Some(word) = words.next() {
         if word == "--config" {

@@ -17,12 +17,13 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use redis_machine::Member;
+use redis_machine::Endpoint;
 use transport::NodeId;
 
 use super::member;
+use super::place::Local;
 use crate::ctl::client::Client;
-use crate::ctl::members::members;
+use crate::ctl::members::{Entry, members};
 use crate::ctl::retry::{is_open, order};
 use crate::say::note;
 
@@ -32,19 +33,39 @@ pub(super) fn file(data: &Path) -> PathBuf {
 }
 
 /// Obtains a node ID and the membership from a member.
-pub(super) fn ask(client: &mut Client, mut own: Member) -> io::Result<(Member, Vec<Member>)> {
-    let addresses = [own.client_address, own.peer_address].map(|address| address.to_string());
-    let number = order(client, &["CLUSTER", "JOIN", &addresses[0], &addresses[1]])?;
-    own.id = NodeId(number.parse().map_err(io::Error::other)?);
-    let mut all = vec![own];
-    for entry in members(client)? {
-        let text = format!("{}={}@{}", entry.node, entry.address, entry.peer_port);
-        let member = member::parse(&text).map_err(|error| io::Error::other(error.to_string()))?;
-        if member.id != own.id {
+pub(super) fn ask(
+    client: &mut Client,
+    own: &Endpoint,
+    local: &Local,
+) -> io::Result<(Endpoint, Vec<Endpoint>)> {
+    let mut reserve = |client_address: &str, peer_address: &str| {
+        order(client, &["CLUSTER", "JOIN", client_address, peer_address])
+    };
+    let number = match reserve(own.client(), own.peer()) {
+        // The log takes names from cluster version 5 on, and this node then records its own. Until
+        // then, peers without an address for it respond on its links.
+        Err(error) if error.to_string().starts_with("ERR") && local.needs_name => {
+            reserve("0.0.0.0:0", "0.0.0.0:0")
+        }
+        Err(error) if error.to_string().starts_with("ERR") && own.member().is_none() => {
+            let resolved = Endpoint::from(local.resolved);
+            reserve(resolved.client(), resolved.peer())
+        }
+        number => number,
+    }?;
+    // Earlier releases list their members only by IP address.
+    let listed = client.ask_text(&["CLUSTER", "ADDRESSES"]).or_else(|_| {
+        let line = |it: &Entry| format!("{}={}@{}\n", it.node, it.address, it.peer_port);
+        members(client).map(|members| members.iter().map(line).collect())
+    })?;
+    let mut all: Vec<Endpoint> = Vec::new();
+    for text in format!("{number}={own}\n{listed}").lines() {
+        let member = member::parse(text).map_err(|error| io::Error::other(error.to_string()))?;
+        if all.iter().all(|other| other.id() != member.id()) {
             all.push(member);
         }
     }
-    Ok((own, all))
+    Ok((all[0].clone(), all))
 }
 
 /// Makes this node a learner, and then a voter.
@@ -65,16 +86,12 @@ pub(super) fn take_part(client: &mut Client, own: NodeId) -> io::Result<()> {
 pub(super) fn keep(
     data: &Path,
     cluster: &str,
-    own: Member,
-    all: &[Member],
+    own: NodeId,
+    all: &[Endpoint],
     contact: Option<&str>,
 ) -> io::Result<()> {
     fs::create_dir_all(data)?;
-    let members = all.iter().map(|it| {
-        let (id, address, port) = (it.id.0, it.client_address, it.peer_address.port());
-        format!("  \"{id}={address}@{port}\",\n")
-    });
-    let members: String = members.collect();
+    let members: String = all.iter().map(|it| format!("  \"{}={it}\",\n", it.id().0)).collect();
     let cluster = cluster.escape_default();
     let state = match contact {
         Some(contact) => format!("join = \"{}\"", contact.escape_default()),
@@ -83,7 +100,7 @@ pub(super) fn keep(
     let text = format!(
         "# Written by `concord serve --join`.\ncluster = \"{cluster}\"\nnode = {}\n{state}\n\
          member = [\n{members}]\n",
-        own.id.0
+        own.0
     );
     let partial = data.join("node.partial");
     let mut new = File::create(&partial)?;

@@ -10,9 +10,10 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use clap::ValueEnum;
+use clap::{Args, ValueEnum};
 
 use super::{PAUSE, Serve};
+use crate::environment;
 use crate::exit::{BAD_INPUT, BadInput, Ending};
 use crate::say::note;
 
@@ -110,11 +111,16 @@ impl Node {
 fn start(serve: &Serve, id: u32, count: u32) -> Result<Child, BadInput> {
     let program = std::env::current_exe().map_err(BadInput::new)?;
     let mut command = Command::new(program);
+    // The variables have taken effect in this process.
+    for (_, variable) in environment::variables(&Serve::augment_args(clap::Command::new("serve"))) {
+        command.env_remove(variable);
+    }
     command.args(["serve", "--until-eof", "--cluster", &serve.cluster]);
     command.arg("--data").arg(serve.data.join(id.to_string()));
     command.args(["--node", &id.to_string()]);
     command.args(["--clients-max", &serve.clients_max.to_string()]);
     command.args(["--step-limit", &serve.step_limit.as_secs_f64().to_string()]);
+    command.args(["--election-timeout", &serve.election_timeout.as_secs_f64().to_string()]);
     if let Some(bytes) = serve.memory_max {
         command.args(["--memory-max", &bytes.to_string()]);
         command.args(["--memory-policy", serve.memory_policy.name()]);

@@ -1,102 +1,88 @@
-//! Parsing and DNS resolution of `--member NUMBER=HOST:PORT[@PEER_PORT]`.
+//! Parsing and DNS resolution of addresses: `HOST:PORT[@PEER_PORT]`.
 
-use std::io::ErrorKind;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::sync::mpsc::{Receiver, channel};
-use std::thread;
-use std::time::Duration;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use redis_machine::Member;
+use redis_machine::{Endpoint, Member};
 use transport::NodeId;
 
 use crate::ctl::client::resolve;
 use crate::exit::BadInput;
-use crate::say::log;
 
 /// The default peer port is the client port plus this offset, as in Redis Cluster.
 const PEER_PORTS: u16 = 1_000;
 
-/// The address of a member whose name does not resolve. No link is opened to port 0.
-const NOWHERE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
-const LOOK_UP_PAUSE: Duration = Duration::from_secs(5);
-
-pub(super) fn parse(text: &str) -> Result<Member, BadInput> {
-    parse_for(text, None)
-}
-
-/// Resolves the peers' host names periodically, because machines can return with new addresses.
-/// `members` are in the order of `texts`.
-pub(super) fn look_up(texts: &[String], members: &[Member], own: NodeId) -> Receiver<Member> {
-    let others = texts.iter().cloned().zip(members.iter().copied());
-    let is_named = |text: &str| host(text).parse::<SocketAddr>().is_err();
-    let mut others: Vec<(String, Member)> =
-        others.filter(|(text, member)| member.id != own && is_named(text)).collect();
-    let (sender, found) = channel();
-    thread::spawn(move || {
-        while !others.is_empty() {
-            thread::sleep(LOOK_UP_PAUSE);
-            for (text, member) in &mut others {
-                if let Some(moved) = moved(text, member) {
-                    *member = moved;
-                    if sender.send(moved).is_err() {
-                        return;
-                    }
-                }
-            }
-        }
-    });
-    found
-}
-
-/// The member with its new address, if its name does not resolve to the known one. A name can have
-/// several addresses, in any order.
-fn moved(text: &str, known: &Member) -> Option<Member> {
-    let found = resolve(host(text)).ok()?;
-    if found.contains(&known.client_address) { None } else { parse(text).ok() }
-}
-
-/// The part `HOST:PORT`.
-fn host(text: &str) -> &str {
-    let client = text.split_once('=').map_or(text, |(_, client)| client);
-    client.split_once('@').map_or(client, |(client, _)| client)
-}
-
-/// Like [`parse`], but a peer's unresolvable name does not prevent the node `own` from starting.
-pub(super) fn parse_for(text: &str, own: Option<u32>) -> Result<Member, BadInput> {
+/// Parses the value of `--member`: `NUMBER=HOST:PORT[@PEER_PORT]`.
+pub(super) fn parse(text: &str) -> Result<Endpoint, BadInput> {
     let refuse = |why: &str| BadInput::at(format_args!("--member {text}"), why);
-    let (id, client) = text.split_once('=').ok_or_else(|| refuse("expected NUMBER=HOST:PORT"))?;
-    let id: u32 = id.parse().map_err(|_| refuse("the number before = must be 0 to 4294967295"))?;
-    let (client, peer_port) = match client.split_once('@') {
-        Some((client, port)) => (client, Some(port)),
-        None => (client, None),
-    };
-    let client_address = match resolve(client) {
-        Ok(found) => found[0],
-        Err(error)
-            if error.kind() != ErrorKind::InvalidInput && own.is_some_and(|own| own != id) =>
-        {
-            log!("warning: {text}: {error}; the name is looked up again and again");
-            return Ok(Member { id: NodeId(id), peer_address: NOWHERE, client_address: NOWHERE });
-        }
-        Err(error) => return Err(refuse(&error.to_string())),
-    };
-    let mut peer_address = peer_address(client_address);
-    if let Some(port) = peer_port {
-        let port = port.parse();
-        let port = port.map_err(|_| refuse("the port after @ must be 1 to 65535"))?;
-        peer_address.set_port(port);
-    } else if peer_address.port() == 0 {
-        return Err(refuse(
-            "the port must be below 64536, or the port for members follow after an @",
-        ));
-    }
-    Ok(Member { id: NodeId(id), peer_address, client_address })
+    let (id, rest) = text.split_once('=').ok_or_else(|| refuse("expected NUMBER=HOST:PORT"))?;
+    let id = id.parse().map_err(|_| refuse("the number before = must be 0 to 4294967295"))?;
+    address(NodeId(id), rest, None).map_err(refuse)
 }
 
-/// The default peer address. Its port is 0 if the sum overflows.
+/// Parses the value of another option, in which the client and peer port default to `ports`.
+pub(super) fn option(
+    name: &str,
+    id: NodeId,
+    text: &str,
+    ports: (u16, u16),
+) -> Result<Endpoint, BadInput> {
+    address(id, text, Some(ports)).map_err(|why| BadInput::at(format_args!("{name} {text}"), why))
+}
+
+fn address(id: NodeId, text: &str, ports: Option<(u16, u16)>) -> Result<Endpoint, &'static str> {
+    const EXPECTED: &str = "expected HOST:PORT";
+    let (client, peer_port) = text.trim().split_once('@').unzip();
+    let client = client.unwrap_or(text.trim());
+    let (host, port) = match client.rsplit_once(':') {
+        _ if client.parse::<Ipv6Addr>().is_ok() && ports.is_some() => (format!("[{client}]"), None),
+        Some((host, port)) if !port.ends_with(']') => {
+            // `CLUSTER NODES` has no brackets around an IPv6 address.
+            let is_bare = host.parse::<Ipv6Addr>().is_ok();
+            let host = if is_bare { format!("[{host}]") } else { host.to_owned() };
+            (host, Some(port.parse().map_err(|_| EXPECTED)?))
+        }
+        _ => (client.to_owned(), None),
+    };
+    let port = port.or(ports.map(|ports| ports.0)).ok_or(EXPECTED)?;
+    let peer_port: u16 = match (peer_port, ports) {
+        (Some(text), _) => text.parse().map_err(|_| "the port after @ must be 1 to 65535")?,
+        (None, Some(ports)) if ports.0 == port => ports.1,
+        (None, _) => port
+            .checked_add(PEER_PORTS)
+            .ok_or("the port must be below 64536, or the port for members follow after an @")?,
+    };
+    Endpoint::new(id, &format!("{host}:{port}"), &format!("{host}:{peer_port}")).ok_or(EXPECTED)
+}
+
+/// The member at the first address of its name.
+pub(super) fn look_up(endpoint: &Endpoint) -> io::Result<Member> {
+    let client_address = resolve(endpoint.client())?[0];
+    let mut peer_address = client_address;
+    peer_address.set_port(endpoint.ports().1);
+    Ok(Member { id: endpoint.id(), peer_address, client_address })
+}
+
+/// The member without a lookup: a name has the IP address 0.0.0.0.
+pub(super) fn unresolved(endpoint: &Endpoint) -> Member {
+    let ((client, peer), ip) = (endpoint.ports(), Ipv4Addr::UNSPECIFIED);
+    let (client_address, peer_address) = ((ip, client).into(), (ip, peer).into());
+    endpoint.member().unwrap_or(Member { id: endpoint.id(), peer_address, client_address })
+}
+
+/// Whether the host is 0.0.0.0 or `::`, which nobody can dial.
+pub(super) fn is_wildcard(endpoint: &Endpoint) -> bool {
+    endpoint.host().parse().is_ok_and(|ip: IpAddr| ip.is_unspecified())
+}
+
+/// A client port with its default peer port, which is 0 if the sum overflows.
+pub(super) fn ports(client: u16) -> (u16, u16) {
+    (client, client.checked_add(PEER_PORTS).unwrap_or(0))
+}
+
+/// The default peer address.
 pub(super) fn peer_address(client_address: SocketAddr) -> SocketAddr {
-    let port = client_address.port().checked_add(PEER_PORTS);
-    SocketAddr::new(client_address.ip(), port.unwrap_or(0))
+    SocketAddr::new(client_address.ip(), ports(client_address.port()).1)
 }
 
 #[cfg(test)]
@@ -104,14 +90,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_member_whose_name_has_another_address_has_moved() {
-        let text = "2=127.0.0.1:7000@7001";
-        let now = parse(text).unwrap();
-        assert_eq!(moved(text, &now), None);
-        let before = parse("2=127.0.0.2:7000").unwrap();
-        assert_eq!(moved(text, &before), Some(now));
-        let absent = Member { client_address: NOWHERE, peer_address: NOWHERE, ..now };
-        assert_eq!(moved(text, &absent), Some(now));
-        assert_eq!(moved("2=no port", &now), None, "an error keeps the known address");
+    fn an_address_keeps_its_name_and_takes_the_ports_that_it_lacks() {
+        let parsed = |text| address(NodeId(1), text, Some((10, 20))).map(|it| it.to_string());
+        for (text, expected) in [
+            ("Store-0.store", "store-0.store:10@20"),
+            (" store:10", "store:10@20"),
+            ("store:11", "store:11@1011"),
+            ("store@30", "store:10@30"),
+            ("::", "[::]:10@20"),
+            ("[::1]", "[::1]:10@20"),
+            ("[::1]:5@6", "[::1]:5@6"),
+        ] {
+            assert_eq!(parsed(text).as_deref(), Ok(expected));
+        }
+        for text in ["", "a b", "store:", "store:65000", "store:1@x", "redis://store:1"] {
+            assert!(parsed(text).is_err(), "{text}");
+        }
+        assert_eq!(parse("2=::1:5@6").unwrap().client(), "[::1]:5");
+        assert!(parse("2=store").is_err());
     }
 }

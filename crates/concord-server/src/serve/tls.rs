@@ -1,10 +1,12 @@
 //! TLS options: the certificates for peer links and client connections.
 
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-use redis_machine::Member;
+use redis_machine::Endpoint;
 use runtime::Tls;
 
+use super::member;
 use crate::exit::BadInput;
 
 #[derive(clap::Args, Debug)]
@@ -13,7 +15,7 @@ pub(super) struct Files {
     /// the members' certificates.
     #[arg(long, value_name = "FILE", requires_all = ["tls_cert", "tls_key"])]
     tls_ca: Option<PathBuf>,
-    /// This node's certificate, valid for its address.
+    /// This node's certificate, valid for its host name or IP address.
     #[arg(long, value_name = "FILE", requires = "tls_ca")]
     tls_cert: Option<PathBuf>,
     /// The certificate's private key.
@@ -28,15 +30,20 @@ impl Files {
             return Ok(None);
         };
         let tls = Tls::read(authority, certificate, key);
-        tls.map(Some).map_err(BadInput::new)
+        tls.map(|tls| Some(tls.accept_ip_certificates())).map_err(BadInput::new)
     }
 
     /// Reads the files again for a node that uses `tls`. `false`: it uses none.
-    pub(super) fn renew(&self, tls: Option<&Tls>, own: Member) -> Result<bool, BadInput> {
+    pub(super) fn renew(
+        &self,
+        tls: Option<&Tls>,
+        own: &Endpoint,
+        ip: IpAddr,
+    ) -> Result<bool, BadInput> {
         let (Some(tls), Some(new)) = (tls, self.read()?) else {
             return Ok(false);
         };
-        check(&new, own)?;
+        check(&new, own, ip)?;
         tls.replace(&new);
         Ok(true)
     }
@@ -63,12 +70,11 @@ impl Files {
     }
 }
 
-/// Checks that the certificate matches this node's address. Otherwise only the peers would report
-/// the mismatch.
-pub(super) fn check(tls: &Tls, own: Member) -> Result<(), BadInput> {
-    let address = own.peer_address.ip();
-    if address.is_unspecified() {
+/// Checks that the certificate matches this node's host, or the IP address of that. Otherwise only
+/// the peers would report the mismatch.
+pub(super) fn check(tls: &Tls, own: &Endpoint, ip: IpAddr) -> Result<(), BadInput> {
+    if member::is_wildcard(own) || tls.check_host(&ip.to_string()).is_ok() {
         return Ok(());
     }
-    tls.check_host(&address.to_string()).map_err(BadInput::new)
+    tls.check_host(own.host()).map_err(BadInput::new)
 }

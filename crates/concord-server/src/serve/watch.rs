@@ -2,6 +2,7 @@
 //! certificate.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::time::{Duration, Instant, SystemTime};
 
 use redis_machine::{Member, Server, Warning};
@@ -29,6 +30,8 @@ pub(super) struct Watch<'a> {
     refusals: Vec<Error>,
     /// Since when a peer has been out of reach, and the reason that was printed.
     absent: BTreeMap<NodeId, (Instant, String)>,
+    /// The IP address at which each host name was last reached.
+    reached: Vec<(NodeId, IpAddr)>,
     looked: Option<Instant>,
     is_disk_full: bool,
     members: String,
@@ -45,6 +48,7 @@ impl<'a> Watch<'a> {
             tls,
             refusals: Vec::new(),
             absent: BTreeMap::new(),
+            reached: Vec::new(),
             looked: None,
             is_disk_full: false,
             members: String::new(),
@@ -125,8 +129,18 @@ impl<'a> Watch<'a> {
         };
         self.peers.look(server, &status, self.journal);
         for link in status.links {
-            let (node, address) = (link.peer.0, link.address);
+            let (node, ip) = (link.peer.0, link.address.ip());
+            let address = link.name.clone().unwrap_or_else(|| link.address.to_string());
             let Some(reason) = link.down else {
+                match self.reached.iter_mut().find(|(peer, _)| *peer == link.peer) {
+                    _ if link.name.is_none() => {}
+                    Some((_, known)) if *known == ip => {}
+                    Some((_, known)) => {
+                        *known = ip;
+                        self.journal.info(format_args!("the name of node {node} means {ip} now"));
+                    }
+                    None => self.reached.push((link.peer, ip)),
+                }
                 if let Some((_, printed)) = self.absent.remove(&link.peer)
                     && !printed.is_empty()
                 {

@@ -1,0 +1,205 @@
+//! `serve --initial-members`: the server's side of [`runtime::bootstrap`], with which one command
+//! line founds a cluster, joins it, or replaces a lost node.
+
+use std::net::TcpListener;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use redis_machine::{Endpoint, Server};
+use runtime::bootstrap::{Bootstrap, Keeper, Waiting};
+use runtime::{Error, Tls};
+use transport::NodeId;
+
+use super::place::Place;
+use super::{Serve, member};
+use crate::exit::BadInput;
+use crate::program;
+use crate::say::{log, note};
+
+/// How long a reason to wait must last before it is logged. Nodes start at different times.
+const QUIET: Duration = Duration::from_secs(3);
+const REMINDER: Duration = Duration::from_secs(60);
+
+const NO_MAJORITY: &str = "Start its members. If a majority of them is lost for good, stop a surviving node, and force its recovery: {program} ctl rescue DIR";
+const REJOIN: &str = "To join again under a new ID, start it with the same options and an empty data directory. Keep the old one if something in it is still needed.";
+
+/// Logs why a node waits.
+pub(super) struct Wait {
+    since: Instant,
+    logged: Option<(Instant, Waiting)>,
+}
+
+/// Passes the results of the bootstrap to a running server.
+pub(super) struct Admitted {
+    keeper: Keeper,
+    own: NodeId,
+    members: Vec<(NodeId, String)>,
+    /// Until the node has completed its join.
+    wait: Option<Wait>,
+}
+
+impl Serve {
+    /// This node's address, and the list of the initial members.
+    pub(super) fn names(&self) -> Result<(Endpoint, Vec<String>), BadInput> {
+        let (id, ports, mut listed) = (NodeId(0), member::ports(self.port()), Vec::new());
+        for text in &self.initial_members {
+            let endpoint = member::option("--initial-members", id, text, ports)?;
+            if member::is_wildcard(&endpoint) {
+                return Err(BadInput::at(
+                    "--initial-members",
+                    format_args!("nobody can dial {text}"),
+                ));
+            }
+            listed.push(endpoint);
+        }
+        let default = match self.advertise {
+            Some(_) => listed.first().cloned(),
+            None => host_name().and_then(|host| own_address(&host, &listed)),
+        };
+        let why = "the host name does not tell this node's address: give --advertise";
+        let default = default.ok_or_else(|| BadInput::at("--initial-members", why))?;
+        let own = self.advertised(id, Some(&default))?;
+        Ok((own, listed.iter().map(Endpoint::to_string).collect()))
+    }
+
+    /// Waits until this node has a place in a cluster. `None`: a signal has come first.
+    pub(super) fn bootstrap(
+        &self,
+        (own, listed): (Endpoint, Vec<String>),
+        links: &TcpListener,
+        tls: Option<&Tls>,
+        stop: &AtomicBool,
+    ) -> Result<Option<(Place, Bootstrap)>, BadInput> {
+        let peer = |text: &str| {
+            Endpoint::parse(NodeId(0), text).map_or(String::new(), |it| it.peer().to_owned())
+        };
+        let address = own.to_string();
+        let mut bootstrap = Bootstrap::open(
+            &self.cluster,
+            address.clone(),
+            listed,
+            &self.data,
+            tls.cloned(),
+            peer,
+        )?;
+        if bootstrap.seat().is_none() {
+            note!("the data directory is empty: {address} looks for its cluster");
+        }
+        let mut wait = Wait::new();
+        let mut proceed = |waiting: Option<&Waiting>| {
+            wait.log(waiting);
+            !stop.load(Ordering::Relaxed)
+        };
+        let Some(seat) = bootstrap.wait(links, &mut proceed)? else {
+            return Ok(None);
+        };
+        let members = seat.members.iter().filter_map(|(id, text)| Endpoint::parse(*id, text));
+        let own = Endpoint::parse(seat.id, &address).unwrap_or(own);
+        let place = Place { own, members: members.collect(), voters: seat.initial_members };
+        Ok(Some((place, bootstrap)))
+    }
+
+    /// The error of a node that an empty data directory would cure. Other advice has `--join`.
+    pub(super) fn ended_by_name(&self, error: &Error) -> Option<BadInput> {
+        use Error::{GivenUp, OldFolder, OtherFolder, OtherHistory, Removed, Stranger};
+        let is_cured = matches!(
+            error,
+            Removed { .. }
+                | GivenUp { .. }
+                | Stranger { .. }
+                | OtherFolder { .. }
+                | OldFolder { .. }
+                | OtherHistory { .. }
+        );
+        (is_cured && !self.initial_members.is_empty())
+            .then(|| BadInput::new(format_args!("{error}.\n{REJOIN}")))
+    }
+}
+
+impl Admitted {
+    pub(super) fn start(
+        bootstrap: Bootstrap,
+        own: NodeId,
+        server: &Server,
+    ) -> Result<Self, BadInput> {
+        let keeper = bootstrap.keep(server.cluster())?;
+        let wait = (!keeper.has_joined()).then(Wait::new);
+        Ok(Self { keeper, own, members: Vec::new(), wait })
+    }
+
+    pub(super) fn look(&mut self, server: &Server) {
+        let members = self.keeper.members();
+        let new = members.iter().filter(|member| !self.members.contains(member));
+        new.filter_map(|(id, text)| Endpoint::parse(*id, text))
+            .for_each(|endpoint| server.introduce_endpoint(endpoint));
+        self.members = members;
+        if self.wait.take_if(|_| self.keeper.has_joined()).is_some() {
+            note!("node {} is a member", self.own.0);
+        }
+        if let Some(wait) = &mut self.wait {
+            wait.log(self.keeper.waiting().as_ref());
+        }
+    }
+}
+
+impl Wait {
+    fn new() -> Self {
+        Self { since: Instant::now(), logged: None }
+    }
+
+    fn log(&mut self, waiting: Option<&Waiting>) {
+        let Some(waiting) = waiting.filter(|_| self.since.elapsed() >= QUIET) else {
+            return;
+        };
+        if self.logged.as_ref().is_some_and(|(at, it)| it == waiting && at.elapsed() < REMINDER) {
+            return;
+        }
+        (self.since, self.logged) = (Instant::now(), Some((Instant::now(), waiting.clone())));
+        match waiting {
+            Waiting::NoLeader => {
+                log!("warning: this node waits: {waiting}. {}", program::fill(NO_MAJORITY))
+            }
+            _ => log!("warning: this node waits: {waiting}"),
+        }
+    }
+}
+
+fn host_name() -> Option<String> {
+    let variable = std::env::var("HOSTNAME").ok().filter(|name| !name.is_empty());
+    let name = variable.or_else(|| std::fs::read_to_string("/proc/sys/kernel/hostname").ok())?;
+    Some(name.trim().to_ascii_lowercase())
+}
+
+/// The listed address with this host name, or else one like the first: with its domain and ports.
+fn own_address(host: &str, listed: &[Endpoint]) -> Option<Endpoint> {
+    let is_own = |it: &&Endpoint| it.host() == host || it.host().split('.').next() == Some(host);
+    let mut matches = listed.iter().filter(is_own);
+    if let Some(own) = matches.next() {
+        return matches.next().is_none().then(|| own.clone());
+    }
+    let first = listed.first().filter(|first| first.member().is_none())?;
+    let domain = first.host().find('.').filter(|_| !host.contains('.'));
+    let (domain, (port, peer_port)) = (domain.map_or("", |at| &first.host()[at..]), first.ports());
+    Endpoint::parse(first.id(), &format!("{host}{domain}:{port}@{peer_port}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_host_name_and_the_list_give_the_own_address() {
+        let own = |host, list: &[&str]| {
+            let list: Vec<_> =
+                list.iter().filter_map(|it| Endpoint::parse(NodeId(0), it)).collect();
+            own_address(host, &list).map(|own| own.to_string())
+        };
+        let list = ["db-0.db.shop:1@2", "db-1.db.shop:3@4"];
+        assert_eq!(own("db-1", &list).as_deref(), Some("db-1.db.shop:3@4"));
+        assert_eq!(own("db-10", &list).as_deref(), Some("db-10.db.shop:1@2"));
+        assert_eq!(own("db-2.other", &list).as_deref(), Some("db-2.other:1@2"));
+        assert_eq!(own("c", &["a:1@2", "b:1@2"]).as_deref(), Some("c:1@2"));
+        assert_eq!(own("a", &["a:1@2", "a:3@4"]), None);
+        assert_eq!(own("a", &["10.0.0.1:1@2"]), None);
+    }
+}

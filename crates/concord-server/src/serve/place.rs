@@ -1,0 +1,181 @@
+//! A node's place in its cluster: its ID, the addresses of the members, and its own sockets.
+
+use std::net::{SocketAddr, TcpListener};
+
+use redis_machine::{Endpoint, Member, Naming};
+use runtime::Tls;
+use transport::NodeId;
+
+use super::{Serve, join, member, tls};
+use crate::exit::BadInput;
+use crate::say::log;
+
+/// Who a node is, and whom it dials at first.
+pub(super) struct Place {
+    pub(super) own: Endpoint,
+    /// This node included.
+    pub(super) members: Vec<Endpoint>,
+    /// Empty if the node takes its membership from the log.
+    pub(super) voters: Vec<NodeId>,
+}
+
+/// The local side of a node's address.
+pub(super) struct Local {
+    /// The advertised address, with the IP address of its name or else 0.0.0.0.
+    pub(super) resolved: Member,
+    /// Where the node listens.
+    pub(super) bound: Member,
+    /// Whether the node is known by its name alone.
+    pub(super) needs_name: bool,
+}
+
+impl Serve {
+    /// The place that `--member` or `--join` gives, or that of a single node.
+    pub(super) fn place(&self, tls: Option<&Tls>) -> Result<Place, BadInput> {
+        if self.member.is_empty() {
+            let own = self.advertised(NodeId(1), None)?;
+            if self.join.is_some() {
+                return self.join(&own, tls);
+            }
+            return Ok(Place { voters: vec![own.id()], members: vec![own.clone()], own });
+        }
+        let mut members = Vec::new();
+        for text in &self.member {
+            members.push(member::parse(text)?);
+        }
+        let listed = members.iter_mut().find(|member| Some(member.id().0) == self.node);
+        let listed = listed.ok_or_else(|| {
+            let node = self.node.unwrap_or_default();
+            BadInput::at("--node", format_args!("no --member has the number {node}"))
+        })?;
+        let port = listed.ports().0;
+        if let Some(ignored) = self.port.filter(|&ignored| ignored != port) {
+            log!("warning: --port {ignored} is ignored: --member names port {port} for this node");
+        }
+        let own = self.advertised(listed.id(), Some(listed))?;
+        listed.clone_from(&own);
+        let has_joined = self.join.is_some() || self.joined;
+        let voters = members.iter().map(Endpoint::id).filter(|_| !has_joined).collect();
+        Ok(Place { own, members, voters })
+    }
+
+    /// This node's address for others: from `--advertise`, or `default`, or where it listens.
+    pub(super) fn advertised(
+        &self,
+        id: NodeId,
+        default: Option<&Endpoint>,
+    ) -> Result<Endpoint, BadInput> {
+        let mut ports = default.map_or(member::ports(self.port()), Endpoint::ports);
+        let mut default = default.cloned();
+        if let Some(text) = self.listen.as_ref().filter(|_| default.is_none()) {
+            let local = member::option("--listen", id, text, ports)?;
+            ports = local.ports();
+            default = Some(local).filter(|local| !member::is_wildcard(local));
+        }
+        let Some(text) = self.advertise.as_ref().or(self.address.as_ref()) else {
+            return default.map_or_else(|| member::option("--port", id, "127.0.0.1", ports), Ok);
+        };
+        let own = member::option("--advertise", id, text, ports)?;
+        if member::is_wildcard(&own) {
+            let why = "nobody can connect to this address: pass it to --listen";
+            return Err(BadInput::at(format_args!("--advertise {text}"), why));
+        }
+        Ok(own)
+    }
+
+    /// Resolves this node's address, and checks it against the password and the certificate.
+    pub(super) fn local(&self, own: &Endpoint, tls: Option<&Tls>) -> Result<Local, BadInput> {
+        let found = member::look_up(own);
+        let resolved = found.as_ref().map_or_else(|_| member::unresolved(own), |found| *found);
+        let bound = match &self.listen {
+            Some(text) => {
+                member::look_up(&member::option("--listen", own.id(), text, own.ports())?)
+                    .map_err(|error| BadInput::at(format_args!("--listen {text}"), error))?
+            }
+            None => found.map_err(|error| {
+                BadInput::at(own.client(), format_args!("{error}; --listen needs no lookup"))
+            })?,
+        };
+        if !bound.client_address.ip().is_loopback() && self.password_file.is_none() && !self.open {
+            return Err(BadInput::at(
+                bound.client_address,
+                "other machines can reach this address: give --password-file, or --open to serve them without one",
+            ));
+        }
+        let ip = resolved.peer_address.ip();
+        tls.map_or(Ok(()), |tls| tls::check(tls, own, ip))?;
+        let lacks_ip = tls.is_some_and(|tls| tls.check_host(&ip.to_string()).is_err());
+        let needs_name = own.member().is_none() && (lacks_ip || ip.is_unspecified());
+        Ok(Local { resolved, bound, needs_name })
+    }
+
+    /// The members for the server, with and without their names.
+    pub(super) fn naming(&self, place: &Place, local: &Local) -> (Vec<Member>, Naming) {
+        let mut naming = Naming::default();
+        naming.endpoints.clone_from(&place.members);
+        naming.ignores_log = !self.initial_members.is_empty();
+        // Clients of a cluster that has only `--member` may be unable to resolve or verify its names.
+        naming.shows_names = naming.ignores_log || self.advertise.is_some() || local.needs_name;
+        let resolve = |it: &Endpoint| match it.id() == place.own.id() {
+            true => Member { id: it.id(), ..local.resolved },
+            false if naming.ignores_log => member::unresolved(it),
+            false => member::look_up(it).unwrap_or_else(|error| {
+                let (id, name) = (it.id().0, it.client());
+                log!("warning: {id}={name}: {error}; the name is looked up again and again");
+                member::unresolved(it)
+            }),
+        };
+        (place.members.iter().map(resolve).collect(), naming)
+    }
+
+    /// Binds the peer port.
+    pub(super) fn listen_for_peers(&self, local: &Local) -> Result<TcpListener, BadInput> {
+        let is_lone =
+            self.member.is_empty() && self.join.is_none() && self.initial_members.is_empty();
+        listen(local.bound.peer_address).or_else(|error| {
+            // A lone node needs the port only when another one joins it.
+            if is_lone {
+                return listen(SocketAddr::from(([127, 0, 0, 1], 0)));
+            }
+            let option = if self.member.is_empty() { "the address" } else { "--member" };
+            let why = "this is the peer port; choose another port after an @ in";
+            Err(BadInput::new(format_args!("{error} ({why} {option})")))
+        })
+    }
+
+    /// Binds the port for probes and metrics, if there is one.
+    pub(super) fn listen_for_http(&self) -> Result<Option<TcpListener>, BadInput> {
+        let Some(text) = &self.metrics_listen else {
+            return self.metrics_port.map(|port| listen(([127, 0, 0, 1], port).into())).transpose();
+        };
+        let ports = (self.metrics_port.unwrap_or(9121), 1);
+        let endpoint = member::option("--metrics-listen", NodeId(0), &format!("{text}@1"), ports);
+        let found = endpoint.ok().and_then(|endpoint| member::look_up(&endpoint).ok());
+        let why = "expected HOST:PORT, with a host of this machine";
+        let found =
+            found.ok_or_else(|| BadInput::at(format_args!("--metrics-listen {text}"), why))?;
+        listen(found.client_address).map(Some)
+    }
+
+    /// Obtains a node ID and the membership from the cluster.
+    fn join(&self, own: &Endpoint, tls: Option<&Tls>) -> Result<Place, BadInput> {
+        let contact = self.join.as_deref().unwrap_or_default();
+        let there = |error: std::io::Error| BadInput::at(format_args!("--join {contact}"), error);
+        let local = self.local(own, tls)?;
+        let (own, members) = join::ask(&mut self.contact()?, own, &local).map_err(there)?;
+        let is_far = |it: &Endpoint| {
+            member::look_up(it).is_ok_and(|it| !it.client_address.ip().is_loopback())
+        };
+        if local.resolved.client_address.ip().is_loopback() && members.iter().any(is_far) {
+            let error = "the other members cannot reach 127.0.0.1: give --address or --advertise";
+            return Err(BadInput::at(format_args!("--join {contact}"), error));
+        }
+        join::keep(&self.data, &self.cluster, own.id(), &members, Some(contact))
+            .map_err(|error| BadInput::at(self.data.display(), error))?;
+        Ok(Place { own, members, voters: Vec::new() })
+    }
+}
+
+pub(super) fn listen(address: SocketAddr) -> Result<TcpListener, BadInput> {
+    TcpListener::bind(address).map_err(|error| BadInput::at(address, error))
+}

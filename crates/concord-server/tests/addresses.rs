@@ -1,0 +1,234 @@
+//! Host names, environment variables, probes and `--initial-members`, with processes on loopback.
+
+use std::fs::{self, File};
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU16, Ordering};
+use std::time::{Duration, Instant};
+
+use tempfile::TempDir;
+
+const SERVER: &str = env!("CARGO_BIN_EXE_concord-server");
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// A free client port, followed by its peer port and its HTTP port. They are below the ephemeral range.
+fn ports() -> u16 {
+    static NEXT: AtomicU16 = AtomicU16::new(0);
+    let first = 21_000 + (std::process::id() % 50) as u16 * 100;
+    let candidates = (0..300).map(|_| first + NEXT.fetch_add(3, Ordering::Relaxed));
+    let is_free =
+        |port: &u16| (*port..port + 3).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok());
+    candidates.into_iter().find(is_free).expect("free ports")
+}
+
+fn name(port: u16) -> String {
+    format!("localhost:{port}@{}", port + 1)
+}
+
+/// Kills the process when it is dropped.
+struct Node {
+    process: Child,
+    port: u16,
+    log: std::path::PathBuf,
+}
+
+impl Node {
+    fn start(
+        site: &TempDir,
+        data: &str,
+        port: u16,
+        options: &[&str],
+        variables: &[(&str, &str)],
+    ) -> Self {
+        let log = site.path().join(format!("{data}.txt"));
+        let file = File::create(&log).expect("a file");
+        let mut command = Command::new(SERVER);
+        command.arg("serve").args(options).current_dir(site.path()).stdin(Stdio::null());
+        command.env("CONCORD_DATA", data).env("CONCORD_LISTEN", "127.0.0.1");
+        command.env("CONCORD_METRICS_LISTEN", format!("127.0.0.1:{}", port + 2));
+        command
+            .envs(variables.iter().copied())
+            .stdout(file.try_clone().expect("a file"))
+            .stderr(file);
+        Self { process: command.spawn().expect("the binary"), port, log }
+    }
+
+    fn log(&self) -> String {
+        fs::read_to_string(&self.log).expect("a file")
+    }
+
+    fn ask(&self, command: &str) -> String {
+        exchange(self.port, &format!("{command}\r\nQUIT\r\n"))
+    }
+
+    fn probe(&self, path: &str) -> String {
+        exchange(self.port + 2, &format!("GET {path} HTTP/1.1\r\n\r\n"))
+    }
+
+    #[track_caller]
+    fn wait(&self, text: &str, source: impl Fn(&Self) -> String) {
+        let start = Instant::now();
+        loop {
+            let found = source(self);
+            if found.contains(text) {
+                return;
+            }
+            assert!(start.elapsed() < PATIENCE, "no {text:?} in {found:?}\n{}", self.log());
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    }
+
+    #[track_caller]
+    fn wait_until_ready(&self) {
+        self.wait("200 OK", |node| node.probe("/ready"));
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+/// The response, or nothing after an error.
+fn exchange(port: u16, request: &str) -> String {
+    let mut response = String::new();
+    let _ = TcpStream::connect(("127.0.0.1", port)).and_then(|mut stream| {
+        stream.set_read_timeout(Some(PATIENCE))?;
+        stream.write_all(request.as_bytes())?;
+        stream.read_to_string(&mut response)
+    });
+    response
+}
+
+#[test]
+fn one_command_line_founds_replaces_and_waits_for_a_majority() {
+    let (site, ports) = (tempfile::tempdir().expect("a directory"), [(); 3].map(|()| ports()));
+    let list = ports.map(name).join(",");
+    let start = |pod: usize| {
+        let variables = [
+            ("CONCORD_INITIAL_MEMBERS", &*list),
+            ("CONCORD_ADVERTISE", &name(ports[pod])),
+            ("CONCORD_PORT", "tcp://127.0.0.1:1"),
+        ];
+        Node::start(&site, &pod.to_string(), ports[pod], &[], &variables)
+    };
+    let lose = |node: Node, pod: usize| {
+        drop(node);
+        fs::remove_dir_all(site.path().join(pod.to_string())).expect("a directory");
+        start(pod)
+    };
+    let [first, second] = [0, 1].map(start);
+    first.wait("200 OK", |node| node.probe("/live"));
+    assert!(first.probe("/ready").contains("503") && first.probe("/health").contains("503"));
+    let third = start(2);
+    third.wait_until_ready();
+    first.wait("+OK\r\n+OK", |node| node.ask("SET lock mine"));
+    second.wait_until_ready();
+
+    let first = lose(first, 0);
+    first.wait("is a member", Node::log);
+    first.wait_until_ready();
+    first.wait("mine", |node| node.ask("GET lock"));
+    first.wait(&name(ports[0]), |_| second.ask("CLUSTER NODES"));
+    assert!(!first.log().contains("node 1 serves"), "{}", first.log());
+    assert!(first.ask("CLUSTER INFO").contains("cluster_known_nodes:3"));
+
+    drop(second);
+    let first = lose(first, 0);
+    third.wait("503", |node| node.probe("/ready"));
+    assert!(third.probe("/live").contains("200 OK"));
+    first.wait("concord-server ctl rescue", Node::log);
+    drop(third);
+    let mut rescue = Command::new(SERVER);
+    rescue.args(["ctl", "rescue", "2", "--accept-loss"]).current_dir(site.path());
+    assert!(rescue.output().expect("the binary").status.success());
+    let _third = start(2);
+    first.wait_until_ready();
+    first.wait("mine", |node| node.ask("GET lock"));
+}
+
+/// A node at the first port, and one that has joined it by name at the second.
+fn found_and_join(site: &TempDir, ports: [u16; 2]) -> [Node; 2] {
+    let first = Node::start(site, "1", ports[0], &["--advertise", &name(ports[0])], &[]);
+    // This command needs the cluster version that takes names.
+    first.wait("+OK\r\n+OK", |node| node.ask("CONFIG SET maxmemory 1gb"));
+    let contact = format!("127.0.0.1:{}", ports[0]);
+    let second = Node::start(
+        site,
+        "2",
+        ports[1],
+        &["--join", &contact, "--advertise", &name(ports[1])],
+        &[],
+    );
+    second.wait("node 2 is a member", Node::log);
+    [first, second]
+}
+
+#[test]
+fn a_node_that_has_joined_keeps_names_and_can_move() {
+    let (site, [one, two, moved]) =
+        (tempfile::tempdir().expect("a directory"), [(); 3].map(|()| ports()));
+    let [first, second] = found_and_join(&site, [one, two]);
+    let kept = fs::read_to_string(site.path().join("2/node.toml")).expect("a file");
+    assert!(kept.contains(&name(one)) && kept.contains(&name(two)), "{kept}");
+    drop(second);
+    let second = Node::start(&site, "2", moved, &["--advertise", &name(moved)], &[]);
+    second.wait_until_ready();
+    first.wait(&name(moved), |node| node.ask("CLUSTER NODES"));
+    first.wait(&format!("localhost:{}", moved + 1), |_| {
+        let files = fs::read_dir(site.path().join("1")).expect("a directory").flatten();
+        let logs = files.filter(|file| file.path().extension().is_some_and(|it| it == "log"));
+        let mut start = Vec::new();
+        for file in logs.flat_map(|file| File::open(file.path())) {
+            file.take(1 << 16).read_to_end(&mut start).expect("a file");
+        }
+        String::from_utf8_lossy(&start).replace('\0', "")
+    });
+}
+
+#[test]
+fn a_copy_never_dials_an_address_that_its_options_have_replaced() {
+    let (site, [one, two, three, four]) =
+        (tempfile::tempdir().expect("a directory"), [(); 4].map(|()| ports()));
+    drop(found_and_join(&site, [one, two]));
+    let originals =
+        [one, two].map(|port| TcpListener::bind(("127.0.0.1", port + 1)).expect("a port"));
+    let members = format!("1={},2={}", name(three), name(four));
+    let copies = [("1", three), ("2", four)].map(|(id, port)| {
+        Node::start(&site, id, port, &["--node", id], &[("CONCORD_MEMBER", &members)])
+    });
+    for copy in &copies {
+        copy.wait("+OK\r\n+OK", |node| node.ask("SET key value"));
+    }
+    for original in originals {
+        original.set_nonblocking(true).expect("a socket");
+        assert!(original.accept().is_err(), "the original was dialled");
+    }
+}
+
+#[test]
+fn the_command_line_overrides_a_variable_and_that_the_file() {
+    let (site, port) = (tempfile::tempdir().expect("a directory"), ports());
+    let file = format!("advertise = \"{}\"\nmemory-max = \"1G\"\nclients-max = 50\n", name(port));
+    fs::write(site.path().join("file.toml"), file).expect("a file");
+    let variables = [
+        ("CONCORD_CONFIG", "file.toml"),
+        ("CONCORD_MEMORY_MAX", "512Mi"),
+        ("CONCORD_CLIENTS_MAX", "60"),
+        ("CONCORD_ELECTION_TIMEOUT", "50ms"),
+    ];
+    let node = Node::start(&site, "data", port, &["--clients-max", "70"], &variables);
+    node.wait("536870912", |node| node.ask("CONFIG GET maxmemory"));
+    assert!(node.ask("CONFIG GET maxclients").contains("\r\n70\r\n"));
+    let mut status = Command::new(SERVER);
+    status.args(["ctl", "status"]).env("CONCORD_SERVER", format!("127.0.0.1:{port}"));
+    let output = status.output().expect("the binary");
+    assert!(String::from_utf8_lossy(&output.stdout).contains(&port.to_string()), "{output:?}");
+
+    let wrong = Node::start(&site, "wrong", ports(), &[], &[("CONCORD_MEMORY_MAX", "much")]);
+    wrong.wait("such as 2G", Node::log);
+    assert!(wrong.log().contains("CONCORD_ variables add"));
+}
