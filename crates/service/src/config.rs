@@ -5,6 +5,7 @@ use std::net::{IpAddr, TcpListener};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use runtime::bootstrap::{Bootstrap, Seat};
 use transport::NodeId;
 
 use crate::application::{Build, Kind};
@@ -28,6 +29,10 @@ pub struct Config {
     address: String,
     directory: PathBuf,
     initial_members: Vec<(u32, String)>,
+    /// The addresses of the initial members, for a node without a configured ID.
+    names: Option<Vec<String>>,
+    /// What the bootstrap has found for such a node.
+    seat: Option<Seat>,
     listen: Option<String>,
     listener: Option<TcpListener>,
     tls: Option<Tls>,
@@ -63,6 +68,8 @@ impl Config {
             address: address.into(),
             directory: directory.into(),
             initial_members: Vec::new(),
+            names: None,
+            seat: None,
             listen: None,
             listener: None,
             tls: None,
@@ -72,6 +79,26 @@ impl Config {
             transfer_log_bytes_max: 64 << 20,
             limits: Limits::default(),
         }
+    }
+
+    /// Configures a node without an ID. With an empty data directory it founds the cluster with the
+    /// initial members, joins it, or replaces a lost node at its address: see the
+    /// [guide](crate::docs::operations). Give every node the same list, in the same order.
+    ///
+    /// ```
+    /// let address = |pod: &str| format!("{pod}.ledger:7000");
+    /// let initial_members = ["ledger-0", "ledger-1", "ledger-2"].map(address);
+    /// let config = service::Config::by_name("ledger", address("ledger-4"), "/data", initial_members)
+    ///     .listen("0.0.0.0:7000");
+    /// ```
+    pub fn by_name(
+        cluster: impl Into<String>,
+        address: impl Into<String>,
+        directory: impl Into<PathBuf>,
+        initial_members: impl IntoIterator<Item = impl Into<String>>,
+    ) -> Self {
+        let names = Some(initial_members.into_iter().map(Into::into).collect());
+        Self { names, ..Self::new(cluster, 0, address, directory) }
     }
 
     /// Sets the ID and `host:port` of each node that the cluster first started with. Give every
@@ -173,26 +200,49 @@ impl Config {
         self
     }
 
-    /// Validates the configuration, and binds the listener.
-    pub(crate) fn open(self, build: Build) -> Result<Parts, Failure> {
+    /// Validates the configuration, and binds the listener. A node without an ID gets a bootstrap.
+    pub(crate) fn bind(
+        &mut self,
+        build: Build,
+    ) -> Result<(TcpListener, Option<Bootstrap>), Failure> {
         self.check(build).map_err(Failure::Config)?;
-        let raft = self.raft().map_err(|error| Failure::Config(error.to_string()))?;
+        self.raft().map_err(|error| Failure::Config(error.to_string()))?;
         if let Some(tls) = &self.tls {
             tls.check_host(host(&self.address).map_err(Failure::Config)?)
                 .map_err(Failure::Runtime)?;
         }
         let local = self.listen.as_ref().unwrap_or(&self.address);
-        let listener = self.listener.map_or_else(|| TcpListener::bind(local), Ok);
+        let listener = self.listener.take().map_or_else(|| TcpListener::bind(local), Ok);
         let listener = listener.map_err(|error| {
             let (action, reason) = (format!("listen on {local}"), error.to_string());
             Failure::Runtime(runtime::Error::Io { action, reason })
         })?;
+        let bootstrap = self.names.clone().map(|names| {
+            let (address, tls) = (self.address.clone(), self.tls.clone());
+            Bootstrap::open(&self.cluster, address, names, &self.directory, tls, str::to_owned)
+        });
+        Ok((listener, bootstrap.transpose()?))
+    }
+
+    pub(crate) const fn limits(&self) -> Limits {
+        self.limits
+    }
+
+    /// Takes the ID and the peers that the bootstrap has found.
+    pub(crate) fn take_seat(&mut self, seat: Seat) {
+        self.initial_members = seat.members.iter().map(|(id, it)| (id.0, it.clone())).collect();
+        (self.id, self.seat) = (seat.id.0, Some(seat));
+    }
+
+    /// Divides a configuration that [`bind`](Self::bind) has validated.
+    pub(crate) fn open(self, build: Build, listener: TcpListener) -> Result<Parts, Failure> {
+        let raft = self.raft().map_err(|error| Failure::Config(error.to_string()))?;
         let location = Location::new(&self.directory, self.imports);
         let mut runtime = runtime::Config::new(self.cluster, raft.id(), self.directory, listener)
             .supported_version(build.version)
             .step_limit(self.step_limit)
-            // One more for the leadership transfer of a shutdown.
-            .requests_max(self.limits.requests_max + WATCH_READS_MAX + 1);
+            // Two more, for the leadership transfer of a shutdown and for the bootstrap.
+            .requests_max(self.limits.requests_max + WATCH_READS_MAX + 2);
         for (id, address) in &self.initial_members {
             runtime = runtime.peer_by_name(NodeId(*id), address);
         }
@@ -208,7 +258,14 @@ impl Config {
         let Limits { timeout, requests_max, key_window, snapshot_entries, .. } = self.limits;
         let rules = [
             (build.version >= 1, "`Service::VERSION` must be at least 1"),
-            (!self.initial_members.is_empty(), "`initial_members` must not be empty"),
+            (
+                self.names.is_some() || !self.initial_members.is_empty(),
+                "`initial_members` must not be empty",
+            ),
+            (
+                self.names.is_none() || self.initial_members.is_empty(),
+                "`by_name` excludes `initial_members`",
+            ),
             (timeout >= Duration::from_millis(100), "`timeout` must be at least 100 ms"),
             ((1..=65_536).contains(&requests_max), "`requests_max` must be 1 to 65,536"),
             (!key_window.is_zero(), "`key_window` must not be zero"),
@@ -227,6 +284,7 @@ impl Config {
             return Err((*rule).to_owned());
         }
         let (own, own_host) = (&self.address, host(&self.address)?);
+        self.names.iter().flatten().try_for_each(|name| host(name).map(drop))?;
         for (at, (id, address)) in self.initial_members.iter().enumerate() {
             let peer_host = host(address)?;
             let earlier = &self.initial_members[..at];
@@ -246,8 +304,9 @@ impl Config {
     }
 
     fn raft(&self) -> Result<raft_core::Config, raft_core::ConfigError> {
-        let (id, voters) = (NodeId(self.id), self.initial_members.iter().map(|it| NodeId(it.0)));
-        let raft = if voters.clone().any(|voter| voter == id) {
+        let (id, listed) = (NodeId(self.id), self.initial_members.iter().map(|it| NodeId(it.0)));
+        let voters = self.seat.as_ref().map_or(listed.collect(), |it| it.initial_members.clone());
+        let raft = if voters.contains(&id) {
             raft_core::Config::new(id, voters)?
         } else {
             raft_core::Config::joining(id)?

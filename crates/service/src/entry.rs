@@ -43,6 +43,8 @@ pub(crate) enum Action {
     Forget(NodeId),
     /// Puts the next version in force.
     Upgrade(u32),
+    /// Allocates a node ID above this one, and above all allocated before.
+    Reserve(u32),
 }
 
 #[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
@@ -119,7 +121,7 @@ impl Action {
                 command.len() + key.as_ref().map_or(0, |key| key.name.len())
             }
             Self::Open(Open { address, .. }) | Self::Address(_, address) => address.len(),
-            Self::Tick | Self::Forget(_) | Self::Upgrade(_) => 0,
+            Self::Tick | Self::Forget(_) | Self::Upgrade(_) | Self::Reserve(_) => 0,
         }
     }
 }

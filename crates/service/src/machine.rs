@@ -152,6 +152,7 @@ impl StateMachine {
             Action::Open(open) => self.tables.open(index, open),
             Action::Address(node, address) => self.tables.set_address(*node, address),
             Action::Forget(node) => self.tables.forget(*node),
+            Action::Reserve(greatest) => self.tables.reserve(*greatest),
             Action::Upgrade(version) => {
                 if !self.tables.upgrade(*version) {
                     return Ok(None);

@@ -3,6 +3,7 @@
 //! A handle encodes a request, queues it for the runtime, and awaits its final event. `shared` has
 //! the table of open requests, and `supervisor` the thread that dials peers and stops the node.
 
+mod admission;
 mod blocking;
 mod events;
 

@@ -41,6 +41,9 @@ pub(crate) struct Tables {
     addresses: BTreeMap<NodeId, String>,
     sessions: BTreeMap<NodeId, Session>,
     keys: Keys,
+    /// The last node ID that was allocated. Zero: none.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    reserved: u32,
     #[serde(skip)]
     changes: Changes,
 }
@@ -60,7 +63,7 @@ struct Session {
 impl Default for Tables {
     fn default() -> Self {
         let (addresses, sessions, keys, changes) = Default::default();
-        Self { time: Time::ZERO, version: 1, addresses, sessions, keys, changes }
+        Self { time: Time::ZERO, version: 1, reserved: 0, addresses, sessions, keys, changes }
     }
 }
 
@@ -143,6 +146,15 @@ impl Tables {
         Outcome::Done
     }
 
+    /// Allocates an ID that no node has had. That of a retry is lost, which is harmless.
+    pub(super) fn reserve(&mut self, greatest: u32) -> Outcome {
+        let Some(id) = self.reserved.max(greatest).checked_add(1) else {
+            return Outcome::Invalid("no node ID is left".to_owned());
+        };
+        self.reserved = id;
+        Outcome::Reply(id.to_le_bytes().to_vec().into())
+    }
+
     /// Puts a version in force, unless a node was rolled back after the leader proposed it.
     pub(super) fn upgrade(&mut self, version: u32) -> bool {
         let is_supported = self.is_supported(version);
@@ -191,4 +203,8 @@ impl Tables {
     pub(crate) fn outcomes(&self) -> impl Iterator<Item = &Outcome> {
         self.sessions.values().flat_map(|session| session.outcomes.values())
     }
+}
+
+const fn is_zero(number: &u32) -> bool {
+    *number == 0
 }

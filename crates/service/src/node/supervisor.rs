@@ -1,19 +1,23 @@
 //! The supervisor: a thread that does what the runtime's own thread cannot.
 //!
 //! It dials the members, samples the links, and stops the runtime. It also times out requests that
-//! the server never sees: before the cluster has formed, and while the node hangs.
+//! the server never sees: before the cluster has formed, and while the node hangs. A node
+//! without an ID has no runtime until its bootstrap has found one, and the supervisor waits for that.
 
 use std::collections::BTreeMap;
 use std::mem;
+use std::net::TcpListener;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use runtime::bootstrap::{Bootstrap, Keeper, Waiting};
 use runtime::{Refused, Runtime, Unavailable};
 use transport::{Bytes, NodeId};
 
+use super::admission::Admission;
 use super::events;
 use super::shared::{Budget, Handler, Response, Shared, lock};
 use crate::application::Build;
@@ -39,8 +43,9 @@ pub(super) struct Handle {
 }
 
 /// The way of a request into the runtime.
-struct Queue {
-    runtime: Runtime<Server>,
+pub(super) struct Queue {
+    /// Set when the node has an ID.
+    pub(super) runtime: OnceLock<Runtime<Server>>,
     /// Requests that wait for the cluster to form. `None`: it has formed.
     held: Mutex<Option<Vec<(Instant, Request)>>>,
 }
@@ -51,34 +56,46 @@ struct Supervisor {
     timeout: Duration,
     initial_members: BTreeMap<u32, String>,
     dialled: BTreeMap<u32, String>,
+    /// For a node that has started by name: it knows the addresses to dial.
+    keeper: Option<Keeper>,
+    /// The reason to wait that was reported last.
+    waiting: Option<Waiting>,
+}
+
+/// What a node needs to start its runtime.
+struct Launch {
+    config: Config,
+    build: Build,
+    listener: TcpListener,
+    bootstrap: Option<Bootstrap>,
 }
 
 impl Handle {
-    pub(super) fn start(config: Config, build: Build) -> Result<Self, Failure> {
-        let Parts { runtime, settings, initial_members } = config.open(build)?;
-        let id = settings.raft.id().0;
-        let shared = Arc::new(Shared::default());
-        lock(&shared.view).server = Status { id, version: 1, ..Status::default() };
-        let notified = Arc::clone(&shared);
-        let runtime = runtime.on_notice(move |notice| notified.on_notice(&notice));
-        let handler = Handler { shared: Arc::clone(&shared), has_applied: false };
-        let runtime =
-            Runtime::<Server>::start_with_bulk(runtime, &settings, handler, |it| it.is_bulk())
-                .map_err(|error| Failure::of_runtime(error, None))?;
-        let queue = Arc::new(Queue { runtime, held: Mutex::new(Some(vec![])) });
-        let supervisor = Supervisor {
+    pub(super) fn start(mut config: Config, build: Build) -> Result<Self, Failure> {
+        let (listener, bootstrap) = config.bind(build)?;
+        let (limits, shared) = (config.limits(), Arc::new(Shared::default()));
+        lock(&shared.view).server = Status { version: 1, ..Status::default() };
+        let queue = Arc::new(Queue { runtime: OnceLock::new(), held: Mutex::new(Some(vec![])) });
+        let mut supervisor = Supervisor {
             shared: Arc::clone(&shared),
             queue: Arc::clone(&queue),
-            timeout: settings.limits.timeout,
-            dialled: initial_members.clone(),
-            initial_members,
+            timeout: limits.timeout,
+            initial_members: BTreeMap::new(),
+            dialled: BTreeMap::new(),
+            keeper: None,
+            waiting: None,
         };
-        let thread = thread::Builder::new().name(format!("supervisor {id}"));
-        let thread = thread.spawn(move || supervisor.run()).map_err(|error| {
+        let has_id = bootstrap.as_ref().is_none_or(|bootstrap| bootstrap.seat().is_some());
+        let mut pending = Some(Launch { config, build, listener, bootstrap });
+        if let Some(launch) = pending.take_if(|_| has_id) {
+            supervisor.launch(launch)?;
+        }
+        let thread = thread::Builder::new().name(format!("supervisor {}", shared.status().id));
+        let thread = thread.spawn(move || supervisor.run(pending)).map_err(|error| {
             let (action, reason) = ("start a thread".to_owned(), error.to_string());
             Failure::Runtime(runtime::Error::Io { action, reason })
         })?;
-        let requests_max = settings.limits.requests_max;
+        let requests_max = limits.requests_max;
         Ok(Self { shared, queue, requests_max, supervisor: Some(thread) })
     }
 
@@ -104,7 +121,8 @@ impl Handle {
         if self.shared.is_shutting_down.load(SeqCst) {
             return Err(Reason::Stopped);
         }
-        if matches!(operation, Operation::Write { .. }) && self.queue.runtime.is_disk_full() {
+        let is_disk_full = self.queue.runtime.get().is_some_and(Runtime::is_disk_full);
+        if matches!(operation, Operation::Write { .. }) && is_disk_full {
             return Err(Reason::DiskFull);
         }
         let (request, response) = self.shared.admit(operation, budget)?;
@@ -121,7 +139,7 @@ impl Handle {
     }
 }
 
-async fn response(admitted: Result<Response, Reason>) -> Result<Bytes, Error> {
+pub(super) async fn response(admitted: Result<Response, Reason>) -> Result<Bytes, Error> {
     admitted.map_err(Error::NotExecuted)?.await.unwrap_or(Err(Error::Unknown(Reason::Stopped)))
 }
 
@@ -140,12 +158,15 @@ impl Drop for Handle {
 }
 
 impl Queue {
-    fn push(&self, request: Request, shared: &Shared) {
+    pub(super) fn push(&self, request: Request, shared: &Shared) {
         if let Some(held) = &mut *lock(&self.held) {
             return held.push((Instant::now(), request));
         }
         let id = request.id;
-        if let Err(refused) = self.runtime.request(request) {
+        let Some(runtime) = self.runtime.get() else {
+            return shared.respond(id, Err(Error::NotExecuted(Reason::Stopped)));
+        };
+        if let Err(refused) = runtime.request(request) {
             let is_busy = matches!(refused, Refused::Busy(_));
             let reason = if is_busy { Reason::Overloaded } else { Reason::Stopped };
             shared.respond(id, Err(Error::NotExecuted(reason)));
@@ -162,17 +183,80 @@ impl Queue {
 }
 
 impl Supervisor {
-    fn run(mut self) {
+    fn run(mut self, pending: Option<Launch>) {
         let _ = self.shared.supervisor.set(thread::current());
+        let mut result = pending.map_or(Ok(()), |launch| self.launch(launch));
+        let queue = Arc::clone(&self.queue);
+        if let Some(runtime) = queue.runtime.get() {
+            if result.is_ok() {
+                self.supervise(runtime);
+            }
+            self.keeper = None;
+            result = result.and(self.stop_runtime(runtime));
+        }
+        self.queue.release(&self.shared);
+        self.shared.finish(self.shared.halt.get().cloned().map_or(result, Err));
+    }
+
+    /// Starts the runtime once the node has an ID, unless the node is stopped before.
+    fn launch(&mut self, launch: Launch) -> Result<(), Failure> {
+        let Launch { mut config, build, listener, mut bootstrap } = launch;
+        if let Some(bootstrap) = &mut bootstrap {
+            let mut proceed = |waiting: Option<&Waiting>| {
+                self.expire_held(Instant::now());
+                self.report(waiting);
+                !self.shared.must_stop.load(SeqCst) && !self.shared.is_shutting_down.load(SeqCst)
+            };
+            let Some(seat) = bootstrap.wait(&listener, &mut proceed)? else {
+                return Ok(());
+            };
+            config.take_seat(seat);
+        }
+        let Parts { mut runtime, settings, initial_members } = config.open(build, listener)?;
+        if let Some(bootstrap) = &mut bootstrap {
+            runtime = bootstrap.configure(runtime);
+        }
+        lock(&self.shared.view).server.id = settings.raft.id().0;
+        let notified = Arc::clone(&self.shared);
+        let runtime = runtime.on_notice(move |notice| notified.on_notice(&notice));
+        let handler = Handler { shared: Arc::clone(&self.shared), has_applied: false };
+        let runtime =
+            Runtime::<Server>::start_with_bulk(runtime, &settings, handler, |it| it.is_bulk())
+                .map_err(|error| Failure::of_runtime(error, None))?;
+        self.queue.runtime.get_or_init(|| runtime);
+        (self.dialled, self.initial_members) = (initial_members.clone(), initial_members);
+        let (shared, queue) = (Arc::clone(&self.shared), Arc::clone(&self.queue));
+        self.keeper =
+            bootstrap.map(|it| it.keep(Arc::new(Admission { shared, queue }))).transpose()?;
+        Ok(())
+    }
+
+    /// Warns of a new reason to wait. Being added is progress.
+    fn report(&mut self, waiting: Option<&Waiting>) {
+        let is_progress = |waiting: &&Waiting| **waiting == Waiting::Leader(String::new());
+        if let Some(new) =
+            waiting.filter(|it| !is_progress(it) && self.waiting.as_ref() != Some(it))
+        {
+            self.shared.warn(new);
+            self.waiting = Some(new.clone());
+        }
+    }
+
+    /// Returns when the runtime must stop.
+    fn supervise(&mut self, runtime: &Runtime<Server>) {
         let (mut sample_at, mut shutdown_until) = (Instant::now(), None);
         while !self.shared.must_stop.load(SeqCst) {
-            let (now, has_begun) = (Instant::now(), self.queue.runtime.has_begun());
+            // Requests at a node that is still joining would be rejected, so they wait too.
+            let has_joined = self.keeper.as_ref().is_none_or(Keeper::has_joined);
+            let is_member = has_joined || lock(&self.shared.view).server.is_ready;
+            let (now, has_begun) = (Instant::now(), runtime.has_begun() && is_member);
+            self.report(self.keeper.as_ref().and_then(Keeper::waiting).as_ref());
             if has_begun {
                 self.queue.release(&self.shared);
             } else {
                 self.expire_held(now);
             }
-            self.dial_members();
+            self.dial_members(runtime);
             if self.shared.is_shutting_down.load(SeqCst) {
                 let until = *shutdown_until.get_or_insert_with(|| self.step_down(now));
                 if !has_begun || now >= until || self.shared.is_idle() {
@@ -180,16 +264,22 @@ impl Supervisor {
                 }
             } else if now >= sample_at {
                 sample_at = now + SAMPLE_INTERVAL;
-                self.sample();
+                self.sample(runtime);
             }
             let is_waiting = !has_begun || shutdown_until.is_some();
             thread::park_timeout(if is_waiting { POLL_INTERVAL } else { SAMPLE_INTERVAL });
         }
-        self.stop();
     }
 
     fn expire_held(&self, now: Instant) {
-        let awaited: Vec<u32> = self.queue.runtime.awaited().iter().map(|node| node.0).collect();
+        let awaited: Vec<u32> = self
+            .queue
+            .runtime
+            .get()
+            .iter()
+            .flat_map(|it| it.awaited())
+            .map(|node| node.0)
+            .collect();
         let is_overdue = |(since, _): &mut (Instant, Request)| now - *since >= self.timeout;
         let mut held = lock(&self.queue.held);
         let overdue: Vec<_> =
@@ -203,30 +293,34 @@ impl Supervisor {
     }
 
     /// A node that is no member dials the initial members too: to join, or to learn of its removal.
-    fn dial_members(&mut self) {
+    fn dial_members(&mut self, runtime: &Runtime<Server>) {
+        if let Some(keeper) = &self.keeper {
+            self.initial_members =
+                keeper.members().into_iter().map(|(id, it)| (id.0, it)).collect();
+        }
         let Status { id, members, .. } = lock(&self.shared.view).server.clone();
         let mut wanted = BTreeMap::new();
         if members.iter().all(|member| member.id != id) {
             wanted.clone_from(&self.initial_members);
         }
         for member in members {
-            let address = self.initial_members.get(&member.id).cloned().or(member.address);
+            let logged = member.address.filter(|_| self.keeper.is_none());
+            let address = self.initial_members.get(&member.id).cloned().or(logged);
             wanted.extend(address.map(|address| (member.id, address)));
         }
         wanted.remove(&id);
         for (peer, address) in &wanted {
             if self.dialled.get(peer) != Some(address) {
-                self.queue.runtime.connect_by_name(NodeId(*peer), address);
+                runtime.connect_by_name(NodeId(*peer), address);
             }
         }
         let previous = mem::replace(&mut self.dialled, wanted);
         for peer in previous.keys().filter(|peer| !self.dialled.contains_key(peer)) {
-            self.queue.runtime.disconnect(NodeId(*peer));
+            runtime.disconnect(NodeId(*peer));
         }
     }
 
-    fn sample(&self) {
-        let runtime = &self.queue.runtime;
+    fn sample(&self, runtime: &Runtime<Server>) {
         let longest = self.timeout.saturating_add(runtime.step_limit().saturating_mul(2));
         self.shared.abandon_older_than(longest.saturating_add(HANG_MARGIN));
         for rejection in runtime.refusals() {
@@ -255,17 +349,12 @@ impl Supervisor {
         now + SHUTDOWN_MAX
     }
 
-    fn stop(self) {
-        let result = self.stop_runtime();
-        self.queue.release(&self.shared);
-        self.shared.finish(self.shared.halt.get().cloned().map_or(result, Err));
-    }
-
     /// Another thread waits for the runtime, because that may hang.
-    fn stop_runtime(&self) -> Result<(), Failure> {
-        let (runtime, queue) = (&self.queue.runtime, Arc::clone(&self.queue));
+    fn stop_runtime(&self, runtime: &Runtime<Server>) -> Result<(), Failure> {
+        let queue = Arc::clone(&self.queue);
         let (sender, stopped) = mpsc::channel();
-        let thread = thread::Builder::new().spawn(move || drop(sender.send(queue.runtime.stop())));
+        let thread = thread::Builder::new()
+            .spawn(move || drop(sender.send(queue.runtime.get().map(Runtime::stop))));
         let (start, patience) = (Instant::now(), runtime.step_limit().saturating_add(STOP_MARGIN));
         while stopped.recv_timeout(SAMPLE_INTERVAL) == Err(RecvTimeoutError::Timeout) {
             let is_stuck = runtime.status_within(Duration::ZERO) == Err(Unavailable::Stuck);

@@ -55,11 +55,17 @@ pub(crate) struct Request {
 
 #[derive(Clone, Debug, Hash)]
 pub(crate) enum Operation {
-    Write { command: Bytes, required_version: u32, key: Option<Bytes> },
+    Write {
+        command: Bytes,
+        required_version: u32,
+        key: Option<Bytes>,
+    },
     Read(Query),
     ReadStale(Query),
     Add(NodeId, String),
     Remove(NodeId),
+    /// Allocates a node ID. The reply has its four bytes, little-endian.
+    Reserve,
     StepDown,
 }
 

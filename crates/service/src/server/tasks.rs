@@ -108,6 +108,13 @@ impl Server {
                 rest.extend((node != self.id()).then_some(Call::Barrier));
                 Call::Remove(node)
             }
+            Operation::Reserve => {
+                // A removed initial member counts too. A node that has joined has a greater ID.
+                let raft = self.replica.raft();
+                let members = raft.members().map_or(Vec::new(), raft_core::Members::ids);
+                let greatest = members.iter().chain(raft.config().voters()).max();
+                Call::Propose(Action::Reserve(greatest.map_or(0, |id| id.0)))
+            }
             Operation::StepDown => {
                 rest.push(Call::Barrier);
                 Call::StepDown(self.id())

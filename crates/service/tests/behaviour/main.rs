@@ -1,5 +1,6 @@
 //! Tests of the public API: nodes on sockets and disks, and the simulation.
 
+mod by_name;
 mod disk;
 #[cfg(feature = "simulate")]
 mod disk_simulation;

@@ -36,6 +36,8 @@ struct Head {
     addresses: BTreeMap<NodeId, String>,
     /// The ID, the version and `ended_below`.
     sessions: BTreeMap<NodeId, (u64, u32, u64)>,
+    #[serde(default, skip_serializing_if = "super::is_zero")]
+    reserved: u32,
 }
 
 /// The rows that have changed since the last commit. `None` for a state in memory.
@@ -68,13 +70,13 @@ impl Tables {
         }
         let head_key = codec::encode(&Row::Head)?;
         let head = rows.iter().find(|(key, _)| *key == head_key).ok_or("the head row is absent")?;
-        let Head { position, time, version, addresses, sessions } = decode(&head.1)?;
+        let Head { position, time, version, addresses, sessions, reserved } = decode(&head.1)?;
         let sessions = sessions.into_iter().map(|(node, (id, version, ended_below))| {
             (node, Session { id, version, ended_below, outcomes: BTreeMap::new() })
         });
         let (sessions, changes) = (sessions.collect(), Changes(Some(BTreeSet::new())));
         let mut tables =
-            Self { time, version, addresses, sessions, keys: Keys::default(), changes };
+            Self { time, version, addresses, sessions, keys: Keys::default(), reserved, changes };
         for (key, value) in rows {
             match decode(&key)? {
                 Row::Head => {}
@@ -128,6 +130,7 @@ impl Tables {
                     version: self.version,
                     addresses: self.addresses.clone(),
                     sessions: sessions.collect(),
+                    reserved: self.reserved,
                 })
             }
             Row::Outcome(node, sequence) => {
@@ -187,6 +190,7 @@ mod tests {
         tables.mark_all();
         commit(&mut tables, &mut Rows::new());
         tables.forget(node);
+        tables.reserve(3);
         commit(&mut tables, rows);
     }
 }
