@@ -14,6 +14,7 @@ mod units;
 mod watch;
 
 use std::net::TcpListener;
+use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
@@ -28,6 +29,7 @@ use runtime::bootstrap::Bootstrap;
 use runtime::{Error, Tls};
 
 use crate::ctl::client::{Access, Client, read_password};
+use crate::ctl::identity;
 use crate::exit::{BadInput, Ending};
 use crate::journal::{Journal, Level};
 use crate::program;
@@ -111,6 +113,9 @@ pub struct Serve {
     /// With --join, an older name for --advertise.
     #[arg(long, value_name = "HOST:PORT", requires = "join")]
     address: Option<String>,
+    /// With --join, join only the cluster with this ID.
+    #[arg(long, value_name = "ID", value_parser = identity::parse)]
+    cluster_id: Option<NonZeroU64>,
     /// TOML file with options, such as data = "..." and member = ["1=...", "2=..."]
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
@@ -250,9 +255,9 @@ impl Serve {
             password,
             clients_max: self.clients(),
         };
-        let mut contacts = Contacts::new(members.clone());
+        let mut contacts = Contacts::new(naming.clone());
         let ended = |error: &Error, contacts: &Contacts| {
-            self.ended_by_name(error).unwrap_or_else(|| self.ended(error, own, contacts))
+            self.ended_by_name(error).unwrap_or_else(|| self.ended(error, &place.own, contacts))
         };
         let server = Server::start_with_names(config, tls.clone(), naming);
         let server = server.map_err(|error| ended(&error, &contacts))?;
@@ -327,6 +332,8 @@ impl Serve {
         let mut client = self.contact()?;
         let (data, cluster) = (self.data.clone(), self.cluster.clone());
         std::thread::spawn(move || {
+            let id = identity::of(&mut client).ok().flatten();
+            let id = id.map_or(String::new(), |id| format!(" --cluster-id {id:016x}"));
             let done = join::take_part(&mut client, own)
                 .and_then(|()| join::keep(&data, &cluster, own, &members, None));
             match done {
@@ -339,7 +346,7 @@ impl Serve {
                     }
                 }
                 Err(error) => log!(
-                    "error: node {0} has not joined: {error}; start it again, or remove it: {1} ctl remove {0}",
+                    "error: node {0} has not joined: {error}; start it again, or remove it: {1} ctl{id} remove {0}",
                     own.0,
                     program::name()
                 ),
@@ -353,6 +360,7 @@ impl Serve {
         let contact = self.join.as_deref().unwrap_or_default();
         Access::read(self.password_file.as_deref(), self.tls.authority())?
             .connect(contact)
+            .and_then(|mut client| identity::expect(&mut client, self.cluster_id).map(|()| client))
             .map_err(|error| BadInput::at(format_args!("--join {contact}"), error))
     }
 

@@ -1,11 +1,11 @@
 //! Recovery advice for a node that exits because it conflicts with its cluster.
 
-use std::net::{SocketAddr, TcpStream};
+use std::net::TcpStream;
 use std::num::NonZeroU64;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use redis_machine::{Member, Node, Server};
+use redis_machine::{Endpoint, Member, Naming, Node, Server};
 use runtime::{Error, StoppedLog};
 use transport::NodeId;
 
@@ -52,44 +52,50 @@ const DIAL_MAX: Duration = Duration::from_millis(300);
 
 /// The addresses of other members, from the list of this node and from its log.
 pub(super) struct Contacts {
-    members: Vec<Member>,
+    /// Its endpoints take precedence over those in the log.
+    naming: Naming,
+    logged: Vec<Endpoint>,
     learned: Option<Instant>,
 }
 
 impl Contacts {
-    pub(super) const fn new(members: Vec<Member>) -> Self {
-        Self { members, learned: None }
+    pub(super) const fn new(naming: Naming) -> Self {
+        Self { naming, logged: Vec::new(), learned: None }
     }
 
     /// Refreshes the addresses periodically, because the log is unavailable once the node has
     /// exited.
     pub(super) fn learn(&mut self, server: &Server) {
-        if self.learned.is_some_and(|learned| learned.elapsed() < LEARN_PAUSE) {
+        let is_recent = self.learned.is_some_and(|learned| learned.elapsed() < LEARN_PAUSE);
+        if is_recent || self.naming.ignores_log {
             return;
         }
         self.learned = Some(Instant::now());
-        for member in server.runtime().inspect(Node::addresses).unwrap_or_default() {
-            self.members.retain(|old| old.id != member.id);
-            self.members.push(member);
+        if let Some(mut logged) = server.runtime().inspect(Node::endpoints) {
+            logged.retain(|it| self.naming.endpoints.iter().all(|listed| listed.id() != it.id()));
+            self.logged = logged;
         }
     }
 
     /// A client address of the cluster: that of the peer that rejected this node, or else any that
     /// accepts connections.
-    fn server(&self, own: Member, peer: NodeId) -> Option<SocketAddr> {
-        let has_address = |member: &&Member| member.id == peer && member.client_address.port() > 0;
-        let known = self.members.iter().find(has_address);
-        let others = self.members.iter().map(|member| member.client_address);
-        let answers = |address: &SocketAddr| {
-            *address != own.client_address && TcpStream::connect_timeout(address, DIAL_MAX).is_ok()
+    fn server(&self, own: &Endpoint, peer: NodeId) -> Option<String> {
+        let others = self.naming.endpoints.iter().chain(&self.logged);
+        let known = others.clone().find(|it| it.id() == peer && it.ports().0 > 0);
+        let answers = |it: &&Endpoint| {
+            let dial = |found: Member| TcpStream::connect_timeout(&found.client_address, DIAL_MAX);
+            it.client() != own.client() && member::look_up(it).and_then(dial).is_ok()
         };
-        known.map(|member| member.client_address).or_else(|| others.rev().find(answers))
+        let server = known.or_else(|| others.rev().find(answers))?;
+        // The certificates may be valid only for IP addresses.
+        let resolved = member::look_up(server).ok().filter(|_| !self.naming.shows_names);
+        Some(resolved.map_or(server.client().to_owned(), |it| it.client_address.to_string()))
     }
 }
 
 impl Serve {
     /// The error with which the node exits, followed by recovery steps if a peer rejected it.
-    pub(super) fn ended(&self, error: &Error, own: Member, contacts: &Contacts) -> BadInput {
+    pub(super) fn ended(&self, error: &Error, own: &Endpoint, contacts: &Contacts) -> BadInput {
         let (peer, advice) = match error {
             Error::OtherFolder { peer, .. } | Error::OldFolder { peer, .. } => (peer, LOST),
             Error::PeerRolledBack { peer, .. } => (peer, ROLLED_BACK),
@@ -116,9 +122,8 @@ impl Serve {
     }
 
     /// Puts the options of this node into the commands.
-    fn fill(&self, advice: &str, own: Member, peer: NodeId, contacts: &Contacts) -> String {
+    fn fill(&self, advice: &str, own: &Endpoint, peer: NodeId, contacts: &Contacts) -> String {
         let server = contacts.server(own, peer);
-        let server = server.map(|address| address.to_string());
         let id = self.advised_cluster(advice, server.as_deref());
         let id = id.map_or(String::new(), |id| format!(" --cluster-id {id:016x}"));
         let server = server.unwrap_or_else(|| "HOST:PORT".to_owned());
@@ -134,22 +139,21 @@ impl Serve {
             "concord" => String::new(),
             name => format!(" --cluster {name}"),
         };
-        let mut address = own.client_address.to_string();
-        if own.peer_address != member::peer_address(own.client_address) {
-            address.push_str(&format!("@{}", own.peer_address.port()));
-        }
+        let has_default_ports = own.ports() == member::ports(own.ports().0);
+        let mut address = if has_default_ports { own.client().to_owned() } else { own.to_string() };
+        address.extend(self.listen.iter().map(|listen| format!(" --listen {listen}")));
         let data = self.data.display().to_string();
         let program = program::name();
         let remove = format!("{program} ctl --server {server}{id}{password}{authority} remove");
         let new = volume::companion(&self.data, "new").display().to_string();
         let join = format!(
-            "{program} serve --join {server} --address {address} --data {new}{cluster}{password}{tls}"
+            "{program} serve --join {server} --address {address} --data {new}{cluster}{id}{password}{tls}"
         );
         let words = [
             ("{remove}", remove),
             ("{join}", join),
             ("{server}", server),
-            ("{node}", own.id.0.to_string()),
+            ("{node}", own.id().0.to_string()),
             ("{peer}", peer.0.to_string()),
             ("{data}", data),
         ];
@@ -171,17 +175,16 @@ mod tests {
     fn the_advice_names_a_member_that_answers_if_the_peer_is_unknown() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
-        let member = |id, client_address| Member {
-            id: NodeId(id),
-            peer_address: client_address,
-            client_address,
+        let member = |id, client_address| {
+            Endpoint::from(Member { id: NodeId(id), peer_address: client_address, client_address })
         };
         let gone = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-        let own = member(1, gone);
-        let contacts = Contacts::new(vec![own, member(2, address), member(3, gone)]);
-        assert_eq!(contacts.server(own, NodeId(3)), Some(gone));
-        assert_eq!(contacts.server(own, NodeId(9)), Some(address));
+        let (own, mut naming) = (member(1, gone), Naming::default());
+        naming.endpoints = vec![own.clone(), member(2, address), member(3, gone)];
+        let contacts = Contacts::new(naming);
+        assert_eq!(contacts.server(&own, NodeId(3)), Some(gone.to_string()));
+        assert_eq!(contacts.server(&own, NodeId(9)), Some(address.to_string()));
         drop(listener);
-        assert_eq!(contacts.server(own, NodeId(9)), None);
+        assert_eq!(contacts.server(&own, NodeId(9)), None);
     }
 }

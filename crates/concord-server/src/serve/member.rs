@@ -1,7 +1,7 @@
 //! Parsing and DNS resolution of addresses: `HOST:PORT[@PEER_PORT]`.
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use redis_machine::{Endpoint, Member};
 use transport::NodeId;
@@ -78,11 +78,6 @@ pub(super) fn is_wildcard(endpoint: &Endpoint) -> bool {
 /// A client port with its default peer port, which is 0 if the sum overflows.
 pub(super) fn ports(client: u16) -> (u16, u16) {
     (client, client.checked_add(PEER_PORTS).unwrap_or(0))
-}
-
-/// The default peer address.
-pub(super) fn peer_address(client_address: SocketAddr) -> SocketAddr {
-    SocketAddr::new(client_address.ip(), ports(client_address.port()).1)
 }
 
 #[cfg(test)]
