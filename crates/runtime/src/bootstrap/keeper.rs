@@ -43,8 +43,7 @@ impl Keeper {
     pub(super) fn start(bootstrap: Bootstrap, cluster: Arc<dyn Cluster>) -> Result<Self, Error> {
         let (desk, bootstrap) = (Arc::clone(&bootstrap.desk), Mutex::new(Some(bootstrap)));
         let keeper = Self(Arc::new(Shared { desk, bootstrap, waiting: Mutex::default() }));
-        let jobs: [fn(&Shared, &dyn Cluster) -> Option<()>; 2] = [Shared::follow, Shared::admit];
-        for job in jobs {
+        for job in [Shared::follow, Shared::admit] {
             let (shared, cluster) = (Arc::clone(&keeper.0), Arc::clone(&cluster));
             let run = move || while job(&shared, &*cluster).is_some() {};
             let thread = thread::Builder::new().name("bootstrap".into()).spawn(run);
