@@ -10,8 +10,8 @@ use serde_json::json;
 
 /// Memory, start time and log size of nodes whose state is large (Linux)
 ///
-/// `cargo xtask bench state` builds the two programs first. The full size takes 4 GB of memory,
-/// 20 GB of disk and about ten minutes.
+/// `cargo xtask bench state` builds the two programs first. The full size needs about 3 GB of
+/// memory and 20 GB of disk.
 #[derive(Parser)]
 #[command(after_help = "Example: cargo xtask bench state -- --only restart --keys 1000000")]
 struct Command {
@@ -67,8 +67,8 @@ const METHOD: &str = "\
 Method
   Nodes, clients and disk share this machine. Memory is the peak resident size of the largest node,
   without the page cache, which is warm at each start. Times are medians. The service on disk has two
-  nodes and values of 4,000 bytes; a third node joins under writes. The server gets keys of 16 bytes
-  in random order, from 16 connections with pipelines of 64. Redis restarts from an RDB file.
+  nodes and values of 4,000 bytes; a third node joins under writes of 0.5 MB/s. The server gets keys
+  of 16 bytes in random order, from 16 connections with pipelines of 64. Redis loads an RDB file.
 ";
 
 fn main() -> ExitCode {

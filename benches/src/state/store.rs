@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::process::{PATIENCE, Process, free_addresses};
 use super::{Figure, Place, failed, median};
@@ -17,6 +17,10 @@ const VALUE_BYTES: u64 = 4_000;
 /// How many keys one request writes.
 const FILL_KEYS: u64 = 500;
 
+/// The writes during a join: 0.5 MB/s. A transfer starts over once 64 MiB are written during it.
+const JOIN_KEYS: u64 = 25;
+const JOIN_PAUSE: Duration = Duration::from_millis(200);
+
 /// Two snapshot intervals of 16 MiB, two partly needed segments, a spare one, and a margin.
 const LOG_MB_MAX: f64 = 128.0;
 
@@ -25,6 +29,7 @@ struct Run {
     writing_bytes: u64,
     joining_bytes: u64,
     log_bytes: u64,
+    join_s: f64,
     start_s: f64,
     start_cpu_s: f64,
 }
@@ -50,6 +55,7 @@ pub fn on_disk(
         figures.extend([
             Figure::megabytes(case("peak memory under writes"), run.writing_bytes).at_most(200.0),
             Figure::megabytes(case("peak memory during a join"), run.joining_bytes).at_most(200.0),
+            Figure::new(case("duration of the join"), run.join_s, "s"),
             Figure::megabytes(case("largest log directory"), run.log_bytes).at_most(LOG_MB_MAX),
             Figure::new(case("start after kill -9, until the first read"), run.start_s, "s"),
             Figure::new(case("start after kill -9, CPU of a node"), run.start_cpu_s, "s"),
@@ -95,21 +101,25 @@ fn run(store: &Path, place: &Place, keys: u64, samples: usize) -> io::Result<Run
         cpu.push(nodes[0].process.cpu_s()?);
     }
 
+    let begin = Instant::now();
     let ([mut writer, mut operator], mut new) = (nodes, start(3)?);
     thread::scope(|scope| {
         let joining = scope.spawn(|| {
             operator.ask(&format!("add 3 {}", addresses[2]))?;
             new.has(keys)
         });
-        let mut firsts = (0..keys).step_by(FILL_KEYS as usize).cycle();
+        let mut firsts = (0..keys).step_by(JOIN_KEYS as usize).cycle();
         while !joining.is_finished() {
-            writer.fill(firsts.next().unwrap_or(0), keys)?;
+            let first = firsts.next().unwrap_or(0);
+            writer.fill(first, keys.min(first + JOIN_KEYS))?;
+            thread::sleep(JOIN_PAUSE);
         }
         joining.join().unwrap_or_else(|_| Err(io::Error::other("the join has panicked")))
     })?;
+    let join_s = begin.elapsed().as_secs_f64();
     let joining_bytes = peak_bytes(&[writer, operator, new])?;
     let (start_s, start_cpu_s) = (median(&times), median(&cpu));
-    Ok(Run { writing_bytes, joining_bytes, log_bytes, start_s, start_cpu_s })
+    Ok(Run { writing_bytes, joining_bytes, log_bytes, join_s, start_s, start_cpu_s })
 }
 
 fn peak_bytes(nodes: &[Node]) -> io::Result<u64> {
