@@ -6,12 +6,12 @@
 //! | case | condition, since the last snapshot began |
 //! |---|---|
 //! | the store has shrunk | the weight is at most half of its peak, and [`SHRUNK_BYTES_MIN`] below it |
-//! | the memory limit is near | the weight and the log exceed the limit by a sixth |
+//! | the memory limit is near | the keys and the log exceed the limit by a tenth, and the log has a sixteenth of it |
 //! | an operator asks | [`Node::compact`] names an entry that the snapshot does not cover |
 //!
-//! The weight counts two snapshots, the complete one and the one that is being written. So the keys
-//! and the log need at most 7/6 of the limit when a snapshot begins. While it is written, the log
-//! grows by a fraction of its size, which the [pace](Compaction::applied) sets.
+//! The weight counts two snapshots, the complete one and the one that is being written. While it is
+//! written, the log grows by a fraction of its size, which the [pace](Compaction::applied) sets.
+//! Together with Raft's trailing entries and the buffers, that keeps a node near 1.5 times its limit.
 //!
 //! # Invariants
 //!
@@ -35,9 +35,13 @@ const LOG_BYTES_MIN: usize = 4 << 20;
 /// The memory of a log entry besides its calls: the command, its batch, and their allocations.
 const ENTRY_BYTES: usize = 128;
 
+/// The memory of a key that its weight omits: its share of a leaf, and of the copies of leaves
+/// that a snapshot causes.
+const KEY_BYTES: usize = 24;
+
 /// Bytes of a snapshot that are written for a byte of the log, without and with a memory limit.
 const PACE: usize = 2;
-const LIMITED_PACE: usize = 8;
+const LIMITED_PACE: usize = 12;
 
 /// One step writes at most so much of a snapshot, in some tens of milliseconds.
 const STEP_BYTES_MAX: usize = 8 << 20;
@@ -108,9 +112,11 @@ impl Compaction {
     pub(super) fn is_due(&self, machine: &Machine, limit_bytes: usize) -> bool {
         let weight = machine.weight_bytes();
         let has_shrunk = self.peak_bytes.saturating_sub(weight) >= weight.max(SHRUNK_BYTES_MIN);
-        // Above a lowered limit, the log's share grows with the weight, or snapshots would never pause.
-        let room = limit_bytes.saturating_sub(weight).saturating_add(limit_bytes.max(weight) / 6);
-        let is_crowded = limit_bytes > 0 && self.log_bytes >= room.max(LOG_BYTES_MIN);
+        let used = weight + KEY_BYTES * machine.keys_len();
+        let room = limit_bytes.saturating_add(limit_bytes / 10).saturating_sub(used);
+        // The share grows with the weight, or snapshots would never pause above a lowered limit.
+        let share = (limit_bytes.max(weight) / 16).max(LOG_BYTES_MIN);
+        let is_crowded = limit_bytes > 0 && self.log_bytes >= room.max(share);
         let is_requested = self.requested.get() > self.begun;
         // The applied index is zero while a snapshot is loaded.
         machine.applied() > self.begun && (has_shrunk || is_crowded || is_requested)
