@@ -54,6 +54,9 @@ pub struct Ctl {
     /// Connect with TLS, and trust this CA certificate.
     #[arg(long, global = true, value_name = "FILE")]
     tls_ca: Option<PathBuf>,
+    /// The name in the certificate of --server, if that is a forwarded port.
+    #[arg(long, global = true, value_name = "HOST")]
+    tls_name: Option<String>,
     /// Do nothing unless the node belongs to the cluster with this ID.
     #[arg(long, global = true, value_name = "ID", value_parser = identity::parse)]
     cluster_id: Option<NonZeroU64>,
@@ -156,6 +159,7 @@ impl Ctl {
             return stopped::backup(folder, before.map(Index), file);
         }
         let access = Access::read(self.password_file.as_deref(), self.tls_ca.as_deref())?;
+        let access = access.with_tls_name(&self.server, self.tls_name.clone());
         let here = |error: io::Error| BadInput::at(&self.server, error);
         let mut client = self.connect(&access)?;
         let reach = |client: &mut Client| Reach::new(&access, &self.server, client).map_err(here);

@@ -33,11 +33,14 @@ fn wait<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     }
 }
 
-/// The exit code and the output of a command.
+/// The exit code and the output of a command. One that does not exit fails the test.
 fn run(words: &[&str]) -> (i32, String) {
-    let output = Command::new(SERVER).args(words).output().expect("the binary");
-    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    (output.status.code().expect("an exit code"), text)
+    let log = tempfile::NamedTempFile::new().expect("a file");
+    let [out, err] = [(); 2].map(|()| log.as_file().try_clone().expect("a file"));
+    let process = Command::new(SERVER).args(words).stdout(out).stderr(err).spawn();
+    let mut node = Node { process: process.expect("the binary"), log: log.path().to_owned() };
+    let status = wait(&words.join(" "), || node.process.try_wait().expect("a state"));
+    (status.code().expect("an exit code"), node.said())
 }
 
 fn ctl(port: u16, words: &[&str]) -> (i32, String) {
@@ -262,12 +265,45 @@ fn ctl_needs_only_one_forwarded_port_of_a_follower() {
     assert!(ask(port, "CLUSTER RELAY 9 PING").contains("no link to node 9"));
     let mut early = send(port, "CLUSTER SNAPSHOT 99999999\r\nBACKUP NEXT").expect("a node").lines();
     assert!(early.nth(1).expect("a line").expect("a reply").contains("BACKUP BEGIN first"));
+    wait("a setting of the whole cluster", || {
+        ask(port, "CONFIG SET maxmemory 64mb");
+        ask(port, "CLUSTER RELAY 1 INFO memory").contains("maxmemory:67108864").then_some(())
+    });
     assert_eq!(others(), before, "ctl has dialled another node");
 
     assert_eq!(ctl(port, &["remove", "3"]).0, 0);
     let (code, text) = ctl(port, &["remove", "2"]);
     assert!(code == 0 || text.contains("as a removed node does"), "{text}");
     wait("one member", || (ask(site.ports[0], "CLUSTER NODES").lines().count() == 1).then_some(()));
+}
+
+#[cfg(feature = "tls")]
+#[test]
+fn a_certificate_behind_a_forwarded_port_is_verified_against_the_given_name() {
+    let site = Site::new();
+    let mut authority = rcgen::CertificateParams::default();
+    authority.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    let [own_key, key] = [(); 2].map(|()| rcgen::KeyPair::generate().expect("a key"));
+    let authority = rcgen::CertifiedIssuer::self_signed(authority, own_key).expect("a CA");
+    let names = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).expect("a name");
+    let certificate = names.signed_by(&key, &authority).expect("a signature");
+    let files =
+        [("ca", authority.pem()), ("cert", certificate.pem()), ("key", key.serialize_pem())];
+    let options = files.map(|(name, text)| {
+        let file = site.root.path().join(name);
+        fs::write(&file, text).expect("a file");
+        format!("--tls-{name}={}", file.display())
+    });
+    let _node = Node::start(
+        &site.data(1),
+        &[&options[..], &[format!("--port={}", site.ports[0])]].concat(),
+    );
+    let server = format!("localhost:{}", forward(site.ports[0]));
+    let status = ["ctl", "--server", &server, &options[0], "status"];
+    let named = [&status[..], &["--tls-name", "127.0.0.1"]].concat();
+    wait("a status", || (run(&named).0 == 0).then_some(()));
+    let (code, text) = run(&status);
+    assert!(code == 2 && text.contains("not valid for name"), "{text}");
 }
 
 #[test]

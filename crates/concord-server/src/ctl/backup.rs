@@ -63,7 +63,8 @@ fn begin_at_leader(client: &mut Client, reach: &Reach<'_>) -> io::Result<Client>
     loop {
         let first = &members(client)?[0];
         let kept = match info(client)?.get("raft_leader_id") {
-            Some(leader) if leader == "none" => Ok(None),
+            // The list then begins with the queried node, whose own address is out of reach.
+            Some(leader) if leader == "none" && reach.is_forwarded() => Ok(None),
             _ => reach.connect_verified(first).and_then(keep),
         };
         if let Ok(Some(leader)) = kept {

@@ -28,6 +28,8 @@ pub(crate) struct Access {
     user: Option<String>,
     password: Option<String>,
     tls: Option<TlsClient>,
+    /// An address, and the name that its certificate has instead of its host.
+    tls_name: Option<(String, String)>,
 }
 
 #[derive(Debug)]
@@ -57,7 +59,7 @@ impl Access {
     ) -> Result<Self, BadInput> {
         let tls = authority.map(TlsClient::read).transpose();
         let password = read_password(password)?;
-        Ok(Self { user: None, password, tls: tls.map_err(BadInput::new)? })
+        Ok(Self { user: None, password, tls: tls.map_err(BadInput::new)?, tls_name: None })
     }
 
     /// Sets the user, and the password unless a file gave one.
@@ -65,10 +67,17 @@ impl Access {
         Self { user, password: self.password.or(password), ..self }
     }
 
+    /// Verifies the certificate at this address against another name, if there is one.
+    pub(super) fn with_tls_name(self, address: &str, name: Option<String>) -> Self {
+        Self { tls_name: name.map(|name| (address.to_owned(), name)), ..self }
+    }
+
     /// Connects, and authenticates if there is a password.
     pub(crate) fn connect(&self, address: &str) -> io::Result<Client> {
         let (host, _) = address.rsplit_once(':').unwrap_or((address, ""));
         let host = host.trim_start_matches('[').trim_end_matches(']');
+        let renamed = self.tls_name.as_ref().filter(|(renamed, _)| renamed == address);
+        let host = renamed.map_or(host, |(_, name)| name);
         let mut last = Error::other("the name has no address");
         for address in resolve(address)? {
             match TcpStream::connect_timeout(&address, DIAL_MAX) {
