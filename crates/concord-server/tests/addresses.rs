@@ -4,9 +4,11 @@ use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio};
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::{Duration, Instant};
 
+use runtime::bootstrap::{Bootstrap, Waiting};
 use tempfile::TempDir;
 
 const SERVER: &str = env!("CARGO_BIN_EXE_concord-server");
@@ -148,6 +150,68 @@ fn one_command_line_founds_replaces_and_waits_for_a_majority() {
     let _third = start(2);
     first.wait_until_ready();
     first.wait("mine", |node| node.ask("GET lock"));
+}
+
+#[test]
+fn a_volume_that_is_lost_while_the_cluster_is_founded_is_replaced() {
+    static OWN: OnceLock<String> = OnceLock::new();
+    let (site, ports) = (tempfile::tempdir().expect("a directory"), [(); 3].map(|()| ports()));
+    let list = ports.map(name);
+    let start = |pod: usize| {
+        let options = ["--initial-members", &list.join(","), "--advertise", &list[pod]];
+        Node::start(&site, &pod.to_string(), ports[pod], &options, &[])
+    };
+    // Pod 0 reports that it is empty, and never hears of the others: its queries lead to itself.
+    let own = OWN.get_or_init(|| format!("127.0.0.1:{}", ports[0] + 1));
+    let listener = TcpListener::bind(own).expect("a port");
+    let (lost, itself) =
+        (site.path().join("lost"), |_: &str| OWN.get().cloned().unwrap_or_default());
+    let empty = Bootstrap::open("concord", list[0].clone(), list.to_vec(), &lost, None, itself);
+    let (others, begin) = ([1, 2].map(start), Instant::now());
+    let mut proceed = |_: Option<&Waiting>| {
+        begin.elapsed() < PATIENCE
+            && !others.iter().any(|node| node.log().contains("serves clients"))
+    };
+    assert_eq!(empty.expect("a directory").wait(&listener, &mut proceed), Ok(None));
+    drop(listener);
+
+    let first = start(0);
+    first.wait("is a member", Node::log);
+    assert!(!first.log().contains("node 1 serves"), "{}", first.log());
+    for node in &others {
+        node.wait(&list[0], |node| node.ask("CLUSTER NODES"));
+        node.wait("cluster_known_nodes:3", |node| node.ask("CLUSTER INFO"));
+    }
+}
+
+#[test]
+fn a_cluster_with_ids_switches_to_initial_members_node_by_node() {
+    let (site, ports) = (tempfile::tempdir().expect("a directory"), [(); 3].map(|()| ports()));
+    let list = ports.map(|port| format!("127.0.0.1:{port}@{}", port + 1));
+    let members = format!("10={},20={},30={}", list[0], list[1], list[2]);
+    let start = |pod: usize, options: [&str; 4]| {
+        Node::start(&site, &pod.to_string(), ports[pod], &options, &[])
+    };
+    let by_name =
+        |pod: usize| start(pod, ["--initial-members", &list.join(","), "--advertise", &list[pod]]);
+    let mut nodes = Vec::from(
+        [0, 1, 2].map(|pod| start(pod, ["--member", &members, "--node", &format!("{}0", pod + 1)])),
+    );
+    nodes[0].wait("+OK\r\n+OK", |node| node.ask("SET lock mine"));
+    for pod in 0..3 {
+        nodes.iter().for_each(Node::wait_until_ready);
+        drop(nodes.remove(pod));
+        nodes.insert(pod, by_name(pod));
+    }
+    for node in &nodes {
+        node.wait("cluster_known_nodes:3", |node| node.ask("CLUSTER INFO"));
+    }
+    drop(nodes.pop());
+    fs::remove_dir_all(site.path().join("2")).expect("a directory");
+    let third = by_name(2);
+    third.wait("is a member", Node::log);
+    third.wait("mine", |node| node.ask("GET lock"));
+    third.wait("cluster_known_nodes:3", |node| node.ask("CLUSTER INFO"));
 }
 
 /// A node at the first port, and one that has joined it by name at the second.

@@ -2,7 +2,7 @@
 //!
 //! A node's options take precedence over its log, so a copy of a cluster never dials an address
 //! that its options have replaced. A node records its own addresses in the log if they have a host
-//! name, or differ from those there.
+//! name, if no `--member` list has them, or if they differ from those there.
 //!
 //! # Announcements
 //!
@@ -203,7 +203,8 @@ impl Shared {
     /// Writes this node's addresses to the log, if they are needed there.
     fn record(&self, own: &Endpoint) {
         let logged = find(&self.addresses.logged, own.id());
-        let is_due = logged.map_or(own.member().is_none(), |logged| logged != own);
+        let is_unlisted = own.member().is_none() || self.addresses.naming.ignores_log;
+        let is_due = logged.map_or(is_unlisted, |logged| logged != own);
         let takes_names = |node: &Node| node.machine().rules().0 >= METERED;
         if is_due
             && self.leader.is_some()

@@ -96,7 +96,10 @@ impl Shared {
             board.leads = view.leader == bootstrap.machine.state.stage.id();
         }
         drop(guard);
+        let mut pause = ROUND_PAUSE;
         if let Some((query, targets)) = round {
+            // A member only looks for the addresses of nodes that were configured with an ID.
+            pause *= if query.stage.is_some() { 1 } else { 10 };
             let replies = self.desk.round(&query, targets);
             let mut guard = lock(&self.bootstrap);
             let bootstrap = guard.as_mut()?;
@@ -104,7 +107,7 @@ impl Shared {
             let _ = bootstrap.store();
             lock(&self.waiting).clone_from(&bootstrap.machine.waiting);
         }
-        thread::sleep(ROUND_PAUSE);
+        thread::sleep(pause);
         Some(())
     }
 

@@ -300,7 +300,7 @@ impl Machine {
             }
         }
         let lacks_address = view.members.iter().any(|id| self.state.address_of(*id).is_none());
-        self.state.stage != Stage::Member(own) || lacks_address && view.leader.is_none()
+        self.state.stage != Stage::Member(own) || lacks_address
     }
 }
 
