@@ -19,6 +19,8 @@
 //! From cluster version 5 on, a command that is too large for Raft is split into commands `PIECE
 //! is_last bytes`.
 
+mod digest;
+
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -31,6 +33,7 @@ use super::stream::{Requests, Stream};
 use super::values::{Elements, Kind};
 use super::{Command, METERED, Machine, TYPES, number};
 use crate::{Calls, CallsBuilder};
+pub use digest::{Digest, DigestScan};
 
 /// A copy-on-write snapshot of a [`Machine`], which yields the commands that rebuild it. The
 /// machine can apply further entries meanwhile.
