@@ -19,6 +19,9 @@ pub mod compatibility {}
 #[doc = include_str!("../docs/costs.md")]
 pub mod costs {}
 
+#[doc = include_str!("../docs/divergence.md")]
+pub mod divergence {}
+
 #[doc = include_str!("../docs/errors.md")]
 pub mod errors {}
 

@@ -1,6 +1,7 @@
 //! [blocking]: crate::docs::blocking
 //! [compatibility]: crate::docs::compatibility
 //! [costs]: crate::docs::costs
+//! [divergence]: crate::docs::divergence
 //! [errors]: crate::docs::errors
 //! [events]: crate::docs::events
 //! [guarantees]: crate::docs::guarantees
@@ -20,14 +21,14 @@ pub mod docs;
 
 #[doc(inline)]
 pub use redis_commands::{
-    Access, Calls, CallsBuilder, Command, CommandSpec, Endpoint, Eviction, Machine, Member, News,
-    Replies, Snapshot, VALUE_BYTES_MAX, commands, find_command,
+    Access, Calls, CallsBuilder, Command, CommandSpec, Digest, Endpoint, Eviction, Machine, Member,
+    News, Replies, Snapshot, VALUE_BYTES_MAX, commands, find_command,
 };
 
 mod node;
 pub use node::{
-    Answer, Compacting, Event, Forward, Message, Node, NodeConfig, Refusal, Request,
-    SubscriberCount, SubscriptionKind,
+    Answer, Compacting, Comparison, Event, Forward, Message, Node, NodeConfig, Refusal, Request,
+    SubscriberCount, SubscriptionKind, Verdict,
 };
 
 mod restore;

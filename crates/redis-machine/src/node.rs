@@ -5,6 +5,7 @@
 mod admin;
 mod blocked;
 mod compaction;
+mod comparison;
 mod config;
 mod display;
 mod eviction;
@@ -26,6 +27,8 @@ use transport::{
 
 use crate::{Calls, Command, Endpoint, Machine, Member, News};
 pub use compaction::Compacting;
+use comparison::Comparisons;
+pub use comparison::{Comparison, Verdict};
 pub use config::NodeConfig;
 #[cfg(feature = "server")]
 pub(crate) use long_replies::LongReply;
@@ -117,7 +120,8 @@ pub enum Event {
         /// starting, and its number at that node.
         clients: Vec<(u64, u64)>,
     },
-    /// This node has installed a snapshot and missed the messages of the entries that it replaces.
+    /// This node has installed a snapshot and missed the messages of the entries that it replaces,
+    /// or it has [diverged](Node::is_diverged) and reports no further messages.
     Missed,
     /// A member has announced its addresses: see [`Request::announcement`].
     Address(Member),
@@ -167,6 +171,9 @@ pub enum Refusal {
     /// It does not fit into a log entry or a message between nodes. A retry fails too.
     #[error("the request is too large")]
     TooLarge,
+    /// This node has [diverged](Node::is_diverged). Another node can serve the request.
+    #[error("the state of this node differs from that of the majority")]
+    Diverged,
 }
 
 impl From<Request> for replica::Request<Ask> {
@@ -206,6 +213,7 @@ pub struct Node {
     told: u64,
     statistics: Collector,
     subscribers: Subscribers,
+    comparisons: Comparisons,
 }
 
 impl From<replica::Event<Ask, Bytes>> for Event {
@@ -289,6 +297,9 @@ impl Node {
         if has_missed {
             cx.emit_early(Event::Missed);
             self.blocked.on_snapshot(cx.now());
+        }
+        if self.is_diverged() {
+            return;
         }
         for (number, replies) in served {
             self.blocked.on_read(number, replies);
@@ -411,13 +422,21 @@ impl Process for Node {
         if Self::relays(&input, cx) {
             return;
         }
-        if self.counts_subscribers(&input, cx) || self.announces(&input, cx) {
+        if self.hears_table(&input, cx)
+            || self.counts_subscribers(&input, cx)
+            || self.announces(&input, cx)
+            || self.is_diverged() && self.fences(&input, cx)
+        {
             return;
         }
         let is_start = matches!(input, Input::Start);
+        if is_start {
+            self.comparisons.start(cx.now());
+        }
         let life = is_start.then(|| cx.wall());
         self.routed.machine().long.borrow_mut().pass(life, cx.now(), cx.step_limit());
         self.step_with_blocked(input, cx);
+        self.advance_comparisons(cx);
         self.statistics.collect(&self.routed.machine().machine, self.routed.raft().applied(), cx);
         if is_start || self.machine().address_book().fingerprint != self.told {
             self.tell_members(cx);
@@ -452,8 +471,12 @@ impl Process for Node {
     }
 
     fn deadline(&self) -> Option<Time> {
-        let deadlines =
-            [self.routed.deadline(), self.subscribers.deadline(), self.blocked.deadline()];
+        let deadlines = [
+            self.routed.deadline(),
+            self.subscribers.deadline(),
+            self.blocked.deadline(),
+            self.comparisons.deadline(),
+        ];
         deadlines.into_iter().flatten().min()
     }
 }
@@ -473,6 +496,7 @@ impl Recover for Node {
         config: &NodeConfig,
         records: &mut dyn Iterator<Item = Stored<Self::Record>>,
     ) -> Result<Self, RecoverError> {
+        let comparisons = Comparisons::new(config.2.comparison_interval);
         let config = config.0.clone().machine(Service::new(config.1, config.2, config.id().0));
         let routed = Routed::recover_from(&config.wait_for_initial_members(), records)?;
         let raft = routed.raft();
@@ -489,6 +513,7 @@ impl Recover for Node {
         }
         let (heard, heard_to) = (heard.endpoints(), raft.log().last().index);
         let statistics = Collector::new(raft.log().last().index);
+        routed.machine().progress.borrow_mut().recovered_to = raft.log().last().index;
         Ok(Self {
             heard,
             heard_to,
@@ -497,6 +522,7 @@ impl Recover for Node {
             statistics,
             subscribers: Subscribers::default(),
             blocked: blocked::Blocked::default(),
+            comparisons,
         })
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! | command | effect | rejected while |
 //! |---|---|---|
-//! | `FAILOVER` or `FAILOVER node` | transfers leadership | no other voter is up to date |
+//! | `FAILOVER` or `FAILOVER node` | transfers leadership | no other voter is up to date, or the node has diverged |
 //! | `MEET client peer` | assigns a node ID, and records the addresses in the log | |
 //! | `LEARN node` | adds a learner | another change is in progress |
 //! | `VOTE node` | promotes it to voter | it has not caught up, or another change is in progress |
@@ -18,6 +18,7 @@ use raft_core::{Members, Raft, Refusal};
 use replica::Plan;
 use transport::{Bytes, NodeId};
 
+use super::comparison::COMPARE;
 use super::service::Service;
 use crate::{Calls, CallsBuilder, Command};
 
@@ -31,16 +32,38 @@ fn order(calls: &Calls) -> Option<(&[u8], Option<NodeId>)> {
     (call[0] == b"FAILOVER" || node.is_some()).then_some((call[0], node.map(NodeId)))
 }
 
+/// Whether a request is about the cluster and not about its keys.
+pub(super) fn is_order(calls: &Calls) -> bool {
+    let name = calls.first_name().unwrap_or_default();
+    order(calls).is_some() || name == b"MEET" || name == COMPARE.as_bytes()
+}
+
+/// The voter that has not diverged and has the longest log, or has responded last.
+pub(super) fn successor(raft: &Raft<Command>, diverged: &[NodeId]) -> Option<NodeId> {
+    let peers = raft.status().peers.into_iter();
+    let fit = peers.filter(|peer| peer.is_voter && !diverged.contains(&peer.id));
+    fit.max_by_key(|peer| (peer.matched, peer.heard)).map(|peer| peer.id)
+}
+
 /// The leader's plan for an administrative command. `None`: it is another request.
-pub(super) fn plan(calls: &Calls, raft: &Raft<Command>) -> Option<Plan<Service>> {
+pub(super) fn plan(
+    calls: &Calls,
+    raft: &Raft<Command>,
+    diverged: &[NodeId],
+) -> Option<Plan<Service>> {
     let ok = || Bytes::from("+OK\r\n");
     let (name, node) = order(calls)?;
     let (Some(node), present) = (node, raft.members()?) else {
-        return Some(Plan::Transfer(None, ok()));
+        let successor = if diverged.is_empty() { None } else { successor(raft, diverged) };
+        return Some(Plan::Transfer(successor, ok()));
     };
     let mut voters: BTreeSet<NodeId> = present.voters().members().copied().collect();
     let mut learners: BTreeSet<NodeId> = present.learners().iter().copied().collect();
     let is_new = match name {
+        b"FAILOVER" if diverged.contains(&node) => {
+            let error = format!("-ERR node {} has diverged, and must not lead\r\n", node.0);
+            return Some(Plan::Answer(error.as_str().into()));
+        }
         b"FAILOVER" if node == raft.config().id() => return Some(Plan::Answer(ok())),
         b"FAILOVER" => return Some(Plan::Transfer(Some(node), ok())),
         b"LEARN" => !voters.contains(&node) && learners.insert(node),

@@ -12,6 +12,7 @@
 //! | waiting | it gets a turn, or the node loads a snapshot | *trying* |
 //! | waiting | a scan finds that its element has stayed for the length of a turn | *trying* |
 //! | waiting | its time is over, or it is unblocked | ended with nil |
+//! | waiting | the node has diverged | rejected |
 //! | any | the machine has executed its `XREAD` | ended with that reply |
 //! | any | it is abandoned | ended; elements that an attempt took are returned |
 //!
@@ -128,11 +129,27 @@ impl Blocked {
         self.outbox.push_back(Request { id: RequestId(OWN_IDS + number), calls, is_read: false });
     }
 
+    /// Submits a request whose response nobody needs.
+    pub(super) fn submit_own(&mut self, calls: Calls) {
+        self.last += 1;
+        self.submit(self.last, calls);
+    }
+
     /// Tells all nodes that a client has left the queues. If that fails, the client misses its turn.
     fn leave(&mut self, client: u64) {
         let (node, client) = (self.node.unwrap_or(0).to_string(), client.to_string());
-        self.last += 1;
-        self.submit(self.last, Calls::new([&["LEAVE", &node, &client][..]]));
+        self.submit_own(Calls::new([&["LEAVE", &node, &client][..]]));
+    }
+
+    /// Rejects the clients that have no attempt in flight, because this node has diverged.
+    fn reject_waiting(&mut self) {
+        let numbers: Vec<u64> = self.waits.keys().copied().collect();
+        for number in numbers {
+            if matches!(self.waits[&number].state, State::Waiting { .. }) {
+                self.leave(number);
+                self.end(number, |id| Event::Refused { id, refusal: Refusal::Diverged });
+            }
+        }
     }
 
     /// Ends the request of a wait. The wait itself stays while its attempt is in flight.

@@ -17,11 +17,16 @@ pub(super) struct Options {
     pub(super) reports_messages: bool,
     pub(super) version_max: u32,
     pub(super) layout: Layout,
+    pub(super) comparison_interval: Option<Duration>,
 }
 
 impl Options {
-    const DEFAULT: Self =
-        Self { reports_messages: false, version_max: NEWEST, layout: Layout::STANDARD };
+    const DEFAULT: Self = Self {
+        reports_messages: false,
+        version_max: NEWEST,
+        layout: Layout::STANDARD,
+        comparison_interval: Some(Duration::from_secs(60)),
+    };
 }
 
 impl Default for Options {
@@ -100,6 +105,16 @@ impl NodeConfig {
     #[must_use]
     pub const fn report_messages(mut self) -> Self {
         self.2.reports_messages = true;
+        self
+    }
+
+    /// Sets the pause between two [comparisons of the replicas](crate::docs::divergence) while this
+    /// node leads: 60 s by default, a year at most, and longer for a large state. With zero, they
+    /// are compared only on [request](crate::Request::comparison).
+    #[must_use]
+    pub fn comparison_interval(mut self, interval: Duration) -> Self {
+        let year = Duration::from_secs(365 * 86_400);
+        self.2.comparison_interval = (!interval.is_zero()).then(|| interval.min(year));
         self
     }
 

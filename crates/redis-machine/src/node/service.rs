@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use raft_core::{Index, Raft, Refusal};
 use redis_commands::internal::{
-    LocalNode, METERED, Memory, NEWEST, OUT_OF_MEMORY, Ready, SETTINGS, STREAMS, Settings,
-    needs_memory,
+    LocalNode, METERED, Memory, NEWEST, NOT_BEGUN, OUT_OF_MEMORY, Ready, SETTINGS, STREAMS,
+    Settings, needs_memory,
 };
 use replica::{Plan, Rule};
 use serde::{Deserialize, Serialize};
@@ -14,6 +14,7 @@ use transport::{Bytes, NodeId, Time};
 
 use super::admin;
 use super::compaction::Compaction;
+use super::comparison::{COMPARE, Progress};
 use super::config::Options;
 use super::eviction::AccessTimes;
 use super::long_replies::LongReplies;
@@ -64,6 +65,10 @@ fn out_of_memory(calls: &Calls) -> Bytes {
     format!("-{OUT_OF_MEMORY}\r\n").repeat(calls.replies_len()).as_str().into()
 }
 
+fn index_reply(index: Index) -> Bytes {
+    format!(":{}\r\n", index.0).as_str().into()
+}
+
 const fn ms(time: Time) -> u64 {
     time.as_nanos() / 1_000_000
 }
@@ -95,6 +100,7 @@ pub(super) struct Service {
     /// The excess that this leader last left to later entries, and the limit then.
     backlog: Cell<(Memory, usize)>,
     pub(super) long: RefCell<LongReplies>,
+    pub(super) progress: RefCell<Progress>,
 }
 
 /// The notifications of one step, for subscribers and blocked clients.
@@ -125,13 +131,20 @@ impl Service {
         self.machine.settings().memory(self.memory.get())
     }
 
-    fn execute(&mut self, index: Index, command: &Command, replies: Option<&mut Vec<u8>>) {
+    fn execute(&mut self, index: Index, command: &Command, mut replies: Option<&mut Vec<u8>>) {
         let (messages, events) = self.listening.get();
         self.machine.listen(messages, events);
         self.machine.set_local_node(self.local.get());
         let is_lru = self.limit().eviction.is_lru();
         self.machine.take_uses(is_lru);
-        self.machine.apply(index, command, replies);
+        self.machine.apply(index, command, replies.as_deref_mut());
+        if command.calls.first_name() == Some(COMPARE.as_bytes())
+            && self.machine.rules().0 >= METERED
+        {
+            self.progress.get_mut().begin(&self.machine);
+            // The machine has no such command: for it the entry only advances the time.
+            replies.into_iter().for_each(|replies| *replies = index_reply(index).to_vec());
+        }
         let (news, ready) = self.machine.take_news();
         if is_lru {
             let uses = self.uses.get_mut();
@@ -158,14 +171,19 @@ impl Service {
     }
 
     /// The reply to an internal command that takes no log entry: `PART`, which fetches part of a
-    /// long reply, or a command that the cluster version does not have yet.
+    /// long reply, `COMPARE` during a comparison, or a command that the cluster version does not
+    /// have yet.
     fn answer_internal(&self, calls: &Calls) -> Option<Bytes> {
         match calls.first_name()? {
             b"PART" => Some(self.long.borrow_mut().part(calls)),
             SETTINGS | b"RETURN" if self.machine.rules().0 < METERED => {
                 Some("-ERR not a command of the log\r\n".into())
             }
-            _ => None,
+            name if name != COMPARE.as_bytes() => None,
+            _ if self.machine.rules().0 < METERED => {
+                Some(format!("-{NOT_BEGUN}\r\n").as_str().into())
+            }
+            _ => self.progress.borrow().scan.as_ref().map(|scan| index_reply(scan.index())),
         }
     }
 
@@ -278,10 +296,15 @@ impl replica::Machine for Service {
     const RULES: u32 = NEWEST;
 
     fn plan(&self, ask: &Ask, now: Time, raft: &Raft<Command>) -> Plan<Self> {
+        let diverged = &self.progress.borrow().diverged;
+        if diverged.contains(&NodeId(self.node)) && !admin::is_order(&ask.calls) {
+            // The request goes to the next leader.
+            return Plan::Wait;
+        }
         if ask.is_read && !self.needs_clock(&ask.calls, ms(now)) {
             return Plan::Read;
         }
-        if let Some(plan) = admin::plan(&ask.calls, raft) {
+        if let Some(plan) = admin::plan(&ask.calls, raft, diverged) {
             return plan;
         }
         if let Some(reply) = self.answer_internal(&ask.calls) {
@@ -393,6 +416,7 @@ impl replica::Machine for Service {
 
     fn clear(&mut self) {
         self.machine = Machine::default();
+        self.progress.get_mut().on_load();
         self.heard.get_mut().has_missed = true;
         // It is abandoned, and would keep the whole former state in memory.
         self.snapshot = None;

@@ -26,16 +26,18 @@ pub(super) enum Failure {
     Stopping,
     Unknown,
     TooLarge,
+    Diverged,
 }
 
 impl Failure {
-    pub(super) const ALL: [Self; 6] = [
+    pub(super) const ALL: [Self; 7] = [
         Self::NoLeader,
         Self::Overloaded,
         Self::DiskFull,
         Self::Stopping,
         Self::Unknown,
         Self::TooLarge,
+        Self::Diverged,
     ];
 
     /// The error reply.
@@ -56,6 +58,10 @@ impl Failure {
             Self::TooLarge => {
                 "ERR the command or transaction is too large for one log entry, and it was not executed"
             }
+            Self::Diverged => {
+                "CLUSTERDOWN The data of this node differs from that of the majority, and the command was not executed. \
+                 Use another node"
+            }
         }
     }
 
@@ -68,6 +74,7 @@ impl Failure {
             Self::Stopping => "stopping",
             Self::Unknown => "unknown",
             Self::TooLarge => "too_large",
+            Self::Diverged => "diverged",
         }
     }
 }

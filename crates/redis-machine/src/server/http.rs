@@ -13,8 +13,8 @@ use transport::NodeId;
 use super::counters::{Counts, resident_bytes};
 use super::mailbox::Mailbox;
 use super::probes;
-use crate::Node;
 use crate::node::Totals;
+use crate::{Comparison, Node, Verdict};
 
 pub(super) const PAUSE: Duration = Duration::from_millis(50);
 /// A slow reader delays the next one by so much at most.
@@ -93,15 +93,16 @@ pub(super) fn respond(
     )
 }
 
-/// A node is healthy while it knows a leader and its disk has room, and during a step within the limit.
+/// A node is healthy while it knows a leader and its disk has room, unless it has diverged, and during a step within the limit.
 fn health(runtime: &Runtime<Node>) -> (&'static str, String) {
-    let has_leader = runtime.inspect_within(STEP_WAIT_MAX, |node| node.raft().leader().is_some());
-    let reason = match has_leader {
-        Ok(true) | Err(Unavailable::Busy) if runtime.is_disk_full() => "the disk is full",
-        Ok(true) | Err(Unavailable::Busy) => {
+    let look = |node: &Node| (node.raft().leader().is_some(), node.is_diverged());
+    let reason = match runtime.inspect_within(STEP_WAIT_MAX, look) {
+        Ok((_, true)) => "the state has diverged from the majority",
+        Ok((true, _)) | Err(Unavailable::Busy) if runtime.is_disk_full() => "the disk is full",
+        Ok((true, _)) | Err(Unavailable::Busy) => {
             return ("200 OK", "{\"health\":\"true\"}\n".to_owned());
         }
-        Ok(false) => "no leader is known",
+        Ok((false, _)) => "no leader is known",
         Err(Unavailable::Stuck) => "a step exceeds the limit",
         Err(_) => "the node has ended",
     };
@@ -149,6 +150,7 @@ struct View {
     keys: usize,
     weight: usize,
     totals: Totals,
+    comparisons: Vec<Comparison>,
     status: Status,
 }
 
@@ -163,6 +165,7 @@ fn refresh<'a>(view: &'a mut Option<View>, runtime: &Runtime<Node>) -> Option<&'
             keys: node.machine().keys_len(),
             weight: node.machine().weight_bytes(),
             totals: node.totals().clone(),
+            comparisons: node.comparisons().to_vec(),
             status,
         })
     });
@@ -175,7 +178,7 @@ fn refresh<'a>(view: &'a mut Option<View>, runtime: &Runtime<Node>) -> Option<&'
 }
 
 fn metrics(view: &View, counts: &Counts, tls: Option<&Tls>) -> String {
-    let &View { ref raft, own, open, keys, weight, ref totals, ref status } = view;
+    let &View { ref raft, own, open, keys, weight, ref totals, ref comparisons, ref status } = view;
     let mut page = Page::default();
     node(&mut page, raft, own);
     let help = "Changes of the leader that this node has seen since its start.";
@@ -203,6 +206,7 @@ fn metrics(view: &View, counts: &Counts, tls: Option<&Tls>) -> String {
         let help = "Time until the certificate of this node ends. A day has 86400 seconds.";
         page.add("concord_certificate_remaining_seconds", "gauge", help, left.floor());
     }
+    digests(&mut page, comparisons, own);
     commands(&mut page, totals);
     links(&mut page, status);
     log(&mut page, status);
@@ -226,6 +230,24 @@ fn node(page: &mut Page, raft: &raft_core::Status, own: NodeId) {
     });
     let help = "Entries that a member lacks on its disk, as the leader knows; absent elsewhere.";
     page.add_all(("concord_member_behind_entries", "node"), "gauge", help, behind);
+}
+
+fn digests(page: &mut Page, comparisons: &[Comparison], own: NodeId) {
+    let own = comparisons.iter().find(|row| row.node == own);
+    let (verdict, index) = own.map_or((Verdict::Unknown, raft_core::Index(0)), Comparison::verdict);
+    let help = "Whether this node has diverged from the majority, and does not serve.";
+    page.add("concord_diverged", "gauge", help, u8::from(verdict == Verdict::Diverged).into());
+    let differs =
+        |row: &&Comparison| matches!(row.verdict().0, Verdict::Differs | Verdict::Diverged);
+    let help = "Members whose state differs from another one's and is not that of a majority.";
+    page.add(
+        "concord_members_differing",
+        "gauge",
+        help,
+        comparisons.iter().filter(differs).count() as f64,
+    );
+    let help = "The log entry of the last comparison that gave this node a verdict.";
+    page.add("concord_compared_index", "gauge", help, index.0 as f64);
 }
 
 fn commands(page: &mut Page, totals: &Totals) {

@@ -5,6 +5,8 @@ mod blocked;
 mod commands;
 mod compaction;
 mod deadlines;
+mod digests;
+mod divergence;
 mod dump;
 mod forwarding;
 mod functions;

@@ -18,7 +18,8 @@ const HOUR: Duration = Duration::from_secs(3_600);
 fn cluster(days: [i64; 3]) -> Cluster<Node> {
     let config = |id| {
         let raft = raft_core::Config::new(id, IDS).unwrap().kept_bytes_max(1_000);
-        NodeConfig::new(raft).snapshots(100, 1 << 20)
+        // The entries of comparisons would advance log time, too.
+        NodeConfig::new(raft).snapshots(100, 1 << 20).comparison_interval(Duration::ZERO)
     };
     let mut cluster = Cluster::<Node>::new(IDS, config);
     for (id, days) in IDS.into_iter().zip(days) {

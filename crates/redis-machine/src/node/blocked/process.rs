@@ -80,8 +80,16 @@ impl Node {
         if !matches!(&input, Input::Request(request) if self.takes_blocking(request, cx)) {
             self.step_replica(input, cx);
         }
+        self.serve_blocked(cx);
+    }
+
+    /// Does what is due for the blocked clients, and gives the replica this node's own requests.
+    pub(in crate::node) fn serve_blocked(&mut self, cx: &mut Context<'_, Self>) {
+        if self.is_diverged() {
+            self.blocked.reject_waiting();
+        }
         loop {
-            self.blocked.advance(&self.routed.machine().machine, now);
+            self.blocked.advance(&self.routed.machine().machine, cx.now());
             let Some(request) = self.blocked.outbox.pop_front() else { break };
             self.blocked.in_flight += 1;
             self.step_replica(Input::Request(request), cx);
@@ -128,7 +136,7 @@ impl Node {
         cx: &mut Context<'_, Self>,
         step: impl FnOnce(&mut Self, &mut Context<'_, Self>),
     ) {
-        if self.blocked.in_flight == 0 {
+        if self.blocked.in_flight == 0 && !self.is_diverged() {
             return step(self, cx);
         }
         let mut effects = Effects::<Self>::new();
@@ -146,6 +154,7 @@ impl Node {
                     }
                     None => cx.forward(Effect::Emit { event, after }),
                 },
+                Effect::Send { message, .. } if self.withholds(&message) => {}
                 other => cx.forward(other),
             }
         }

@@ -13,16 +13,20 @@ use runtime::Runtime;
 
 use crate::Node;
 use crate::server::connection::Connection;
+use crate::server::counters::Failure;
 
 pub(super) fn backup(call: &[&[u8]], runtime: &Runtime<Node>, connection: &mut Connection) {
     match &call[1].to_ascii_uppercase()[..] {
-        b"BEGIN" => match runtime.inspect(|node| node.machine().snapshot()) {
-            Some(snapshot) => {
-                connection.backup = Some(Box::new(snapshot));
-                connection.replies().ok();
+        b"BEGIN" => {
+            match runtime.inspect(|node| (!node.is_diverged()).then(|| node.machine().snapshot())) {
+                Some(None) => connection.replies().error(Failure::Diverged.text()),
+                Some(Some(snapshot)) => {
+                    connection.backup = Some(Box::new(snapshot));
+                    connection.replies().ok();
+                }
+                None => connection.replies().error("ERR this node is stopping"),
             }
-            None => connection.replies().error("ERR this node is stopping"),
-        },
+        }
         b"NEXT" => match &mut connection.backup {
             None => connection.replies().error("ERR call BACKUP BEGIN first"),
             Some(snapshot) => {

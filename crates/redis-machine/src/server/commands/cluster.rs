@@ -42,6 +42,7 @@ pub(super) fn cluster(shared: &Shared, call: &[&[u8]], replies: &mut Replies<'_>
 /// | `CLUSTER LEARN node` | adds a learner |
 /// | `CLUSTER VOTE node` | promotes it to voter |
 /// | `CLUSTER FORGET node` | removes a member |
+/// | `CLUSTER COMPARE` | compares the states of all nodes |
 /// | `FAILOVER [TO node]` | transfers leadership |
 ///
 /// A node is given by its ID, or by the 40 digits of `CLUSTER NODES`.
@@ -61,6 +62,7 @@ pub(super) fn order(call: &[&[u8]]) -> Option<Calls> {
     match (&words[..], &call[2.min(call.len())..]) {
         ([b"FAILOVER"], []) => Some(Calls::failover()),
         ([b"FAILOVER", b"TO"], [word]) => order("FAILOVER", word),
+        ([b"CLUSTER", b"COMPARE"], []) => Some(Calls::new([&["COMPARE"][..]])),
         ([b"CLUSTER", b"LEARN"], [word]) => order("LEARN", word),
         ([b"CLUSTER", b"VOTE"], [word]) => order("VOTE", word),
         ([b"CLUSTER", b"FORGET"], [word]) => order("FORGET", word),

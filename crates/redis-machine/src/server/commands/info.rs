@@ -10,6 +10,7 @@ use crate::node::Totals;
 use crate::server::counters::{Usage, resident_bytes};
 use crate::server::shared::Shared;
 use crate::server::subscriptions::Kind;
+use crate::{Comparison, Digest};
 
 /// The version whose commands and replies this server follows.
 pub(super) const REDIS_VERSION: &str = "7.0.15";
@@ -50,6 +51,8 @@ struct NodeStatus {
     snapshots: (u64, u64),
     rules: u32,
     totals: Totals,
+    is_comparing: bool,
+    comparisons: Vec<Comparison>,
 }
 
 fn look(node: &crate::Node) -> NodeStatus {
@@ -71,6 +74,8 @@ fn look(node: &crate::Node) -> NodeStatus {
         snapshots: node.snapshots(),
         rules: machine.rules().0,
         totals: node.totals().clone(),
+        is_comparing: node.is_comparing(),
+        comparisons: node.comparisons().to_vec(),
     }
 }
 
@@ -125,7 +130,7 @@ fn write(shared: &Shared, blocked: usize, text: &mut String) -> fmt::Result {
             "raft_role:{}\r\nraft_current_term:{}\r\nraft_commit_index:{}\r\nraft_applied_index:{}\r\n\
              raft_open_requests:{}\r\nraft_is_voter:{}\r\nraft_learners:{}\r\n\
              raft_snapshots_taken:{taken}\r\nraft_snapshots_loaded:{loaded}\r\n\
-             raft_rules:{}\r\nraft_rules_known:{}\r\n\r\n# Keyspace\r\n",
+             raft_rules:{}\r\nraft_rules_known:{}\r\n",
             seen.role,
             seen.term,
             seen.commit,
@@ -136,9 +141,32 @@ fn write(shared: &Shared, blocked: usize, text: &mut String) -> fmt::Result {
             seen.rules,
             <crate::Node as transport::Process>::RULES,
         )?;
-        write!(text, "db0:keys={},expires={},avg_ttl=0\r\n", seen.keys, seen.expiring)?;
+        digests(&seen, text)?;
+        write!(
+            text,
+            "\r\n# Keyspace\r\ndb0:keys={},expires={},avg_ttl=0\r\n",
+            seen.keys, seen.expiring
+        )?;
     }
     log(shared, text)
+}
+
+fn digests(seen: &NodeStatus, text: &mut String) -> fmt::Result {
+    let (version, is_comparing) = (Digest::VERSION, u8::from(seen.is_comparing));
+    write!(text, "raft_digest_version:{version}\r\nraft_digest_in_progress:{is_comparing}\r\n")?;
+    for row in &seen.comparisons {
+        let (verdict, verdict_index) = row.verdict();
+        write!(
+            text,
+            "raft_digest_{}:index={},digest={},verdict={},verdict_index={}\r\n",
+            row.node.0,
+            row.index.0,
+            row.digest,
+            verdict.name(),
+            verdict_index.0,
+        )?;
+    }
+    Ok(())
 }
 
 fn stats(shared: &Shared, totals: &Totals, text: &mut String) -> fmt::Result {

@@ -43,6 +43,7 @@ impl EventLoop {
             Event::Refused { id, refusal: Refusal::NoLeader } => (id, Err(Failure::NoLeader)),
             Event::Refused { id, refusal: Refusal::Overloaded } => (id, Err(Failure::Overloaded)),
             Event::Refused { id, refusal: Refusal::TooLarge } => (id, Err(Failure::TooLarge)),
+            Event::Refused { id, refusal: Refusal::Diverged } => (id, Err(Failure::Diverged)),
             Event::Unknown { id } => (id, Err(Failure::Unknown)),
             Event::Leader { leader } => {
                 self.follow(leader);

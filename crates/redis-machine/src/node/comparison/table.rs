@@ -1,0 +1,249 @@
+//! The table of digests and verdicts, which nodes exchange by gossip.
+//!
+//! | at one entry, a node's digest | verdict |
+//! |---|---|
+//! | is that of a majority of the voters | agrees |
+//! | differs from that of a majority, which has at least two nodes | diverged |
+//! | differs from another one, without such a majority | differs |
+//!
+//! Only a later agreement ends the other two verdicts. A row keeps the last entry of each verdict,
+//! and merging takes maxima, so notes may be lost, repeated and reordered.
+//!
+//! A note is one call: `DIGESTS`, the digest version (4 bytes), and an argument for each row with
+//! its six numbers (8 bytes each). Numbers are little-endian.
+
+use raft_core::{Index, Members};
+use transport::NodeId;
+
+use crate::{Calls, CallsBuilder, Digest};
+
+const NAME: &[u8] = b"DIGESTS";
+
+/// The result of comparing a node's state with those of the others.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+#[non_exhaustive]
+pub enum Verdict {
+    /// Too few digests are known.
+    Unknown,
+    /// A majority of the voters has the same digest.
+    Agrees,
+    /// Another node has a different digest, and no majority decides. Both continue to serve.
+    Differs,
+    /// A majority of the voters, and at least two, agree on a different digest.
+    Diverged,
+}
+
+impl Verdict {
+    /// Returns the name that `INFO` shows.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Unknown => "unknown",
+            Self::Agrees => "agrees",
+            Self::Differs => "differs",
+            Self::Diverged => "diverged",
+        }
+    }
+}
+
+/// The latest digest of a member, and its verdict.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct Comparison {
+    /// The member.
+    pub node: NodeId,
+    /// The last entry that the digest includes.
+    pub index: Index,
+    /// The digest of its state.
+    pub digest: Digest,
+    /// The last entries at which it had each verdict, or zero.
+    agreed: Index,
+    differed: Index,
+    diverged: Index,
+}
+
+impl Comparison {
+    pub(super) const fn new(node: NodeId, index: Index, digest: Digest) -> Self {
+        Self { node, index, digest, agreed: Index(0), differed: Index(0), diverged: Index(0) }
+    }
+
+    /// Returns the verdict, and the entry of the comparison that led to it.
+    #[must_use]
+    pub fn verdict(&self) -> (Verdict, Index) {
+        match () {
+            () if self.diverged > self.agreed => (Verdict::Diverged, self.diverged),
+            () if self.differed > self.agreed => (Verdict::Differs, self.differed),
+            () if self.agreed > Index(0) => (Verdict::Agrees, self.agreed),
+            () => (Verdict::Unknown, Index(0)),
+        }
+    }
+
+    fn merge(&mut self, other: &Self) {
+        (self.index, self.digest) = (self.index, self.digest).max((other.index, other.digest));
+        self.agreed = self.agreed.max(other.agreed);
+        self.differed = self.differed.max(other.differed);
+        self.diverged = self.diverged.max(other.diverged);
+    }
+
+    fn encode(&self) -> Vec<u8> {
+        let Self { node, index, digest, agreed, differed, diverged } = *self;
+        let numbers = [node.0.into(), index.0, digest.0, agreed.0, differed.0, diverged.0];
+        numbers.map(u64::to_le_bytes).as_flattened().to_vec()
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let (numbers, []) = bytes.as_chunks() else { return None };
+        let numbers: [[u8; 8]; 6] = numbers.try_into().ok()?;
+        let [node, index, digest, verdicts @ ..] = numbers.map(u64::from_le_bytes);
+        let [agreed, differed, diverged] = verdicts.map(Index);
+        let node = NodeId(node.try_into().ok()?);
+        Some(Self { node, index: Index(index), digest: Digest(digest), agreed, differed, diverged })
+    }
+}
+
+/// At most one row for each member, in the order of their IDs.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(super) struct Table(Vec<Comparison>);
+
+impl Table {
+    /// Adds what these rows know, drops the rows of nodes that are no members, and renews the verdicts.
+    pub(super) fn merge(&mut self, rows: &[Comparison], members: &Members) {
+        let ids = members.ids();
+        self.0.retain(|row| ids.contains(&row.node));
+        for row in rows.iter().filter(|row| ids.contains(&row.node)) {
+            let at = self.0.partition_point(|known| known.node < row.node);
+            match self.0.get_mut(at).filter(|known| known.node == row.node) {
+                Some(known) => known.merge(row),
+                None => self.0.insert(at, *row),
+            }
+        }
+        for at in 0..self.0.len() {
+            self.0[at] = self.judged(self.0[at], members);
+        }
+    }
+
+    /// A row with the verdict that the digests of its entry give.
+    fn judged(&self, mut row: Comparison, members: &Members) -> Comparison {
+        let index = row.index;
+        let rivals = self.0.iter().filter(|other| other.index == index);
+        let support = |digest: Digest| {
+            let equal = rivals.clone().filter(|other| other.digest == digest);
+            equal.filter(|other| members.voters().contains(&other.node)).count()
+        };
+        let majority = members.voters().members().count() / 2 + 1;
+        if support(row.digest) >= majority {
+            row.agreed = row.agreed.max(index);
+        }
+        for other in rivals.clone().filter(|other| other.digest != row.digest) {
+            row.differed = row.differed.max(index);
+            // One voter against a learner proves nothing about either.
+            if support(other.digest) >= majority.max(2) {
+                row.diverged = row.diverged.max(index);
+            }
+        }
+        row
+    }
+
+    pub(super) fn rows(&self) -> &[Comparison] {
+        &self.0
+    }
+
+    pub(super) fn verdict_of(&self, node: NodeId) -> Verdict {
+        self.0.iter().find(|row| row.node == node).map_or(Verdict::Unknown, |row| row.verdict().0)
+    }
+
+    pub(super) fn has_difference(&self) -> bool {
+        self.0.iter().any(|row| matches!(row.verdict().0, Verdict::Differs | Verdict::Diverged))
+    }
+
+    pub(super) fn is_note(calls: &Calls) -> bool {
+        calls.first_name() == Some(NAME)
+    }
+
+    pub(super) fn encode(&self) -> Calls {
+        let version = Digest::VERSION.to_le_bytes();
+        let rows: Vec<Vec<u8>> = self.0.iter().map(Comparison::encode).collect();
+        let mut call = vec![NAME, &version];
+        call.extend(rows.iter().map(Vec::as_slice));
+        let mut calls = CallsBuilder::default();
+        calls.push(call);
+        calls.finish(2)
+    }
+
+    /// `None`: the note is malformed, or has another digest version.
+    pub(super) fn decode(calls: &Calls) -> Option<Self> {
+        let call = calls.iter().next()?;
+        let [NAME, version, ref rows @ ..] = call[..] else { return None };
+        if *version != Digest::VERSION.to_le_bytes() {
+            return None;
+        }
+        rows.iter().map(|row| Comparison::decode(row)).collect::<Option<_>>().map(Self)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Rows from `(node, index, digest)`.
+    fn rows(digests: &[(u32, u64, u64)]) -> Vec<Comparison> {
+        let row = |&(node, index, digest): &(u32, u64, u64)| {
+            Comparison::new(NodeId(node), Index(index), Digest(digest))
+        };
+        digests.iter().map(row).collect()
+    }
+
+    /// So many voters from node 1 on, and the learners 8 and 9.
+    fn members(voters: u32) -> Members {
+        let members = Members::majority((1..=voters).map(NodeId)).unwrap();
+        members.with_learners([8, 9].map(NodeId)).unwrap()
+    }
+
+    /// The verdicts after the digests have arrived one by one.
+    fn verdicts(voters: u32, digests: &[(u32, u64, u64)]) -> String {
+        let mut table = Table::default();
+        rows(digests).iter().for_each(|row| table.merge(&[*row], &members(voters)));
+        table.rows().iter().map(|row| row.verdict().0.name()).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn only_a_majority_of_two_or_more_voters_decides_against_a_node() {
+        assert_eq!(verdicts(3, &[(3, 5, 2), (1, 5, 1), (2, 5, 1)]), "agrees agrees diverged");
+        assert_eq!(verdicts(3, &[(1, 5, 1), (2, 5, 2), (3, 5, 3)]), "differs differs differs");
+        assert_eq!(verdicts(4, &[(1, 5, 1), (2, 5, 1), (3, 5, 2)]), "differs differs differs");
+        assert_eq!(verdicts(3, &[(1, 5, 1), (8, 5, 2), (9, 5, 2)]), "differs differs differs");
+        assert_eq!(verdicts(2, &[(1, 5, 1), (2, 5, 1), (8, 5, 2)]), "agrees agrees diverged");
+        assert_eq!(verdicts(1, &[(1, 5, 1), (8, 5, 2)]), "agrees differs");
+        assert_eq!(verdicts(3, &[(1, 5, 1), (7, 5, 2)]), "unknown", "node 7 is no member");
+    }
+
+    #[test]
+    fn digests_of_different_entries_are_not_compared() {
+        assert_eq!(verdicts(3, &[(1, 6, 1), (2, 6, 1), (3, 5, 2)]), "agrees agrees unknown");
+    }
+
+    #[test]
+    fn only_a_later_agreement_ends_a_verdict() {
+        let after = |later: &[(u32, u64, u64)]| {
+            verdicts(3, &[&[(1, 5, 1), (2, 5, 1), (3, 5, 2)], later].concat())
+        };
+        assert_eq!(after(&[(1, 6, 3), (2, 6, 3)]), "agrees agrees diverged");
+        assert_eq!(after(&[(1, 6, 3), (3, 6, 4)]), "differs agrees diverged");
+        assert_eq!(after(&[(1, 6, 3), (3, 6, 3), (3, 5, 2)]), "agrees agrees agrees");
+    }
+
+    #[test]
+    fn a_note_of_another_digest_version_or_length_is_ignored() {
+        let mut table = Table::default();
+        table.merge(&rows(&[(1, 5, 1), (2, 5, 1), (3, 5, u64::MAX)]), &members(3));
+        let note = table.encode();
+        assert_eq!(Table::decode(&note), Some(table));
+        let next_version = (Digest::VERSION + 1).to_le_bytes();
+        for (at, argument) in [(1, &next_version[..]), (2, &[0; 47]), (2, &[0; 56])] {
+            let mut call = note.iter().next().unwrap();
+            call[at] = argument;
+            let mut calls = CallsBuilder::default();
+            calls.push(call);
+            assert_eq!(Table::decode(&calls.finish(2)), None);
+        }
+    }
+}

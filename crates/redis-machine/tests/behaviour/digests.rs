@@ -1,0 +1,110 @@
+//! The digest of a state.
+
+use redis_commands::internal::Layout;
+use redis_machine::{Digest, Machine};
+
+use crate::store::Store;
+
+const LIBRARY: &str = "#!lua name=library\nredis.register_function('f', function() return 1 end)";
+
+/// Commands for each part of the state, and for each an argument that can change.
+const PARTS: &[(&[&str], usize, &str)] = &[
+    (&["SET", "string", "1000"], 2, "9000"),
+    (&["SET", "key", "v"], 1, "kez"),
+    (&["SET", "lease", "v", "PX", "5000"], 4, "5001"),
+    (&["SET", "token", "v", "PXAT", "1800000000000"], 4, "1800000000001"),
+    (&["RPUSH", "list", "a", "b"], 0, "LPUSH"),
+    (&["HSET", "hash", "field", "value"], 3, "other"),
+    (&["SADD", "integers", "1", "2"], 3, "3"),
+    (&["SADD", "set", "a", "b"], 3, "c"),
+    (&["ZADD", "sorted", "0.1", "a"], 2, "0.10000000000000002"),
+    (&["XADD", "stream", "1-1", "field", "value"], 4, "other"),
+    (&["XGROUP", "CREATE", "stream", "group", "0"], 4, "$"),
+    (&["XREADGROUP", "GROUP", "group", "reader", "STREAMS", "stream", ">"], 3, "other"),
+    (&["SCRIPT", "LOAD", "return 1"], 2, "return 2"),
+    (&["FUNCTION", "LOAD", LIBRARY], 1, "LIST"),
+    (&["SETTINGS", "maxmemory", "1gb"], 2, "2gb"),
+    (&["AWAIT", "1", "2", "0", "0"], 2, "3"),
+    (&["SET", "deleted", "v"], 0, "SETNX_"),
+    (&["DEL", "deleted"], 0, "EXISTS"),
+    (&["CLOCK", "7"], 1, "8"),
+];
+
+/// The state of all parts, of which one may be changed.
+fn store(changed: Option<usize>) -> Store {
+    let mut store = Store::new();
+    for (at, &(call, argument, other)) in PARTS.iter().enumerate() {
+        let mut call = call.to_vec();
+        if changed == Some(at) {
+            call[argument] = other;
+        }
+        let pop: &[&[&str]] = if call[0] == "AWAIT" { &[&["BLPOP", "list", "0"]] } else { &[] };
+        let reply = store.pipeline(&[&[&call[..]], pop].concat());
+        assert!(changed.is_some() || !reply.starts_with('-'), "{call:?}: {reply}");
+    }
+    store
+}
+
+/// Adds keys and a list of several commands each, and a long string.
+fn enlarge(store: &mut Store) {
+    let value = "x".repeat(1_000);
+    for number in 0..150 {
+        store.text(&["SET", &format!("key {number}"), &value]);
+        store.text(&["RPUSH", "long list", &value]);
+    }
+    store.text(&["SETRANGE", "long string", "1000000", "x"]);
+}
+
+// If this fails, nodes of two releases would report each other as diverged: raise the version.
+#[test]
+fn the_digest_of_a_state_changes_only_with_the_digest_version() {
+    let mut store = store(None);
+    enlarge(&mut store);
+    let digests = [Machine::default().digest(), store.machine.digest()].map(|it| it.to_string());
+    // The first is the SHA-1 of eight zero bytes.
+    assert_eq!(
+        (Digest::VERSION, digests.join(" ").as_str()),
+        (1, "05fe405753166f12 281e0f191d40dc39")
+    );
+}
+
+#[test]
+fn every_part_of_the_state_changes_the_digest() {
+    let digest = store(None).machine.digest();
+    for (at, (call, ..)) in PARTS.iter().enumerate() {
+        assert_ne!(store(Some(at)).machine.digest(), digest, "{call:?}");
+    }
+}
+
+#[test]
+fn the_digest_does_not_depend_on_the_snapshot_from_which_the_state_was_loaded() {
+    let mut store = store(None);
+    enlarge(&mut store);
+    let digest = store.machine.digest();
+    for (command_bytes, first_bucket) in [(1, 3_331), (5_000, 16_383)] {
+        let layout = Layout { command_bytes, piece_bytes: 1_500, first_bucket };
+        let mut copy = Machine::default();
+        store.machine.snapshot().with_layout(layout).for_each(|command| copy.load(&command));
+        assert_eq!(copy.digest(), digest, "{layout:?}");
+    }
+}
+
+#[test]
+fn a_scan_takes_bounded_steps_and_does_not_see_the_writes_between_them() {
+    let mut store = store(None);
+    enlarge(&mut store);
+    let (digest, mut scan, mut steps) = (store.machine.digest(), store.machine.digest_scan(), 0);
+    let scanned = loop {
+        match scan.step() {
+            Some(digest) => break digest,
+            None => steps += 1,
+        }
+        store.text(&["DEL", &format!("key {steps}")]);
+        store.text(&["RPOP", "long list"]);
+        store.text(&["SETRANGE", "long string", "999999", &steps.to_string()]);
+    };
+    assert_eq!(scanned, digest);
+    assert!(steps >= 1_300_000 / (128 << 10) + 2, "{steps} steps");
+    store.text(&["FLUSHALL"]);
+    assert_ne!(store.machine.digest(), digest);
+}
