@@ -71,6 +71,9 @@ enum Work {
         /// Print one JSON object per node.
         #[arg(long)]
         json: bool,
+        /// Compare the data of all nodes now, instead of showing the last periodic comparison.
+        #[arg(long)]
+        compare: bool,
     },
     /// Removes a node from the cluster. It exits when it learns of that.
     Remove {
@@ -164,9 +167,9 @@ impl Ctl {
         let mut client = self.connect(&access)?;
         let reach = |client: &mut Client| Reach::new(&access, &self.server, client).map_err(here);
         match &self.work {
-            Work::Status { json } => {
+            Work::Status { json, compare } => {
                 let reach = reach(&mut client)?;
-                return status::run(&mut client, &reach, *json).map_err(here);
+                return status::run(&mut client, &reach, *json, *compare).map_err(here);
             }
             Work::Remove { node } => {
                 let reach = reach(&mut client)?;

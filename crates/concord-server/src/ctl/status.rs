@@ -6,7 +6,10 @@
 //! | lagging | after [`LAG_MAX`], it still lacks entries that the leader had applied |
 //! | clock skew | its clock and the majority's, each measured against this machine's |
 //! | unfinished join | the leader lists it as a learner, and it is unreachable |
+//! | diverged, or different | the verdict on its digest, as any node knows it |
 //! | removed | the queried node is not in its own list of members |
+
+mod digests;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -20,6 +23,7 @@ use super::reach::Reach;
 use crate::exit::Ending;
 use crate::program;
 use crate::say::say;
+use digests::Report;
 
 /// The lines of `INFO` that are shown, and their names in JSON.
 const FIELDS: [(&str, &str); 6] = [
@@ -50,20 +54,29 @@ struct Row {
     look: io::Result<Look>,
     /// Entries that it lacks.
     behind: u64,
+    report: Option<Report>,
     problems: Vec<String>,
 }
 
-pub(super) fn run(client: &mut Client, reach: &Reach<'_>, is_json: bool) -> io::Result<Ending> {
+pub(super) fn run(
+    client: &mut Client,
+    reach: &Reach<'_>,
+    is_json: bool,
+    compares: bool,
+) -> io::Result<Ending> {
     let mut entries = members(client)?;
     entries.sort_by_key(|entry| entry.node);
     let asked = number(&info(client)?, "raft_node_id");
     let is_removed = !entries.iter().any(|entry| Some(entry.node.into()) == asked);
+    let nodes: Vec<u32> = entries.iter().map(|entry| entry.node).collect();
+    let requested = compares.then(|| digests::compare(client, &nodes)).transpose()?;
     let look = |entry: Entry| {
         let look = Look::at(&entry, reach);
-        Row { entry, look, behind: 0, problems: Vec::new() }
+        Row { entry, look, behind: 0, report: None, problems: Vec::new() }
     };
     let mut rows: Vec<Row> = entries.into_iter().map(look).collect();
     let has_leader = find_problems(&mut rows, reach);
+    find_differences(&mut rows, requested);
     let is_partial =
         has_leader && matches!(client.ask(&["GET", redis_machine::Restore::MARKER]), Ok(Some(_)));
     let mut is_well = has_leader && !is_removed && !is_partial;
@@ -87,6 +100,10 @@ pub(super) fn run(client: &mut Client, reach: &Reach<'_>, is_json: bool) -> io::
     let rules: Vec<_> = rules.collect();
     if is_json {
         return Ok(if is_well { Ending::Holds } else { Ending::Violated });
+    }
+    let reports: Vec<_> = rows.iter().map(|row| row.report.as_ref()).collect();
+    if let Some(agreement) = digests::agreement(&reports) {
+        say!("{agreement}");
     }
     if let Some(held_back) = held_back(&rules) {
         say!("{held_back}");
@@ -156,6 +173,17 @@ fn find_problems(rows: &mut [Row], reach: &Reach<'_>) -> bool {
         }
     }
     has_leader
+}
+
+/// Adds the results of the comparison of states.
+fn find_differences(rows: &mut [Row], requested: Option<u64>) {
+    for at in 0..rows.len() {
+        let infos: Vec<_> =
+            rows.iter().filter_map(|row| Some(&row.look.as_ref().ok()?.info)).collect();
+        let report = Report::latest(rows[at].entry.node, &infos);
+        rows[at].problems.extend(digests::problem(report.as_ref(), requested));
+        rows[at].report = report;
+    }
 }
 
 /// The clock with which the others are compared, and whose it is: the leader's, unless a majority agrees on another one.
@@ -236,6 +264,12 @@ impl Row {
             "address": self.entry.address,
             "problems": self.problems,
         });
+        if let Some(Report { index, digest, verdict, verdict_index }) = &self.report {
+            object["digest"] = digest.as_str().into();
+            object["digest_index"] = (*index).into();
+            object["verdict"] = verdict.as_str().into();
+            object["verdict_index"] = (*verdict_index).into();
+        }
         match &self.look {
             Err(error) => object["error"] = error.to_string().into(),
             Ok(look) => {
@@ -269,7 +303,13 @@ mod tests {
             more,
         ];
         let info = info.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-        Row { entry, look: Ok(Look { info, clock: Some(clock) }), behind: 0, problems: Vec::new() }
+        Row {
+            entry,
+            look: Ok(Look { info, clock: Some(clock) }),
+            behind: 0,
+            report: None,
+            problems: Vec::new(),
+        }
     }
 
     #[test]

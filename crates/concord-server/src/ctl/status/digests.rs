@@ -1,0 +1,127 @@
+//! The comparison of the nodes' states, as `INFO` reports it. Every node has the results of all.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::time::{Duration, Instant};
+
+use super::{PAUSE, is};
+use crate::ctl::client::{Client, info};
+
+/// How long other nodes may take after the queried one has its digest, besides the time that it took.
+const REPORT_MAX: Duration = Duration::from_secs(5);
+
+/// A line `raft_digest_NODE` of `INFO`.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) struct Report {
+    /// The last entry that the digest includes.
+    pub(super) index: u64,
+    pub(super) digest: String,
+    pub(super) verdict: String,
+    pub(super) verdict_index: u64,
+}
+
+impl Report {
+    fn of(node: u32, info: &BTreeMap<String, String>) -> Option<Self> {
+        let line = info.get(&format!("raft_digest_{node}"))?;
+        let field = |name| line.split(',').find_map(|field| field.strip_prefix(name));
+        Some(Self {
+            index: field("index=")?.parse().ok()?,
+            digest: field("digest=")?.to_owned(),
+            verdict: field("verdict=")?.to_owned(),
+            verdict_index: field("verdict_index=")?.parse().ok()?,
+        })
+    }
+
+    /// The latest that any of these nodes knows about one. At one entry, a decision replaces `differs`.
+    pub(super) fn latest(node: u32, infos: &[&BTreeMap<String, String>]) -> Option<Self> {
+        let reports = infos.iter().filter_map(|info| Self::of(node, info));
+        reports.max_by_key(|it| {
+            // A divergence outlasts later comparisons that decide nothing.
+            let at = if it.verdict == "diverged" { it.index } else { it.verdict_index };
+            (it.index, at, it.verdict == "agrees", it.verdict == "diverged")
+        })
+    }
+}
+
+/// Begins a comparison, waits for these nodes to take part, and returns its entry.
+pub(super) fn compare(client: &mut Client, nodes: &[u32]) -> io::Result<u64> {
+    let index = client.ask_text(&["CLUSTER", "COMPARE"]).map_err(|error| {
+        io::Error::other(format!(
+            "cannot compare (it needs a leader and cluster version 5): {error}"
+        ))
+    })?;
+    let index: u64 = index.parse().map_err(io::Error::other)?;
+    let (begin, mut scan_time) = (Instant::now(), Duration::ZERO);
+    loop {
+        let info = info(client)?;
+        let has_reported =
+            |&node: &u32| Report::of(node, &info).is_some_and(|it| it.index >= index);
+        let has_own =
+            super::number(&info, "raft_node_id").is_some_and(|own| has_reported(&(own as u32)));
+        if !has_own && is(&info, "raft_digest_in_progress", "1") {
+            scan_time = begin.elapsed();
+        }
+        if nodes.iter().all(has_reported) || begin.elapsed() > 2 * scan_time + REPORT_MAX {
+            return Ok(index);
+        }
+        std::thread::sleep(PAUSE);
+    }
+}
+
+/// What is wrong with a node's state. `requested`: the entry of a comparison in which it had to take part.
+pub(super) fn problem(report: Option<&Report>, requested: Option<u64>) -> Option<String> {
+    let (verdict, at) = report.map_or(("", 0), |it| (it.verdict.as_str(), it.verdict_index));
+    match verdict {
+        "diverged" => Some(format!(
+            "diverged from the majority at entry {at}, and does not serve: restart it, and replace it if it still differs"
+        )),
+        "differs" => Some(format!(
+            "its state differs from another node's at entry {at}, and no majority decides"
+        )),
+        _ => requested
+            .filter(|&index| at < index)
+            .map(|index| format!("not compared at entry {index}")),
+    }
+}
+
+/// The entry at which all nodes have agreed on one digest, and that digest.
+pub(super) fn agreement(reports: &[Option<&Report>]) -> Option<String> {
+    let first = (*reports.first()?)?;
+    let is_agreed = first.verdict == "agrees" && first.verdict_index == first.index;
+    (is_agreed && reports.iter().all(|report| *report == Some(first))).then(|| {
+        format!("all nodes had the same state at entry {}: digest {}", first.index, first.digest)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn latest(lines: &[(u64, &str, u64)]) -> Option<Report> {
+        let info = |&(index, verdict, at): &(u64, &str, u64)| {
+            let line = format!("index={index},digest=00ff,verdict={verdict},verdict_index={at}");
+            BTreeMap::from([("raft_digest_2".to_owned(), line)])
+        };
+        let infos: Vec<_> = lines.iter().map(info).collect();
+        Report::latest(2, &infos.iter().collect::<Vec<_>>())
+    }
+
+    #[test]
+    fn the_latest_verdict_of_any_node_counts() {
+        let verdict = |lines| latest(lines).unwrap().verdict;
+        assert_eq!(verdict(&[(9, "agrees", 9), (5, "diverged", 5)]), "agrees");
+        assert_eq!(verdict(&[(9, "diverged", 5), (9, "differs", 9)]), "diverged");
+        assert_eq!(verdict(&[(9, "differs", 9), (5, "agrees", 5)]), "differs");
+        assert_eq!(verdict(&[(9, "differs", 9), (9, "agrees", 5)]), "differs");
+        assert_eq!(verdict(&[(9, "agrees", 9), (9, "diverged", 5)]), "agrees");
+    }
+
+    #[test]
+    fn a_node_that_was_not_compared_on_request_is_a_problem() {
+        let old = latest(&[(9, "agrees", 5)]);
+        assert_eq!(problem(old.as_ref(), None), None);
+        assert_eq!(problem(old.as_ref(), Some(9)).unwrap(), "not compared at entry 9");
+        assert_eq!(problem(None, Some(9)).unwrap(), "not compared at entry 9");
+        assert_eq!(agreement(&[old.as_ref()]), None);
+    }
+}
