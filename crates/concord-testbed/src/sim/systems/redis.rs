@@ -7,7 +7,7 @@
 //! | `clients`, `operator` | the phases of a run, its requests, and membership changes and upgrades |
 //! | `model` | one sequential machine that applies the committed log, and the check of each reply against it |
 //! | `effects` | invariants on the effects of each entry, which do not trust that machine |
-//! | `replicas` | Raft's invariants; replicas and snapshots against the model |
+//! | `replicas` | Raft's invariants; replicas, snapshots and their digests against the model |
 //! | `messages` | the published messages that the nodes report |
 //! | `leases` | log time against the simulator's true time |
 //! | `coverage` | the rare situations that a campaign has to reach |

@@ -23,6 +23,8 @@ pub(super) const TRANSFER: &str = "leader transfer";
 pub(super) const JOIN: &str = "join";
 pub(super) const REMOVAL: &str = "removal";
 pub(super) const UPGRADE: &str = "cluster version raised by an upgrade";
+pub(super) const COMPARISON: &str = "digests compared";
+pub(super) const COMPARISON_AFTER_LOAD: &str = "digests compared after a snapshot was loaded";
 
 /// Counted, but not required: the run has met a known limit of cluster version 0.
 pub(super) const STOPPED_EARLY: &str = "run stopped at an empty snapshot without log time";
@@ -51,4 +53,6 @@ pub(super) const ALL: &[&str] = &[
     JOIN,
     REMOVAL,
     UPGRADE,
+    COMPARISON,
+    COMPARISON_AFTER_LOAD,
 ];

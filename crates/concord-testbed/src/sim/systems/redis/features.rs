@@ -75,6 +75,8 @@ pub(crate) struct Features {
     pub(super) link_bytes_per_s: Option<u64>,
     /// Messages and records pass through the runtime's codec.
     pub(super) codec: bool,
+    /// Nodes compare their digests on request, and at this interval unless it is zero.
+    pub(super) comparison_ms: Option<u64>,
 }
 
 impl Features {
@@ -116,6 +118,8 @@ impl Features {
             late_duplicates,
             link_bytes_per_s: is_narrow.then(|| pick(choices, [100_000, 30_000, 10_000])),
             codec,
+            // Their entries advance log time, which would hide a late lease in every run.
+            comparison_ms: (choices.choose(3) == 2).then(|| pick(choices, [200, 1_000, 0])),
         }
     }
 
@@ -150,6 +154,9 @@ impl Features {
         let part_bytes = self.part_bytes.unwrap_or(COMMAND_BYTES_MAX / 2);
         let mut config =
             NodeConfig::new(raft).snapshot_layout(part_bytes, 1_500, id.0 as usize * 3_331);
+        // A long quiet period needs no more comparisons than a short one.
+        let interval_ms = self.comparison_ms.unwrap_or(0).saturating_mul(1 + self.quiet_s / 10);
+        config = config.comparison_interval(Duration::from_millis(interval_ms));
         if let Some(entries) = self.snapshot_entries {
             config = config.snapshots(entries, 1 << 20);
         }

@@ -1,4 +1,4 @@
-//! Simulated operator: leader transfers, a join, a removal and upgrades, during faults and shortly
+//! Simulated operator: leader transfers, a join, a removal, upgrades and comparisons, during faults and shortly
 //! after.
 
 use std::collections::BTreeSet;
@@ -49,6 +49,9 @@ impl Operator {
                 self.order(&["FORGET", &node.0.to_string()], cx);
             }
             5 | 0 => self.upgrade(node, cx),
+            _ if self.features.comparison_ms.is_some() => {
+                self.order(&["COMPARE"], cx);
+            }
             _ => {}
         }
         Duration::from_millis(1 + cx.choose(600))

@@ -6,6 +6,8 @@
 //! | those of Raft | one leader a term, one command an index | after every step |
 //! | `divergence` | a node's state equals the model's at its index | every eighth change, after each snapshot it takes or loads, and at the end |
 //! | `snapshot` | a snapshot, loaded into an empty machine, equals the model at its index | for each snapshot |
+//! | `digest` | such states have the model's digest, and so has the scan of a node at its entry | with the two rules above, and for each scan |
+//! | `false-alarm` | no node has a verdict against any node | after every step |
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -13,7 +15,7 @@ use std::rc::Rc;
 
 use raft_core::invariants::{InvariantChecker, InvariantViolation};
 use raft_core::{Index, Log, Members, Position, Term};
-use redis_machine::{Command, Machine, Node};
+use redis_machine::{Command, Digest, Machine, Node, Verdict};
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 
@@ -50,6 +52,9 @@ struct Seen {
     end: Option<Position>,
     /// The term in which it receives a snapshot.
     receiving: Option<Term>,
+    /// The entries of its last digest, and of its last verdict.
+    scanned: Index,
+    agreed: Index,
 }
 
 /// Earlier states of the model.
@@ -90,6 +95,15 @@ fn difference(state: &Machine, expected: &Machine) -> String {
         one.iter().find(|line| !other.contains(line)).cloned().unwrap_or_else(|| "nothing".into())
     };
     format!("it has `{}`, the model `{}`", only(&own, &right), only(&right, &own))
+}
+
+fn check_digest(what: &str, digest: Digest, expected: &Machine) -> Result<(), Violation> {
+    let (index, right) = (expected.applied(), expected.digest());
+    if digest == right {
+        return Ok(());
+    }
+    let detail = format!("{what} has the digest {digest} after entry {index}, the model {right}");
+    Err(Violation::new("digest", detail))
 }
 
 fn broken(broken: InvariantViolation) -> Violation {
@@ -156,7 +170,7 @@ impl Replicas {
             return Ok(());
         }
         if state == expected && state.weight_bytes() == expected.weight_bytes() {
-            return Ok(());
+            return check_digest(what, state.digest(), expected);
         }
         let (index, difference) = (state.applied(), difference(state, expected));
         Err(Violation::new(rule, format!("{what} differs after entry {index}: {difference}")))
@@ -176,6 +190,7 @@ impl Replicas {
             snapshot,
             end: Some(raft.log().last()),
             receiving: raft.is_receiving_snapshot().then(|| old.receiving.unwrap_or(raft.term())),
+            ..old
         };
         let is_new = old.end.is_some() && snapshot != old.snapshot;
         let is_installed = is_new
@@ -223,6 +238,33 @@ impl Replicas {
         }
         Ok(())
     }
+
+    /// Checks what the nodes' own comparison has found.
+    fn check_comparisons(&mut self, id: NodeId, node: &Node) -> Result<(), Violation> {
+        let seen = self.nodes.entry(id).or_default();
+        for row in node.comparisons() {
+            let (verdict, index) = row.verdict();
+            if !matches!(verdict, Verdict::Agrees | Verdict::Unknown) {
+                let (other, verdict) = (row.node, verdict.name());
+                let detail =
+                    format!("{id} has the verdict `{verdict}` on {other} at entry {index}");
+                return Err(Violation::new("false-alarm", detail));
+            }
+            if row.node != id {
+                continue;
+            }
+            if std::mem::replace(&mut seen.scanned, row.index) != row.index {
+                let expected = self.past.at(row.index, self.ledger.committed());
+                check_digest(&format!("the scan of {id}"), row.digest, expected)?;
+            }
+            if std::mem::replace(&mut seen.agreed, index) != index {
+                let situations = &mut self.model.borrow_mut().situations;
+                situations.add(coverage::COMPARISON, 1);
+                situations.add(coverage::COMPARISON_AFTER_LOAD, (seen.loaded > 0).into());
+            }
+        }
+        Ok(())
+    }
 }
 
 impl Observer<Node> for Replicas {
@@ -232,6 +274,7 @@ impl Observer<Node> for Replicas {
         self.ledger.observe(node.raft()).map_err(broken)?;
         self.advance(node, cluster)?;
         self.check_node(id, node)?;
+        self.check_comparisons(id, node)?;
         let model = &mut *self.model.borrow_mut();
         self.leases.after_step(model, cluster);
         model.check_responses()
