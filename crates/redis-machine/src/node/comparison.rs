@@ -40,7 +40,7 @@ pub use table::{Comparison, Verdict};
 /// The name of the log entry.
 pub(super) const COMPARE: &str = "COMPARE";
 
-/// The time that clients have for themselves between two steps of a scan.
+/// The time from one step of a scan to the next, in which the node serves clients.
 const STEP_PAUSE: Duration = Duration::from_millis(1);
 /// The least idle time after a scan, for each of its steps.
 const REST_PER_STEP: Duration = Duration::from_millis(20);
@@ -244,7 +244,7 @@ impl Node {
         let (raft, table) = (self.routed.raft(), &mut self.comparisons.table);
         let (Some(members), own) = (raft.members(), raft.config().id()) else { return };
         let before = table.clone();
-        table.merge(rows, members);
+        table.merge(rows, members, own);
         if *table == before {
             return;
         }

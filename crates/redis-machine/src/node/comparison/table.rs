@@ -105,9 +105,11 @@ impl Comparison {
 pub(super) struct Table(Vec<Comparison>);
 
 impl Table {
-    /// Adds what these rows know, drops the rows of nodes that are no members, and renews the verdicts.
-    pub(super) fn merge(&mut self, rows: &[Comparison], members: &Members) {
-        let ids = members.ids();
+    /// Adds what these rows know, drops the rows of other nodes that are no members, and renews the verdicts.
+    pub(super) fn merge(&mut self, rows: &[Comparison], members: &Members, own: NodeId) {
+        let mut ids = members.ids();
+        // A node can still be elected while its removal is not committed.
+        ids.push(own);
         self.0.retain(|row| ids.contains(&row.node));
         for row in rows.iter().filter(|row| ids.contains(&row.node)) {
             let at = self.0.partition_point(|known| known.node < row.node);
@@ -198,10 +200,10 @@ mod tests {
         members.with_learners([8, 9].map(NodeId)).unwrap()
     }
 
-    /// The verdicts after the digests have arrived one by one.
+    /// The verdicts at node 0, which was removed, after the digests have arrived one by one.
     fn verdicts(voters: u32, digests: &[(u32, u64, u64)]) -> String {
         let mut table = Table::default();
-        rows(digests).iter().for_each(|row| table.merge(&[*row], &members(voters)));
+        rows(digests).iter().for_each(|row| table.merge(&[*row], &members(voters), NodeId(0)));
         table.rows().iter().map(|row| row.verdict().0.name()).collect::<Vec<_>>().join(" ")
     }
 
@@ -214,6 +216,7 @@ mod tests {
         assert_eq!(verdicts(2, &[(1, 5, 1), (2, 5, 1), (8, 5, 2)]), "agrees agrees diverged");
         assert_eq!(verdicts(1, &[(1, 5, 1), (8, 5, 2)]), "agrees differs");
         assert_eq!(verdicts(3, &[(1, 5, 1), (7, 5, 2)]), "unknown", "node 7 is no member");
+        assert_eq!(verdicts(2, &[(0, 5, 2), (1, 5, 1), (2, 5, 1)]), "diverged agrees agrees");
     }
 
     #[test]
@@ -234,7 +237,7 @@ mod tests {
     #[test]
     fn a_note_of_another_digest_version_or_length_is_ignored() {
         let mut table = Table::default();
-        table.merge(&rows(&[(1, 5, 1), (2, 5, 1), (3, 5, u64::MAX)]), &members(3));
+        table.merge(&rows(&[(1, 5, 1), (2, 5, 1), (3, 5, u64::MAX)]), &members(3), NodeId(0));
         let note = table.encode();
         assert_eq!(Table::decode(&note), Some(table));
         let next_version = (Digest::VERSION + 1).to_le_bytes();
