@@ -225,9 +225,12 @@ fn a_diverged_node_votes_and_lends_its_log_but_is_not_elected() {
     world.cluster.crash(ONE, 0).unwrap();
     world.run(3);
     world.cluster.heal();
-    let leads =
-        |cluster: &Cluster<Node>, id| cluster.process(id).unwrap().raft().leader() == Some(id);
-    world.cluster.run_until(|cluster| leads(cluster, TWO) || leads(cluster, THREE)).unwrap();
+    for _ in 0..20 {
+        world.cluster.wake(THREE).unwrap();
+        world.cluster.settle().unwrap();
+        assert!(!world.leads(THREE));
+    }
+    world.run(5);
     assert!(world.leads(TWO));
     assert_eq!(world.ask(TWO, &["INCR", "other"]), ":2\r\n");
 }
