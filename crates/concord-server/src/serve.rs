@@ -152,6 +152,10 @@ pub struct Serve {
     /// twice this. Use the same value on every node.
     #[arg(long, value_name = "TIME", default_value = "500ms", value_parser = units::election_timeout)]
     election_timeout: Duration,
+    /// The pause between two comparisons of all nodes' data, while this node leads. With 0, only
+    /// `ctl status --compare` compares them.
+    #[arg(long, value_name = "SECONDS", default_value = "60", value_parser = units::seconds)]
+    compare_interval: Duration,
     /// Serve /live, /ready, /health and /metrics at this address, such as 0.0.0.0:9121.
     #[arg(long, value_name = "HOST:PORT", conflicts_with = "local")]
     metrics_listen: Option<String>,
@@ -402,7 +406,7 @@ impl Serve {
             .members_change()
             .fate_patience(Duration::from_secs(1).max(2 * timeout));
         let mut node = NodeConfig::new(raft).memory_max(self.memory_max.unwrap_or_default());
-        node = node.eviction(self.memory_policy);
+        node = node.eviction(self.memory_policy).comparison_interval(self.compare_interval);
         // A request must outlast an election.
         node = node.patience(Duration::from_secs(4).max(4 * timeout));
         if let Some(entries) = self.snapshot_entries {

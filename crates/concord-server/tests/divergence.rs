@@ -29,7 +29,7 @@ impl Cluster {
         let ports = listeners.map(|node| node.map(|it| it.local_addr().unwrap().port()));
         let mut cluster =
             Self { directory: tempfile::tempdir().unwrap(), ports, nodes: [None, None, None] };
-        (0..3).for_each(|node| cluster.start(node));
+        (0..3).for_each(|node| cluster.start(node, "0"));
         cluster
     }
 
@@ -37,10 +37,11 @@ impl Cluster {
         self.directory.path().join(format!("{name}-{node}"))
     }
 
-    fn start(&mut self, node: usize) {
+    fn start(&mut self, node: usize, interval: &str) {
         let mut command = Command::new(SERVER);
         command.args(["serve", "--node", &node.to_string(), "--data"]).arg(self.path("data", node));
         command.args(["--metrics-port", &self.ports[node][2].to_string()]);
+        command.args(["--compare-interval", interval]);
         for (id, [client, peer, _]) in self.ports.iter().enumerate() {
             command.args(["--member", &format!("{id}=127.0.0.1:{client}@{peer}")]);
         }
@@ -80,7 +81,7 @@ impl Cluster {
             log.append(&[Stored { token: log.newest().next(), record }]).unwrap();
         }
         drop(log);
-        self.start(node);
+        self.start(node, "0");
     }
 
     fn send(port: u16, request: &str) -> Option<BufReader<TcpStream>> {
@@ -129,7 +130,7 @@ fn expect(parts: &[&str], mut text: impl FnMut() -> String) {
     loop {
         let text = text();
         if parts.iter().all(|part| text.contains(part)) {
-            return println!("{}", text.lines().take(8).collect::<Vec<_>>().join("\n"));
+            return;
         }
         assert!(begin.elapsed() < PATIENCE, "expected {parts:?}: {text}");
         std::thread::sleep(Duration::from_millis(50));
@@ -155,6 +156,8 @@ fn a_diverged_leader_is_reported_and_fenced_until_it_is_repaired() {
         expect(&["-CLUSTERDOWN The data of this node differs"], || cluster.ask(2, command));
     }
     expect(&["503", "diverged"], || cluster.get(2, "/health"));
+    expect(&["503 Service"], || cluster.get(2, "/ready"));
+    expect(&["200 OK"], || cluster.get(2, "/live"));
     expect(&["\nconcord_diverged 1\n"], || cluster.get(2, "/metrics"));
     expect(&["\nconcord_diverged 0\n", "\nconcord_members_differing 1\n"], || {
         cluster.get(0, "/metrics")
@@ -166,4 +169,14 @@ fn a_diverged_leader_is_reported_and_fenced_until_it_is_repaired() {
     cluster.tamper(2, "1000");
     expect(&healthy, || cluster.ctl(&["status"]));
     expect(&[":1000"], || cluster.ask(2, "INCRBY balance 0"));
+
+    // Nobody requests this comparison.
+    cluster.tamper(2, "9000");
+    for node in [0, 1] {
+        cluster.kill(node);
+        cluster.start(node, "100ms");
+    }
+    expect(&["diverged from the majority at entry"], || {
+        cluster.ctl(&["transfer", "0"]) + &cluster.ctl(&["status"])
+    });
 }

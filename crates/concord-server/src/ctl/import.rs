@@ -47,7 +47,7 @@ use source::Source;
 use target::{Pass, Target};
 use url::Url;
 
-const MARKER: &str = "concord:import";
+pub(super) const MARKER: &str = "concord:import";
 /// How far the clocks of the source and the cluster may differ. Deadlines are Unix times.
 const SKEW_MAX_MS: i64 = 2_000;
 /// A key with less time to live may have expired on one side only.

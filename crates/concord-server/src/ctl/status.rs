@@ -77,9 +77,11 @@ pub(super) fn run(
     let mut rows: Vec<Row> = entries.into_iter().map(look).collect();
     let has_leader = find_problems(&mut rows, reach);
     find_differences(&mut rows, requested);
-    let is_partial =
-        has_leader && matches!(client.ask(&["GET", redis_machine::Restore::MARKER]), Ok(Some(_)));
-    let mut is_well = has_leader && !is_removed && !is_partial;
+    let mut exists = |key| has_leader && matches!(client.ask(&["GET", key]), Ok(Some(_)));
+    let markers =
+        [(redis_machine::Restore::MARKER, "a restore"), (super::import::MARKER, "an import")];
+    let partial = markers.into_iter().find(|&(key, _)| exists(key));
+    let mut is_well = has_leader && !is_removed && partial.is_none();
     if !is_json {
         say!("node  clients at              role       votes  term  applied       keys");
     }
@@ -112,8 +114,8 @@ pub(super) fn run(
         let node = asked.unwrap_or_default();
         say!("the queried server, node {node}, was removed: query another one");
     }
-    if is_partial {
-        say!("a restore is under way, or was interrupted: keys are missing until it has run again");
+    if let Some((_, work)) = partial {
+        say!("{work} is under way, or was interrupted: keys are missing until it has run again");
     }
     if !has_leader {
         say!("no node leads: the cluster answers nothing until a majority is up");
