@@ -185,7 +185,10 @@ fn an_old_build_does_not_apply_entries_to_a_database_of_a_newer_version() {
     wait("version 2", || node.status().version == 2);
     node.write_blocking((0, 1)).unwrap();
     drop(node);
-    let cluster = beside_a_new_log(&File::read(&path(&old, 0, "state")).unwrap());
+    let backup = File::read(&path(&old, 0, "state")).unwrap();
+    let cluster = beside_a_new_log(&backup);
+    fs::write(path(&cluster, 0, "write-always"), "").unwrap();
     let result = DiskNode::start(cluster.config(0).import()).and_then(|it| it.stopped_blocking());
     assert_eq!(result, Err(Failure::Version { in_force: 2, supported: 1 }));
+    assert_eq!(File::read(&path(&cluster, 0, "state")).unwrap().applied, backup.applied);
 }

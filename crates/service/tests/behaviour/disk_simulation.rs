@@ -25,9 +25,7 @@ fn violation<const BUG: u8>() -> Violation {
 
 #[test]
 fn a_correct_database_survives_crashes_disk_errors_and_transfers() {
-    let seeds = std::env::var("SEEDS").map_or(8, |it| it.parse().unwrap());
-    let report = simulate::<OnDisk<Journal>>(seeds, command).unwrap();
-    println!("{report}");
+    let report = simulate::<OnDisk<Journal>>(8, command).unwrap();
     assert!(report.disk_errors > 0 && report.snapshots_loaded > 0, "{report}");
 }
 
