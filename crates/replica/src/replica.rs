@@ -222,6 +222,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             }
             return;
         }
+        if let Some(storage) = &mut self.storage {
+            storage.is_in_step = true;
+        }
         match input {
             Input::Start => {
                 self.log_guard.warn_if_lost(cx);
@@ -279,7 +282,10 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             return self.shut_down_within(Vec::new(), cx);
         }
         self.alarm_at = self.next_alarm(cx);
-        let has_tasks = self.storage.as_ref().is_some_and(|it| it.has_tasks || self.has_changed);
+        let has_tasks = self.storage.as_mut().is_some_and(|storage| {
+            storage.is_in_step = false;
+            storage.has_tasks || self.has_changed
+        });
         self.wake_at = if self.waiting.due > 0 || self.has_backlog() || has_tasks {
             Some(Time::ZERO)
         } else {
@@ -416,9 +422,12 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Steps the Raft node, and carries out its effects.
     pub(crate) fn step_raft<P: Around<M>>(
         &mut self,
-        input: Input<Raft<M::Command>>,
+        mut input: Input<Raft<M::Command>>,
         cx: &mut Context<'_, P>,
     ) {
+        if let (Some(storage), Input::Message { message, .. }) = (&self.storage, &mut input) {
+            storage.throttle(message);
+        }
         let mut effects = mem::take(&mut self.effects);
         cx.nested(&mut effects, |cx| self.raft.step(input, cx));
         self.carry_out(effects, cx);

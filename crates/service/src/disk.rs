@@ -104,7 +104,7 @@ pub struct Commit {
     /// log time. Each sets a key to a value, or deletes it if it is present. Keys are distinct, and
     /// shorter than 300 bytes.
     pub metadata: Vec<(Vec<u8>, Option<Vec<u8>>)>,
-    /// Whether the commit must survive a power failure, because the log is about to be compacted.
+    /// Whether the commit must survive a power failure, for example before the log is compacted.
     /// Otherwise skip the fsync: a crash may return to any commit since the last durable one.
     pub is_durable: bool,
 }

@@ -295,6 +295,12 @@ impl Process for Server {
         for request in queued {
             tasks::reject(request.id, Reason::Stopped, cx);
         }
+        // The replica makes a database durable. Its events concern the tasks that have just ended.
+        cx.nested(&mut self.effects, |cx| self.replica.shut_down(Vec::new(), cx));
+        self.effects.drain().for_each(drop);
+        if let Some(halt) = self.machine().halt().filter(|_| !self.is_halted) {
+            self.halt(halt.clone(), cx);
+        }
     }
 
     /// Only the version in force binds the data directory, so a node can be rolled back until then.

@@ -38,9 +38,16 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             _ => false,
         };
         if waits {
+            self.count_backlog(&event, true);
             self.backlog.push_back((event, after));
         } else {
             self.on_raft_event(event, after, cx);
+        }
+    }
+
+    fn count_backlog(&mut self, event: &Event<M::Command>, enters: bool) {
+        if let Some(storage) = &mut self.storage {
+            storage.count(event, enters);
         }
     }
 
@@ -54,6 +61,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     #[cold]
     pub(super) fn work_off<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
         while let Some((event, after)) = self.backlog.pop_front() {
+            self.count_backlog(&event, false);
             self.on_raft_event(event, after, cx);
             if cx.should_yield() {
                 break;
@@ -126,7 +134,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             self.follow_clock(&applied, cx);
         }
         if let Some(rest) = batch.slice(index.next(), batch.last()) {
-            self.backlog.push_front((Event::Committed(rest), Token::NONE));
+            let rest = Event::Committed(rest);
+            self.count_backlog(&rest, true);
+            self.backlog.push_front((rest, Token::NONE));
         }
     }
 

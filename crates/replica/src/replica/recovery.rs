@@ -93,7 +93,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             recovered_to: Unhashed(raft.log().last().index),
             raft,
             machine: config.machine,
-            storage: position.map(|position| Box::new(Storage::at(position))),
+            storage: position.map(|position| Box::new(Storage::new(position, config.snapshots))),
             log_guard,
             effects: Effects::new(),
             open: BTreeMap::new(),

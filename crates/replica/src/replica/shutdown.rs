@@ -13,6 +13,7 @@ impl<M: Machine, W> Replica<M, W> {
     /// [`Process::shut_down`] for a process around this one, as [`step_within`](Self::step_within) is its step.
     ///
     /// A request that may be in a log ends as [`Event::Unknown`]. All others are rejected with `raft_core::Refusal::Stopped`.
+    /// A [`Database`](crate::Database) gets a durable commit, unless the node stops because of an error or a panic.
     pub fn shut_down_within<P>(&mut self, queued: Vec<P::Request>, cx: &mut Context<'_, P>)
     where
         P: Process<Event: From<EventOf<M>>, Request: Into<Request<M::Request>>>,
@@ -33,5 +34,6 @@ impl<M: Machine, W> Replica<M, W> {
         for request in queued {
             cx.emit_early(Event::Refused { request: request.into(), leader, refusal }.into());
         }
+        self.sync_database();
     }
 }

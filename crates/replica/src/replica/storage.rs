@@ -2,6 +2,7 @@
 //!
 //! | condition | calls |
 //! |---|---|
+//! | the node starts or stops | a durable `commit` |
 //! | the step has applied entries | `commit` |
 //! | the log has grown by the snapshot interval | a durable `commit`; then Raft compacts the log |
 //! | a peer needs a snapshot | `open_view`, `read_view` for each part, `close_view` |
@@ -13,11 +14,15 @@
 //! - Between steps, the database has committed everything that the machine has applied.
 //! - The log is compacted only up to a durable commit.
 //! - Raft's tasks wait for the backlog, so an installation follows all earlier entries.
+//! - A follower takes no entries while its backlog exceeds the snapshot interval. So a slow
+//!   database makes it lag behind the leader, and does not fill its memory.
 
 use alloc::vec::Vec;
 use core::mem;
 
-use raft_core::{Index, Position, SnapshotReport, SnapshotTask, Turn, ViewId};
+use raft_core::{
+    Command, Entries, Event, Index, Message, Position, SnapshotReport, SnapshotTask, Turn, ViewId,
+};
 use transport::{Context, Input};
 
 use super::{Around, Replica};
@@ -29,6 +34,15 @@ pub(super) struct Storage {
     /// The last entry that the machine has applied.
     pub(super) applied: Position,
     committed: Position,
+    /// Whether the next commit must be durable. After `kill -9`, the database can show a commit
+    /// that is not, and Raft relies on it.
+    needs_sync: bool,
+    /// Whether a step has begun and not ended. After a panic or an error, the open transaction may
+    /// hold half a command.
+    pub(super) is_in_step: bool,
+    /// The entries and their bytes in the backlog, and the limits of both.
+    backlog: (u64, usize),
+    backlog_max: (u64, usize),
     views: Vec<(ViewId, Position)>,
     pub(super) installs: u64,
     /// Whether a long step has left tasks of Raft for the next one.
@@ -39,11 +53,33 @@ pub(super) struct Storage {
 type Served<T> = Result<T, DatabaseFailed>;
 
 impl Storage {
-    pub(super) fn at(position: Position) -> Self {
-        Self { applied: position, committed: position, ..Self::default() }
+    pub(super) fn new(position: Position, backlog_max: (u64, usize)) -> Self {
+        let needs_sync = position.index > Index(0);
+        Self { applied: position, committed: position, needs_sync, backlog_max, ..Self::default() }
+    }
+
+    /// Counts an event that enters the backlog, or leaves it.
+    pub(super) fn count<C: Command>(&mut self, event: &Event<C>, enters: bool) {
+        if let Event::Committed(batch) = event {
+            let ((entries, bytes), len) = (self.backlog, batch.len() as u64);
+            self.backlog = if enters {
+                (entries + len, bytes.saturating_add(batch.weight_bytes()))
+            } else {
+                (entries.saturating_sub(len), bytes.saturating_sub(batch.weight_bytes()))
+            };
+        }
+    }
+
+    /// Turns an append into a heartbeat while the backlog is full. The leader sends it again.
+    pub(super) fn throttle<C>(&self, message: &mut Message<C>) {
+        let is_full = self.backlog.0 > self.backlog_max.0 || self.backlog.1 > self.backlog_max.1;
+        if is_full && let Message::Append { entries, .. } = message {
+            *entries = Entries::none();
+        }
     }
 
     fn commit<C>(&mut self, database: &mut dyn Database<C>, is_durable: bool) -> Served<()> {
+        let is_durable = mem::take(&mut self.needs_sync) || is_durable;
         if is_durable || self.committed != self.applied {
             database.commit(self.applied, is_durable)?;
             self.committed = self.applied;
@@ -98,6 +134,19 @@ impl Storage {
                 None
             }
         })
+    }
+}
+
+impl<M: Machine, W> Replica<M, W> {
+    /// Makes the database durable when the node stops, so that a copy of it is complete.
+    pub(super) fn sync_database(&mut self) {
+        if let (Some(storage), Some(database)) = (&mut self.storage, self.machine.database())
+            && !storage.is_in_step
+        {
+            // A failed commit is not repeated.
+            storage.has_failed = storage.commit(database, true).is_err();
+            storage.is_in_step = storage.has_failed;
+        }
     }
 }
 

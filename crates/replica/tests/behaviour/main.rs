@@ -1,6 +1,7 @@
 //! The behaviour of replicated machines, alone and in every environment.
 
 mod campaign;
+mod database;
 mod encoding;
 mod environments;
 mod identity;

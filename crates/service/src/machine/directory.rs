@@ -30,6 +30,10 @@ impl Location {
 
     /// Completes or undoes an interrupted installation. Returns whether a database exists.
     pub(super) fn recover(&self) -> io::Result<bool> {
+        if self.is_elsewhere() {
+            let why = "it is a symbolic link or a mount point, which a snapshot cannot replace";
+            return Err(io::Error::other(format!("{why}: move the whole data directory instead")));
+        }
         self.discard()?;
         self.promote()?;
         match fs::read_dir(self.state()) {
@@ -66,6 +70,20 @@ impl Location {
             sync(&self.data)?;
         }
         Ok(())
+    }
+
+    fn is_elsewhere(&self) -> bool {
+        let Ok(state) = fs::symlink_metadata(self.state()) else {
+            return false;
+        };
+        #[cfg(unix)]
+        {
+            use std::os::unix::fs::MetadataExt as _;
+            if fs::metadata(&self.data).is_ok_and(|data| data.dev() != state.dev()) {
+                return true;
+            }
+        }
+        state.is_symlink()
     }
 
     fn incoming(&self) -> PathBuf {

@@ -32,6 +32,14 @@ fn assert_rejected(config: Config, cause: &str) {
     assert!(matches!(&failure, Failure::Database(text) if text.contains(cause)), "{failure}");
 }
 
+/// Stops node 0 without its last durable commit.
+fn crash(cluster: &Cluster, node: &DiskNode) {
+    let broken = path(cluster, 0, "broken-commit");
+    fs::write(&broken, "").unwrap();
+    assert!(matches!(node.shutdown_blocking(), Err(Failure::Database(_))));
+    fs::remove_file(broken).unwrap();
+}
+
 /// The database of node 0 after 25 increments, of which the first has the key `key`.
 fn used() -> (Cluster, (u64, u64)) {
     let cluster = Cluster::new(1);
@@ -54,8 +62,11 @@ fn beside_a_new_log(database: &File) -> Cluster {
 fn a_restart_replays_only_the_entries_after_the_durable_commit_and_keeps_the_keys() {
     let (cluster, first) = used();
     let node = start(&cluster, 0);
+    increment(&node, 15);
+    crash(&cluster, &node);
+    let node = start(&cluster, 0);
     assert_eq!(node.write_with_key_blocking("key", (0, 1)), Ok(first));
-    assert_eq!(sums(&node), [(0, 25)].into());
+    assert_eq!(sums(&node), [(0, 40)].into());
     let (applies, _) = node.read_blocking(|journal| journal.calls).unwrap();
     assert!(applies < 10, "{applies}");
 }
@@ -64,7 +75,9 @@ fn a_restart_replays_only_the_entries_after_the_durable_commit_and_keeps_the_key
 fn a_node_that_catches_up_commits_once_for_many_entries() {
     let cluster = Cluster::new(1);
     let start = |id| DiskNode::start(cluster.config(id).snapshot_entries(1_000)).unwrap();
-    increment(&start(0), 100);
+    let node = start(0);
+    increment(&node, 100);
+    crash(&cluster, &node);
     let (applies, commits) = start(0).read_blocking(|journal| journal.calls).unwrap();
     assert!(applies == 100 && commits < 50, "{applies} commands in {commits} commits");
 }
@@ -73,10 +86,7 @@ fn a_node_that_catches_up_commits_once_for_many_entries() {
 fn frequent_restarts_do_not_let_the_log_grow() {
     let cluster = Cluster::new(1);
     let start = || DiskNode::start(cluster.config(0).snapshot_entries(1_000)).unwrap();
-    let node = start();
-    fs::write(path(&cluster, 0, "write-always"), "").unwrap();
-    increment(&node, 5);
-    drop(node);
+    increment(&start(), 5);
     let node = start();
     increment(&node, 1);
     assert_eq!((sums(&node)[&0], node.status().snapshots_taken), (6, 1));
@@ -104,16 +114,18 @@ fn a_disk_error_stops_one_node_with_its_reason_and_loses_nothing() {
 
 #[test]
 fn half_a_command_is_never_committed() {
-    let cluster = Cluster::new(1);
-    let start = || DiskNode::start(cluster.config(0).snapshot_entries(1)).unwrap();
-    let (node, broken) = (start(), path(&cluster, 0, "broken-apply"));
-    increment(&node, 1);
-    fs::write(&broken, "").unwrap();
-    node.write_blocking((0, 1)).unwrap_err();
-    node.stopped_blocking().unwrap_err();
-    assert_eq!(File::read(&path(&cluster, 0, "state")).unwrap().sums, [(0, 1)].into());
-    fs::remove_file(broken).unwrap();
-    assert_eq!(sums(&start()), [(0, 2)].into());
+    for fault in ["broken-apply", "broken-panic"] {
+        let cluster = Cluster::new(1);
+        let start = || DiskNode::start(cluster.config(0).snapshot_entries(1)).unwrap();
+        let (node, broken) = (start(), path(&cluster, 0, fault));
+        increment(&node, 1);
+        fs::write(&broken, "").unwrap();
+        node.write_blocking((0, 1)).unwrap_err();
+        node.stopped_blocking().unwrap_err();
+        assert_eq!(File::read(&path(&cluster, 0, "state")).unwrap().sums, [(0, 1)].into());
+        fs::remove_file(broken).unwrap();
+        assert_eq!(sums(&start()), [(0, 2)].into());
+    }
 }
 
 // influxdb#1947, braft#111: a cluster starts while only one node has data.
@@ -151,7 +163,7 @@ fn a_backup_beside_a_new_log_starts_only_as_an_import_and_keeps_keys_and_indexes
     let node = DiskNode::start(cluster.config(0).import()).unwrap();
     assert_eq!(node.write_with_key_blocking("key", (0, 1)), Ok(first));
     let (sum, index) = node.write_blocking((0, 1)).unwrap();
-    assert!(sum == backup.sums[&0] + 1 && index > 20, "{sum} at {index}");
+    assert!(sum == 26 && index > 26, "{sum} at {index}");
 }
 
 #[test]
@@ -168,6 +180,15 @@ fn an_index_that_was_not_committed_with_the_metadata_is_rejected() {
     database.applied += 1;
     database.write(&path(&cluster, 0, "state")).unwrap();
     assert_rejected(cluster.config(0), "in one transaction");
+}
+
+#[cfg(unix)]
+#[test]
+fn a_database_behind_a_symbolic_link_is_rejected() {
+    let cluster = Cluster::new(1);
+    fs::create_dir_all(path(&cluster, 0, "volume")).unwrap();
+    std::os::unix::fs::symlink("volume", path(&cluster, 0, "state")).unwrap();
+    assert_rejected(cluster.config(0), "symbolic link");
 }
 
 #[test]
@@ -187,7 +208,6 @@ fn an_old_build_does_not_apply_entries_to_a_database_of_a_newer_version() {
     drop(node);
     let backup = File::read(&path(&old, 0, "state")).unwrap();
     let cluster = beside_a_new_log(&backup);
-    fs::write(path(&cluster, 0, "write-always"), "").unwrap();
     let result = DiskNode::start(cluster.config(0).import()).and_then(|it| it.stopped_blocking());
     assert_eq!(result, Err(Failure::Version { in_force: 2, supported: 1 }));
     assert_eq!(File::read(&path(&cluster, 0, "state")).unwrap().applied, backup.applied);

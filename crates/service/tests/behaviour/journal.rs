@@ -1,6 +1,4 @@
 //! The state on disk of these tests: one file, which only a durable commit writes.
-//!
-//! With a file `write-always` in the data directory, every commit does.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -106,6 +104,7 @@ impl<const BUG: u8, const VERSION: u32> DiskService for Journal<BUG, VERSION> {
         *sum += amount;
         let sum = *sum;
         self.check("apply")?;
+        assert!(self.check("panic").is_ok(), "as arranged");
         if amount == 7 {
             self.transaction.timer = Some(at.time + Duration::from_millis(100));
         }
@@ -128,8 +127,7 @@ impl<const BUG: u8, const VERSION: u32> DiskService for Journal<BUG, VERSION> {
         }
         self.committed.lock().unwrap().clone_from(&self.transaction);
         let is_ignored = BUG == IGNORES_DURABILITY && self.calls.1 > 1 && self.calls.0 > 0;
-        let writes_always = self.directory.with_file_name("write-always").exists();
-        if writes_always || commit.is_durable && !is_ignored {
+        if commit.is_durable && !is_ignored {
             self.transaction.write(&self.directory)
         } else {
             Ok(())
