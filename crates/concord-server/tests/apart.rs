@@ -169,7 +169,7 @@ fn a_stale_address_stops_no_member_and_the_advice_harms_no_other_cluster() {
     let said = lost.said();
     let commands: Vec<&str> =
         said.lines().filter_map(|line| line.strip_prefix("  concord-server ")).collect();
-    assert_eq!(commands.len(), 2, "{said}");
+    assert!(commands.len() == 2 && said.contains("First check that"), "{said}");
     for command in &commands {
         let mut words: Vec<&str> = command.split(' ').collect();
         let wrong = format!("127.0.0.1:{}", other.ports[0]);

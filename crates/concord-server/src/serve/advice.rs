@@ -46,6 +46,9 @@ const SURVIVOR: &str = "Only one of the two can continue, and each may have writ
   {join}
 - to keep the data in {data}, stop node {peer} for good, move its data directory away, and start this node again";
 
+/// The preface of advice whose cluster is known only by an address.
+const UNVERIFIED: &str = "First check that {server} belongs to your cluster, because this node cannot: if it does not, correct the address instead.\n";
+
 const LEARN_PAUSE: Duration = Duration::from_secs(1);
 /// The connection timeout when probing a member.
 const DIAL_MAX: Duration = Duration::from_millis(300);
@@ -110,21 +113,22 @@ impl Serve {
         BadInput::new(format_args!("{error}.\n{advice}"))
     }
 
-    /// The ID that makes other clusters reject the printed commands: that of the data directory, or else that of `server` now.
-    fn advised_cluster(&self, advice: &str, server: Option<&str>) -> Option<NonZeroU64> {
-        // These tell the node to join a cluster that may have another ID than its own.
+    /// The cluster ID of the data directory, unless the advice is to join a cluster that may have another one.
+    fn own_cluster(&self, advice: &str) -> Option<NonZeroU64> {
         let is_leaving = [OTHER_HISTORY, SURVIVOR, GIVEN_UP].contains(&advice);
-        let own = StoppedLog::cluster_id_in(&self.data).ok().flatten().filter(|_| !is_leaving);
-        own.or_else(|| {
-            let access = Access::read(self.password_file.as_deref(), self.tls.authority()).ok()?;
-            identity::of(&mut access.connect(server?).ok()?).ok()?
-        })
+        StoppedLog::cluster_id_in(&self.data).ok().flatten().filter(|_| !is_leaving)
+    }
+
+    fn cluster_of(&self, server: &str) -> Option<NonZeroU64> {
+        let access = Access::read(self.password_file.as_deref(), self.tls.authority()).ok()?;
+        identity::of(&mut access.connect(server).ok()?).ok()?
     }
 
     /// Puts the options of this node into the commands.
     fn fill(&self, advice: &str, own: &Endpoint, peer: NodeId, contacts: &Contacts) -> String {
         let server = contacts.server(own, peer);
-        let id = self.advised_cluster(advice, server.as_deref());
+        let own_id = self.own_cluster(advice);
+        let id = own_id.or_else(|| self.cluster_of(server.as_deref()?));
         let id = id.map_or(String::new(), |id| format!(" --cluster-id {id:016x}"));
         let server = server.unwrap_or_else(|| "HOST:PORT".to_owned());
         let file = self.password_file.as_deref().map(Path::display);
@@ -158,6 +162,9 @@ impl Serve {
             ("{data}", data),
         ];
         let mut text = program::fill(advice);
+        if own_id.is_none() {
+            text.insert_str(0, UNVERIFIED);
+        }
         for (name, value) in words {
             text = text.replace(name, &value);
         }
