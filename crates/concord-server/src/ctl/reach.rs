@@ -109,6 +109,11 @@ impl<'a> Reach<'a> {
         Ok(client)
     }
 
+    /// The end of a printed command, with which another cluster rejects it.
+    pub(super) fn cluster_option(&self) -> String {
+        self.cluster.map_or(String::new(), |id| format!(" --cluster-id {id:016x}"))
+    }
+
     pub(super) const fn is_forwarded(&self) -> bool {
         self.is_forwarded
     }

@@ -143,7 +143,7 @@ fn find_problems(rows: &mut [Row], reach: &Reach<'_>) -> bool {
                 let node = row.entry.node;
                 if learners.contains(&node.to_string()) {
                     row.problems.push(format!(
-                        "its join is incomplete: start it again, or remove it: {} ctl remove {node}", program::name()
+                        "its join is incomplete: start it again, or remove it: {} ctl remove {node}{}", program::name(), reach.cluster_option()
                     ));
                 }
                 continue;
