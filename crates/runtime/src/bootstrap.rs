@@ -172,6 +172,7 @@ impl Bootstrap {
             if let Some(ended) = round.take_if(|round| round.is_finished()) {
                 self.machine.step(&ended.join().unwrap_or_default());
                 self.store()?;
+                self.desk.board().report.sees_cluster = self.machine.sees_cluster();
                 due = Instant::now() + ROUND_PAUSE;
             } else if round.is_none() && due <= Instant::now() {
                 let (desk, (query, targets)) = (Arc::clone(&self.desk), self.machine.round());

@@ -5,10 +5,10 @@
 //!
 //! | stage | the reports of a round | next |
 //! |---|---|---|
-//! | empty | one has this node's token among its founders | member, with the ID of that position |
+//! | empty | one has this node's token among those of the initial members | member, with the ID of that position |
 //! | empty | the leader has reserved an ID | reserved |
 //! | empty | one is of a cluster | empty; it requests an ID |
-//! | empty | all initial members are empty, with the same list and the tokens of the previous round | member, with its position in the list as ID, if it is listed |
+//! | empty | all initial members are empty and know of no cluster, with the same list and the tokens of the previous round | member, with its position in the list as ID, if it is listed |
 //! | reserved | the leader has added it | learner |
 //! | learner | the leader has promoted it, or it leads itself | member |
 //! | any | otherwise | the same, without a timeout |
@@ -17,9 +17,9 @@
 //!
 //! - **An initial ID is used by one data directory.** A directory never becomes empty again, so two
 //!   equal rounds prove that all initial members were empty at one instant between them. Whatever
-//!   was founded before the last such instant has left no trace on them, and each later founder has
+//!   was founded before the last such instant has left no trace on them, and each later initial member has
 //!   a token of that instant. One round would not do: its reports can be of different times.
-//! - **A founder that is late still founds**, by the first row. Otherwise the first one would wait
+//! - **An initial member that is late still founds**, by the first row. Otherwise the first one would wait
 //!   for a majority that waits to be added.
 //! - **A removed node never rejoins**: only the stage *reserved* asks to be added.
 //! - **A namesake is removed only while it is silent**, and while its name leads to the new node.
@@ -74,6 +74,8 @@ pub(super) struct Report {
     pub(super) address: String,
     pub(super) state: State,
     pub(super) has_leader: bool,
+    /// From an empty node: its last round has found a cluster, perhaps at nodes that are not listed.
+    pub(super) sees_cluster: bool,
     /// From the leader: the next stage of the querying node, or why it has to wait.
     pub(super) verdict: Option<Result<Stage, String>>,
 }
@@ -174,6 +176,10 @@ impl Machine {
         (Query { address: self.address.clone(), token: *token, stage }, targets)
     }
 
+    pub(super) const fn sees_cluster(&self) -> bool {
+        !self.hints.is_empty()
+    }
+
     /// Takes the replies of a round.
     pub(super) fn step(&mut self, replies: &[Reply]) {
         // A stale name can lead to another node, whose report says nothing about the one queried.
@@ -216,6 +222,7 @@ impl Machine {
                 None => "no response".to_owned(),
                 Some(Err(why)) => why.clone(),
                 Some(Ok(it)) if it.address != *listed => format!("it leads to {}", it.address),
+                Some(Ok(it)) if it.sees_cluster => "it has found a cluster".to_owned(),
                 Some(Ok(it)) if it.state.list != self.state.list => {
                     format!("it has another list: {}", it.state.list.join(","))
                 }
@@ -242,7 +249,7 @@ impl Machine {
         (self.state.stage, self.state.founders) = (Stage::Member(founder(position)), tokens);
     }
 
-    /// Takes the place that another founder has recorded for this data directory.
+    /// Takes the place that another initial member has recorded for this data directory.
     fn adopt(&mut self, other: &State) {
         let position = other.founders.iter().position(|token| *token == self.state.token);
         let id = position.map(founder).filter(|id| other.address_of(*id).is_some());
@@ -368,6 +375,15 @@ impl State {
         let is_learner = query.stage == Some(Stage::Learner(id));
         if is_learner && !view.members.contains(&id) {
             return Err(format!("node {} was removed: it needs an empty data directory", id.0));
+        }
+        let is_silent = |it: &&NodeId| !view.connected.contains(it) && view.leader != Some(**it);
+        let mut silent = view.voters.iter().filter(is_silent);
+        // It may be the namesake, and would stay a voter.
+        if let Some(NodeId(node)) = silent.find(|it| **it != id && self.address_of(**it).is_none())
+        {
+            return Err(format!(
+                "node {node} is silent and has no known address: start or remove it"
+            ));
         }
         let is_namesake = |it: &&NodeId| **it != id && self.address_of(**it) == Some(&address);
         match view.members.iter().find(is_namesake) {

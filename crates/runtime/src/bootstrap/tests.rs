@@ -19,7 +19,8 @@ fn empty(pod: usize, token: u64) -> Machine {
 }
 
 fn report(machine: &Machine) -> Report {
-    Report { address: machine.address.clone(), state: machine.state.clone(), ..Report::default() }
+    let (address, state) = (machine.address.clone(), machine.state.clone());
+    Report { address, state, sees_cluster: machine.sees_cluster(), ..Report::default() }
 }
 
 /// A round in which each pod responds at once.
@@ -223,6 +224,7 @@ fn founding_needs_each_listed_name_to_report_empty_with_the_same_list() {
     let other_list = Machine::new(name(1), (0..2).map(name).collect(), State::default());
     for (at, reply, why) in [
         (1, Err("silence".to_owned()), "silence"),
+        (1, Ok(Report { sees_cluster: true, ..report(&empty(1, 11)) }), "has found a cluster"),
         (1, Ok(report(&other_list)), "another list"),
         (1, Ok(report(&empty(3, 13))), "leads to pod-3"),
         (0, Ok(report(&empty(0, 20))), "two nodes"),
@@ -257,6 +259,8 @@ fn the_leader_replaces_only_a_silent_namesake_and_adds_no_removed_node() {
     assert!(state.admit(&view, &new, Ok(report(&empty(1, 8)))).is_err(), "another process");
     assert!(state.admit(&view, &new, Err("silence".into())).is_err());
     assert!(state.admit(&view, &query(Stage::Learner(NodeId(5))), named()).is_err(), "removed");
+    let unknowing = State { peers: state.peers[..1].to_vec(), ..state.clone() };
+    assert!(unknowing.admit(&view, &new, named()).is_err(), "any silent voter may be the namesake");
     view.connected.push(NodeId(2));
     assert!(state.admit(&view, &new, named()).is_err(), "the namesake runs");
 
@@ -290,7 +294,13 @@ fn a_copy_never_dials_the_addresses_of_the_original() {
 #[test]
 fn a_line_with_any_changed_byte_is_rejected() {
     let verdict = Some(Err("no room".to_owned()));
-    let report = Report { address: name(0), state: leader().0, has_leader: true, verdict };
+    let report = Report {
+        address: name(0),
+        state: leader().0,
+        has_leader: true,
+        sees_cluster: true,
+        verdict,
+    };
     let line = report.encode(9).into_bytes();
     assert_eq!(Report::decode(&line), Some((9, report)));
     for at in 0..line.len() {

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `STATE` | `token`, `stage`, `founders`, `list`, `peers`, `replaced` |
 //! | `QUERY` | `cluster` (the CRC-32 of its name), `address`, `token`, and `stage` for a request |
-//! | `REPORT` | `cluster`, `address`, `leader`, those of `STATE`, and `next` or `wait` for a verdict |
+//! | `REPORT` | `cluster`, `address`, `leader`, `found`, those of `STATE`, and `next` or `wait` for a verdict |
 
 use std::str::FromStr;
 
@@ -75,7 +75,8 @@ impl Report {
             Some(Err(why)) => format!(" wait={}", why.replace([' ', '\r', '\n'], "+")),
         };
         let (address, leader, state) = (&self.address, self.has_leader, self.state.fields());
-        seal(format!("REPORT cluster={cluster} address={address} leader={leader} {state}{verdict}"))
+        let head = format!("cluster={cluster} address={address} leader={leader}");
+        seal(format!("REPORT {head} found={} {state}{verdict}", self.sees_cluster))
     }
 
     /// Also returns the cluster.
@@ -86,6 +87,7 @@ impl Report {
             address: fields.address()?,
             state: fields.state()?,
             has_leader: fields.get("leader")? == "true",
+            sees_cluster: fields.get("found")? == "true",
             verdict: next.or_else(|| fields.get("wait").map(|why| Err(why.replace('+', " ")))),
         };
         Some((fields.number("cluster")?, report))
