@@ -5,7 +5,7 @@ use std::net::TcpListener;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use runtime::{Runtime, Unavailable};
 
@@ -68,7 +68,8 @@ pub(super) fn live(runtime: &Runtime<Node>) -> (&'static str, String) {
     verdict("live", state.filter(|state| *state != Unavailable::Busy).map(reason))
 }
 
-/// A node is ready if it votes, its disk has room, and a majority has just confirmed its leader.
+/// A node is ready if it votes, its disk has room, a majority has just confirmed its leader, and it
+/// has caught up.
 pub(super) fn ready(runtime: &Runtime<Node>, mailbox: &Mailbox) -> (&'static str, String) {
     let objection = runtime.inspect_within(READ_WAIT_MAX, |node| {
         let raft = node.raft();
@@ -79,15 +80,27 @@ pub(super) fn ready(runtime: &Runtime<Node>, mailbox: &Mailbox) -> (&'static str
     });
     let objection = objection.unwrap_or_else(|state| Some(reason(state)));
     let objection = objection.or(runtime.is_disk_full().then_some("the disk is full"));
-    let objection = objection.or_else(|| {
-        // A linearizable read takes the path of a write, without a log entry.
-        let read = (Calls::new([&["DBSIZE"][..]]), true);
-        let reply = mailbox.errands.run(runtime, read, READ_WAIT_MAX);
-        reply
-            .is_none_or(|it| !it.starts_with(':'))
-            .then_some("a read through the leader has failed")
-    });
-    verdict("ready", objection)
+    verdict("ready", objection.or_else(|| round_trip(runtime, mailbox).err()))
+}
+
+/// Reads through the leader, which takes the path of a write without a log entry, and waits until
+/// this node has applied what the leader has. A voter that is behind cannot help to commit.
+fn round_trip(runtime: &Runtime<Node>, mailbox: &Mailbox) -> Result<(), &'static str> {
+    const FAILED: &str = "a read through the leader has failed";
+    let end = Instant::now() + READ_WAIT_MAX;
+    let left = || end.saturating_duration_since(Instant::now());
+    let read = |name: &str| mailbox.errands.run(runtime, (Calls::new([&[name][..]]), true), left());
+    read("DBSIZE").filter(|reply| reply.starts_with(':')).ok_or(FAILED)?;
+    // The oldest cluster versions reject this call.
+    let position = read("POSITION").ok_or(FAILED)?.trim_start_matches(':').parse().unwrap_or(0);
+    let has_applied = move |node: &Node| node.machine().applied().0 >= position;
+    while runtime.inspect_within(left(), has_applied) != Ok(true) {
+        if left().is_zero() {
+            return Err("the node is catching up");
+        }
+        thread::sleep(PAUSE / 5);
+    }
+    Ok(())
 }
 
 const fn reason(state: Unavailable) -> &'static str {
