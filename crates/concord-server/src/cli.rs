@@ -2,7 +2,8 @@
 
 use std::process::ExitCode;
 
-use clap::Parser;
+use clap::builder::Resettable;
+use clap::{Id, Parser};
 
 use crate::ctl::Ctl;
 use crate::exit::{BAD_INPUT, BadInput, Ending};
@@ -43,6 +44,12 @@ pub fn parse<C: Parser>(version: &'static str) -> C {
     let rest = words.split_off(words.len().min(2));
     words.extend_from_slice(&implied);
     words.extend(rest);
+    if environment::has_option(&words, "config") {
+        // The file may have the required options, so they are checked once it is read.
+        let relax =
+            |serve: clap::Command| serve.mut_args(|it| it.requires(Resettable::<Id>::Reset));
+        command = command.mut_subcommand("serve", relax);
+    }
     let matches = command.try_get_matches_from_mut(words).unwrap_or_else(|error| {
         if error.use_stderr() && !implied.is_empty() {
             log!("note: CONCORD_ variables add {}", implied.join(" ".as_ref()).display());

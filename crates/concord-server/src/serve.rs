@@ -265,7 +265,9 @@ impl Serve {
         };
         let server = Server::start_with_names(config, tls.clone(), naming);
         let server = server.map_err(|error| ended(&error, &contacts))?;
-        let mut admitted = bootstrap.map(|it| Admitted::start(it, own.id, &server)).transpose()?;
+        let mut admitted = bootstrap
+            .map(|it| Admitted::start(it, self.initial_members.len(), own.id, &server))
+            .transpose()?;
         contacts.learn(&server);
         drop(probes);
         http.map(|listener| server.observe(listener)).transpose()?;

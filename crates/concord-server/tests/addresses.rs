@@ -261,8 +261,16 @@ fn a_copy_never_dials_an_address_that_its_options_have_replaced() {
     let originals =
         [one, two].map(|port| TcpListener::bind(("127.0.0.1", port + 1)).expect("a port"));
     let members = format!("1={},2={}", name(three), name(four));
+    let file = format!("joined = true\nmember = [\"1={}\", \"2={}\"]\n", name(one), name(two));
+    fs::write(site.path().join("original.toml"), file).expect("a file");
     let copies = [("1", three), ("2", four)].map(|(id, port)| {
-        Node::start(&site, id, port, &["--node", id], &[("CONCORD_MEMBER", &members)])
+        Node::start(
+            &site,
+            id,
+            port,
+            &["--config", "original.toml", "--node", id],
+            &[("CONCORD_MEMBER", &members)],
+        )
     });
     for copy in &copies {
         copy.wait("+OK\r\n+OK", |node| node.ask("SET key value"));
@@ -276,12 +284,13 @@ fn a_copy_never_dials_an_address_that_its_options_have_replaced() {
 #[test]
 fn the_command_line_overrides_a_variable_and_that_the_file() {
     let (site, port) = (tempfile::tempdir().expect("a directory"), ports());
-    let file = format!("advertise = \"{}\"\nmemory-max = \"1G\"\nclients-max = 50\n", name(port));
+    let file = format!("member = \"1={}\"\nmemory-max = \"1G\"\nclients-max = 50\n", name(port));
     fs::write(site.path().join("file.toml"), file).expect("a file");
     let variables = [
         ("CONCORD_CONFIG", "file.toml"),
         ("CONCORD_MEMORY_MAX", "512Mi"),
         ("CONCORD_CLIENTS_MAX", "60"),
+        ("CONCORD_NODE", "1"),
         ("CONCORD_ELECTION_TIMEOUT", "50ms"),
     ];
     let node = Node::start(&site, "data", port, &["--clients-max", "70"], &variables);

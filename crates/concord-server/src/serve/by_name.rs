@@ -36,6 +36,8 @@ pub(super) struct Admitted {
     members: Vec<(NodeId, String)>,
     /// Until the node has completed its join.
     wait: Option<Wait>,
+    /// The length of a list below three, until it has been warned of.
+    short_list: Option<usize>,
 }
 
 impl Serve {
@@ -119,12 +121,19 @@ impl Serve {
 impl Admitted {
     pub(super) fn start(
         bootstrap: Bootstrap,
+        listed: usize,
         own: NodeId,
         server: &Server,
     ) -> Result<Self, BadInput> {
         let keeper = bootstrap.keep(server.cluster())?;
         let wait = (!keeper.has_joined()).then(Wait::new);
-        Ok(Self { keeper, own, members: Vec::new(), wait })
+        Ok(Self {
+            keeper,
+            own,
+            members: Vec::new(),
+            wait,
+            short_list: (listed < 3).then_some(listed),
+        })
     }
 
     pub(super) fn look(&mut self, server: &Server) {
@@ -133,6 +142,11 @@ impl Admitted {
         new.filter_map(|(id, text)| Endpoint::parse(*id, text))
             .for_each(|endpoint| server.introduce_endpoint(endpoint));
         self.members = members;
+        if let Some(listed) = self.short_list.take_if(|listed| self.members.len() > *listed) {
+            log!(
+                "warning: --initial-members names only {listed} of the members. If those lose their data, they found a second cluster: list at least three on every node"
+            );
+        }
         if self.wait.take_if(|_| self.keeper.has_joined()).is_some() {
             note!("node {} is a member", self.own.0);
         }

@@ -46,7 +46,7 @@ fn arguments(file: &Path, given: &[OsString]) -> Result<Vec<OsString>, BadInput>
             return Err(there("a configuration file cannot contain `config`".into()));
         }
         // The parser would join the two lists.
-        if key == "initial-members" && environment::has_option(given, key) {
+        if (key == "member" || key == "initial-members") && environment::has_option(given, key) {
             continue;
         }
         let values = match value.get_ref() {
@@ -71,11 +71,11 @@ fn arguments(file: &Path, given: &[OsString]) -> Result<Vec<OsString>, BadInput>
     Ok(words)
 }
 
-/// The first line of an error, which is all that concerns a file.
+/// The first paragraph of an error, which is all that concerns a file.
 fn reason(error: &clap::Error) -> String {
     let text = error.to_string();
-    let line = text.lines().next().unwrap_or_default();
-    line.trim_start_matches("error: ").to_owned()
+    let paragraph = text.split("\n\n").next().unwrap_or_default();
+    paragraph.trim_start_matches("error: ").trim_end().replace("\n  ", " ")
 }
 
 /// The options of the environment and those after `serve`, without `--config`.
