@@ -155,6 +155,7 @@ fn a_diverged_leader_is_reported_and_fenced_until_it_is_repaired() {
     for command in ["GET balance", "BACKUP BEGIN"] {
         expect(&["-CLUSTERDOWN The data of this node differs"], || cluster.ask(2, command));
     }
+    assert_eq!(cluster.ask(2, "CLUSTER SNAPSHOT 1"), ":0", "it offers `ctl backup` no state");
     expect(&["503", "diverged"], || cluster.get(2, "/health"));
     expect(&["503 Service"], || cluster.get(2, "/ready"));
     expect(&["200 OK"], || cluster.get(2, "/live"));

@@ -431,7 +431,7 @@ impl Process for Node {
         }
         let is_start = matches!(input, Input::Start);
         if is_start {
-            self.comparisons.start(cx.now());
+            self.comparisons.start(self.raft().log().last().index > Index(0), cx.now());
         }
         let life = is_start.then(|| cx.wall());
         self.routed.machine().long.borrow_mut().pass(life, cx.now(), cx.step_limit());

@@ -49,6 +49,8 @@ const REPEATS: u8 = 3;
 const REPEAT_PAUSE: Duration = Duration::from_millis(250);
 /// The time after which a comparison that is due, and has not begun, is tried again.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// The first comparison after a restart is early, because a restart of all nodes loses the verdicts.
+const RESTART_PAUSE: Duration = Duration::from_secs(5);
 
 impl Request {
     /// Creates a request that makes all nodes compare their states. Its reply is the index of the
@@ -126,6 +128,8 @@ pub(super) struct Comparisons {
     /// The earliest of these three times.
     deadline: Option<Time>,
     pub(super) is_diverged: bool,
+    /// Whether it has withheld a snapshot since it diverged.
+    has_withheld: bool,
     /// The term in which this node has led although it had diverged, and the end of its handover.
     handover: Option<(Term, Time)>,
 }
@@ -135,8 +139,9 @@ impl Comparisons {
         Self { interval, ..Self::default() }
     }
 
-    pub(super) fn start(&mut self, now: Time) {
-        self.request_at = self.interval.map(|interval| now + interval);
+    pub(super) fn start(&mut self, is_restart: bool, now: Time) {
+        let pause_max = if is_restart { RESTART_PAUSE } else { Duration::MAX };
+        self.request_at = self.interval.map(|interval| now + interval.min(pause_max));
         self.deadline = self.request_at;
     }
 
@@ -261,6 +266,7 @@ impl Node {
         if diverged.contains(&own) && !self.comparisons.is_diverged {
             // Subscribers reconnect to another node, as after any gap in their messages.
             cx.emit_early(super::Event::Missed);
+            self.comparisons.has_withheld = false;
         }
         self.comparisons.is_diverged = diverged.contains(&own);
         self.routed.machine().progress.borrow_mut().diverged = diverged;

@@ -287,6 +287,18 @@ fn a_restart_ends_the_fencing_only_if_it_has_repaired_the_state() {
 }
 
 #[test]
+fn the_first_comparison_after_a_restart_of_all_nodes_is_early() {
+    let mut world = World::with(3, |config| config);
+    world.tamper(THREE, "9000");
+    for node in [ONE, TWO] {
+        world.cluster.crash(node, 0).unwrap();
+        world.cluster.restart(node).unwrap();
+    }
+    world.run(7);
+    assert_eq!(world.verdicts(), "agrees agrees diverged");
+}
+
+#[test]
 fn a_node_that_reaches_only_the_leader_learns_its_verdict() {
     let mut world = World::new(3);
     world.tamper(THREE, "9000");

@@ -154,7 +154,9 @@ impl Node {
                     }
                     None => cx.forward(Effect::Emit { event, after }),
                 },
-                Effect::Send { message, .. } if self.withholds(&message) => {}
+                Effect::Send { to, message, .. } if self.withholds(&message) => {
+                    self.warn_of_withholding(to, cx);
+                }
                 other => cx.forward(other),
             }
         }

@@ -14,7 +14,7 @@
 use std::time::Duration;
 
 use raft_core::Message as Raft;
-use transport::{Context, Input, Time};
+use transport::{Context, Input, NodeId, Time, Warning};
 
 use crate::node::admin;
 use crate::{Calls, Event, Message, Node, Refusal};
@@ -47,6 +47,17 @@ impl Node {
     /// Whether this node must not send a message.
     pub(in crate::node) const fn withholds(&self, message: &Message) -> bool {
         self.is_diverged() && matches!(message, Message::Raft(Raft::InstallSnapshot { .. }))
+    }
+
+    /// Logs the first withheld snapshot: the cluster may have no leader because of it.
+    pub(in crate::node) fn warn_of_withholding(&mut self, to: NodeId, cx: &mut Context<'_, Self>) {
+        if !std::mem::replace(&mut self.comparisons.has_withheld, true) {
+            let text = format!(
+                "node {} needs a snapshot, which this node withholds because it has diverged: start the missing members",
+                to.0
+            );
+            cx.warn(Warning::new("snapshot-withheld", text));
+        }
     }
 
     pub(super) fn hand_over_if_diverged(&mut self, now: Time) {

@@ -57,7 +57,8 @@ impl Shared {
     /// The index and the state come from one inspection: between two, a follower may begin to load a snapshot.
     fn snapshot_from(&self, index: u64, connection: &mut Connection) {
         let look = move |node: &crate::Node| {
-            let applied = node.machine().applied().0;
+            // The state of a diverged node covers no entry, so `ctl` turns to the leader.
+            let applied = if node.is_diverged() { 0 } else { node.machine().applied().0 };
             (applied, (applied >= index.max(1)).then(|| Box::new(node.machine().snapshot())))
         };
         let Some((applied, snapshot)) =
