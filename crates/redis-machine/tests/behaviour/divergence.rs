@@ -52,7 +52,7 @@ impl World {
         self.cluster.request(node, Request { id: RequestId(id), calls, is_read }).unwrap();
     }
 
-    /// The replies, or the name of the refusal.
+    /// The replies, or the reason for the rejection.
     fn outcome(&mut self, node: NodeId, id: u64) -> String {
         let is_end = |event: &Event| event.ends() == Some(RequestId(id));
         self.cluster.run_until(|cluster| cluster.events(node).iter().any(is_end)).unwrap();
