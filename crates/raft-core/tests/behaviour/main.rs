@@ -3,6 +3,7 @@
 mod allocations;
 mod clocks;
 mod common;
+mod external;
 mod hostile;
 mod long_steps;
 mod paper;

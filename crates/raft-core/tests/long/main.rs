@@ -5,5 +5,6 @@ mod common;
 
 mod eras;
 mod explored;
+mod explored_transfer;
 mod graphs;
 mod random;

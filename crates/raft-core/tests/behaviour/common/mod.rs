@@ -3,6 +3,7 @@
 #![allow(dead_code, reason = "each test file uses its own part")]
 
 pub(crate) mod clients;
+pub(crate) mod database;
 pub(crate) mod monitor;
 pub(crate) mod say;
 

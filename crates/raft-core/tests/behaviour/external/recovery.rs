@@ -1,0 +1,103 @@
+//! Compaction requests, and starts: with the wrong database, after ordinary snapshots, and from an
+//! imported database.
+
+use raft_core::{Event, Index, Members, Position, Record, RecoverError, Refusal, Term};
+use transport::{Recover, Stored};
+
+use super::*;
+use crate::common::Raft;
+use crate::common::database::State;
+
+fn at(term: u64, index: u64) -> Position {
+    Position { term: Term(term), index: Index(index) }
+}
+
+fn records(net: &Net, id: NodeId) -> Vec<Stored<Record<u64>>> {
+    let stored = net.nodes()[&id].disk().durable().iter();
+    stored.filter_map(|it| Some(Stored { token: it.token, record: it.record.0.clone()? })).collect()
+}
+
+#[test]
+fn a_compaction_request_has_no_commands_and_an_applied_index() {
+    let mut net = Net::lagging();
+    net.write(1);
+    for (index, commands, is_last) in
+        [(ROWS + 2, vec![1], true), (ROWS + 2, vec![], false), (ROWS + 3, vec![], true)]
+    {
+        let (id, index) = (RequestId(0), Index(index));
+        net.take_events(ONE);
+        net.ask(ONE, Ask::Raft(Request::Snapshot { id, index, commands, is_last }));
+        assert!(matches!(net.events(ONE), [Event::Refused { refusal: Refusal::BadSnapshot, .. }]));
+    }
+}
+
+#[test]
+fn a_node_does_not_start_without_the_database_of_its_log() {
+    let net = Net::lagging();
+    let compacted = at(1, ROWS + 1);
+    let recover = |config: Config| Raft::recover(&config, records(&net, ONE)).map(drop);
+    for state in [Position::default(), at(1, ROWS), at(2, ROWS + 1)] {
+        let error = RecoverError::StateBehindLog { state, compacted };
+        assert_eq!(recover(config(ONE).external_snapshots(state)), Err(error));
+    }
+    assert_eq!(recover(config(ONE)), Err(RecoverError::ExternalSnapshot { position: compacted }));
+    assert_eq!(recover(config(ONE).external_snapshots(compacted)), Ok(()));
+}
+
+#[test]
+fn a_database_commits_no_entry_of_another_term() {
+    let mut net = Net::lagging();
+    net.write(1);
+    let recover = |state| Raft::recover(&config(ONE).external_snapshots(state), records(&net, ONE));
+    assert_eq!(recover(at(1, ROWS + 2)).unwrap().commit(), Index(ROWS + 2));
+    assert_eq!(recover(at(2, ROWS + 2)).unwrap().commit(), Index(ROWS + 1));
+}
+
+#[test]
+fn an_ordinary_snapshot_from_before_the_option_fills_the_database() {
+    let alone = Config::new(ONE, [ONE]).unwrap();
+    let mut cluster = Cluster::<Raft>::new([ONE], |_| alone.clone()).start().unwrap();
+    cluster.wake(ONE).unwrap();
+    let (id, index, commands) = (RequestId(0), Index(1), vec![7]);
+    cluster.request(ONE, Request::Snapshot { id, index, commands, is_last: true }).unwrap();
+    cluster.crash(ONE, 0).unwrap();
+    cluster.configure(ONE, alone.external_snapshots(Position::default())).unwrap();
+    cluster.restart(ONE).unwrap();
+    cluster.settle().unwrap();
+    assert!(cluster.events(ONE).iter().any(|event| matches!(event, Event::Restore { .. })));
+}
+
+#[test]
+fn a_cluster_starts_from_an_imported_database_and_a_new_member_receives_it() {
+    let config = |id| match id {
+        ONE => Config::new(ONE, [ONE]).unwrap().members_change().import_state(),
+        _ => Config::joining(id).unwrap(),
+    };
+    let mut cluster = Cluster::<Node>::new(ALL, config);
+    let state = State { position: at(1, 1), rows: (1..=ROWS).collect() };
+    cluster.replace_disk(ONE, [(None, Some(state))]).unwrap();
+    let mut net = Net { cluster: cluster.start().unwrap(), rows: ROWS };
+    net.pass_ms(500);
+    net.crash(ONE, 0).unwrap();
+    net.restart(ONE).unwrap();
+    net.pass_ms(500);
+    let members = Members::majority([ONE]).unwrap().with_learners([TWO, THREE]).unwrap().into();
+    net.ask(ONE, Ask::Raft(Request::Change { id: RequestId(0), members }));
+    net.converge();
+    assert_eq!(net.node(THREE).installed, 1);
+}
+
+#[test]
+fn an_import_needs_one_voter_and_a_position() {
+    let alone = Config::new(ONE, [ONE]).unwrap();
+    for config in [
+        config(ONE).external_snapshots(at(1, 1)),
+        Config::joining(ONE).unwrap().external_snapshots(at(1, 1)),
+        alone.clone().external_snapshots(at(0, 1)),
+        alone.clone().external_snapshots(at(1, 0)),
+        alone,
+    ] {
+        let error = Raft::recover(&config.import_state(), vec![]).unwrap_err();
+        assert_eq!(error, RecoverError::BadImport);
+    }
+}

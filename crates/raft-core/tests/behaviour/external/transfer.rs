@@ -1,0 +1,231 @@
+//! Sending: views, flow control, retransmission, and the log that a transfer needs.
+
+use raft_core::{Index, PeerState, Position, Record, SnapshotReport, SnapshotTask, Term};
+
+use super::*;
+
+#[test]
+fn a_lagging_follower_gets_the_database_and_no_log_holds_a_copy() {
+    for rows in [0, 1, ROWS, 10 * ROWS] {
+        let mut net = Net::lagging_with(rows, config);
+        assert_eq!(net.node(ONE).opened, 0, "no view is opened for a silent peer");
+        net.converge();
+        assert_eq!((net.node(ONE).opened, net.node(THREE).installed), (1, 1));
+        for id in ALL {
+            let node = net.node(id);
+            assert!(node.raft.snapshot().unwrap().commands().batches().is_empty());
+            assert_eq!((node.warnings.len(), node.raft.ignored()), (0, 0));
+            let records = net.nodes()[&id].disk().durable();
+            assert!(records.len() <= 6, "{records:?}");
+            assert!(!records.iter().any(|it| matches!(it.record.0, Some(Record::Snapshot { .. }))));
+        }
+    }
+}
+
+#[test]
+fn a_slow_database_paces_the_sender_and_causes_no_retransmission_or_election() {
+    let mut net = Net::lagging();
+    net.begin_transfer();
+    let term = net.node(ONE).raft.term();
+    let unread = |net: &Net| net.node(ONE).views.values().next().unwrap().rows.len();
+    net.pass_ms(3_000);
+    assert_eq!((net.node(THREE).tasks.len(), unread(&net)), (4, 12));
+
+    net.ask(THREE, Ask::Work);
+    let [reply] = <[_; 1]>::try_from(net.take(THREE, ONE)).unwrap();
+    let parts = net.hear(ONE, THREE, reply).unwrap();
+    assert_eq!((parts.len(), unread(&net)), (1, 10), "one part for each stored one");
+    let peer = net.node(ONE).raft.status().peers[1].state;
+    assert!(matches!(peer, PeerState::Installing { held: Index(2), .. }), "{peer:?}");
+    net.converge();
+    assert_eq!((net.node(ONE).opened, net.node(ONE).raft.term()), (1, term));
+}
+
+#[test]
+fn a_slow_view_does_not_interrupt_the_heartbeats() {
+    let mut net = Net::lagging();
+    net.ask(ONE, Ask::Pause(true));
+    net.heal();
+    net.until(|net| net.node(THREE).raft.leader() == Some(ONE));
+    net.take_events(THREE);
+    net.pass_ms(2_000);
+    assert_eq!((net.events(THREE), net.node(ONE).tasks.len()), (&[][..], 1));
+    net.converge();
+}
+
+#[test]
+fn lost_and_repeated_parts_need_no_second_view() {
+    let mut net = Net::lagging();
+    net.begin_transfer();
+    net.ask(THREE, Ask::Pause(false));
+    for reply in net.take(THREE, ONE) {
+        net.step(ONE, transport::Input::Message { from: THREE, message: reply }).unwrap();
+    }
+    let parts = net.take_parts();
+    assert_eq!(parts.len(), 4);
+    for place in [0, 0, 2, 3] {
+        net.hear(THREE, ONE, parts[place].clone()).unwrap();
+    }
+    assert_eq!(net.node(THREE).staged, (1..=10).collect::<Vec<_>>());
+    net.converge();
+    assert_eq!(net.node(ONE).opened, 1);
+}
+
+#[test]
+fn parts_of_two_views_of_one_state_are_never_mixed() {
+    let mut net = Net::lagging();
+    net.begin_transfer();
+    net.ask(THREE, Ask::Work);
+    let [reply] = <[_; 1]>::try_from(net.take(THREE, ONE)).unwrap();
+    let [fifth] = <[_; 1]>::try_from(net.hear(ONE, THREE, reply).unwrap()).unwrap();
+
+    net.crash(THREE, 0).unwrap();
+    net.restart(THREE).unwrap();
+    net.begin_transfer();
+    assert_eq!(net.node(ONE).opened, 2, "a restart of the receiver needs a new view");
+    net.ask(THREE, Ask::Work);
+    net.hear(THREE, ONE, fifth).unwrap();
+    net.converge();
+}
+
+#[test]
+fn the_late_response_of_an_older_view_acknowledges_nothing() {
+    let mut net = Net::lagging();
+    net.begin_transfer();
+    net.work(THREE, 1);
+    net.ask(THREE, Ask::Work);
+    let [late] = <[_; 1]>::try_from(net.take(THREE, ONE)).unwrap();
+    net.crash(THREE, 0).unwrap();
+    net.restart(THREE).unwrap();
+    net.begin_transfer();
+    assert_eq!(net.hear(ONE, THREE, late).unwrap(), []);
+    net.converge();
+}
+
+#[test]
+fn a_new_leader_starts_the_transfer_over_and_the_old_one_closes_its_view() {
+    let mut net = Net::lagging();
+    net.begin_transfer();
+    net.work(THREE, 2);
+    net.ask(ONE, Ask::Raft(Request::Transfer { id: RequestId(0), to: Some(TWO) }));
+    net.pass_ms(100);
+    assert_eq!((net.node(ONE).views.len(), net.node(TWO).views.len()), (0, 1));
+    assert_eq!(net.node(THREE).tasks.len(), 4, "the bound includes the abandoned transfer");
+    net.converge();
+    assert_eq!(net.node(THREE).installed, 1);
+}
+
+#[test]
+fn a_view_outlasts_a_short_outage_of_its_receiver_but_not_a_long_one() {
+    let mut net = Net::lagging();
+    net.begin_transfer();
+    net.partition(&[THREE]);
+    net.pass_ms(800);
+    assert_eq!(net.node(ONE).views.len(), 1);
+    net.pass_ms(400);
+    assert_eq!(net.node(ONE).views.len(), 0);
+    net.converge();
+}
+
+#[test]
+fn the_log_is_not_compacted_past_a_transfer_or_its_receiver() {
+    let mut net = Net::lagging();
+    let sent = net.node(ONE).state.position;
+    net.begin_transfer();
+    net.write(ROWS);
+    net.ask(ONE, Ask::Compact);
+    assert_eq!(net.node(ONE).raft.log().base(), sent);
+
+    // The receiver has installed the snapshot, and the entries after it are lost on their way.
+    net.work(THREE, 10);
+    net.ask(THREE, Ask::Work);
+    for reply in net.take(THREE, ONE) {
+        net.hear(ONE, THREE, reply).unwrap();
+    }
+    net.partition(&[THREE]);
+    net.write(1);
+    net.ask(ONE, Ask::Compact);
+    assert_eq!((net.node(ONE).raft.log().base(), net.node(ONE).views.len()), (sent, 0));
+    net.converge();
+    assert_eq!(net.node(THREE).installed, 1);
+    net.ask(ONE, Ask::Compact);
+    assert!(net.node(ONE).raft.log().batches().is_empty());
+}
+
+#[test]
+fn a_transfer_that_needs_more_log_than_the_bound_starts_over_with_a_warning() {
+    let mut net = Net::lagging_with(ROWS, |id| config(id).transfer_log_bytes_max(1_000));
+    net.begin_transfer();
+    net.write(2);
+    net.ask(ONE, Ask::Compact);
+    assert_eq!(net.node(ONE).warnings.len(), 0);
+    net.write(200);
+    net.ask(ONE, Ask::Compact);
+    assert_eq!(net.node(ONE).warnings, ["snapshot-transfer-outrun"]);
+    assert!(net.node(ONE).raft.log().batches().is_empty() && net.node(ONE).views.is_empty());
+    net.converge();
+    assert_eq!(net.node(ONE).opened, 2);
+}
+
+#[test]
+fn a_restarted_peer_serves_catch_up_from_a_database_that_is_ahead_of_its_snapshot() {
+    // Only node 3 can campaign in time.
+    let patient = |id| {
+        let delay = if id == THREE { 0 } else { 60 };
+        config(id).election_delay(Duration::from_secs(delay))
+    };
+    let mut net = Net::lagging_with(ROWS, patient);
+    net.write(3);
+    net.pass_ms(100);
+    // The database commits, and the checkpoint is lost.
+    net.sync_at_once(false);
+    net.ask(TWO, Ask::Compact);
+    net.crash(TWO, 1).unwrap();
+    net.sync_at_once(true);
+    net.crash(ONE, 0).unwrap();
+    net.restart(TWO).unwrap();
+    let two = net.node(TWO);
+    assert!(two.raft.log().base() < two.state.position);
+    assert_eq!(two.raft.commit(), two.state.position.index);
+
+    net.heal();
+    net.until(|net| net.node(THREE).raft.role() == Role::Leader);
+    assert_eq!((net.node(TWO).opened, net.node(THREE).installed), (1, 1));
+    net.converge();
+}
+
+#[test]
+fn a_view_at_a_wrong_position_is_not_sent() {
+    // Compacted, of another term, and not committed.
+    for (term, index) in [(1, ROWS), (2, ROWS + 1), (1, ROWS + 2)] {
+        let mut net = Net::lagging();
+        net.ask(ONE, Ask::Pause(true));
+        net.heal();
+        net.until(|net| net.node(ONE).tasks.len() == 1);
+        net.partition(&[TWO]);
+        net.write(1);
+        let SnapshotTask::Read { view, .. } = net.node(ONE).tasks[0] else { panic!() };
+        let position = Position { term: Term(term), index: Index(index) };
+        let report = SnapshotReport::Read { view, position, commands: vec![7], is_last: true };
+        net.ask(ONE, Ask::Report(report));
+        assert_eq!(net.take_parts(), []);
+        assert_eq!(net.node(ONE).warnings, ["snapshot-view-rejected"]);
+        net.converge();
+    }
+}
+
+#[test]
+fn a_long_answer_is_split_into_parts() {
+    let mut net = Net::lagging();
+    net.ask(ONE, Ask::Pause(true));
+    net.heal();
+    net.until(|net| net.node(ONE).tasks.len() == 1);
+    let SnapshotTask::Read { view, .. } = net.node(ONE).tasks[0] else { panic!() };
+    let (position, commands) = (net.node(ONE).state.position, (1..=ROWS).collect());
+    net.ask(THREE, Ask::Pause(true));
+    net.ask(ONE, Ask::Report(SnapshotReport::Read { view, position, commands, is_last: true }));
+    net.settle().unwrap();
+    net.work(THREE, 1);
+    assert_eq!((net.node(THREE).tasks.len(), &net.node(THREE).staged[..]), (4, &[1, 2][..]));
+    net.converge();
+}

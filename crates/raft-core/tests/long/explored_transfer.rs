@@ -1,0 +1,83 @@
+//! Model checking of one transfer of an external snapshot, in two parts. The exact state counts
+//! detect any change of the protocol.
+
+use explorer::{Explorer, Network, View};
+use raft_core::invariants::agreement;
+use raft_core::{Checkpoint, Config, Index, Members, Position, Record, Role, Term};
+use transport::{NodeId, Token};
+
+use crate::common::database::{Node, State};
+
+const SENDER: NodeId = NodeId(0);
+const RECEIVER: NodeId = NodeId(1);
+const COMPACTED: Position = Position { term: Term(1), index: Index(3) };
+
+fn receiver<'a>(view: &View<'a, Node, ()>) -> &'a Node {
+    view.process(RECEIVER).unwrap()
+}
+
+/// Two of three voters run, so nothing commits before the empty one has the other's database.
+fn pair() -> Explorer<Node, ()> {
+    let voters = [0, 1, 2].map(NodeId);
+    let checkpoint = Checkpoint {
+        position: COMPACTED,
+        members: Members::majority(voters).unwrap(),
+        commands: Index(u64::MAX),
+        term: Term(1),
+        vote: None,
+        log_from: Token(1),
+    };
+    let state = State { position: COMPACTED, rows: vec![2, 3] };
+    let config = |id| Config::new(id, voters).unwrap().append_entries_max(1).unwrap();
+    Explorer::<Node, ()>::new([SENDER, RECEIVER], config, ())
+        .with_disk(SENDER, [(Some(Record::Checkpoint(checkpoint.into())), Some(state))])
+        .with_pauses(0)
+        .with_states_max(300_000)
+        .always("figure 3", |view| agreement(view.nodes().map(|(_, node)| &node.raft)) == Ok(()))
+        .always("a database has the old state or the new one", |view| {
+            view.nodes().all(|(_, Node { state, .. })| {
+                *state == State::default() || state.position >= COMPACTED && state.rows == [2, 3]
+            })
+        })
+        .always("no log is compacted past its database", |view| {
+            view.nodes().all(|(_, node)| node.raft.log().base() <= node.state.position)
+        })
+        .sometimes("the state is installed", |view| receiver(view).raft.log().base() == COMPACTED)
+}
+
+fn states(explorer: Explorer<Node, ()>) -> usize {
+    let explored = explorer.run().unwrap();
+    assert!(explored.holds(), "{explored:?}");
+    explored.counts.states
+}
+
+#[test]
+fn a_transfer_with_reordering_and_a_crash_of_either_node() {
+    let explorer = pair()
+        .with_wakes(2)
+        .with_wakes_only_at([SENDER])
+        .with_crashes(1)
+        .with_slow_disks()
+        .sometimes("the receiver restarts with the new state and the old log", |view| {
+            let Node { state, raft, installed, .. } = receiver(view);
+            (state.position, raft.log().last().index, *installed) == (COMPACTED, Index(0), 0)
+        })
+        .sometimes("a second view is opened", |view| view.process(SENDER).unwrap().opened == 2)
+        .sometimes("an entry commits", |view| {
+            view.process(SENDER).unwrap().raft.commit() > COMPACTED.index
+        });
+    assert_eq!(states(explorer), 1);
+}
+
+#[test]
+fn a_transfer_in_catch_up_with_a_duplicate_and_a_crash_of_either_node() {
+    let explorer = pair()
+        .with_network(Network::Fifo)
+        .with_wakes(2)
+        .with_wakes_only_at([RECEIVER])
+        .with_repeats(1)
+        .with_crashes(1)
+        .with_slow_disks()
+        .sometimes("the receiver leads", |view| receiver(view).raft.role() == Role::Leader);
+    assert_eq!(states(explorer), 1);
+}
