@@ -29,6 +29,7 @@ pub use system::{About, Entry, SeedRun, WriteHistory};
 
 mod systems;
 pub use systems::Protocol;
+pub(crate) use systems::{KvConfig, KvNode};
 
 mod tally;
 pub use tally::Tally;

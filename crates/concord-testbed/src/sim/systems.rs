@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::system::Entry;
 
+pub(crate) use self::raft::{KvConfig, KvNode};
 pub(crate) use self::snapshot::Node as SnapshotNode;
 #[cfg(test)]
 pub(crate) use raft::planted;

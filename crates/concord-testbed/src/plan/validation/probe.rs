@@ -6,12 +6,13 @@ use std::time::Duration;
 use consistency::Value;
 use consistency::strong::{Event, Request};
 use consistency::{partial, strong};
-use kv::{Ask, Kv, Reply, SessionId};
+use kv::{Ask, Reply, SessionId};
 use quorum::QuorumSystem;
 use simulator::Simulated;
 use transport::{Bytes, Ends, NodeId, Process, Recover, RequestId};
 
 use crate::error::TestbedError;
+use crate::sim::{KvConfig, KvNode};
 
 /// The timeout of a quorum store, so that clients learn why an operation failed.
 const PATIENCE: Duration = Duration::from_secs(1);
@@ -138,13 +139,13 @@ where
 }
 
 /// The key-value store on Raft, in which only the leader responds.
-pub(super) struct Raft(Vec<kv::Config>);
+pub(super) struct Raft(Vec<KvConfig>);
 
 /// Raft with these quorums: read quorums elect, write quorums commit.
 pub(super) fn raft(quorums: &QuorumSystem<NodeId>) -> Result<Raft, TestbedError> {
     let config = |&id| {
         let config = raft_core::Config::new(id, quorums.members().copied())?;
-        Ok(kv::Config::new(config.quorums(quorums.clone())?))
+        Ok(KvConfig::in_memory(kv::Config::new(config.quorums(quorums.clone())?)))
     };
     let configs = quorums.members().map(config);
     let configs = configs.collect::<Result<_, raft_core::ConfigError>>();
@@ -152,10 +153,10 @@ pub(super) fn raft(quorums: &QuorumSystem<NodeId>) -> Result<Raft, TestbedError>
 }
 
 impl Probe for Raft {
-    type Process = Kv;
+    type Process = KvNode;
     type Prepared = SessionId;
 
-    fn configs(&self) -> &[kv::Config] {
+    fn configs(&self) -> &[KvConfig] {
         &self.0
     }
 

@@ -1,13 +1,15 @@
 //! Simulated system for the linearizable key-value store on Raft.
 
 mod clients;
+mod database;
 mod invariants;
+mod node;
 mod operator;
+mod transfers;
 
 use std::time::Duration;
 
 use consistency::space_time::Row;
-use kv::Kv;
 use raft_core::Members;
 use serde::{Deserialize, Serialize};
 use simulator::Outcome;
@@ -26,6 +28,7 @@ use crate::sim::system::{About, SeedRun, System};
 
 #[cfg(test)]
 pub(crate) use self::invariants::planted;
+pub(crate) use self::node::{KvConfig, KvNode};
 
 /// A key-value store on Raft.
 pub(crate) struct Raft;
@@ -48,6 +51,9 @@ pub(crate) struct Limits {
     /// The bound on the drift of the clocks, if leaders serve reads by lease. Followers serve reads too then.
     #[serde(default)]
     lease_drift_per_mille: Option<u32>,
+    /// The log that a transfer may retain, if the nodes have databases and external snapshots.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    transfer_log_bytes_max: Option<usize>,
 }
 
 /// The default for replay files without this limit. No run reaches it.
@@ -59,7 +65,7 @@ const fn ordinary_snapshots() -> u64 {
 const DRIFT_PER_MILLE: u32 = 100;
 
 impl System for Raft {
-    type Process = Kv;
+    type Process = KvNode;
     type Limits = Limits;
     type Clients = Operated;
     type Invariants = Invariants;
@@ -75,7 +81,7 @@ impl System for Raft {
     };
 
     fn limits(choices: &mut impl Choose) -> Limits {
-        Limits {
+        let mut limits = Limits {
             append_entries_max: pick(choices, [1_024, 4, 1]),
             appends_in_flight_max: pick(choices, [64, 2, 1]),
             requests_max: pick(choices, [65_536, 65_536, 3]),
@@ -85,10 +91,15 @@ impl System for Raft {
             snapshot_entries: pick(choices, [40, 7, ordinary_snapshots()]),
             is_operated: pick(choices, [true, true, false]),
             lease_drift_per_mille: pick(choices, [None, Some(DRIFT_PER_MILLE), None]),
+            transfer_log_bytes_max: None,
+        };
+        if limits.snapshot_entries < ordinary_snapshots() && pick(choices, [false, true, false]) {
+            limits.transfer_log_bytes_max = Some(pick(choices, [1 << 20, 2_000, 0]));
         }
+        limits
     }
 
-    fn config(limits: &Limits, id: NodeId, nodes: &[NodeId]) -> Result<kv::Config, TestbedError> {
+    fn config(limits: &Limits, id: NodeId, nodes: &[NodeId]) -> Result<KvConfig, TestbedError> {
         // Two candidates of one term must not both be elected.
         let elect_min = nodes.len() / 2 + 1;
         let quorums = limits.quorums.system(nodes, elect_min).map_err(TestbedError::new)?;
@@ -108,10 +119,17 @@ impl System for Raft {
             raft = raft.follower_reads();
             raft = raft.lease_reads(drift).map_err(TestbedError::new)?;
         }
-        kv::Config::new(raft)
+        if let Some(bytes_max) = limits.transfer_log_bytes_max {
+            raft = raft.transfer_log_bytes_max(bytes_max).transfer_patience(Duration::ZERO);
+        }
+        let kv = kv::Config::new(raft)
             .sessions_max(limits.sessions_max)
             .and_then(|config| config.snapshot_entries(limits.snapshot_entries))
-            .map_err(TestbedError::new)
+            .map_err(TestbedError::new)?;
+        Ok(match limits.transfer_log_bytes_max {
+            Some(_) => KvConfig::on_disk(kv, limits.snapshot_entries),
+            None => KvConfig::in_memory(kv),
+        })
     }
 
     fn players(case: &Case, limits: &Limits) -> (Operated, Invariants) {
@@ -122,7 +140,7 @@ impl System for Raft {
         (operated, Invariants::new())
     }
 
-    fn rows(kv: &Kv) -> Vec<Row> {
+    fn rows(kv: &KvNode) -> Vec<Row> {
         rows::raft(kv.raft(), |_| String::new())
     }
 

@@ -7,10 +7,11 @@
 use std::time::Duration;
 
 use consistency::{KvInput, KvOutput, OperationId, Value};
-use kv::{Ask, Event, Kv, Operation, Rejection, Reply, Request, SessionId};
+use kv::{Ask, Event, Operation, Rejection, Reply, Request, SessionId};
 use simulator::{Violation, WorkloadContext};
 use transport::{Bytes, RequestId, Time};
 
+use super::KvNode;
 use crate::sim::case::Case;
 use crate::sim::clients::{Answer, Dialogue, Repetition};
 use crate::sim::linearizable::KvHistory;
@@ -61,7 +62,7 @@ impl Sessions {
         &mut self.clients[client]
     }
 
-    fn draw(&mut self, client: usize, key: usize, cx: &mut WorkloadContext<'_, Kv>) -> Call {
+    fn draw(&mut self, client: usize, key: usize, cx: &mut WorkloadContext<'_, KvNode>) -> Call {
         let name = name_of(key);
         self.next_value += 1;
         // Every value is written once, so that a read tells which write it saw.
@@ -117,7 +118,7 @@ impl Sessions {
 }
 
 impl Dialogue for Sessions {
-    type Process = Kv;
+    type Process = KvNode;
     type Operation = Busy;
 
     /// Followers hear of the last commit before the stores are compared.
@@ -133,7 +134,7 @@ impl Dialogue for Sessions {
         &mut self,
         client: usize,
         left: u64,
-        cx: &mut WorkloadContext<'_, Kv>,
+        cx: &mut WorkloadContext<'_, KvNode>,
     ) -> Result<Busy, Violation> {
         // In the end the first client reads every key, so that no lost write goes unseen.
         let (key, call) = if cx.is_healed() && client == 0 {

@@ -5,6 +5,7 @@
 //! | election safety, leader completeness, state-machine safety, equal members and snapshots, monotone state | after every step |
 //! | log matching | whenever a log grows, and of all pairs at the end |
 //! | a quorum of disks holds every committed entry | at every crash, every 512 steps, and at the end |
+//! | a database holds the state of its position | after its start, and after an installation |
 //! | equal stores | at the end |
 
 use std::collections::BTreeMap;
@@ -17,6 +18,8 @@ use raft_core::invariants::{
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 
+use super::transfers::Transfers;
+use super::{KvConfig, KvNode};
 use crate::sim::disks::{STEPS_PER_CHECK, recovered};
 use crate::sim::situations::Situations;
 
@@ -27,6 +30,7 @@ pub(crate) struct Invariants {
     ends: BTreeMap<NodeId, Position>,
     /// How many snapshots each node has taken and loaded since its last restart.
     snapshots: BTreeMap<NodeId, (u64, u64)>,
+    transfers: Transfers,
     situations: Situations,
     steps: u64,
 }
@@ -37,6 +41,7 @@ impl Invariants {
             ledger: InvariantChecker::new(),
             ends: BTreeMap::new(),
             snapshots: BTreeMap::new(),
+            transfers: Transfers::default(),
             situations: Situations::default(),
             steps: 0,
         }
@@ -62,8 +67,8 @@ impl Invariants {
     fn check_growth(
         &mut self,
         node: NodeId,
-        kv: &Kv,
-        cluster: &Cluster<'_, Kv>,
+        kv: &KvNode,
+        cluster: &Cluster<'_, KvNode>,
     ) -> Result<(), Violation> {
         let end = kv.raft().log().last();
         let before = self.ends.insert(node, end);
@@ -83,9 +88,9 @@ impl Invariants {
     }
 
     /// If every node crashed now, a quorum would recover every committed entry.
-    fn check_disks(&self, cluster: &Cluster<'_, Kv>) -> Result<(), Violation> {
+    fn check_disks(&self, cluster: &Cluster<'_, KvNode>) -> Result<(), Violation> {
         let recovered = recovered(cluster)?;
-        self.ledger.committed_is_durable(recovered.iter().map(Kv::raft)).map_err(broken)
+        self.ledger.committed_is_durable(recovered.iter().map(KvNode::raft)).map_err(broken)
     }
 }
 
@@ -93,12 +98,19 @@ fn broken(broken: InvariantViolation) -> Violation {
     Violation::new(broken.rule(), broken.to_string())
 }
 
-impl Observer<Kv> for Invariants {
-    fn after_step(&mut self, node: NodeId, cluster: &Cluster<'_, Kv>) -> Result<(), Violation> {
+impl Observer<KvNode> for Invariants {
+    fn after_step(&mut self, node: NodeId, cluster: &Cluster<'_, KvNode>) -> Result<(), Violation> {
         if let Some(kv) = cluster.process(node) {
             self.ledger.observe(kv.raft()).map_err(broken)?;
             self.check_growth(node, kv, cluster)?;
-            self.count_snapshots(node, kv);
+            match kv {
+                KvNode::InMemory(kv, _) => self.count_snapshots(node, kv),
+                KvNode::OnDisk(database) => {
+                    let empty = || cluster.config(node).map(KvConfig::empty);
+                    let committed = self.ledger.committed();
+                    self.transfers.observe(database, committed, &empty, &mut self.situations)?;
+                }
+            }
             #[cfg(test)]
             planted::check(kv)?;
         }
@@ -109,16 +121,22 @@ impl Observer<Kv> for Invariants {
         Ok(())
     }
 
-    fn after_crash(&mut self, node: NodeId, cluster: &Cluster<'_, Kv>) -> Result<(), Violation> {
+    fn after_crash(
+        &mut self,
+        node: NodeId,
+        cluster: &Cluster<'_, KvNode>,
+    ) -> Result<(), Violation> {
         self.ledger.forget(node);
         self.snapshots.remove(&node);
         self.ends.remove(&node);
+        self.transfers.crashed(node, &mut self.situations);
         self.check_disks(cluster)
     }
 
-    fn at_end(&mut self, cluster: &Cluster<'_, Kv>) -> Result<(), Violation> {
+    fn at_end(&mut self, cluster: &Cluster<'_, KvNode>) -> Result<(), Violation> {
         self.check_disks(cluster)?;
-        let nodes: Vec<&Kv> = cluster.nodes().filter_map(|node| cluster.process(node)).collect();
+        let nodes: Vec<&KvNode> =
+            cluster.nodes().filter_map(|node| cluster.process(node)).collect();
         for pair in nodes.windows(2) {
             let [one, two] = pair else { continue };
             log_matching(one.raft().log(), two.raft().log()).map_err(broken)?;
@@ -143,8 +161,9 @@ impl Observer<Kv> for Invariants {
 pub(crate) mod planted {
     use std::cell::Cell;
 
-    use kv::Kv;
     use simulator::Violation;
+
+    use super::KvNode;
 
     thread_local! {
         static COMMIT_MAX: Cell<u64> = const { Cell::new(u64::MAX) };
@@ -155,7 +174,7 @@ pub(crate) mod planted {
         COMMIT_MAX.set(commit_max);
     }
 
-    pub(super) fn check(kv: &Kv) -> Result<(), Violation> {
+    pub(super) fn check(kv: &KvNode) -> Result<(), Violation> {
         let commit = kv.raft().commit().0;
         if commit > COMMIT_MAX.get() {
             return Err(Violation::new("planted", format!("commit index {commit}")));

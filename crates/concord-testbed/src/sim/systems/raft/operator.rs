@@ -10,11 +10,12 @@
 
 use std::time::Duration;
 
-use kv::{Ask, Event, Kv, Reply, Request};
+use kv::{Ask, Event, Reply, Request};
 use raft_core::{Index, Members, Refusal};
 use simulator::{Workload, WorkloadContext};
 use transport::{Ends, NodeId, RequestId};
 
+use super::KvNode;
 use super::clients::Sessions;
 use crate::sim::answers::Answers;
 use crate::sim::case::nanos;
@@ -75,7 +76,7 @@ impl Operated {
 }
 
 impl Operator {
-    fn ask(&mut self, ask: Ask, cx: &mut WorkloadContext<'_, Kv>) {
+    fn ask(&mut self, ask: Ask, cx: &mut WorkloadContext<'_, KvNode>) {
         let node = self.leader.take().unwrap_or_else(|| any_node(cx));
         self.requests += 1;
         let id = RequestId(TURN + self.requests);
@@ -84,7 +85,7 @@ impl Operator {
         }
     }
 
-    fn take_turn(&mut self, cx: &mut WorkloadContext<'_, Kv>) {
+    fn take_turn(&mut self, cx: &mut WorkloadContext<'_, KvNode>) {
         if cx.is_healed() {
             return self.reunite(cx);
         }
@@ -107,7 +108,7 @@ impl Operator {
 
     /// Draws a membership in which each node is a voter, a learner or absent. A new voter must be a
     /// learner first.
-    fn drawn(&self, cx: &mut WorkloadContext<'_, Kv>) -> Option<Members> {
+    fn drawn(&self, cx: &mut WorkloadContext<'_, KvNode>) -> Option<Members> {
         let (mut voters, mut learners) = (Vec::new(), Vec::new());
         for &node in &self.nodes {
             let (_, present) = &self.members;
@@ -121,7 +122,7 @@ impl Operator {
         Members::majority(voters).ok()?.with_learners(learners).ok()
     }
 
-    fn reunite(&mut self, cx: &mut WorkloadContext<'_, Kv>) {
+    fn reunite(&mut self, cx: &mut WorkloadContext<'_, KvNode>) {
         let Some(members) = self.next_step() else {
             return cx.set_timer(SETTLING, TURN + 1);
         };
@@ -162,8 +163,8 @@ impl Operator {
     }
 }
 
-impl Workload<Kv> for Operated {
-    fn start(&mut self, cx: &mut WorkloadContext<'_, Kv>) {
+impl Workload<KvNode> for Operated {
+    fn start(&mut self, cx: &mut WorkloadContext<'_, KvNode>) {
         self.clients.start(cx);
         if let Some(operator) = &mut self.operator {
             let pause = cx.choose(operator.pause_ns.max(1));
@@ -171,7 +172,7 @@ impl Workload<Kv> for Operated {
         }
     }
 
-    fn on_event(&mut self, node: NodeId, event: Event, cx: &mut WorkloadContext<'_, Kv>) {
+    fn on_event(&mut self, node: NodeId, event: Event, cx: &mut WorkloadContext<'_, KvNode>) {
         if let Some(operator) = &mut self.operator {
             operator.hear(&event);
             let ended = event.ends().filter(|id| id.0 > TURN);
@@ -185,7 +186,7 @@ impl Workload<Kv> for Operated {
         self.clients.on_event(node, event, cx);
     }
 
-    fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, Kv>) {
+    fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, KvNode>) {
         match &mut self.operator {
             Some(operator) if timer == TURN => operator.take_turn(cx),
             // A change asked for while faults happened may have come late.
@@ -201,14 +202,14 @@ impl Workload<Kv> for Operated {
         }
     }
 
-    fn on_crash(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, Kv>) {
+    fn on_crash(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, KvNode>) {
         if let Some(operator) = &mut self.operator {
             operator.answers.crashed(node);
         }
         self.clients.on_crash(node, cx);
     }
 
-    fn on_heal(&mut self, cx: &mut WorkloadContext<'_, Kv>) {
+    fn on_heal(&mut self, cx: &mut WorkloadContext<'_, KvNode>) {
         self.clients.on_heal(cx);
     }
 

@@ -1,0 +1,282 @@
+//! The key-value store in a simulated database, on Raft with external snapshots.
+//!
+//! The database is as inconvenient as Raft's contract allows:
+//!
+//! - It becomes durable independently of the log, so a crash can leave it behind or ahead of that.
+//! - A worker executes Raft's tasks after a delay, and reports them after another. Messages and
+//!   crashes fall in between.
+//! - Each view starts at a random command, and has parts of random sizes.
+
+use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::mem;
+use std::rc::Rc;
+
+use kv::{Applied, Ask, Command, Event, Machine, Refusal, Reply, Request};
+use raft_core::{
+    Index, Outcome, Position, Raft, Record, RecoverError, SnapshotReport, SnapshotTask, ViewId,
+};
+use transport::{Context, Effect, Effects, Input, Process, Recover, RequestId, Stored, Time};
+
+use super::node::KvNode;
+
+/// The longest delay of the worker. Transfers must fit into the second in which a run settles.
+const DELAY_NS: u64 = 1_000_000;
+/// The same around an installation, which may outlast an election timeout.
+const INSTALLATION_NS: u64 = 150_000_000;
+
+/// The machine after the entry at `position`.
+#[derive(Clone)]
+pub(super) struct State {
+    pub(super) position: Position,
+    pub(super) machine: Machine,
+}
+
+impl State {
+    pub(super) fn new(machine: Machine) -> Self {
+        Self { position: Position::default(), machine }
+    }
+}
+
+/// The part of a node's database that outlives a crash.
+#[derive(Clone)]
+pub(super) struct Disk {
+    pub(super) durable: Rc<RefCell<State>>,
+    pub(super) empty: Machine,
+    pub(super) snapshot_entries: u64,
+}
+
+pub(crate) struct Database {
+    pub(super) raft: Raft<Command>,
+    effects: Effects<Raft<Command>>,
+    pub(super) state: State,
+    disk: Disk,
+    staged: Machine,
+    /// The position and the unread commands of each view.
+    pub(super) views: Vec<(ViewId, Position, Vec<Command>)>,
+    tasks: VecDeque<SnapshotTask<Command>>,
+    /// The result of the task that the worker executed last.
+    report: Option<SnapshotReport<Command>>,
+    worker_due: Option<Time>,
+    open: Vec<Request>,
+    /// The number of installations since the start.
+    pub(super) installed: u64,
+}
+
+type Cx<'a> = Context<'a, KvNode>;
+
+impl Database {
+    pub(super) fn open(
+        config: &raft_core::Config,
+        disk: &Disk,
+        records: Vec<Stored<Record<Command>>>,
+    ) -> Result<Self, RecoverError> {
+        let state = disk.durable.borrow().clone();
+        Ok(Self {
+            raft: Raft::recover(&config.clone().external_snapshots(state.position), records)?,
+            effects: Effects::new(),
+            state,
+            disk: disk.clone(),
+            staged: disk.empty.clone(),
+            views: Vec::new(),
+            tasks: VecDeque::new(),
+            report: None,
+            worker_due: None,
+            open: Vec::new(),
+            installed: 0,
+        })
+    }
+
+    pub(super) fn step(&mut self, input: Input<KvNode>, cx: &mut Cx<'_>) {
+        let input = match input {
+            Input::Start => Input::Start,
+            Input::Message { from, message } => Input::Message { from, message },
+            Input::Request(request) => Input::Request(self.plan(request)),
+            Input::Durable(token) => Input::Durable(token),
+            Input::Wake if self.worker_due.is_some_and(|due| due <= cx.now()) => {
+                self.work(cx);
+                return self.schedule(cx);
+            }
+            Input::Wake => Input::Wake,
+        };
+        self.step_raft(input, cx);
+        self.compact(cx);
+        self.schedule(cx);
+    }
+
+    pub(super) fn deadline(&self) -> Option<Time> {
+        self.raft.deadline().into_iter().chain(self.worker_due).min()
+    }
+
+    fn plan(&mut self, request: Request) -> raft_core::Request<Command> {
+        let Request { id, ask } = request.clone();
+        self.open.push(request);
+        let command = match ask {
+            Ask::Get { .. } => return raft_core::Request::Read { id },
+            Ask::Change { members } => return raft_core::Request::Change { id, members },
+            Ask::Transfer { to } => return raft_core::Request::Transfer { id, to },
+            Ask::Open => Command::Open,
+            Ask::Execute { session, sequence, operation } => {
+                Command::Execute { session, sequence, operation }
+            }
+        };
+        raft_core::Request::Propose { id, command }
+    }
+
+    fn step_raft(&mut self, input: Input<Raft<Command>>, cx: &mut Cx<'_>) {
+        cx.nested(&mut self.effects, |cx| self.raft.step(input, cx));
+        self.carry_out(cx);
+    }
+
+    fn carry_out(&mut self, cx: &mut Cx<'_>) {
+        let (mut effects, mut results) = (mem::take(&mut self.effects), Vec::new());
+        for effect in effects.drain() {
+            match effect {
+                Effect::Emit { event: raft_core::Event::Committed(batch), .. } => {
+                    let keep = |index, result| results.push((index, result));
+                    self.state.machine.apply_batch(&batch, keep);
+                    self.state.position = Position { term: batch.term(), index: batch.last() };
+                    if cx.choose(4) == 3 {
+                        self.sync();
+                    }
+                }
+                Effect::Emit { event, after } => {
+                    if let Some(event) = self.translate(event, &results) {
+                        cx.emit_after(event, after);
+                    }
+                }
+                Effect::Send { to, message, after } => {
+                    cx.forward(Effect::Send { to, message, after });
+                }
+                Effect::Persist { token, record } => cx.forward(Effect::Persist { token, record }),
+                Effect::Checkpoint { token, record, keep_from } => {
+                    cx.forward(Effect::Checkpoint { token, record, keep_from });
+                }
+            }
+        }
+        self.effects = effects;
+    }
+
+    /// The clients' event for one of Raft. `results` are those of this step's commands.
+    fn translate(
+        &mut self,
+        event: raft_core::Event<Command>,
+        results: &[(Index, Applied)],
+    ) -> Option<Event> {
+        let id = match event {
+            raft_core::Event::Leader { term, leader } => {
+                return Some(Event::Leader { term, leader });
+            }
+            raft_core::Event::Members { index, members } => {
+                return Some(Event::Members { index, members });
+            }
+            _ => transport::Ends::ends(&event)?,
+        };
+        let request = self.open.swap_remove(self.open.iter().position(|it| it.id == id)?);
+        let reply = match (event, &request.ask) {
+            (raft_core::Event::Refused { leader, refusal, .. }, _) => {
+                return Some(Event::Refused { request, leader, refusal: Refusal::Raft(refusal) });
+            }
+            (raft_core::Event::Proposed { outcome, .. }, ask) => match (outcome, ask) {
+                (Outcome::Lost { .. }, _) => return Some(Event::Lost { id }),
+                (Outcome::Unknown { .. }, _) => None,
+                (Outcome::Committed { .. }, Ask::Change { .. }) => Some(Ok(Reply::Changed)),
+                (Outcome::Committed { index, .. }, _) => {
+                    results.iter().find(|(at, _)| *at == index).map(|(_, result)| result.clone())
+                }
+            },
+            (_, Ask::Get { key }) => {
+                Some(Ok(Reply::Value { value: self.state.machine.get(key).cloned() }))
+            }
+            _ => Some(Ok(Reply::HandedOver)),
+        };
+        Some(match reply {
+            Some(Ok(reply)) => Event::Done { id, reply },
+            Some(Err(rejection)) => Event::Rejected { id, rejection },
+            None => Event::Unknown { id },
+        })
+    }
+
+    fn sync(&mut self) {
+        self.disk.durable.replace(self.state.clone());
+    }
+
+    fn compact(&mut self, cx: &mut Cx<'_>) {
+        let compacted = self.raft.snapshot().map_or(Index(0), |it| it.position().index);
+        let index = self.state.position.index;
+        if compacted.plus(self.disk.snapshot_entries) <= index && index <= self.raft.applied() {
+            self.sync();
+            // No client uses this ID.
+            let (id, commands) = (RequestId(u64::MAX), Vec::new());
+            let request = raft_core::Request::Snapshot { id, index, commands, is_last: true };
+            self.step_raft(Input::Request(request), cx);
+        }
+    }
+
+    /// Collects Raft's tasks, and draws the delay of an idle worker.
+    fn schedule(&mut self, cx: &mut Cx<'_>) {
+        while let Some(task) = self.raft.next_snapshot_task(cx.now()) {
+            self.tasks.push_back(task);
+        }
+        let delay_ns = match (&self.report, self.tasks.front()) {
+            (None, None) => return,
+            _ if self.worker_due.is_some() => return,
+            (Some(SnapshotReport::Installed), _) | (None, Some(SnapshotTask::Install { .. })) => {
+                INSTALLATION_NS
+            }
+            _ => DELAY_NS,
+        };
+        self.worker_due = Some(cx.now().plus_nanos(cx.choose(delay_ns)));
+    }
+
+    fn work(&mut self, cx: &mut Cx<'_>) {
+        self.worker_due = None;
+        if let Some(report) = self.report.take() {
+            cx.nested(&mut self.effects, |cx| self.raft.report_snapshot(report, cx));
+            self.carry_out(cx);
+        } else if let Some(task) = self.tasks.pop_front() {
+            self.report = self.execute(task, cx);
+        }
+    }
+
+    fn execute(
+        &mut self,
+        task: SnapshotTask<Command>,
+        cx: &mut Cx<'_>,
+    ) -> Option<SnapshotReport<Command>> {
+        match task {
+            SnapshotTask::Read { view, is_first, .. } => {
+                if is_first {
+                    let mut copy = self.state.machine.clone();
+                    copy.freeze();
+                    let (mut commands, _) = copy.next_part(usize::MAX, usize::MAX);
+                    let first = cx.choose(commands.len() as u64 + 1) as usize;
+                    let mut rotated = commands.split_off(first);
+                    rotated.append(&mut commands);
+                    self.views.push((view, self.state.position, rotated));
+                }
+                let (_, position, unread) = self.views.iter_mut().find(|it| it.0 == view)?;
+                let count = (cx.choose(5) as usize + 1).min(unread.len());
+                let commands = unread.split_off(unread.len() - count);
+                let (position, is_last) = (*position, unread.is_empty());
+                return Some(SnapshotReport::Read { view, position, commands, is_last });
+            }
+            SnapshotTask::Store { commands, is_first, .. } => {
+                let commands = commands.batches().flat_map(|batch| batch.entries());
+                self.staged.load(commands.cloned(), is_first);
+                return Some(SnapshotReport::Stored);
+            }
+            SnapshotTask::Install { position } => {
+                let mut machine = mem::replace(&mut self.staged, self.disk.empty.clone());
+                machine.loaded(position.index);
+                self.state = State { position, machine };
+                self.sync();
+                self.installed += 1;
+                return Some(SnapshotReport::Installed);
+            }
+            SnapshotTask::Close { view } => self.views.retain(|it| it.0 != view),
+            SnapshotTask::Discard => self.staged = self.disk.empty.clone(),
+        }
+        None
+    }
+}

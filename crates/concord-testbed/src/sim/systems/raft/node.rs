@@ -1,0 +1,143 @@
+//! A simulated node of the key-value store, with its state in memory or in a database.
+//!
+//! Both are one process type, because each type adds a copy of the simulator to the binary.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use kv::{Command, Event, Kv, Machine, Request};
+use raft_core::{Message, Raft, Record, RecoverError};
+use transport::{
+    Context, Describe, Effects, Input, LimitError, Limits, Process, Recover, Rules, Stored,
+    Summary, Time,
+};
+
+use super::database::{Database, Disk, State};
+
+pub(crate) enum KvNode {
+    /// The crate `kv` as it ships, and its outbox.
+    InMemory(Box<Kv>, Effects<Kv>),
+    /// Its state machine on Raft with external snapshots.
+    OnDisk(Box<Database>),
+}
+
+#[derive(Clone)]
+pub(crate) struct KvConfig {
+    kv: kv::Config,
+    disk: Option<Disk>,
+}
+
+impl KvConfig {
+    pub(crate) const fn in_memory(kv: kv::Config) -> Self {
+        Self { kv, disk: None }
+    }
+
+    /// A node with an empty database, which compacts its log after `snapshot_entries`.
+    pub(super) fn on_disk(kv: kv::Config, snapshot_entries: u64) -> Self {
+        let empty = Machine::new(&kv);
+        let durable = Rc::new(RefCell::new(State::new(empty.clone())));
+        Self { kv, disk: Some(Disk { durable, empty, snapshot_entries }) }
+    }
+
+    /// The machine before the first entry.
+    pub(super) fn empty(&self) -> Machine {
+        Machine::new(&self.kv)
+    }
+}
+
+impl KvNode {
+    pub(crate) fn raft(&self) -> &Raft<Command> {
+        match self {
+            Self::InMemory(kv, _) => kv.raft(),
+            Self::OnDisk(database) => &database.raft,
+        }
+    }
+
+    pub(super) fn machine(&self) -> &Machine {
+        match self {
+            Self::InMemory(kv, _) => kv.machine(),
+            Self::OnDisk(database) => &database.state.machine,
+        }
+    }
+}
+
+impl Process for KvNode {
+    type Message = Message<Command>;
+    type Request = Request;
+    type Event = Event;
+    type Record = Record<Command>;
+    const RULES: u32 = Kv::RULES;
+
+    fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
+        let (kv, effects) = match self {
+            Self::InMemory(kv, effects) => (kv, effects),
+            Self::OnDisk(database) => return database.step(input, cx),
+        };
+        let input = match input {
+            Input::Start => Input::Start,
+            Input::Message { from, message } => Input::Message { from, message },
+            Input::Request(request) => Input::Request(request),
+            Input::Durable(token) => Input::Durable(token),
+            Input::Wake => Input::Wake,
+        };
+        cx.nested(effects, |cx| kv.step(input, cx));
+        effects.drain().for_each(|effect| cx.forward(effect));
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        match self {
+            Self::InMemory(kv, _) => kv.deadline(),
+            Self::OnDisk(database) => database.deadline(),
+        }
+    }
+
+    fn fit(&mut self, limits: Limits<Self::Record>) -> Result<(), LimitError> {
+        match self {
+            Self::InMemory(kv, _) => kv.fit(limits),
+            Self::OnDisk(database) => database.raft.fit(limits),
+        }
+    }
+
+    fn rules(&self) -> Rules {
+        match self {
+            Self::InMemory(kv, _) => kv.rules(),
+            Self::OnDisk(_) => Rules::default(),
+        }
+    }
+}
+
+impl Recover for KvNode {
+    type Config = KvConfig;
+    type Error = RecoverError;
+
+    fn recover(
+        config: &KvConfig,
+        records: Vec<Stored<Self::Record>>,
+    ) -> Result<Self, RecoverError> {
+        Ok(match &config.disk {
+            None => Self::InMemory(Kv::recover(&config.kv, records)?.into(), Effects::new()),
+            Some(disk) => Self::OnDisk(Database::open(config.kv.raft(), disk, records)?.into()),
+        })
+    }
+}
+
+impl Describe for KvNode {
+    fn message(message: &Message<Command>) -> String {
+        Kv::message(message)
+    }
+
+    fn request(request: &Request) -> String {
+        Kv::request(request)
+    }
+
+    fn event(event: &Event) -> Option<String> {
+        Kv::event(event)
+    }
+
+    fn summary(&self) -> Summary {
+        match self {
+            Self::InMemory(kv, _) => kv.summary(),
+            Self::OnDisk(database) => database.raft.summary(),
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! The invariant and the coverage counters of external snapshots.
+//!
+//! After a start and after an installation, a database must equal a machine that has applied the
+//! committed log up to the database's position.
+
+use kv::{Command, Machine};
+use raft_core::{Index, Log, Term};
+use simulator::Violation;
+use transport::NodeId;
+
+use super::database::Database;
+use crate::sim::situations::Situations;
+
+/// The last observed state of each running node.
+#[derive(Default)]
+pub(super) struct Transfers(Vec<Option<Seen>>);
+
+#[derive(Clone, Copy)]
+struct Seen {
+    term: Term,
+    compacted: Index,
+    installed: u64,
+    is_sending: bool,
+    is_receiving: bool,
+}
+
+impl Transfers {
+    pub(super) fn observe(
+        &mut self,
+        database: &Database,
+        committed: &Log<Command>,
+        empty: &dyn Fn() -> Option<Machine>,
+        situations: &mut Situations,
+    ) -> Result<(), Violation> {
+        let Database { raft, state, installed, .. } = database;
+        let node = raft.config().id();
+        let now = Seen {
+            term: raft.term(),
+            compacted: raft.snapshot().map_or(Index(0), |it| it.position().index),
+            installed: *installed,
+            is_sending: !database.views.is_empty(),
+            is_receiving: raft.is_receiving_snapshot(),
+        };
+        let mut count = |name, happened: bool| situations.add(name, happened.into());
+        match self.slot(node).replace(now) {
+            None => count("database ahead of log", state.position > raft.log().last()),
+            Some(before) => {
+                let is_interrupted = before.is_receiving && now.term > before.term;
+                count("new term while streaming", is_interrupted);
+                count("database snapshot", now.compacted > before.compacted);
+                if now.installed == before.installed {
+                    return Ok(());
+                }
+                count("database installed", true);
+                count("database installed without a leader", raft.leader().is_none());
+            }
+        }
+        let Some(mut expected) = empty() else {
+            return Ok(());
+        };
+        for batch in committed.range(Index(1), state.position.index) {
+            expected.apply_batch(&batch, |_, _| {});
+        }
+        if expected != state.machine {
+            let detail = format!("the database of {node} is not the state at {}", state.position);
+            return Err(Violation::new("snapshot-safety", detail));
+        }
+        Ok(())
+    }
+
+    pub(super) fn crashed(&mut self, node: NodeId, situations: &mut Situations) {
+        if let Some(seen) = self.slot(node).take() {
+            situations.add("crash while streaming", (seen.is_sending || seen.is_receiving).into());
+        }
+    }
+
+    fn slot(&mut self, node: NodeId) -> &mut Option<Seen> {
+        let place = node.0 as usize;
+        if place >= self.0.len() {
+            self.0.resize(place + 1, None);
+        }
+        &mut self.0[place]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use simulator::Tape;
+
+    use super::*;
+    use crate::sim::{Faults, Protocol, Scenario};
+
+    #[test]
+    fn databases_survive_crashes_and_leader_changes_during_transfers() {
+        let mut situations = Situations::default();
+        for seed in 0..300 {
+            let scenario = Scenario {
+                protocol: Protocol::Raft,
+                nodes: 5 - (seed % 3) as u32,
+                clients: 5,
+                operations: 200,
+                faults: Faults::Swarm,
+                slow_steps: seed % 7 == 6,
+                fixed: None,
+            };
+            let setup = scenario.setup(seed).expect("a setup");
+            if setup.limits.get("transfer_log_bytes_max").is_some() {
+                let run = scenario.run(&setup, Tape::seeded(seed).unrecorded()).expect("a run");
+                assert!(run.outcome.holds(), "seed {seed}: {:?}", run.outcome);
+                situations.merge(&run.situations);
+            }
+        }
+        for situation in [
+            "crash while streaming",
+            "new term while streaming",
+            "database ahead of log",
+            "database installed without a leader",
+        ] {
+            assert!(situations.contains(situation), "{situations}");
+        }
+    }
+}
