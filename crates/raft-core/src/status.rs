@@ -63,7 +63,7 @@ pub enum PeerState {
     Installing {
         /// The snapshot's last included index and term.
         snapshot: Position,
-        /// The number of commands that the peer has received.
+        /// The number of commands that the peer has stored.
         held: Index,
     },
 }

@@ -73,13 +73,8 @@ impl<T: Command> Raft<T> {
             }
             if offset.parts > 0 || !is_wanted {
                 self.hear_lender(source, cx);
-                return self.acknowledge(
-                    source,
-                    round,
-                    position,
-                    Offset { parts: 0, ..offset },
-                    cx,
-                );
+                let none = Offset { parts: 0, ..offset };
+                return self.acknowledge(source, round, position, none, cx);
             }
             let (received, has_last) = (offset, false);
             let new = Incoming { source, head, received, stored: 0, has_last, round, moved: now };

@@ -52,8 +52,10 @@ fn states(explorer: Explorer<Node, ()>) -> usize {
 }
 
 #[test]
-fn a_transfer_with_reordering_and_a_crash_of_either_node() {
+fn a_transfer_with_a_loss_and_a_crash_of_either_node() {
     let explorer = pair()
+        .with_network(Network::Fifo)
+        .with_losses(1)
         .with_wakes(2)
         .with_wakes_only_at([SENDER])
         .with_crashes(1)
@@ -70,9 +72,8 @@ fn a_transfer_with_reordering_and_a_crash_of_either_node() {
 }
 
 #[test]
-fn a_transfer_in_catch_up_with_a_duplicate_and_a_crash_of_either_node() {
+fn a_transfer_in_catch_up_with_reordering_a_duplicate_and_a_crash_of_either_node() {
     let explorer = pair()
-        .with_network(Network::Fifo)
         .with_wakes(2)
         .with_wakes_only_at([RECEIVER])
         .with_repeats(1)
