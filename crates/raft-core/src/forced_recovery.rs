@@ -76,13 +76,18 @@ impl<T: Command> Rescue<T> {
     ///
     /// # Errors
     ///
-    /// The records are inconsistent.
+    /// The records are inconsistent. With external snapshots also: the database is ahead of them.
     pub fn plan(
         config: &Config,
         records: Vec<Stored<Record<T>>>,
         members: Members,
     ) -> Result<Self, RecoverError> {
         let durable = Durable::fold(records)?;
+        let state = config.external_state.unwrap_or_default();
+        let certain = durable.log.base().index.max(state.index);
+        if state.index == certain && durable.log.term_at(certain) != Some(state.term) {
+            return Err(RecoverError::StateNotInLog { state });
+        }
         let snapshot = durable.snapshot.as_ref();
         let newest = durable.changes.last().map(|(_, members)| members);
         let old = newest.or_else(|| snapshot.map(|snapshot| &snapshot.members));
@@ -98,7 +103,7 @@ impl<T: Command> Rescue<T> {
         Ok(Self {
             members: members.settled(),
             term: durable.term,
-            loss: Loss { last: durable.log.last(), certain: durable.log.base().index, lost_voters },
+            loss: Loss { last: durable.log.last(), certain, lost_voters },
             log: durable.log,
         })
     }
@@ -107,10 +112,11 @@ impl<T: Command> Rescue<T> {
     /// that the state machine cannot apply.
     ///
     /// Do not start any other survivor afterwards, because it may have applied those entries.
-    /// Returns `None` if the entry is compacted or beyond the end of the log.
+    /// Returns `None` if the entry is compacted, in the database of an external snapshot, or beyond
+    /// the end of the log.
     #[must_use]
     pub fn before(mut self, index: Index) -> Option<Self> {
-        if index <= self.log.base().index || index > self.log.last().index {
+        if index <= self.loss.certain || index > self.log.last().index {
             return None;
         }
         self.log.truncate(index);

@@ -166,6 +166,13 @@ pub enum RecoverError {
         /// The last compacted entry.
         compacted: Position,
     },
+    /// [Forced recovery](crate::Rescue) would continue a log that lacks the last entry of the
+    /// application's database, as after a crash during an installation. Choose another survivor.
+    #[error("the application's state is at {state}, which this log does not contain")]
+    StateNotInLog {
+        /// The position given to [`Config::external_snapshots`](crate::Config::external_snapshots).
+        state: Position,
+    },
     /// The log was written with [`Config::external_snapshots`](crate::Config::external_snapshots),
     /// which is now missing.
     #[error("the state up to {position} is in a database, but external snapshots are not enabled")]

@@ -67,7 +67,7 @@ enum Reading {
 }
 
 impl<T> View<T> {
-    /// Catch-up has no probes, so it sends one part at a time.
+    /// Catch-up detects a loss only by its election timeout, so it sends one part at a time.
     const fn window(&self) -> u64 {
         if self.term.is_some() { WINDOW_PARTS } else { 1 }
     }
@@ -134,6 +134,15 @@ impl<T: Command> Raft<T> {
         };
         if let Some(view) = self.external.views.get_mut(at) {
             view.sent = view.acknowledged;
+            // A peer that asks after the last part has restarted during its installation. Its
+            // response to a probe tells whether it needs a new view.
+            let envelope = (self.log.last().term, CATCH_UP);
+            if view.reading == Reading::Complete
+                && view.parts.is_empty()
+                && let Some(probe) = view.message(envelope, view.sent, Entries::none(), false)
+            {
+                cx.send(peer, probe);
+            }
         }
         self.pump_view(at, cx);
     }

@@ -46,6 +46,12 @@ fn config(id: NodeId) -> Config {
     config.kept_bytes_max(0).transfer_patience(Duration::from_secs(1))
 }
 
+/// Only node 3 campaigns by itself.
+fn patient(id: NodeId) -> Config {
+    let delay = if id == THREE { 0 } else { 60 };
+    config(id).election_delay(Duration::from_secs(delay))
+}
+
 impl Net {
     /// Node 1 leads, node 3 is cut off, and the others have compacted the entries that it lacks.
     fn lagging() -> Self {

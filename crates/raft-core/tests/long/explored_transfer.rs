@@ -68,13 +68,20 @@ fn a_transfer_with_a_loss_and_a_crash_of_either_node() {
         .sometimes("an entry commits", |view| {
             view.process(SENDER).unwrap().raft.commit() > COMPACTED.index
         });
-    assert_eq!(states(explorer), 1);
+    assert_eq!(states(explorer), 9_688);
 }
 
 #[test]
-fn a_transfer_in_catch_up_with_reordering_a_duplicate_and_a_crash_of_either_node() {
+fn a_transfer_with_reordering() {
+    let explorer = pair().with_wakes(2).with_wakes_only_at([SENDER]);
+    assert_eq!(states(explorer), 2);
+}
+
+#[test]
+fn a_transfer_in_catch_up_with_a_duplicate_and_a_crash_of_either_node() {
     let explorer = pair()
-        .with_wakes(2)
+        .with_network(Network::Fifo)
+        .with_wakes(3)
         .with_wakes_only_at([RECEIVER])
         .with_repeats(1)
         .with_crashes(1)

@@ -1,7 +1,7 @@
 //! Compaction requests, and starts: with the wrong database, after ordinary snapshots, and from an
 //! imported database.
 
-use raft_core::{Event, Index, Members, Position, Record, RecoverError, Refusal, Term};
+use raft_core::{Event, Index, Members, Position, Record, RecoverError, Refusal, Rescue, Term};
 use transport::{Recover, Stored};
 
 use super::*;
@@ -51,6 +51,22 @@ fn a_database_commits_no_entry_of_another_term() {
     let recover = |state| Raft::recover(&config(ONE).external_snapshots(state), records(&net, ONE));
     assert_eq!(recover(at(1, ROWS + 2)).unwrap().commit(), Index(ROWS + 2));
     assert_eq!(recover(at(2, ROWS + 2)).unwrap().commit(), Index(ROWS + 1));
+}
+
+#[test]
+fn forced_recovery_keeps_the_log_and_the_database_consistent() {
+    let mut net = Net::lagging();
+    net.write(2);
+    let plan = |state| {
+        let alone = Members::majority([ONE]).unwrap();
+        Rescue::plan(&config(ONE).external_snapshots(state), records(&net, ONE), alone)
+    };
+    for state in [at(2, ROWS + 2), at(1, ROWS + 4)] {
+        assert_eq!(plan(state).unwrap_err(), RecoverError::StateNotInLog { state });
+    }
+    let rescue = plan(at(1, ROWS + 2)).unwrap();
+    assert!(rescue.clone().before(Index(ROWS + 2)).is_none());
+    assert!(rescue.before(Index(ROWS + 3)).is_some());
 }
 
 #[test]

@@ -169,11 +169,6 @@ fn a_transfer_that_needs_more_log_than_the_bound_starts_over_with_a_warning() {
 
 #[test]
 fn a_restarted_peer_serves_catch_up_from_a_database_that_is_ahead_of_its_snapshot() {
-    // Only node 3 can campaign in time.
-    let patient = |id| {
-        let delay = if id == THREE { 0 } else { 60 };
-        config(id).election_delay(Duration::from_secs(delay))
-    };
     let mut net = Net::lagging_with(ROWS, patient);
     net.write(3);
     net.pass_ms(100);
@@ -192,6 +187,31 @@ fn a_restarted_peer_serves_catch_up_from_a_database_that_is_ahead_of_its_snapsho
     net.until(|net| net.node(THREE).raft.role() == Role::Leader);
     assert_eq!((net.node(TWO).opened, net.node(THREE).installed), (1, 1));
     net.converge();
+}
+
+#[test]
+fn catch_up_continues_after_a_crash_during_the_installation() {
+    for kept in [0, 1] {
+        let mut net = Net::lagging_with(ROWS, patient);
+        net.crash(ONE, 0).unwrap();
+        net.crash(TWO, 0).unwrap();
+        net.configure(TWO, patient(TWO).transfer_patience(Duration::MAX)).unwrap();
+        net.restart(TWO).unwrap();
+        net.ask(THREE, Ask::Pause(true));
+        net.heal();
+        for _ in 0..10 {
+            net.until(|net| net.node(THREE).tasks.len() == 1);
+            net.work(THREE, 1);
+        }
+        assert!(matches!(net.node(THREE).tasks[0], SnapshotTask::Install { .. }));
+        net.sync_at_once(false);
+        net.ask(THREE, Ask::Work);
+        net.crash(THREE, kept).unwrap();
+        net.sync_at_once(true);
+        net.restart(THREE).unwrap();
+        net.until(|net| net.node(THREE).raft.role() == Role::Leader);
+        assert_eq!(net.node(THREE).state.rows.len() as u64, ROWS);
+    }
 }
 
 #[test]
