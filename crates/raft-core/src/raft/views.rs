@@ -7,7 +7,7 @@
 //! | a responsive peer needs compacted entries | opens a view |
 //! | the window has room | asks the application for more, and sends it |
 //! | leader: a probe shows a loss, as in `install`; catch-up: the peer asks again | resends the unacknowledged parts |
-//! | the peer has no parts, though it acknowledged some | closes the view: the peer has restarted |
+//! | the peer has no parts, though it acknowledged some before the probe | opens a new view: the peer has restarted |
 //! | the peer has the state, is removed or stays silent; the leader steps down | closes the view |
 //! | the log since the view exceeds `transfer_log_bytes_max` | closes the view, and warns |
 //!
@@ -53,10 +53,18 @@ pub(super) struct View<T> {
     sent: u64,
     /// The number of acknowledged commands.
     held: Index,
-    /// The round of the oldest unacknowledged probe, and the number of parts sent before it.
-    probe: Option<(u64, u64)>,
+    /// The oldest probe without a response.
+    probe: Option<Probe>,
     /// When the transfer began or last advanced.
     moved: Time,
+}
+
+/// The round of a probe, and the numbers of parts before it.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+struct Probe {
+    round: u64,
+    acknowledged: u64,
+    sent: u64,
 }
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -327,7 +335,11 @@ impl<T: Command> Raft<T> {
         }
         let probe = at.and_then(|at| self.external.views.get_mut(at)).and_then(|view| {
             let probe = view.message((term, round), view.sent, Entries::none(), false)?;
-            view.probe.get_or_insert((round, view.sent));
+            view.probe.get_or_insert(Probe {
+                round,
+                acknowledged: view.acknowledged,
+                sent: view.sent,
+            });
             Some(probe)
         });
         let (previous, entries) = (self.log.base(), Entries::none());
@@ -355,7 +367,13 @@ impl<T: Command> Raft<T> {
         if held != Offset::new(view.id, held.parts) || held.parts > end {
             return;
         }
-        if held.parts == 0 && view.acknowledged > 0 {
+        let probe = view.probe.take_if(|probe| round >= probe.round);
+        // Another response without parts may be a delayed one, from before the first part arrived.
+        let had_parts = match view.term {
+            Some(_) => probe.is_some_and(|probe| probe.acknowledged > 0),
+            None => view.acknowledged > 0,
+        };
+        if held.parts == 0 && had_parts {
             let term = view.term;
             return self.open_view(peer, term, cx);
         }
@@ -365,9 +383,8 @@ impl<T: Command> Raft<T> {
             view.acknowledged += 1;
             (view.held, view.moved) = (view.held.plus(part.len() as u64), cx.now());
         }
-        let probe = view.probe.take_if(|&mut (probed, _)| round >= probed);
-        if probe.is_some_and(|(_, sent)| view.acknowledged < sent) || view.sent < view.acknowledged
-        {
+        let is_lost = probe.is_some_and(|probe| view.acknowledged < probe.sent);
+        if is_lost || view.sent < view.acknowledged {
             view.sent = view.acknowledged;
         }
         self.pump_view(at, cx);

@@ -87,5 +87,5 @@ fn a_transfer_in_catch_up_with_a_duplicate_and_a_crash_of_either_node() {
         .with_crashes(1)
         .with_slow_disks()
         .sometimes("the receiver leads", |view| receiver(view).raft.role() == Role::Leader);
-    assert_eq!(states(explorer), 1);
+    assert_eq!(states(explorer), 7_434);
 }

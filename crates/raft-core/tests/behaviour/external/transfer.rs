@@ -72,6 +72,20 @@ fn lost_and_repeated_parts_need_no_second_view() {
 }
 
 #[test]
+fn a_delayed_response_without_parts_does_not_restart_the_transfer() {
+    let mut net = Net::lagging();
+    net.begin_transfer();
+    net.ask(THREE, Ask::Work);
+    let [mut reply] = <[_; 1]>::try_from(net.take(THREE, ONE)).unwrap();
+    net.hear(ONE, THREE, reply.clone()).unwrap();
+    let Message::SnapshotReply { held, .. } = &mut reply else { panic!() };
+    *held = held.previous();
+    net.hear(ONE, THREE, reply).unwrap();
+    net.converge();
+    assert_eq!(net.node(ONE).opened, 1);
+}
+
+#[test]
 fn parts_of_two_views_of_one_state_are_never_mixed() {
     let mut net = Net::lagging();
     net.begin_transfer();
