@@ -1,6 +1,8 @@
 //! Model checking of one transfer of an external snapshot, in two parts. The exact state counts
 //! detect any change of the protocol.
 
+use std::time::Duration;
+
 use explorer::{Explorer, Network, View};
 use raft_core::invariants::agreement;
 use raft_core::{Checkpoint, Config, Index, Members, Position, Record, Role, Term};
@@ -28,11 +30,14 @@ fn pair() -> Explorer<Node, ()> {
         log_from: Token(1),
     };
     let state = State { position: COMPACTED, rows: vec![2, 3] };
-    let config = |id| Config::new(id, voters).unwrap().append_entries_max(1).unwrap();
+    // With rare heartbeats, the fourth timeout of a leader sends a probe.
+    let config = |id| {
+        let config = Config::new(id, voters).unwrap().append_entries_max(1).unwrap();
+        config.heartbeat_interval(Duration::from_millis(100)).unwrap()
+    };
     Explorer::<Node, ()>::new([SENDER, RECEIVER], config, ())
         .with_disk(SENDER, [(Some(Record::Checkpoint(checkpoint.into())), Some(state))])
         .with_pauses(0)
-        .with_states_max(300_000)
         .always("figure 3", |view| agreement(view.nodes().map(|(_, node)| &node.raft)) == Ok(()))
         .always("a database has the old state or the new one", |view| {
             view.nodes().all(|(_, Node { state, .. })| {
@@ -52,11 +57,10 @@ fn states(explorer: Explorer<Node, ()>) -> usize {
 }
 
 #[test]
-fn a_transfer_with_a_loss_and_a_crash_of_either_node() {
+fn a_transfer_with_a_crash_of_either_node() {
     let explorer = pair()
         .with_network(Network::Fifo)
-        .with_losses(1)
-        .with_wakes(2)
+        .with_wakes(4)
         .with_wakes_only_at([SENDER])
         .with_crashes(1)
         .with_slow_disks()
@@ -68,13 +72,13 @@ fn a_transfer_with_a_loss_and_a_crash_of_either_node() {
         .sometimes("an entry commits", |view| {
             view.process(SENDER).unwrap().raft.commit() > COMPACTED.index
         });
-    assert_eq!(states(explorer), 9_688);
+    assert_eq!(states(explorer), 73_807);
 }
 
 #[test]
-fn a_transfer_with_reordering() {
-    let explorer = pair().with_wakes(2).with_wakes_only_at([SENDER]);
-    assert_eq!(states(explorer), 2);
+fn a_transfer_with_reordering_and_a_loss() {
+    let explorer = pair().with_wakes(4).with_wakes_only_at([SENDER]).with_losses(1);
+    assert_eq!(states(explorer), 27_748);
 }
 
 #[test]
@@ -87,5 +91,5 @@ fn a_transfer_in_catch_up_with_a_duplicate_and_a_crash_of_either_node() {
         .with_crashes(1)
         .with_slow_disks()
         .sometimes("the receiver leads", |view| receiver(view).raft.role() == Role::Leader);
-    assert_eq!(states(explorer), 7_434);
+    assert_eq!(states(explorer), 6_715);
 }
