@@ -24,6 +24,9 @@ const JOIN_PAUSE: Duration = Duration::from_millis(200);
 /// Two snapshot intervals of 16 MiB, two partly needed segments, a spare one, and a margin.
 const LOG_MB_MAX: f64 = 128.0;
 
+/// A smaller state does not fill the node's caches and its log, so ratios to it have no target.
+const SATURATED_MB: u64 = 200;
+
 /// The figures of one size.
 struct Run {
     writing_bytes: u64,
@@ -64,10 +67,14 @@ pub fn on_disk(
     }
     let memory = |run: &Run| run.writing_bytes.max(run.joining_bytes) as f64;
     let (small, large) = (&runs[0], &runs[1]);
-    figures.extend([
-        Figure::new("large/small: peak memory", memory(large) / memory(small), "x").at_most(1.25),
-        Figure::new("large/small: start", large.start_s / small.start_s, "x").at_most(2.0),
-    ]);
+    let ratios = [
+        ("large/small: peak memory", memory(large) / memory(small), 1.25),
+        ("large/small: start", large.start_s / small.start_s, 2.0),
+    ];
+    figures.extend(ratios.map(|(case, ratio, target)| Figure {
+        at_most: (sizes_mb[0] >= SATURATED_MB).then_some(target),
+        ..Figure::new(case, ratio, "x")
+    }));
     Ok(figures)
 }
 
