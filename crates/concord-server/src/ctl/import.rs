@@ -43,11 +43,13 @@ use crate::program;
 use crate::say::{log, say};
 use progress::Progress;
 use reply::{Failure, Server, quote};
-use source::Source;
+use source::{Source, is_concord};
 use target::{Pass, Target};
 use url::Url;
 
 pub(super) const MARKER: &str = "concord:import";
+/// The list in which `redis_machine::Restore` assembles a huge element. A failure leaves it behind.
+const CHUNKS: &[u8] = b"concord:restore:arguments";
 /// How far the clocks of the source and the cluster may differ. Deadlines are Unix times.
 const SKEW_MAX_MS: i64 = 2_000;
 /// A key with less time to live may have expired on one side only.
@@ -122,13 +124,27 @@ impl Import {
     /// Decides whether the import may start, without writing. `true`: an earlier one was interrupted.
     fn admit(&self, run: &mut Run, name: &str) -> io::Result<bool> {
         let reject = |text: String| Err(io::Error::other(text));
+        // With a forgotten `--server`, the cluster is the source, and the advice below would empty it.
+        let target = &mut run.target.server;
+        if !is_concord(&target.ask(&[b"INFO"])?.lossy()) {
+            return reject("the server is no Concord node: --server names the cluster".into());
+        }
+        let id = target.call(&[b"CLUSTER", b"ID"])?.lossy();
+        if !id.is_empty() && id == run.source.server.call(&[b"CLUSTER", b"ID"])?.lossy() {
+            return reject(format!("{name} is a node of the same cluster: check --server"));
+        }
+        if run.source.is_stale {
+            return reject(format!(
+                "{name} is a replica without a link to its primary, and may lack writes: import \
+                 from the primary, or promote this one with REPLICAOF NO ONE"
+            ));
+        }
         if run.source.is_shard && !self.replace {
             return reject(format!(
                 "{name} is a node of a Redis Cluster, and has only a part of its keys: import \
                  each primary in turn, with --replace"
             ));
         }
-        let target = &mut run.target.server;
         let (mut marker, mut keys) = (String::new(), 0);
         persist(&mut || {
             marker = target.ask(&[b"GET", MARKER.as_bytes()])?.lossy();
@@ -172,7 +188,7 @@ impl Run {
             Ok(())
         })?;
         self.pass(Pass::Copy)?;
-        self.order(&[b"DEL", &self.target.staging.clone()])?;
+        self.order(&[b"DEL", &self.target.staging.clone(), CHUNKS])?;
         let verified = self.pass(Pass::Verify)?;
         if !replaces {
             self.name_extra_keys()?;

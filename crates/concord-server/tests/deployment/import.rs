@@ -160,6 +160,10 @@ fn each_key_that_cannot_be_copied_is_named() {
         site.source.run("HEXPIRE many 1000 FIELDS 1 2999");
         expected.extend(["key \"fields\": it has fields with deadlines", "key \"many\": it has"]);
     }
+    // An entry above the size of a request needs a script, for which this budget is too small.
+    repeat(&mut site.source, 1, "call('XADD', 'wide', '*', string.rep('f', 1e5), ('v'):rep(2^23))");
+    site.target.run("CONFIG SET script-max-steps 1000");
+    expected.push("key \"wide\": the cluster replied: EXECABORT");
     site.import(&[]).expect(1, &expected);
     assert_eq!(site.target.run("DBSIZE").text(), "2");
 
@@ -283,6 +287,26 @@ fn keys_of_the_cluster_are_overwritten_only_on_request() {
     assert_eq!(site.target.run("TTL both").text(), "-1");
     assert_eq!(site.target.run("DBSIZE").text(), "2");
     site.import_from(&format!("{url}00"), &["--replace"]).expect(2, &["SELECT"]);
+}
+
+#[test]
+fn the_source_is_never_taken_for_the_cluster() {
+    let Some(mut site) = Site::new(&[]) else { return };
+    site.source.run("SET key 1");
+    let (source, target) = (site.source_port, site.target_port);
+    site.import_into(source, &url(source), &["--replace"]).expect(2, &["no Concord node"]);
+    site.import_into(target, &url(target), &["--replace"]).expect(2, &["the same cluster"]);
+}
+
+#[test]
+fn a_replica_without_its_primary_is_rejected() {
+    let Some(mut site) = Site::new(&[]) else { return };
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let port = silent.local_addr().expect("an address").port();
+    site.source.run(&format!("SET key 1; REPLICAOF 127.0.0.1 {port}"));
+    site.import(&["--replace"]).expect(2, &["without a link to its primary"]);
+    site.source.run("REPLICAOF NO ONE");
+    site.import(&[]).expect(0, &["1 keys"]);
 }
 
 #[test]

@@ -52,6 +52,8 @@ pub(super) struct Source {
     pub(super) server: Server,
     /// Whether it is a node of a Redis Cluster.
     pub(super) is_shard: bool,
+    /// Whether it is a replica without a link to its primary, whose keys are old or missing.
+    pub(super) is_stale: bool,
     /// Remarks on data that the import does not cover.
     pub(super) notes: Vec<String>,
     /// Whether it has `PEXPIRETIME`, as Redis has from 7.0 on.
@@ -70,11 +72,9 @@ impl Source {
         let (mut is_shard, mut notes) = (false, Vec::new());
         for line in info.lines() {
             // A Concord cluster reports cluster mode too, but each node has all keys.
-            if line == "cluster_enabled:1" && !info.contains("raft_leader_id") {
+            if line == "cluster_enabled:1" && !is_concord(&info) {
                 is_shard = true;
                 notes.push("the other primaries of the source have their own keys".into());
-            } else if line == "master_link_status:down" {
-                notes.push("the source is a replica that has lost its primary".into());
             } else if let Some((other, rest)) =
                 line.strip_prefix("db").and_then(|line| line.split_once(":keys="))
                 && other != database.to_string()
@@ -86,7 +86,8 @@ impl Source {
         // Without arguments, a command that exists has another error.
         let has_deadlines = !server.call(&[b"PEXPIRETIME"])?.is_unknown_command();
         let has_field_deadlines = !server.call(&[b"HPTTL"])?.is_unknown_command();
-        Ok(Self { server, is_shard, notes, has_deadlines, has_field_deadlines })
+        let is_stale = info.contains("\nmaster_link_status:down") && !is_concord(&info);
+        Ok(Self { server, is_shard, is_stale, notes, has_deadlines, has_field_deadlines })
     }
 
     /// Reads the type, the deadline and the size of each key.
@@ -387,6 +388,11 @@ impl Kind {
     const fn width(self) -> usize {
         if matches!(self, Self::Hash | Self::SortedSet) { 2 } else { 1 }
     }
+}
+
+/// Whether this is the `INFO` of a Concord node.
+pub(super) fn is_concord(info: &str) -> bool {
+    info.contains("\nraft_leader_id:")
 }
 
 /// How many of these words make one write: whole elements of [`PART_BYTES`], or a single one.

@@ -214,14 +214,7 @@ impl Target {
         }
         let mut replies = self.server.flush()?;
         if self.pass == Pass::Copy {
-            let error = replies.iter().find_map(|reply| match reply {
-                Reply::Error(text) => Some(io::Error::other(format!("the cluster: {text}"))),
-                _ => None,
-            });
-            replies = match replies.pop() {
-                Some(Reply::List(results)) if results.len() == queued.len() => results,
-                _ => return Err(error.unwrap_or_else(|| io::Error::other("EXEC: no results"))),
-            };
+            replies = results(replies, queued.len())?;
         }
         for (Queued { key, subject, expected }, reply) in queued.into_iter().zip(replies) {
             if expected.matches(&reply) {
@@ -279,6 +272,23 @@ impl Expected {
             Self::Any | Self::Deadline(_) => 32,
             Self::Fields(_) => 512,
         }
+    }
+}
+
+/// The results of `len` writes, given the replies from `MULTI` to `EXEC`.
+fn results(mut replies: Vec<Reply>, len: usize) -> io::Result<Vec<Reply>> {
+    let last = replies.pop().unwrap_or_default();
+    let rejected = replies.into_iter().find(|reply| matches!(reply, Reply::Error(_)));
+    match (rejected, last) {
+        (None, Reply::List(results)) if results.len() == len => Ok(results),
+        // The script that assembles a huge element can exceed its budget, and would at each attempt.
+        (None, Reply::Error(text)) if text.starts_with("EXECABORT") && !text.contains("OOM") => {
+            Ok((0..len).map(|_| Reply::Error(text.clone())).collect())
+        }
+        (Some(Reply::Error(text)), _) | (_, Reply::Error(text)) => {
+            Err(io::Error::other(format!("the cluster: {text}")))
+        }
+        _ => Err(io::Error::other("the cluster: EXEC: unexpected reply")),
     }
 }
 
