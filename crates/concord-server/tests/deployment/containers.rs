@@ -1,0 +1,245 @@
+//! The Dockerfile, the Compose file and the StatefulSet of `deploy/`, run in namespaces.
+//!
+//! The commands, variables, mounts and probes come from the files. The steps are those of an engine
+//! or an operator, as in `docs/containers.md`.
+
+mod clients;
+mod engine;
+mod files;
+
+use std::fs;
+use std::net::SocketAddr;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
+
+use runtime::TlsClient;
+
+use crate::common::{certify, wait_for};
+use clients::{Clients, PASSWORD};
+use engine::{Engine, Pod, is_inside};
+use files::{Manifest, Spec};
+
+struct Scenario<'a> {
+    engine: &'a mut Engine,
+    clients: &'a Clients,
+    begin: Instant,
+}
+
+impl Scenario<'_> {
+    fn run(mut engine: Engine, clients: &Clients, steps: impl FnOnce(&mut Scenario<'_>)) {
+        let mut scenario = Scenario { engine: &mut engine, clients, begin: Instant::now() };
+        clients.watch(|| steps(&mut scenario));
+    }
+
+    /// Starts the first pod, which must wait alone, and then the others.
+    fn found(&mut self, pods: &[Spec]) {
+        self.create(&pods[..1]);
+        self.engine.wait("liveness of a pod alone", |engine| engine.pods()[0].is_live());
+        std::thread::sleep(Duration::from_secs(1));
+        assert!(!self.engine.pods()[0].is_ready(), "a pod alone is ready");
+        self.create(&pods[1..]);
+        self.settle("first start");
+    }
+
+    /// Kills all pods, and starts them with new IPs. Their names are stale at first.
+    fn move_all(&mut self, pods: &[Spec]) {
+        pods.iter().for_each(|pod| self.engine.delete(pod));
+        pods.iter().for_each(|pod| self.engine.create(pod));
+        self.engine.wait("liveness", |engine| engine.pods().iter().all(Pod::is_live));
+        std::thread::sleep(Duration::from_secs(1));
+        self.engine.publish();
+        self.settle("new IPs for all");
+    }
+
+    /// Replaces each pod as soon as the previous one is ready, without the pause `minReadySeconds`.
+    fn roll(&mut self, pods: &[Spec]) {
+        let ids = self.ids(pods);
+        for pod in pods.iter().rev() {
+            self.engine.pod(pod).terminate();
+            self.engine.delete(pod);
+            self.create(std::slice::from_ref(pod));
+            self.await_readiness("a rolling restart");
+        }
+        self.settle("a rolling restart");
+        assert_eq!(self.ids(pods), ids);
+    }
+
+    fn lose_volume(&mut self, pod: &Spec) {
+        let (old, pods) = (self.id(pod), std::slice::from_ref(pod));
+        self.engine.delete(pod);
+        self.engine.delete_volume(pod);
+        self.create(pods);
+        self.settle(&format!("{} lost its volume", pod.host));
+        assert!(self.id(pod) > old, "a node ID is used again");
+    }
+
+    /// Loses two of three volumes, and forces the recovery of the third.
+    fn lose_quorum(&mut self, pods: &[Spec]) {
+        let (lost, survivor) = pods.split_at(2);
+        // The writes without the first pod need the survivor, which therefore has all of them.
+        self.engine.delete(&lost[0]);
+        self.await_readiness("two pods");
+        let writes = self.clients.writes.load(Relaxed);
+        self.engine.wait("writes", |_| self.clients.writes.load(Relaxed) >= writes + 10);
+        self.engine.delete(&lost[1]);
+        lost.iter().for_each(|pod| self.engine.delete_volume(pod));
+        self.create(lost);
+        self.engine.wait("advice", |engine| engine.pods()[1].log().contains("ctl rescue"));
+        assert!(self.engine.pods().iter().all(|pod| pod.is_live() && !pod.is_ready()));
+
+        pods.iter().for_each(|pod| self.engine.delete(pod));
+        let mut rescue = survivor[0].clone();
+        rescue.arguments = ["ctl", "rescue", "/data", "--accept-loss"].map(String::from).into();
+        self.engine.create(&rescue);
+        assert_eq!(self.engine.pod(&rescue).wait_for_exit(), 0);
+        self.engine.delete(&rescue);
+        self.create(pods);
+        self.settle("forced recovery");
+    }
+
+    fn create(&mut self, pods: &[Spec]) {
+        pods.iter().for_each(|pod| self.engine.create(pod));
+        self.engine.publish();
+    }
+
+    /// Waits until all pods are ready, and meanwhile leads the clients to those that are.
+    fn await_readiness(&mut self, what: &str) {
+        self.engine.wait(what, |engine| {
+            let ready = engine.pods().iter().filter(|pod| pod.is_ready());
+            let ready: Vec<_> = ready.map(address).collect();
+            self.clients.endpoints.lock().expect("endpoints").clone_from(&ready);
+            ready.len() == engine.pods().len()
+        });
+    }
+
+    /// Waits until the pods, and no other nodes, are one healthy cluster that acknowledges writes.
+    fn settle(&mut self, what: &str) {
+        self.await_readiness(what);
+        let writes = self.clients.writes.load(Relaxed);
+        self.engine.wait(&format!("{what}: ctl status, liveness and writes"), |engine| {
+            let status = ctl(&engine.pods()[0], &["status", "--json"]);
+            status.is_ok_and(|nodes| nodes.lines().count() == engine.pods().len())
+                && engine.pods().iter().all(Pod::is_live)
+                && self.clients.writes.load(Relaxed) >= writes + 10
+        });
+        println!("{:.1?}: {what}", self.begin.elapsed());
+    }
+
+    fn ids(&mut self, pods: &[Spec]) -> Vec<u32> {
+        pods.iter().map(|pod| self.id(pod)).collect()
+    }
+
+    fn id(&mut self, pod: &Spec) -> u32 {
+        let address = address(self.engine.pod(pod));
+        let info = wait_for("INFO", || self.clients.connect(address)?.call(&[b"INFO"]));
+        let id = info.text().lines().find_map(|line| line.strip_prefix("raft_node_id:"));
+        id.expect("an ID").trim_start_matches('n').parse().expect("a number")
+    }
+}
+
+fn address(pod: &Pod) -> SocketAddr {
+    SocketAddr::from((pod.ip, pod.spec.client_port))
+}
+
+/// Runs `ctl` in a pod, without connection options.
+fn ctl(pod: &Pod, arguments: &[&str]) -> Result<String, String> {
+    let words = ["concord-server", "ctl"].iter().chain(arguments).map(|&word| word.into());
+    let output = pod.exec(&words.collect::<Vec<_>>());
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    if output.status.success() {
+        return Ok(text);
+    }
+    let error = format!("ctl {}: {text}{}", arguments[0], String::from_utf8_lossy(&output.stderr));
+    eprintln!("{error}");
+    Err(error)
+}
+
+/// An engine with the password in the file `password` of this directory.
+fn engine_with_password(directory: &str) -> Engine {
+    let engine = Engine::new();
+    let directory = engine.path().join(directory);
+    fs::create_dir(&directory).expect("a directory");
+    fs::write(directory.join("password"), format!("{PASSWORD}\n")).expect("a file");
+    engine
+}
+
+#[test]
+fn the_stateful_set_survives_new_ips_restarts_lost_volumes_and_scaling() {
+    let manifest = Manifest::read();
+    if !is_inside() {
+        return;
+    }
+    let engine = engine_with_password("concord-password");
+    let certificates = engine.path().join("concord-tls");
+    fs::create_dir(&certificates).expect("a directory");
+    certify(&certificates, &[format!("*.{}", manifest.domain()), manifest.client_name()]);
+    let authority = TlsClient::read(certificates.join("ca.crt")).expect("a CA");
+    let clients = Clients::new(Some((authority, manifest.client_name())));
+    let pods: Vec<Spec> = (0..5).map(|ordinal| manifest.pod(ordinal)).collect();
+    let (initial, added) = pods.split_at(manifest.replicas());
+    Scenario::run(engine, &clients, |scenario| {
+        scenario.found(initial);
+        scenario.move_all(initial);
+        scenario.roll(initial);
+        initial.iter().for_each(|pod| scenario.lose_volume(pod));
+        scenario.create(added);
+        scenario.settle("3 to 5");
+        // All five have joined by now, and two are not in the list of initial members.
+        scenario.move_all(&pods);
+        for pod in added.iter().rev() {
+            let id = scenario.id(pod).to_string();
+            ctl(scenario.engine.pod(&pods[0]), &["remove", &id]).expect("a removal");
+            // Kubernetes restarts the container until the StatefulSet is scaled down.
+            let removed = scenario.engine.pod(pod);
+            removed.wait_for_exit();
+            removed.start();
+            assert_eq!(removed.wait_for_exit(), 2, "a removed node starts");
+        }
+        for pod in added {
+            scenario.engine.delete(pod);
+            scenario.engine.delete_volume(pod);
+        }
+        scenario.engine.publish();
+        scenario.settle("5 to 3");
+    });
+}
+
+#[test]
+fn the_compose_file_survives_new_ips_a_lost_volume_and_quorum_loss() {
+    let services = files::compose();
+    if !is_inside() {
+        return;
+    }
+    Scenario::run(engine_with_password("secrets"), &Clients::new(None), |scenario| {
+        scenario.found(&services);
+        scenario.move_all(&services);
+        scenario.lose_volume(&services[0]);
+        scenario.lose_quorum(&services);
+    });
+}
+
+#[test]
+fn the_image_alone_is_one_node_that_needs_a_password() {
+    let mut spec = files::image("0123456789ab");
+    if !is_inside() {
+        return;
+    }
+    Scenario::run(engine_with_password("secrets"), &Clients::new(None), |scenario| {
+        scenario.engine.create(&spec);
+        assert_eq!(scenario.engine.pod(&spec).wait_for_exit(), 2);
+        assert!(scenario.engine.pod(&spec).log().contains("password"));
+        scenario.engine.delete(&spec);
+        spec.set("CONCORD_PASSWORD_FILE", "/run/secrets/password");
+        spec.secrets.push(("secrets".into(), "/run/secrets".into()));
+        // Docker gives each new container another host name.
+        for host in ["123456789abc", "23456789abcd"] {
+            (spec.host, spec.name) = (host.into(), host.into());
+            scenario.engine.create(&spec);
+            scenario.settle("a new container");
+            if host.starts_with('1') {
+                scenario.engine.pod(&spec).terminate();
+                scenario.engine.delete(&spec);
+            }
+        }
+    });
+}

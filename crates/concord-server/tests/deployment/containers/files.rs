@@ -1,0 +1,225 @@
+//! Readers of the files in `deploy/`. They interpret what those files use, and panic on the rest.
+
+use std::time::Duration;
+
+use serde_norway::Value;
+
+const DOCKERFILE: &str = include_str!("../../../deploy/Dockerfile");
+const COMPOSE: &str = include_str!("../../../deploy/compose.yaml");
+const KUBERNETES: &str = include_str!("../../../deploy/kubernetes.yaml");
+
+pub(super) const NAMESPACE: &str = "shop";
+
+/// Everything that an engine needs to run one container.
+#[derive(Clone, Default)]
+pub(super) struct Spec {
+    pub(super) host: String,
+    /// The name by which other containers reach it.
+    pub(super) name: String,
+    /// The path of the binary in the image.
+    pub(super) binary: String,
+    pub(super) user: String,
+    pub(super) entrypoint: Vec<String>,
+    pub(super) arguments: Vec<String>,
+    /// A later one overrides an earlier one.
+    pub(super) variables: Vec<(String, String)>,
+    /// The name of its volume, and the mount point.
+    pub(super) volume: (String, String),
+    /// The names of secrets, and their mount points.
+    pub(super) secrets: Vec<(String, String)>,
+    pub(super) client_port: u16,
+    pub(super) liveness: Option<Probe>,
+    pub(super) readiness: Option<Probe>,
+    /// How long it may take to exit after SIGTERM.
+    pub(super) grace: Duration,
+}
+
+#[derive(Clone)]
+pub(super) enum Probe {
+    Http { path: String, port: u16, timeout: Duration },
+    Command(Vec<String>),
+}
+
+/// A container of the image, with the defaults of Docker.
+pub(super) fn image(host: &str) -> Spec {
+    let grace = Duration::from_secs(10);
+    let mut spec = Spec { host: host.into(), name: host.into(), grace, ..Spec::default() };
+    let text = DOCKERFILE.replace("\\\n", " ");
+    let (_, stage) = text.rsplit_once("\nFROM ").expect("a last stage");
+    let words = |json| serde_json::from_str::<Vec<String>>(json).expect("the exec form");
+    for line in stage.lines().skip(1).filter(|line| !line.starts_with('#')) {
+        let (instruction, rest) = line.split_once(' ').expect("an instruction");
+        let after = |separator| rest.rsplit_once(separator).expect(separator).1;
+        match instruction {
+            "RUN" => {}
+            "COPY" => spec.binary = after(" ").into(),
+            "USER" => spec.user = after(":").into(),
+            "ENV" => spec.set(rest.split('=').next().expect("a name"), after("=")),
+            "VOLUME" => spec.volume = (host.into(), rest.into()),
+            "EXPOSE" => spec.client_port = port(rest.split(' ').next().expect("a port")),
+            "HEALTHCHECK" => spec.readiness = Some(Probe::Command(words(after(" CMD ")))),
+            "ENTRYPOINT" => spec.entrypoint = words(rest),
+            "CMD" => spec.arguments = words(rest),
+            _ => panic!("the test does not know {instruction}"),
+        }
+    }
+    assert!(spec.user.parse::<u32>().is_ok_and(|user| user > 0), "the user is root, or a name");
+    spec
+}
+
+/// The services of the Compose file.
+pub(super) fn compose() -> Vec<Spec> {
+    let mut file: Value = serde_norway::from_str(COMPOSE).expect("YAML");
+    file.apply_merge().expect("merge keys");
+    let service = |(name, service): (&Value, &Value)| {
+        let ignored = "image pull_policy read_only cap_drop restart";
+        knows(service, ignored, "hostname environment secrets stop_grace_period ports volumes");
+        let mut spec = image(text(&service["hostname"]));
+        spec.name = text(name).into();
+        for (name, value) in service["environment"].as_mapping().expect("variables") {
+            spec.set(text(name), text(value));
+        }
+        let (volume, path) = text(&service["volumes"][0]).split_once(':').expect("a volume");
+        assert!(file["volumes"].get(volume).is_some(), "{volume} is not declared");
+        spec.volume = (volume.into(), path.into());
+        for secret in list(&service["secrets"]).iter().map(text) {
+            spec.secrets.push((
+                text(&file["secrets"][secret]["file"]).into(),
+                format!("/run/secrets/{secret}"),
+            ));
+        }
+        spec.client_port = port(text(&service["ports"][0]).rsplit(':').next().expect("a port"));
+        spec.grace =
+            humantime::parse_duration(text(&service["stop_grace_period"])).expect("a duration");
+        spec
+    };
+    file["services"].as_mapping().expect("services").iter().map(service).collect()
+}
+
+/// The objects of the Kubernetes manifest.
+pub(super) struct Manifest {
+    set: Value,
+    client_service: Value,
+}
+
+impl Manifest {
+    /// Reads the file, and checks the settings on which the test's controller relies.
+    pub(super) fn read() -> Self {
+        let parse = |document| serde_norway::from_str(document).expect("YAML");
+        let objects: Vec<Value> = KUBERNETES.split("\n---\n").map(parse).collect();
+        let [headless, client_service, budget, set] = objects.try_into().expect("four objects");
+        let labels = &set["spec"]["template"]["metadata"]["labels"];
+        assert!(labels.is_mapping());
+        for service in [&headless, &client_service] {
+            assert_eq!(service["spec"]["selector"], *labels);
+        }
+        for object in [&budget, &set] {
+            assert_eq!(object["spec"]["selector"]["matchLabels"], *labels);
+        }
+        assert_eq!(set["spec"]["serviceName"], headless["metadata"]["name"]);
+        assert_eq!(headless["spec"]["clusterIP"], "None");
+        assert_eq!(headless["spec"]["publishNotReadyAddresses"], true);
+        assert_eq!(budget["spec"]["maxUnavailable"], 1);
+        assert_eq!(set["spec"]["podManagementPolicy"], "Parallel");
+        assert_eq!(set["spec"]["persistentVolumeClaimRetentionPolicy"]["whenScaled"], "Delete");
+        assert_eq!(set["spec"]["template"]["spec"]["enableServiceLinks"], false);
+        Self { set, client_service }
+    }
+
+    pub(super) fn replicas(&self) -> usize {
+        number(&self.set["spec"]["replicas"]) as usize
+    }
+
+    /// The domain of the pods.
+    pub(super) fn domain(&self) -> String {
+        format!("{}.{NAMESPACE}.svc.cluster.local", text(&self.set["spec"]["serviceName"]))
+    }
+
+    /// The name that clients use.
+    pub(super) fn client_name(&self) -> String {
+        format!("{}.{NAMESPACE}.svc", text(&self.client_service["metadata"]["name"]))
+    }
+
+    pub(super) fn pod(&self, ordinal: usize) -> Spec {
+        let pod = &self.set["spec"]["template"]["spec"];
+        let container = &pod["containers"][0];
+        let ignored = "name image imagePullPolicy resources securityContext";
+        knows(container, ignored, "args env ports livenessProbe readinessProbe volumeMounts");
+        let mut spec = image(&format!("{}-{ordinal}", text(&self.set["metadata"]["name"])));
+        spec.name = format!("{}.{}", spec.host, self.domain());
+        for variable in list(&container["env"]) {
+            let value = match variable["valueFrom"]["fieldRef"]["fieldPath"].as_str() {
+                Some("metadata.name") => spec.host.clone(),
+                Some("metadata.namespace") => NAMESPACE.into(),
+                _ => spec.expand(text(&variable["value"])),
+            };
+            spec.set(text(&variable["name"]), &value);
+        }
+        spec.arguments = list(&container["args"]).iter().map(|it| spec.expand(text(it))).collect();
+        for mount in list(&container["volumeMounts"]) {
+            let (name, path) = (&mount["name"], text(&mount["mountPath"]).to_owned());
+            if *name == self.set["spec"]["volumeClaimTemplates"][0]["metadata"]["name"] {
+                spec.volume = (format!("{}-{}", text(name), spec.host), path);
+            } else {
+                let secret = text(&named(&pod["volumes"], name)["secret"]["secretName"]);
+                spec.secrets.push((secret.into(), path));
+            }
+        }
+        let port = |name| number(&named(&container["ports"], name)["containerPort"]) as u16;
+        spec.client_port = port(&self.client_service["spec"]["ports"][0]["targetPort"]);
+        [spec.liveness, spec.readiness] = ["livenessProbe", "readinessProbe"].map(|name| {
+            let (probe, request) = (&container[name], &container[name]["httpGet"]);
+            let (path, port) = (text(&request["path"]).into(), port(&request["port"]));
+            let timeout = Duration::from_secs(number(&probe["timeoutSeconds"]));
+            Some(Probe::Http { path, port, timeout })
+        });
+        spec.grace = Duration::from_secs(number(&pod["terminationGracePeriodSeconds"]));
+        spec
+    }
+}
+
+impl Spec {
+    pub(super) fn set(&mut self, name: &str, value: &str) {
+        self.variables.push((name.into(), value.into()));
+    }
+
+    /// Replaces each `$(NAME)` of an earlier variable, as Kubernetes does.
+    fn expand(&self, text: &str) -> String {
+        let replace = |text: String, (name, value): &(String, String)| {
+            text.replace(&format!("$({name})"), value)
+        };
+        self.variables.iter().fold(text.into(), replace)
+    }
+}
+
+/// Fails if the object has a key that the test would overlook.
+fn knows(object: &Value, ignored: &str, used: &str) {
+    for key in object.as_mapping().expect("an object").keys().map(text) {
+        let is_known = ignored.split(' ').chain(used.split(' ')).any(|known| known == key);
+        assert!(is_known, "the test does not know {key}");
+    }
+}
+
+fn named<'a>(all: &'a Value, name: &Value) -> &'a Value {
+    let found = list(all).iter().find(|element| element["name"] == *name);
+    found.unwrap_or_else(|| panic!("nothing has the name {name:?}"))
+}
+
+#[track_caller]
+fn text(value: &Value) -> &str {
+    value.as_str().expect("a string")
+}
+
+#[track_caller]
+fn list(value: &Value) -> &[Value] {
+    value.as_sequence().expect("a list")
+}
+
+#[track_caller]
+fn number(value: &Value) -> u64 {
+    value.as_u64().expect("a number")
+}
+
+fn port(text: &str) -> u16 {
+    text.parse().expect("a port")
+}
