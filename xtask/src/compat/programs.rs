@@ -183,12 +183,17 @@ fn failed(output: &str) -> Vec<&str> {
     names.collect()
 }
 
-/// What a failed test printed.
+/// The end of what a failed test printed, and the location of its panic.
 fn printed(test: &str, output: &str) -> String {
     let text = output.split_once(&format!("---- {test} stdout ----\n"));
     let text = text.map_or("", |(_, text)| text);
     let end = text.find("\n---- ").or_else(|| text.find("\nfailures:\n"));
-    shell::tail(text[..end.unwrap_or(text.len())].trim_end(), 40)
+    let text = text[..end.unwrap_or(text.len())].trim_end();
+    let tail = shell::tail(text, 40);
+    match text.lines().rfind(|line| line.contains(" panicked at ")) {
+        Some(location) if !tail.contains(location) => format!("{location}\n{tail}"),
+        _ => tail,
+    }
 }
 
 #[cfg(test)]
@@ -223,6 +228,15 @@ test result: FAILED. 1 passed; 2 failed; 0 ignored; 0 measured; 0 filtered out
         assert_eq!(failed(OUTPUT), ["laws::two", "three"]);
         assert_eq!(printed("laws::two", OUTPUT), "left: 1\nright: 2");
         assert_eq!(printed("three", OUTPUT), "no such name");
+    }
+
+    #[test]
+    fn a_long_panic_message_keeps_its_location() {
+        let location = "thread 'one' panicked at tests/laws.rs:3:5:";
+        for lines in [1, 100] {
+            let output = format!("---- one stdout ----\n{location}\n{}", "text\n".repeat(lines));
+            assert_eq!(printed("one", &output).matches(location).count(), 1, "{lines}");
+        }
     }
 
     #[test]
