@@ -1,6 +1,6 @@
 //! Patches for earlier tests that match exhaustively on an enum that has gained variants.
 
-/// A `match` arm to insert into an earlier test, so that its test binary still compiles.
+/// A `match` arm or a pattern to insert into an earlier test, so that it handles a new variant.
 #[derive(Debug)]
 pub(super) struct Amendment {
     pub(super) file: &'static str,
@@ -82,27 +82,65 @@ pub(super) const AMENDMENTS: &[Amendment] = &[
         // Every request to learn sends a question.
         arm: "_ => {}\n",
     },
+    // The first leader appends the membership in place of its no-op entry. The earlier tests take
+    // it for that entry.
     Amendment {
         file: "crates/raft-core/tests/common/clients.rs",
         before: "Event::Committed(_) | Event::Leader { .. } => {}\n",
         after: "",
-        arm: NEVER,
+        arm: "Event::Members { .. } => {}
+            other => unreachable!(\"{other:?}\"),\n",
     },
     Amendment {
         file: "crates/raft-core/tests/common/disk.rs",
         before: "push((batch.term(), command));\n                }\n            }\n",
         after: "",
-        arm: NEVER,
+        arm: "Record::Members { position, .. } => {
+                self.log.truncate(position.index.0 as usize - 1);
+                self.log.push((position.term, None));
+            }
+            other => unreachable!(\"{other:?}\"),\n",
+    },
+    Amendment {
+        file: "crates/raft-core/tests/behaviour/paper.rs",
+        before: "|start| start.term == Term(4)))",
+        after: ";",
+        arm: " || matches!(message, Message::AppendMembers { entry: Term(4), .. })",
     },
     Amendment {
         file: "crates/raft-core/tests/behaviour/transcripts.rs",
         before: "            text\n        }\n",
         after: "    }\n}\n\nfn event_text",
-        arm: NEVER,
+        arm: "Message::AppendMembers { term, previous, entry, commit, round: 0, .. } => {
+                let (index, of) = (previous.index.next(), entry.0);
+                format!(\"append    {term}, after {previous}, {index}@{of}, commit {commit}\")
+            }
+            other => unreachable!(\"{other:?}\"),\n",
     },
     Amendment {
         file: "crates/raft-core/tests/behaviour/transcripts.rs",
         before: "Event::Leader { .. } => return None,\n",
+        after: "",
+        arm: "Event::Members { .. } => return None,
+            other => unreachable!(\"{other:?}\"),\n",
+    },
+    Amendment {
+        file: "crates/snapshot/tests/snapshotting/algorithm.rs",
+        before: "SnapshotMessage::Report(_) => {}\n",
+        after: "",
+        // Concurrent initiators join each other's snapshots.
+        arm: "_ => {}\n",
+    },
+    Amendment {
+        file: "crates/snapshot/tests/snapshotting/fifo.rs",
+        before: "FifoEvent::Process(()) => 0,\n",
+        after: "",
+        // A stalled link drops no message.
+        arm: "_ => 0,\n",
+    },
+    Amendment {
+        file: "crates/snapshot/tests/snapshotting/order.rs",
+        before: "SnapshotMessage::Report(_) => (\"report\", after),\n",
         after: "",
         arm: NEVER,
     },
