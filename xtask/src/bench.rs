@@ -14,8 +14,11 @@ const MADSIM: &str = "_madsim";
 /// The environment variable with the path of that binary.
 const MADSIM_PROGRAM: &str = "CONCORD_BENCH_MADSIM";
 
-/// The environment variable with the path of the server, for the `serve` benchmark.
+/// The environment variable with the path of the server, for the benchmarks `serve` and `state`.
 const SERVER_PROGRAM: &str = "CONCORD_BENCH_SERVER";
+
+/// The environment variable with the path of the example `store`, for the benchmark `state`.
+const STORE_PROGRAM: &str = "CONCORD_BENCH_STORE";
 
 /// The benchmarks that show the project's targets only on request.
 const WITH_TARGETS: [&str; 2] = ["merge", "clocks"];
@@ -72,8 +75,14 @@ pub(crate) fn run(args: &Args) -> Answer {
         if programs.contains(&half.as_str()) {
             command.env(MADSIM_PROGRAM, build_madsim(&workspace, &half)?);
         }
-        if name == "serve" {
-            command.env(SERVER_PROGRAM, build_server(&workspace)?);
+        if matches!(name, "serve" | "state") {
+            let server = build(&workspace, &["--package=concord"], "concord")?;
+            command.env(SERVER_PROGRAM, server);
+        }
+        if name == "state" {
+            let store =
+                build(&workspace, &["--package=service", "--example=store"], "examples/store")?;
+            command.env(STORE_PROGRAM, store);
         }
         succeeded &= shell::show(command)?;
     }
@@ -81,8 +90,13 @@ pub(crate) fn run(args: &Args) -> Answer {
 }
 
 fn benchmark(workspace: &Workspace, name: &str, args: &Args) -> Command {
-    // The profile `bench` optimises only the code that a merge runs.
-    let profile = if matches!(name, "merge" | "crdt") { "bench" } else { "measured" };
+    let profile = match name {
+        // This profile optimises only the code that a merge runs.
+        "merge" | "crdt" => "bench",
+        // It measures other programs.
+        "state" => "release",
+        _ => "measured",
+    };
     let mut command = workspace.cargo(&["run", "--profile", profile, "--package", "benches"]);
     match name {
         // Its peers are in every build.
@@ -94,7 +108,7 @@ fn benchmark(workspace: &Workspace, name: &str, args: &Args) -> Command {
         // Its one peer builds without the others.
         "cap-model" => command.args(["--features", "quoracle"]),
         // Its peers are installed system programs.
-        "serve" => command.args(["--features", "serve"]),
+        "serve" | "state" => command.args(["--features", name]),
         _ => command.args(["--features", "peers"]),
     };
     command.args(["--bin", name, "--"]);
@@ -107,13 +121,16 @@ fn benchmark(workspace: &Workspace, name: &str, args: &Args) -> Command {
     command
 }
 
-/// Builds the server with the release profile that users run.
-fn build_server(workspace: &Workspace) -> Result<std::path::PathBuf, String> {
-    let command = workspace.cargo(&["build", "--release", "--package", "concord"]);
-    if !shell::show(command)? {
-        return Err("concord does not build".to_owned());
+/// Builds a program with the release profile that users run, and returns its path.
+fn build(
+    workspace: &Workspace,
+    selection: &[&str],
+    program: &str,
+) -> Result<std::path::PathBuf, String> {
+    if !shell::show(workspace.cargo(&[&["build", "--release"], selection].concat()))? {
+        return Err(format!("{program} does not build"));
     }
-    Ok(workspace.program("release", "concord"))
+    Ok(workspace.program("release", program))
 }
 
 fn build_madsim(workspace: &Workspace, name: &str) -> Result<std::path::PathBuf, String> {
