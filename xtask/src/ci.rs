@@ -120,6 +120,7 @@ const REST: &[Group] = &[
             "the main campaign passes, and matches the documented output",
             campaigns::step,
         ),
+        step("servers", "containers, host names and imports work", cargo::servers),
         step("dist", "the archive for machines without Rust runs", dist::step),
         step(
             "determinism",

@@ -9,6 +9,7 @@
 //! | ordinary | all others | unoptimized |
 //! | campaigns, exhaustive cases | `long` of a crate | optimized, with debug assertions and overflow checks |
 //! | servers, their clients, browsers | `processes` of `concord` | `release`, as shipped |
+//! | deployments of the server | `servers` of `concord-server` | unoptimized |
 
 use std::collections::BTreeSet;
 use std::env;
@@ -21,6 +22,8 @@ use crate::workspace::{Package, Workspace, read};
 
 const BASELINE: &str =
     "--package clocks --no-default-features --lib --test dense --test agreement --test laws";
+
+const SERVERS: &str = "--test=servers";
 
 pub(super) fn format(workspace: &Workspace) -> Findings {
     if !shell::works(workspace.cargo(&["fmt", "--version"])) {
@@ -44,6 +47,7 @@ pub(super) fn clippy_of_the_rest(workspace: &Workspace) -> Findings {
     programs
         .extend(PROGRAMS.iter().flat_map(|(name, _)| ["--test".to_owned(), (*name).to_owned()]));
     programs.extend(super::examples::PROCESS_TESTS.iter().map(|&test| test.to_owned()));
+    programs.push(SERVERS.to_owned());
     let mut none = vec!["--lib".to_owned(), "--no-default-features".to_owned()];
     none.extend(workspace.libraries().map(|package| format!("--package={}", package.name)));
     lint(workspace, &[programs, none])
@@ -233,6 +237,16 @@ pub(super) fn processes(workspace: &Workspace) -> Findings {
     let runner = Runner::find(workspace, &mut findings);
     let selection = ["--package=concord", "--test=processes"].map(str::to_owned);
     judge(runner.run(workspace, Some("release"), &selection), &TOOLS[2..], &mut findings);
+    findings
+}
+
+/// Runs the deployment tests of `concord-server`, on the libraries of the ordinary tests.
+pub(super) fn servers(workspace: &Workspace) -> Findings {
+    let mut findings = Findings::default();
+    let runner = Runner::find(workspace, &mut findings);
+    let mut selection = workspace.everything();
+    selection.push(SERVERS.to_owned());
+    judge(runner.run(workspace, None, &selection), &[], &mut findings);
     findings
 }
 
