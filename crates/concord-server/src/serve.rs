@@ -69,7 +69,8 @@ Examples:
         --listen 0.0.0.0 --data /data --password-file secret
 
 Every option has an environment variable, such as CONCORD_MEMORY_MAX for
---memory-max. It overrides --config, and the command line overrides both.
+--memory-max. It overrides --config, and the command line overrides both. Only
+--member adds to the list in --config.
 
 Exit codes: 0 stopped by SIGTERM or Ctrl-C; 2 bad usage, a corrupt log, a disk
 failure, or a lost data directory."))]

@@ -1,5 +1,5 @@
 //! Configuration file (`--config`): the options of `serve` as TOML. The command line and
-//! environment variables override it.
+//! environment variables override it, but add to its `member` list.
 //!
 //! ```toml
 //! node = 1
@@ -45,8 +45,8 @@ fn arguments(file: &Path, given: &[OsString]) -> Result<Vec<OsString>, BadInput>
         if key == "config" {
             return Err(there("a configuration file cannot contain `config`".into()));
         }
-        // The parser would join the two lists.
-        if (key == "member" || key == "initial-members") && environment::has_option(given, key) {
+        // The parser would join the two lists, as it does for `member`.
+        if key == "initial-members" && environment::has_option(given, key) {
             continue;
         }
         let values = match value.get_ref() {
