@@ -11,7 +11,7 @@ use consistency::{
 };
 use runtime::{Stream, TlsClient};
 
-use crate::common::{Client, PATIENCE, Reply, wait_for};
+use crate::harness::{Client, PATIENCE, Reply, wait_for};
 
 pub(super) const PASSWORD: &str = "open-sesame";
 const CLIENTS: usize = 3;

@@ -1,69 +1,47 @@
 //! A redis-server, a Concord node, and a relay that lets a test act at a chosen request.
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::process::{Command, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
 
-use tempfile::TempDir;
+use crate::harness::{Client, Node, Outcome, Process, Reply, SERVER, Site, wait_for};
 
-use crate::common::{Client, Process, Reply, SERVER, wait_for};
-
-pub(super) struct Site {
+pub(super) struct Migration {
     pub(super) source: Client,
     pub(super) target: Client,
     pub(super) source_port: u16,
     pub(super) target_port: u16,
-    _processes: [Process; 2],
-    pub(super) directory: TempDir,
+    _processes: (Process, Node),
+    pub(super) site: Site,
 }
 
-/// The exit code of a command, and both its outputs.
-#[derive(Debug)]
-pub(super) struct Outcome(pub(super) i32, pub(super) String);
-
-impl Outcome {
-    #[track_caller]
-    pub(super) fn expect(self, code: i32, texts: &[&str]) -> String {
-        assert!(self.0 == code && texts.iter().all(|text| self.1.contains(text)), "{self:#?}");
-        self.1
-    }
-}
-
-impl Site {
+impl Migration {
     /// `None`: redis-server is absent. `CONCORD_REDIS_SERVER` names another binary, such as Valkey's.
     pub(super) fn new(options: &[&str]) -> Option<Self> {
-        let directory = tempfile::tempdir().expect("a directory");
+        let site = Site::new();
         let binary = std::env::var("CONCORD_REDIS_SERVER").unwrap_or("redis-server".into());
-        let source_port = free_port();
+        let [target_port, source_port, _] = site.ports;
         let mut command = Command::new(binary);
         command.args(["--bind", "127.0.0.1", "--save", "", "--port", &source_port.to_string()]);
-        command.args(options).current_dir(&directory).stdout(Stdio::null());
+        command.args(options).current_dir(site.path()).stdout(Stdio::null());
         let Ok(redis) = command.spawn().map(Process) else {
             println!("tool absent: redis-server: the import was not tested");
             return None;
         };
-        let mut command = Command::new(SERVER);
-        command.args(["serve", "--port", "0", "--data", "data"]).current_dir(&directory);
-        command.stderr(Stdio::null());
-        let mut node = Process(command.stdout(Stdio::piped()).spawn().expect("the binary"));
-        let lines = BufReader::new(node.0.stdout.take().expect("a pipe")).lines();
-        let line = lines.map_while(Result::ok).find(|line| line.contains("serves clients at"));
-        let port = line.expect("a node").rsplit(':').next().map(str::parse);
-        let target_port = port.expect("a port").expect("a number");
-        let mut target = Client::connect(target_port).expect("a node");
+        let node = site.single(&[]);
+        let mut target = wait_for("a node", || Client::connect(target_port));
         // Exact deadlines need the newest cluster version.
         wait_for("the newest cluster version", || {
             let reply = target.call(&[b"SET", b"probe", b"", b"PXAT", b"4102444800000"]);
-            let info = target.run("INFO");
+            let info = target.call(&[b"INFO"]).filter(|it| matches!(it, Reply::Text(_)))?;
             let value = |name| info.text().lines().find_map(|line| line.strip_prefix(name));
             let is_newest = value("raft_rules:").expect("a version") == value("raft_rules_known:")?;
             (reply == Some(Reply::Text("OK".into())) && is_newest).then_some(())
         });
         target.run("DEL probe");
         let source = wait_for("redis-server", || Client::connect(source_port));
-        let _processes = [redis, node];
-        Some(Self { source, target, source_port, target_port, _processes, directory })
+        let _processes = (redis, node);
+        Some(Self { source, target, source_port, target_port, _processes, site })
     }
 
     pub(super) fn import(&self, options: &[&str]) -> Outcome {
@@ -77,9 +55,7 @@ impl Site {
     pub(super) fn import_into(&self, port: u16, url: &str, options: &[&str]) -> Outcome {
         let mut command = Command::new(SERVER);
         command.args(["ctl", "--server", &format!("127.0.0.1:{port}"), "import", url]);
-        let output = command.args(options).current_dir(&self.directory).output().expect("a run");
-        let text = String::from_utf8([output.stdout, output.stderr].concat()).expect("UTF-8");
-        Outcome(output.status.code().expect("an exit code"), text)
+        Outcome::of(command.args(options).current_dir(self.site.path()))
     }
 
     pub(super) fn source_has(&mut self, command: &str) -> bool {
@@ -89,17 +65,6 @@ impl Site {
 
 pub(super) fn url(port: u16) -> String {
     format!("redis://127.0.0.1:{port}")
-}
-
-/// A free port below the ephemeral ones. A node of a Redis Cluster also uses the one 10,000 above.
-pub(super) fn free_port() -> u16 {
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    let first = 12_000 + (std::process::id() % 100) as u16 * 50;
-    let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
-    wait_for("a free port", || {
-        let port = first + NEXT.fetch_add(1, Ordering::Relaxed);
-        (is_free(port) && is_free(port + 10_000)).then_some(port)
-    })
 }
 
 /// What a relay does with some requests.

@@ -1,113 +1,35 @@
 //! Host names, environment variables, probes and `--initial-members`, with processes on loopback.
 
 use std::fs::{self, File};
-use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
-use std::process::{Child, Command, Stdio};
+use std::io::Read;
+use std::net::TcpListener;
+use std::process::Command;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU16, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use runtime::bootstrap::{Bootstrap, Waiting};
-use tempfile::TempDir;
 
-const SERVER: &str = env!("CARGO_BIN_EXE_concord-server");
-const PATIENCE: Duration = Duration::from_secs(60);
-
-/// A free client port, followed by its peer port and its HTTP port. They are below the ephemeral range.
-fn ports() -> u16 {
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    let first = 21_000 + (std::process::id() % 50) as u16 * 100;
-    let candidates = (0..300).map(|_| first + NEXT.fetch_add(3, Ordering::Relaxed));
-    let is_free =
-        |port: &u16| (*port..port + 3).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok());
-    candidates.into_iter().find(is_free).expect("free ports")
-}
+use crate::harness::{Node, Outcome, PATIENCE, SERVER, Site, reserve_port, run, wait_for};
 
 fn name(port: u16) -> String {
     format!("localhost:{port}@{}", port + 1)
 }
 
-/// Kills the process when it is dropped.
-struct Node {
-    process: Child,
-    port: u16,
-    log: std::path::PathBuf,
-}
-
-impl Node {
-    fn start(
-        site: &TempDir,
-        data: &str,
-        port: u16,
-        options: &[&str],
-        variables: &[(&str, &str)],
-    ) -> Self {
-        let log = site.path().join(format!("{data}.txt"));
-        let file = File::create(&log).expect("a file");
-        let mut command = Command::new(SERVER);
-        command.arg("serve").args(options).current_dir(site.path()).stdin(Stdio::null());
-        command.env("CONCORD_DATA", data).env("CONCORD_LISTEN", "127.0.0.1");
-        command.env("CONCORD_METRICS_LISTEN", format!("127.0.0.1:{}", port + 2));
-        command
-            .envs(variables.iter().copied())
-            .stdout(file.try_clone().expect("a file"))
-            .stderr(file);
-        Self { process: command.spawn().expect("the binary"), port, log }
-    }
-
-    fn log(&self) -> String {
-        fs::read_to_string(&self.log).expect("a file")
-    }
-
-    fn ask(&self, command: &str) -> String {
-        exchange(self.port, &format!("{command}\r\nQUIT\r\n"))
-    }
-
-    fn probe(&self, path: &str) -> String {
-        exchange(self.port + 2, &format!("GET {path} HTTP/1.1\r\n\r\n"))
-    }
-
-    #[track_caller]
-    fn wait(&self, text: &str, source: impl Fn(&Self) -> String) {
-        let start = Instant::now();
-        loop {
-            let found = source(self);
-            if found.contains(text) {
-                return;
-            }
-            assert!(start.elapsed() < PATIENCE, "no {text:?} in {found:?}\n{}", self.log());
-            std::thread::sleep(Duration::from_millis(20));
-        }
-    }
-
-    #[track_caller]
-    fn wait_until_ready(&self) {
-        self.wait("200 OK", |node| node.probe("/ready"));
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
-}
-
-/// The response, or nothing after an error.
-fn exchange(port: u16, request: &str) -> String {
-    let mut response = String::new();
-    let _ = TcpStream::connect(("127.0.0.1", port)).and_then(|mut stream| {
-        stream.set_read_timeout(Some(PATIENCE))?;
-        stream.write_all(request.as_bytes())?;
-        stream.read_to_string(&mut response)
-    });
-    response
+/// Starts a node that takes its directory and its listeners from variables, as in a container.
+fn serve(site: &Site, data: &str, port: u16, options: &[&str], variables: &[(&str, &str)]) -> Node {
+    let http = format!("127.0.0.1:{}", port + 2);
+    let own = [
+        ("CONCORD_DATA", data),
+        ("CONCORD_LISTEN", "127.0.0.1"),
+        ("CONCORD_METRICS_LISTEN", &http),
+    ];
+    site.serve(data, port, options, &[&own, variables].concat())
 }
 
 #[test]
 fn one_command_line_founds_replaces_and_waits_for_a_majority() {
-    let (site, ports) = (tempfile::tempdir().expect("a directory"), [(); 3].map(|()| ports()));
+    let site = Site::new();
+    let ports = site.ports;
     let list = ports.map(name).join(",");
     let start = |pod: usize| {
         let variables = [
@@ -115,7 +37,7 @@ fn one_command_line_founds_replaces_and_waits_for_a_majority() {
             ("CONCORD_ADVERTISE", &name(ports[pod])),
             ("CONCORD_PORT", "tcp://127.0.0.1:1"),
         ];
-        Node::start(&site, &pod.to_string(), ports[pod], &[], &variables)
+        serve(&site, &pod.to_string(), ports[pod], &[], &variables)
     };
     let lose = |node: Node, pod: usize| {
         drop(node);
@@ -127,7 +49,7 @@ fn one_command_line_founds_replaces_and_waits_for_a_majority() {
     assert!(first.probe("/ready").contains("503") && first.probe("/health").contains("503"));
     let third = start(2);
     third.wait_until_ready();
-    first.wait("+OK\r\n+OK", |node| node.ask("SET lock mine"));
+    first.wait("+OK", |node| node.ask("SET lock mine"));
     second.wait_until_ready();
 
     let first = lose(first, 0);
@@ -136,17 +58,15 @@ fn one_command_line_founds_replaces_and_waits_for_a_majority() {
     first.wait("mine", |node| node.ask("GET lock"));
     first.wait(&name(ports[0]), |_| second.ask("CLUSTER NODES"));
     assert!(!first.log().contains("node 1 serves"), "{}", first.log());
-    assert!(first.ask("CLUSTER INFO").contains("cluster_known_nodes:3"));
+    first.wait("cluster_known_nodes:3", |node| node.ask("CLUSTER INFO"));
 
     drop(second);
     let first = lose(first, 0);
     third.wait("503", |node| node.probe("/ready"));
-    assert!(third.probe("/live").contains("200 OK"));
+    third.wait("200 OK", |node| node.probe("/live"));
     first.wait("concord-server ctl rescue", Node::log);
     drop(third);
-    let mut rescue = Command::new(SERVER);
-    rescue.args(["ctl", "rescue", "2", "--accept-loss"]).current_dir(site.path());
-    assert!(rescue.output().expect("the binary").status.success());
+    run(&["ctl", "rescue", site.data(2).to_str().expect("UTF-8"), "--accept-loss"]).expect(0, &[]);
     let _third = start(2);
     first.wait_until_ready();
     first.wait("mine", |node| node.ask("GET lock"));
@@ -155,11 +75,12 @@ fn one_command_line_founds_replaces_and_waits_for_a_majority() {
 #[test]
 fn a_volume_that_is_lost_while_the_cluster_is_founded_is_replaced() {
     static OWN: OnceLock<String> = OnceLock::new();
-    let (site, ports) = (tempfile::tempdir().expect("a directory"), [(); 3].map(|()| ports()));
+    let site = Site::new();
+    let ports = site.ports;
     let list = ports.map(name);
     let start = |pod: usize| {
         let options = ["--initial-members", &list.join(","), "--advertise", &list[pod]];
-        Node::start(&site, &pod.to_string(), ports[pod], &options, &[])
+        serve(&site, &pod.to_string(), ports[pod], &options, &[])
     };
     // Pod 0 reports that it is empty, and never hears of the others: its queries lead to itself.
     let own = OWN.get_or_init(|| format!("127.0.0.1:{}", ports[0] + 1));
@@ -186,18 +107,18 @@ fn a_volume_that_is_lost_while_the_cluster_is_founded_is_replaced() {
 
 #[test]
 fn a_cluster_with_ids_switches_to_initial_members_node_by_node() {
-    let (site, ports) = (tempfile::tempdir().expect("a directory"), [(); 3].map(|()| ports()));
+    let site = Site::new();
+    let ports = site.ports;
     let list = ports.map(|port| format!("127.0.0.1:{port}@{}", port + 1));
     let members = format!("10={},20={},30={}", list[0], list[1], list[2]);
-    let start = |pod: usize, options: [&str; 4]| {
-        Node::start(&site, &pod.to_string(), ports[pod], &options, &[])
-    };
+    let start =
+        |pod: usize, options: [&str; 4]| serve(&site, &pod.to_string(), ports[pod], &options, &[]);
     let by_name =
         |pod: usize| start(pod, ["--initial-members", &list.join(","), "--advertise", &list[pod]]);
     let mut nodes = Vec::from(
         [0, 1, 2].map(|pod| start(pod, ["--member", &members, "--node", &format!("{}0", pod + 1)])),
     );
-    nodes[0].wait("+OK\r\n+OK", |node| node.ask("SET lock mine"));
+    nodes[0].wait("+OK", |node| node.ask("SET lock mine"));
     for pod in 0..3 {
         nodes.iter().for_each(Node::wait_until_ready);
         drop(nodes.remove(pod));
@@ -215,31 +136,26 @@ fn a_cluster_with_ids_switches_to_initial_members_node_by_node() {
 }
 
 /// A node at the first port, and one that has joined it by name at the second.
-fn found_and_join(site: &TempDir, ports: [u16; 2]) -> [Node; 2] {
-    let first = Node::start(site, "1", ports[0], &["--advertise", &name(ports[0])], &[]);
+fn found_and_join(site: &Site, ports: [u16; 2]) -> [Node; 2] {
+    let first = serve(site, "1", ports[0], &["--advertise", &name(ports[0])], &[]);
     // This command needs the cluster version that takes names.
-    first.wait("+OK\r\n+OK", |node| node.ask("CONFIG SET maxmemory 1gb"));
+    first.wait("+OK", |node| node.ask("CONFIG SET maxmemory 1gb"));
     let contact = format!("127.0.0.1:{}", ports[0]);
-    let second = Node::start(
-        site,
-        "2",
-        ports[1],
-        &["--join", &contact, "--advertise", &name(ports[1])],
-        &[],
-    );
+    let second =
+        serve(site, "2", ports[1], &["--join", &contact, "--advertise", &name(ports[1])], &[]);
     second.wait("node 2 is a member", Node::log);
     [first, second]
 }
 
 #[test]
 fn a_node_that_has_joined_keeps_names_and_can_move() {
-    let (site, [one, two, moved]) =
-        (tempfile::tempdir().expect("a directory"), [(); 3].map(|()| ports()));
+    let site = Site::new();
+    let [one, two, moved] = site.ports;
     let [first, second] = found_and_join(&site, [one, two]);
     let kept = fs::read_to_string(site.path().join("2/node.toml")).expect("a file");
     assert!(kept.contains(&name(one)) && kept.contains(&name(two)), "{kept}");
     drop(second);
-    let second = Node::start(&site, "2", moved, &["--advertise", &name(moved)], &[]);
+    let second = serve(&site, "2", moved, &["--advertise", &name(moved)], &[]);
     second.wait_until_ready();
     first.wait(&name(moved), |node| node.ask("CLUSTER NODES"));
     first.wait(&format!("localhost:{}", moved + 1), |_| {
@@ -255,25 +171,20 @@ fn a_node_that_has_joined_keeps_names_and_can_move() {
 
 #[test]
 fn a_copy_never_dials_an_address_that_its_options_have_replaced() {
-    let (site, [one, two, three, four]) =
-        (tempfile::tempdir().expect("a directory"), [(); 4].map(|()| ports()));
+    let site = Site::new();
+    let ([one, two, three], four) = (site.ports, reserve_port());
     drop(found_and_join(&site, [one, two]));
     let originals =
         [one, two].map(|port| TcpListener::bind(("127.0.0.1", port + 1)).expect("a port"));
+    // The logs still have the addresses of the originals.
     let members = format!("1={},2={}", name(three), name(four));
-    let file = format!("joined = true\nmember = [\"1={}\", \"2={}\"]\n", name(one), name(two));
-    fs::write(site.path().join("original.toml"), file).expect("a file");
+    fs::write(site.path().join("joined.toml"), "joined = true\n").expect("a file");
     let copies = [("1", three), ("2", four)].map(|(id, port)| {
-        Node::start(
-            &site,
-            id,
-            port,
-            &["--config", "original.toml", "--node", id],
-            &[("CONCORD_MEMBER", &members)],
-        )
+        let options = ["--config", "joined.toml", "--node", id];
+        serve(&site, id, port, &options, &[("CONCORD_MEMBER", &members)])
     });
     for copy in &copies {
-        copy.wait("+OK\r\n+OK", |node| node.ask("SET key value"));
+        copy.wait("+OK", |node| node.ask("SET key value"));
     }
     for original in originals {
         original.set_nonblocking(true).expect("a socket");
@@ -283,7 +194,8 @@ fn a_copy_never_dials_an_address_that_its_options_have_replaced() {
 
 #[test]
 fn the_command_line_overrides_a_variable_and_that_the_file() {
-    let (site, port) = (tempfile::tempdir().expect("a directory"), ports());
+    let site = Site::new();
+    let port = site.ports[0];
     let file = format!("member = \"1={}\"\nmemory-max = \"1G\"\nclients-max = 50\n", name(port));
     fs::write(site.path().join("file.toml"), file).expect("a file");
     let variables = [
@@ -293,15 +205,15 @@ fn the_command_line_overrides_a_variable_and_that_the_file() {
         ("CONCORD_NODE", "1"),
         ("CONCORD_ELECTION_TIMEOUT", "50ms"),
     ];
-    let node = Node::start(&site, "data", port, &["--clients-max", "70"], &variables);
+    let node = serve(&site, "data", port, &["--clients-max", "70"], &variables);
     node.wait("536870912", |node| node.ask("CONFIG GET maxmemory"));
-    assert!(node.ask("CONFIG GET maxclients").contains("\r\n70\r\n"));
+    assert_eq!(node.ask("CONFIG GET maxclients"), "maxclients\n70");
     let mut status = Command::new(SERVER);
     status.args(["ctl", "status"]).env("CONCORD_SERVER", format!("127.0.0.1:{port}"));
-    let output = status.output().expect("the binary");
-    assert!(String::from_utf8_lossy(&output.stdout).contains(&port.to_string()), "{output:?}");
+    let text = wait_for("a status", || Some(Outcome::of(&mut status)).filter(|it| it.0 != 2)).1;
+    assert!(text.contains(&port.to_string()), "{text}");
 
-    let wrong = Node::start(&site, "wrong", ports(), &[], &[("CONCORD_MEMORY_MAX", "much")]);
+    let wrong = serve(&site, "wrong", site.ports[1], &[], &[("CONCORD_MEMORY_MAX", "much")]);
     wrong.wait("such as 2G", Node::log);
-    assert!(wrong.log().contains("CONCORD_ variables add"));
+    wrong.wait("CONCORD_ variables add", Node::log);
 }

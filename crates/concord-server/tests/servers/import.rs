@@ -1,11 +1,11 @@
 //! `ctl import` from a real redis-server.
 
-mod site;
+mod migration;
 
 use std::fs;
 
-use crate::common::{Client, Reply, certify, wait_for};
-use site::{Action, Site, free_port, interfere, relay, url};
+use crate::harness::{Client, Reply, certify, reserve_port, wait_for};
+use migration::{Action, Migration, interfere, relay, url};
 
 /// The start of the verify pass: the second `DBSIZE` that the source receives.
 const VERIFY: (u32, &str) = (2, "DBSIZE");
@@ -57,24 +57,24 @@ fn contents(client: &mut Client, key: &[u8]) -> Vec<Reply> {
     }
 }
 
-fn assert_copied(site: &mut Site, key: &[u8]) {
-    let is_equal = contents(&mut site.source, key) == contents(&mut site.target, key);
+fn assert_copied(pair: &mut Migration, key: &[u8]) {
+    let is_equal = contents(&mut pair.source, key) == contents(&mut pair.target, key);
     assert!(is_equal, "{} differs", key.escape_ascii());
 }
 
-fn assert_all_copied(site: &mut Site) {
-    assert_eq!(site.source.run("DBSIZE"), site.target.run("DBSIZE"));
-    for key in site.source.run("KEYS [a-z]*").list() {
-        assert_copied(site, key.text().as_bytes());
+fn assert_all_copied(pair: &mut Migration) {
+    assert_eq!(pair.source.run("DBSIZE"), pair.target.run("DBSIZE"));
+    for key in pair.source.run("KEYS [a-z]*").list() {
+        assert_copied(pair, key.text().as_bytes());
     }
 }
 
 #[test]
 fn every_type_is_copied_with_its_deadline() {
-    let Some(mut site) = Site::new(&[]) else { return };
-    site.import(&[]).expect(0, &["0 keys"]);
+    let Some(mut pair) = Migration::new(&[]) else { return };
+    pair.import(&[]).expect(0, &["0 keys"]);
     let binary = b"\xff\x00\r\n key";
-    let source = &mut site.source;
+    let source = &mut pair.source;
     source.ask(&[b"SET", b"", b""]);
     source.ask(&[b"HSET", binary, binary, binary, b"", b""]);
     source.run(&format!(
@@ -94,35 +94,35 @@ fn every_type_is_copied_with_its_deadline() {
     repeat(source, 3, "call('RPUSH', 'heavy-list', string.rep(i, 3e6))");
     repeat(source, 1, "call('HSET', 'heavy-hash', string.rep('f', 1e5), string.rep('v', 2^23))");
     source.run(&format!("PEXPIREAT long-list {FAR_MS}; SELECT 2; SET other 1; SELECT 0"));
-    let has_functions = site.source_has("FUNCTION");
+    let has_functions = pair.source_has("FUNCTION");
     if has_functions {
         let code = b"#!lua name=shop\nredis.register_function('one', function() return 1 end)";
-        site.source.ask(&[b"FUNCTION", b"LOAD", code]);
+        pair.source.ask(&[b"FUNCTION", b"LOAD", code]);
     }
 
-    site.import(&[]).expect(0, &["2516 keys and", "database 2 has 1 keys", "verifying: 2516"]);
-    assert_all_copied(&mut site);
+    pair.import(&[]).expect(0, &["2516 keys and", "database 2 has 1 keys", "verifying: 2516"]);
+    assert_all_copied(&mut pair);
     for key in [&b""[..], binary, b"#2500"] {
-        assert_copied(&mut site, key);
+        assert_copied(&mut pair, key);
     }
     for key in ["string", "hash", "long-list"] {
-        let deadline = site.target.run(&format!("PEXPIRETIME {key}"));
+        let deadline = pair.target.run(&format!("PEXPIRETIME {key}"));
         // Redis 6.2, which has no functions, reports no exact deadlines.
         let digits = if has_functions { 13 } else { 10 };
         assert_eq!(deadline.text()[..digits], FAR_MS[..digits], "{key}");
     }
-    assert_eq!(site.target.run("TTL list").text(), "-1");
-    assert_eq!(site.target.run("PFCOUNT visitors").text(), "3");
+    assert_eq!(pair.target.run("TTL list").text(), "-1");
+    assert_eq!(pair.target.run("PFCOUNT visitors").text(), "3");
     if has_functions {
-        assert_eq!(site.target.run("FCALL one 0").text(), "1");
+        assert_eq!(pair.target.run("FCALL one 0").text(), "1");
     }
 }
 
 #[test]
 fn streams_keep_their_groups_consumers_and_pending_entries() {
-    let Some(mut site) = Site::new(&[]) else { return };
-    repeat(&mut site.source, 2_100, "call('XADD', 'jobs', i .. '-1', 'n', i, 'n', '')");
-    site.source.run(
+    let Some(mut pair) = Migration::new(&[]) else { return };
+    repeat(&mut pair.source, 2_100, "call('XADD', 'jobs', i .. '-1', 'n', i, 'n', '')");
+    pair.source.run(
         "XGROUP CREATE jobs workers 0; XGROUP CREATE jobs late $; XGROUP CREATE jobs audit 0;
          XREADGROUP GROUP workers ann COUNT 1500 STREAMS jobs >;
          XREADGROUP GROUP workers bob STREAMS jobs >; XREADGROUP GROUP audit cy COUNT 9 STREAMS jobs >;
@@ -136,55 +136,55 @@ fn streams_keep_their_groups_consumers_and_pending_entries() {
          XADD ahead 1-1 f v; XSETID ahead 99-0;
          XADD full 18446744073709551615-18446744073709551615 f v",
     );
-    site.import(&[]).expect(0, &["7 keys"]);
-    assert_all_copied(&mut site);
-    let idle = site.target.run("XPENDING jobs workers IDLE 3600000 - + 9");
+    pair.import(&[]).expect(0, &["7 keys"]);
+    assert_all_copied(&mut pair);
+    let idle = pair.target.run("XPENDING jobs workers IDLE 3600000 - + 9");
     assert_eq!(idle.list().len(), 1, "{idle:?}");
-    assert_ne!(site.target.run("TTL jobs").text(), "-1");
+    assert_ne!(pair.target.run("TTL jobs").text(), "-1");
 }
 
 #[test]
 fn each_key_that_cannot_be_copied_is_named() {
-    let Some(mut site) = Site::new(&[]) else { return };
-    site.source.run("SET good 1; SETRANGE huge 8388608 x; ZADD json 1 a; SET concord:import x");
-    repeat(&mut site.source, 1, "call('RPUSH', 'bad\\255', 'a', string.rep('x', 2^23 + 1))");
+    let Some(mut pair) = Migration::new(&[]) else { return };
+    pair.source.run("SET good 1; SETRANGE huge 8388608 x; ZADD json 1 a; SET concord:import x");
+    repeat(&mut pair.source, 1, "call('RPUSH', 'bad\\255', 'a', string.rep('x', 2^23 + 1))");
     let mut expected = vec![
         "key \"huge\": its value has 8388609 bytes, and the limit is 8388608",
         "key \"bad\\xff\": an element has 8388609 bytes",
         "key \"concord:import\": the import itself uses this name",
         "2 keys and 0 function libraries copied",
     ];
-    if site.source_has("HEXPIRE") {
-        site.source.run("HSET fields a 1 b 2; HEXPIRE fields 1000 FIELDS 1 b");
-        repeat(&mut site.source, 3_000, "call('HSET', 'many', i, i)");
-        site.source.run("HEXPIRE many 1000 FIELDS 1 2999");
+    if pair.source_has("HEXPIRE") {
+        pair.source.run("HSET fields a 1 b 2; HEXPIRE fields 1000 FIELDS 1 b");
+        repeat(&mut pair.source, 3_000, "call('HSET', 'many', i, i)");
+        pair.source.run("HEXPIRE many 1000 FIELDS 1 2999");
         expected.extend(["key \"fields\": it has fields with deadlines", "key \"many\": it has"]);
     }
     // An entry above the size of a request needs a script, for which this budget is too small.
-    repeat(&mut site.source, 1, "call('XADD', 'wide', '*', string.rep('f', 1e5), ('v'):rep(2^23))");
-    site.target.run("CONFIG SET script-max-steps 1000");
+    repeat(&mut pair.source, 1, "call('XADD', 'wide', '*', string.rep('f', 1e5), ('v'):rep(2^23))");
+    pair.target.run("CONFIG SET script-max-steps 1000");
     expected.push("key \"wide\": the cluster replied: EXECABORT");
-    site.import(&[]).expect(1, &expected);
-    assert_eq!(site.target.run("DBSIZE").text(), "2");
+    pair.import(&[]).expect(1, &expected);
+    assert_eq!(pair.target.run("DBSIZE").text(), "2");
 
     // Debian's redis-server has no modules, so the relay renames a type.
-    site.source.run("FLUSHALL; SET good 1; ZADD json 1 a");
-    site.target.run("FLUSHALL");
-    let port = relay(site.source_port, Some(("+zset", "+ReJSON-RL")), |_| Action::Forward);
+    pair.source.run("FLUSHALL; SET good 1; ZADD json 1 a");
+    pair.target.run("FLUSHALL");
+    let port = relay(pair.source_port, Some(("+zset", "+ReJSON-RL")), |_| Action::Forward);
     let named = "key \"json\": the type ReJSON-RL is not supported";
-    site.import_from(&url(port), &[]).expect(1, &[named, "1 keys and 0 function libraries copied"]);
+    pair.import_from(&url(port), &[]).expect(1, &[named, "1 keys and 0 function libraries copied"]);
 }
 
 #[test]
 fn verification_names_every_kind_of_difference() {
-    let Some(mut site) = Site::new(&[]) else { return };
+    let Some(mut pair) = Migration::new(&[]) else { return };
     let streams = ["entries", "last", "groups", "consumers", "pending"];
     for key in streams {
-        site.source.run(&format!(
+        pair.source.run(&format!(
             "XADD {key} 1-1 f v; XGROUP CREATE {key} g 0; XREADGROUP GROUP g c STREAMS {key} >"
         ));
     }
-    site.source.run(
+    pair.source.run(
         "MSET same 1 string 1 type 1 lost 1 mortal 1; SET immortal 1 EX 1000;
          RPUSH list a b; SADD set a b; SADD more a; HSET hash f 1; ZADD scores 0.1 a",
     );
@@ -193,8 +193,8 @@ fn verification_names_every_kind_of_difference() {
          ZADD scores 0.10000000000000002 a; DEL entries; XADD entries 1-1 f w; XSETID last 2-0;
          XGROUP SETID groups g 0; XGROUP CREATECONSUMER consumers g d;
          XCLAIM pending g c 0 1-1 RETRYCOUNT 5";
-    let port = interfere(site.source_port, VERIFY, site.target_port, changes);
-    let output = site.import_from(&url(port), &[]).expect(1, &["16 keys and 0 function"]);
+    let port = interfere(pair.source_port, VERIFY, pair.target_port, changes);
+    let output = pair.import_from(&url(port), &[]).expect(1, &["16 keys and 0 function"]);
     for (key, problem) in [
         ("string", "the copy differs in its value"),
         ("type", "the copy differs in its type or length"),
@@ -215,120 +215,120 @@ fn verification_names_every_kind_of_difference() {
     ] {
         assert!(output.contains(&format!("key \"{key}\": {problem}")), "{key}: {output}");
     }
-    site.target.run("DEL extra");
-    site.import(&["--replace"]).expect(0, &[]);
-    assert_all_copied(&mut site);
+    pair.target.run("DEL extra");
+    pair.import(&["--replace"]).expect(0, &[]);
+    assert_all_copied(&mut pair);
 }
 
 #[test]
 fn a_key_that_expires_during_the_import_is_no_failure_and_leaves_nothing() {
-    let Some(mut site) = Site::new(&[]) else { return };
+    let Some(mut pair) = Migration::new(&[]) else { return };
     for (moment, key) in [((1, "STRLEN"), "string"), ((2, "LRANGE"), "list"), ((2, "SSCAN"), "set")]
     {
-        site.source.run("FLUSHALL; SET string 1 EX 1000");
-        site.target.run("FLUSHALL");
-        repeat(&mut site.source, 3_500, "call('RPUSH', 'list', i) call('SADD', 'set', 'm' .. i)");
+        pair.source.run("FLUSHALL; SET string 1 EX 1000");
+        pair.target.run("FLUSHALL");
+        repeat(&mut pair.source, 3_500, "call('RPUSH', 'list', i) call('SADD', 'set', 'm' .. i)");
         let expire = format!("PEXPIREAT {key} 1");
-        let port = interfere(site.source_port, moment, site.source_port, &expire);
-        site.import_from(&url(port), &[]).expect(0, &["2 keys"]);
-        assert_all_copied(&mut site);
+        let port = interfere(pair.source_port, moment, pair.source_port, &expire);
+        pair.import_from(&url(port), &[]).expect(0, &["2 keys"]);
+        assert_all_copied(&mut pair);
     }
 }
 
 #[test]
 fn an_interrupted_import_leaves_no_partial_key_and_runs_again() {
-    let Some(mut site) = Site::new(&[]) else { return };
-    repeat(&mut site.source, 3_000, "call('RPUSH', 'list', string.rep(i, 200))");
+    let Some(mut pair) = Migration::new(&[]) else { return };
+    repeat(&mut pair.source, 3_000, "call('RPUSH', 'list', string.rep(i, 200))");
     let mut reads = 0;
-    let port = relay(site.source_port, None, move |requests| {
+    let port = relay(pair.source_port, None, move |requests| {
         reads += u32::from(requests.contains("LRANGE"));
         if reads == 6 && requests.contains("LRANGE") { Action::Disconnect } else { Action::Forward }
     });
-    site.import_from(&url(port), &[]).expect(2, &["run the same command again"]);
+    pair.import_from(&url(port), &[]).expect(2, &["run the same command again"]);
     // The marker and the staging key.
-    assert_eq!(site.target.run("KEYS concord:import*").list().len(), 2);
-    assert_eq!(site.target.run("EXISTS list").text(), "0");
-    site.import(&[]).expect(2, &[&format!("an import from 127.0.0.1:{port}/0 was interrupted")]);
-    site.import_from(&url(port), &[]).expect(0, &["1 keys"]);
-    assert_all_copied(&mut site);
+    assert_eq!(pair.target.run("KEYS concord:import*").list().len(), 2);
+    assert_eq!(pair.target.run("EXISTS list").text(), "0");
+    pair.import(&[]).expect(2, &[&format!("an import from 127.0.0.1:{port}/0 was interrupted")]);
+    pair.import_from(&url(port), &[]).expect(0, &["1 keys"]);
+    assert_all_copied(&mut pair);
 }
 
 #[test]
 fn a_lost_leader_is_waited_for_and_full_memory_stops_the_import() {
-    let Some(mut site) = Site::new(&[]) else { return };
-    site.source.run("RPUSH list a b");
+    let Some(mut pair) = Migration::new(&[]) else { return };
+    pair.source.run("RPUSH list a b");
     let mut is_first = true;
-    let port = relay(site.target_port, None, move |requests| {
+    let port = relay(pair.target_port, None, move |requests| {
         if requests.contains("EXEC") && std::mem::take(&mut is_first) {
             return Action::Reply("+OK\r\n+QUEUED\r\n+QUEUED\r\n-UNKNOWN no leader\r\n".into());
         }
         Action::Forward
     });
-    site.import_into(port, &url(site.source_port), &[]).expect(0, &["1 keys"]);
-    assert_all_copied(&mut site);
+    pair.import_into(port, &url(pair.source_port), &[]).expect(0, &["1 keys"]);
+    assert_all_copied(&mut pair);
 
-    repeat(&mut site.source, 30, "call('SET', 'key' .. i, string.rep('x', 1e5))");
-    site.target.run("FLUSHALL; CONFIG SET maxmemory 1mb");
-    site.import(&[]).expect(2, &["OOM", "run the same command again"]);
-    site.target.run("CONFIG SET maxmemory 0");
-    site.import(&[]).expect(0, &["31 keys"]);
+    repeat(&mut pair.source, 30, "call('SET', 'key' .. i, string.rep('x', 1e5))");
+    pair.target.run("FLUSHALL; CONFIG SET maxmemory 1mb");
+    pair.import(&[]).expect(2, &["OOM", "run the same command again"]);
+    pair.target.run("CONFIG SET maxmemory 0");
+    pair.import(&[]).expect(0, &["31 keys"]);
 }
 
 #[test]
 fn keys_of_the_cluster_are_overwritten_only_on_request() {
-    let Some(mut site) = Site::new(&[]) else { return };
-    site.source.run("SELECT 3; RPUSH both new");
-    site.target.run("SET both old EX 1000; SET own 1");
-    let url = format!("{}/3", url(site.source_port));
-    site.import_from(&url, &[]).expect(2, &["the cluster has 2 keys", "--replace"]);
-    assert_eq!(site.target.run("GET both").text(), "old");
-    site.import_from(&url, &["--replace"]).expect(0, &["1 keys"]);
-    assert_copied(&mut site, b"both");
-    assert_eq!(site.target.run("TTL both").text(), "-1");
-    assert_eq!(site.target.run("DBSIZE").text(), "2");
-    site.import_from(&format!("{url}00"), &["--replace"]).expect(2, &["SELECT"]);
+    let Some(mut pair) = Migration::new(&[]) else { return };
+    pair.source.run("SELECT 3; RPUSH both new");
+    pair.target.run("SET both old EX 1000; SET own 1");
+    let url = format!("{}/3", url(pair.source_port));
+    pair.import_from(&url, &[]).expect(2, &["the cluster has 2 keys", "--replace"]);
+    assert_eq!(pair.target.run("GET both").text(), "old");
+    pair.import_from(&url, &["--replace"]).expect(0, &["1 keys"]);
+    assert_copied(&mut pair, b"both");
+    assert_eq!(pair.target.run("TTL both").text(), "-1");
+    assert_eq!(pair.target.run("DBSIZE").text(), "2");
+    pair.import_from(&format!("{url}00"), &["--replace"]).expect(2, &["SELECT"]);
 }
 
 #[test]
 fn the_source_is_never_taken_for_the_cluster() {
-    let Some(mut site) = Site::new(&[]) else { return };
-    site.source.run("SET key 1");
-    let (source, target) = (site.source_port, site.target_port);
-    site.import_into(source, &url(source), &["--replace"]).expect(2, &["no Concord node"]);
-    site.import_into(target, &url(target), &["--replace"]).expect(2, &["the same cluster"]);
+    let Some(mut pair) = Migration::new(&[]) else { return };
+    pair.source.run("SET key 1");
+    let (source, target) = (pair.source_port, pair.target_port);
+    pair.import_into(source, &url(source), &["--replace"]).expect(2, &["no Concord node"]);
+    pair.import_into(target, &url(target), &["--replace"]).expect(2, &["the same cluster"]);
 }
 
 #[test]
 fn a_replica_without_its_primary_is_rejected() {
-    let Some(mut site) = Site::new(&[]) else { return };
+    let Some(mut pair) = Migration::new(&[]) else { return };
     let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = silent.local_addr().expect("an address").port();
-    site.source.run(&format!("SET key 1; REPLICAOF 127.0.0.1 {port}"));
-    site.import(&["--replace"]).expect(2, &["without a link to its primary"]);
-    site.source.run("REPLICAOF NO ONE");
-    site.import(&[]).expect(0, &["1 keys"]);
+    pair.source.run(&format!("SET key 1; REPLICAOF 127.0.0.1 {port}"));
+    pair.import(&["--replace"]).expect(2, &["without a link to its primary"]);
+    pair.source.run("REPLICAOF NO ONE");
+    pair.import(&[]).expect(0, &["1 keys"]);
 }
 
 #[test]
 fn a_shard_and_a_wrong_clock_are_rejected() {
-    let Some(mut site) = Site::new(&["--cluster-enabled", "yes"]) else { return };
-    site.import(&[]).expect(2, &["a node of a Redis Cluster"]);
-    site.source.run(
+    let Some(mut pair) = Migration::new(&["--cluster-enabled", "yes"]) else { return };
+    pair.import(&[]).expect(2, &["a node of a Redis Cluster"]);
+    pair.source.run(
         &(0..16_384)
             .fold("CLUSTER ADDSLOTS".into(), |all: String, slot| all + " " + &slot.to_string()),
     );
     wait_for("the slots", || {
-        matches!(site.source.call(&[b"MSET", b"a", b"1"])?, Reply::Text(_)).then_some(())
+        matches!(pair.source.call(&[b"MSET", b"a", b"1"])?, Reply::Text(_)).then_some(())
     });
-    site.source.run("SADD b 1");
-    site.import(&["--replace"]).expect(0, &["2 keys", "the other primaries"]);
+    pair.source.run("SADD b 1");
+    pair.import(&["--replace"]).expect(0, &["2 keys", "the other primaries"]);
 
     for seconds in ["1000000000", "4000000000"] {
-        let port = relay(site.source_port, None, move |requests| match requests {
+        let port = relay(pair.source_port, None, move |requests| match requests {
             "*1\r\n$4\r\nTIME\r\n" => Action::Reply(format!("*2\r\n+{seconds}\r\n+0\r\n")),
             _ => Action::Forward,
         });
-        site.import_from(&url(port), &["--replace"]).expect(2, &["correct the clocks"]);
+        pair.import_from(&url(port), &["--replace"]).expect(2, &["correct the clocks"]);
     }
 }
 
@@ -337,8 +337,8 @@ fn passwords_and_tls_work_and_no_message_shows_a_password() {
     let certificates = tempfile::tempdir().expect("a directory");
     certify(certificates.path(), &["127.0.0.1".into()]);
     let file = |name| certificates.path().join(name).to_str().expect("UTF-8").to_owned();
-    let (authority, tls_port) = (file("ca.crt"), free_port().to_string());
-    let Some(mut site) = Site::new(&[
+    let (authority, tls_port) = (file("ca.crt"), reserve_port().to_string());
+    let Some(mut pair) = Migration::new(&[
         "--requirepass",
         "s3cret@/",
         "--tls-port",
@@ -352,17 +352,17 @@ fn passwords_and_tls_work_and_no_message_shows_a_password() {
     ]) else {
         return;
     };
-    site.source.run(
+    pair.source.run(
         "AUTH s3cret@/; MSET public 1 private 2;
          ACL SETUSER reader on >s3cret2 ~public +@read +info +time +select",
     );
-    if site.source_has("FUNCTION") {
-        site.source.run("ACL SETUSER reader +function|list");
+    if pair.source_has("FUNCTION") {
+        pair.source.run("ACL SETUSER reader +function|list");
     }
-    fs::write(site.directory.path().join("password"), "s3cret@/\n").expect("a file");
-    let (plain, tls) = (format!("127.0.0.1:{}", site.source_port), format!("127.0.0.1:{tls_port}"));
+    fs::write(pair.site.path().join("password"), "s3cret@/\n").expect("a file");
+    let (plain, tls) = (format!("127.0.0.1:{}", pair.source_port), format!("127.0.0.1:{tls_port}"));
     let echo = "-ERR unknown command 'AUTH', with args beginning with: 's3cret'\r\n";
-    let without_auth = relay(site.source_port, None, |_| Action::Reply(echo.into()));
+    let without_auth = relay(pair.source_port, None, |_| Action::Reply(echo.into()));
     let with_file = ["--source-password-file", "password", "--source-tls-ca", &authority];
     for (url, options, code, text) in [
         (format!("redis://{plain}"), &[][..], 2, "Give --source-password-file"),
@@ -375,8 +375,8 @@ fn passwords_and_tls_work_and_no_message_shows_a_password() {
         (format!("redis://:s3cret%40%2F@{plain}"), &[], 0, "2 keys"),
         (format!("rediss://{tls}"), &with_file, 0, "2 keys"),
     ] {
-        site.target.run("FLUSHALL");
-        let output = site.import_from(&url, options).expect(code, &[text]);
+        pair.target.run("FLUSHALL");
+        let output = pair.import_from(&url, options).expect(code, &[text]);
         assert!(!output.contains("s3cret"), "{output}");
     }
 }

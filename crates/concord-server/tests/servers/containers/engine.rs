@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 use super::files::{Probe, Spec};
-use crate::common::{Process, SERVER, wait_for};
+use crate::harness::{Process, SERVER, wait_for};
 
 /// The variable that marks the test process inside its namespaces.
 const INSIDE: &str = "TEST_IS_IN_NAMESPACES";

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use runtime::TlsClient;
 
-use crate::common::{certify, wait_for};
+use crate::harness::{certify, wait_for};
 use clients::{Clients, PASSWORD};
 use engine::{Engine, Pod, is_inside};
 use files::{Manifest, Spec};
@@ -85,7 +85,9 @@ impl Scenario<'_> {
         lost.iter().for_each(|pod| self.engine.delete_volume(pod));
         self.create(lost);
         self.engine.wait("advice", |engine| engine.pods()[1].log().contains("ctl rescue"));
-        assert!(self.engine.pods().iter().all(|pod| pod.is_live() && !pod.is_ready()));
+        self.engine.wait("pods that are live and not ready", |engine| {
+            engine.pods().iter().all(|pod| pod.is_live() && !pod.is_ready())
+        });
 
         pods.iter().for_each(|pod| self.engine.delete(pod));
         let mut rescue = survivor[0].clone();

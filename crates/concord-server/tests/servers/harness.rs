@@ -1,0 +1,244 @@
+//! Ports, processes, certificates and waiting, for all tests of this binary.
+
+mod client;
+
+use std::fs::{self, File};
+use std::io;
+use std::net::{TcpListener, UdpSocket};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+use tempfile::TempDir;
+
+pub(crate) use client::{Client, Reply, ask, hear, send};
+
+pub(crate) const SERVER: &str = env!("CARGO_BIN_EXE_concord-server");
+/// The limit of every wait. Only a failing test reaches it.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
+
+/// Reserves a client port until this process exits, and with it the ports at these distances:
+///
+/// | distance | use |
+/// |---|---|
+/// | 1 | a peer port that an address names |
+/// | 2 | HTTP |
+/// | 1,000 | the default peer port |
+/// | 10,000 | the bus of a Redis Cluster |
+///
+/// All are below 20,000, where those of the other crates' tests begin, and so are not ephemeral.
+pub(crate) fn reserve_port() -> u16 {
+    let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
+    let ports = (8_200..9_000).step_by(4);
+    let mut ports = ports.clone().cycle().skip(std::process::id() as usize % ports.len());
+    wait_for("a free port", || {
+        let port = ports.next()?;
+        // The UDP port of the same number is a lock among processes, also while a node is down.
+        let lock = UdpSocket::bind(("127.0.0.1", port)).ok()?;
+        [0, 1, 2, 1_000, 10_000].iter().all(|distance| is_free(port + distance)).then(|| {
+            std::mem::forget(lock);
+            port
+        })
+    })
+}
+
+/// Polls until `attempt` succeeds. Its last error explains a timeout.
+#[track_caller]
+fn poll<T>(mut attempt: impl FnMut() -> Result<T, String>) -> T {
+    let begin = Instant::now();
+    loop {
+        match attempt() {
+            Ok(result) => return result,
+            Err(what) => assert!(begin.elapsed() < PATIENCE, "timed out: {what}"),
+        }
+        std::thread::sleep(Duration::from_millis(30));
+    }
+}
+
+/// Polls until `attempt` has a result.
+#[track_caller]
+pub(crate) fn wait_for<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
+    poll(|| attempt().ok_or_else(|| what.to_owned()))
+}
+
+/// Polls until a text has all of these parts.
+#[track_caller]
+pub(crate) fn expect(parts: &[&str], mut text: impl FnMut() -> String) {
+    poll(|| match text() {
+        text if parts.iter().all(|part| text.contains(part)) => Ok(()),
+        text => Err(format!("expected {parts:?} in: {text}")),
+    });
+}
+
+/// A child process that is killed when it is dropped.
+pub(crate) struct Process(pub(crate) Child);
+
+impl Process {
+    /// Starts a command that writes both its outputs to a new file.
+    fn start(command: &mut Command, log: &Path) -> Self {
+        let log = File::create(log).expect("a file");
+        command.stdin(Stdio::null()).stdout(log.try_clone().expect("a file")).stderr(log);
+        Self(command.spawn().expect("the binary"))
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// The exit code of a command, and both its outputs.
+#[derive(Debug)]
+pub(crate) struct Outcome(pub(crate) i32, pub(crate) String);
+
+impl Outcome {
+    /// Runs a command. One that does not exit fails the test.
+    pub(crate) fn of(command: &mut Command) -> Self {
+        let log = tempfile::NamedTempFile::new().expect("a file");
+        let mut process = Process::start(command, log.path());
+        let status = wait_for(&format!("{command:?}"), || process.0.try_wait().expect("a state"));
+        Self(status.code().expect("an exit code"), fs::read_to_string(&log).expect("UTF-8"))
+    }
+
+    #[track_caller]
+    pub(crate) fn expect(self, code: i32, texts: &[&str]) -> String {
+        assert!(self.0 == code && texts.iter().all(|text| self.1.contains(text)), "{self:#?}");
+        self.1
+    }
+}
+
+pub(crate) fn run(words: &[&str]) -> Outcome {
+    Outcome::of(Command::new(SERVER).args(words))
+}
+
+pub(crate) fn ctl(port: u16, words: &[&str]) -> Outcome {
+    run(&[&["ctl", "--server", &format!("127.0.0.1:{port}")], words].concat())
+}
+
+/// Repeats a `ctl` command until it exits with this code, and returns that output.
+#[track_caller]
+pub(crate) fn ctl_until(code: i32, port: u16, words: &[&str]) -> String {
+    poll(|| match ctl(port, words) {
+        Outcome(found, text) if found == code => Ok(text),
+        other => Err(format!("ctl {words:?}: {other:#?}")),
+    })
+}
+
+/// A directory for data and logs, and the client ports of up to three nodes.
+pub(crate) struct Site {
+    root: TempDir,
+    pub(crate) ports: [u16; 3],
+}
+
+impl Site {
+    pub(crate) fn new() -> Self {
+        let root = tempfile::tempdir().expect("a directory");
+        Self { root, ports: [(); 3].map(|()| reserve_port()) }
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        self.root.path()
+    }
+
+    pub(crate) fn data(&self, node: usize) -> PathBuf {
+        self.path().join(node.to_string())
+    }
+
+    /// Runs `serve` in this directory. The options or variables must make it listen at `port`.
+    pub(crate) fn serve(
+        &self,
+        name: &str,
+        port: u16,
+        options: &[&str],
+        variables: &[(&str, &str)],
+    ) -> Node {
+        let (mut command, log) = (Command::new(SERVER), self.path().join(format!("{name}.txt")));
+        command.arg("serve").args(options).envs(variables.iter().copied()).current_dir(self.path());
+        Node { process: Process::start(&mut command, &log), port, log }
+    }
+
+    /// Starts a cluster of one node, at the first port.
+    pub(crate) fn single(&self, options: &[&str]) -> Node {
+        let own = ["--data", "1", "--port", &self.ports[0].to_string()];
+        self.serve("1", self.ports[0], &[&own, options].concat(), &[])
+    }
+
+    /// Starts one of the members 1, 2 and 3, which have these ports.
+    pub(crate) fn member(&self, node: usize, ports: [u16; 3], options: &[&str]) -> Node {
+        let (id, port, data) = (node.to_string(), ports[node - 1], self.data(node));
+        let members = [1, 2, 3].map(|id| format!("--member={id}=127.0.0.1:{}", ports[id - 1]));
+        let (data, http) = (data.to_str().expect("UTF-8"), (port + 2).to_string());
+        let own = ["--node", &id, "--data", data, "--metrics-port", &http];
+        let options = [&own, &members.each_ref().map(String::as_str)[..], options].concat();
+        self.serve(&id, port, &options, &[])
+    }
+}
+
+/// A server that is killed when it is dropped. A failing test prints its log.
+pub(crate) struct Node {
+    process: Process,
+    port: u16,
+    log: PathBuf,
+}
+
+impl Node {
+    pub(crate) fn log(&self) -> String {
+        fs::read_to_string(&self.log).expect("a log")
+    }
+
+    pub(crate) fn is_running(&mut self) -> bool {
+        self.process.0.try_wait().expect("a state").is_none()
+    }
+
+    pub(crate) fn ask(&self, command: &str) -> String {
+        ask(self.port, command)
+    }
+
+    /// The HTTP response, or nothing after an error.
+    pub(crate) fn probe(&self, path: &str) -> String {
+        let stream = send(self.port + 2, &format!("GET {path} HTTP/1.1\r\n"));
+        stream.and_then(|stream| io::read_to_string(stream).ok()).unwrap_or_default()
+    }
+
+    /// Polls until `source` contains the text.
+    #[track_caller]
+    pub(crate) fn wait(&self, text: &str, source: impl Fn(&Self) -> String) {
+        expect(&[text], || source(self));
+    }
+
+    #[track_caller]
+    pub(crate) fn wait_until_ready(&self) {
+        self.wait("200 OK", |node| node.probe("/ready"));
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            let log = fs::read_to_string(&self.log).unwrap_or_default();
+            eprintln!("{}:\n{log}", self.log.display());
+        }
+    }
+}
+
+/// Writes `ca.crt`, and `tls.crt` and `tls.key` for these names.
+pub(crate) fn certify(directory: &Path, names: &[String]) {
+    let mut params = CertificateParams::new(Vec::new()).expect("names");
+    params.distinguished_name.push(DnType::CommonName, "test CA");
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    let key = KeyPair::generate().expect("a key");
+    let authority = CertifiedIssuer::self_signed(params, key).expect("an authority");
+    let key = KeyPair::generate().expect("a key");
+    let params = CertificateParams::new(names).expect("names");
+    let certificate = params.signed_by(&key, &authority).expect("a signature");
+    for (name, text) in [
+        ("ca.crt", authority.pem()),
+        ("tls.crt", certificate.pem()),
+        ("tls.key", key.serialize_pem()),
+    ] {
+        fs::write(directory.join(name), text).expect("a file");
+    }
+}
