@@ -62,6 +62,17 @@ fn a_write_to_a_node_is_in_the_backup_of_its_data_directory() {
 }
 
 #[test]
+fn a_member_that_is_listed_twice_is_rejected() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let data = directory.path().to_str().expect("UTF-8");
+    let members = ["--member=1=127.0.0.1:8101", "--member=1=127.0.0.1:8102"];
+    let output = run(&[&["serve", "--node=1", "--data", data], &members[..]].concat());
+    assert_eq!(output.status.code(), Some(2));
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(error.contains("node 1 is listed twice; --member adds"), "{error}");
+}
+
+#[test]
 fn the_test_tools_are_not_included() {
     for command in ["sim", "explore", "check"] {
         assert_eq!(run(&[command, "--help"]).status.code(), Some(2), "{command}");

@@ -39,9 +39,15 @@ impl Serve {
             }
             return Ok(Place { voters: vec![own.id()], members: vec![own.clone()], own });
         }
-        let mut members = Vec::new();
+        let has_joined = self.join.is_some() || self.joined;
+        let mut members: Vec<Endpoint> = Vec::new();
         for text in &self.member {
-            members.push(member::parse(text)?);
+            let member = member::parse(text)?;
+            if !has_joined && members.iter().any(|other| other.id() == member.id()) {
+                let why = "is listed twice; --member adds to the list in --config";
+                return Err(BadInput::at("--member", format_args!("node {} {why}", member.id().0)));
+            }
+            members.push(member);
         }
         let listed = members.iter_mut().find(|member| Some(member.id().0) == self.node);
         let listed = listed.ok_or_else(|| {
@@ -54,7 +60,6 @@ impl Serve {
         }
         let own = self.advertised(listed.id(), Some(listed))?;
         listed.clone_from(&own);
-        let has_joined = self.join.is_some() || self.joined;
         let voters = members.iter().map(Endpoint::id).filter(|_| !has_joined).collect();
         Ok(Place { own, members, voters })
     }
