@@ -90,6 +90,12 @@ fn is_nil(reply: &[u8]) -> bool {
     matches!(reply, b"*-1\r\n" | b"$-1\r\n") || reply.starts_with(b"-READFROM ")
 }
 
+/// Whether a leader may give this error without a log entry, and so from an outdated state: memory
+/// is full, or the cluster version lacks an internal command. The request must have no effect.
+fn is_leaders_rejection(reply: &[u8]) -> bool {
+    reply.starts_with(b"-OOM") || reply == b"-ERR not a command of the log\r\n"
+}
+
 fn one_call(call: Vec<&[u8]>) -> Calls {
     let mut builder = CallsBuilder::default();
     builder.push(call);
@@ -280,8 +286,7 @@ impl Model {
                 self.situations.add(coverage::TIMED_OUT, 1);
                 self.tally.ok += 1;
             }
-            // Before cluster version 5 the leader rejects it without an entry.
-            Event::Done { replies, .. } if replies.starts_with(b"-OOM") && !asked.is_executed => {
+            Event::Done { replies, .. } if is_leaders_rejection(&replies) && !asked.is_executed => {
                 self.tally.failed += 1;
             }
             Event::Done { replies, .. } => {
