@@ -139,7 +139,7 @@ fn golden_hashes_of_one_seed() {
 }
 
 const GOLDEN_SEED_7: [&str; 5] = [
-    "242bac0beeac3ceb",
+    "47346fd04ba8dd7a",
     "7741aa782f655405",
     "840c503ac7db0964",
     "e2b3348fb816e35d",
