@@ -363,6 +363,27 @@ fn nodes_of_an_earlier_build_connect_in_both_directions() {
     }
 }
 
+/// Otherwise the first write at an upgraded follower is lost on its way to an old leader.
+#[test]
+fn messages_wait_while_a_link_falls_back_to_version_4() {
+    let folder = tempfile::tempdir().unwrap();
+    let earlier = listen();
+    let node = start(folder.path(), ONE, (TWO, earlier.local_addr().unwrap()));
+    node.request(7).unwrap();
+    wait(|| node.status().unwrap().links[0].waiting_bytes > 0);
+
+    let (mut stream, _) = earlier.accept().unwrap();
+    (0..5).for_each(|_| drop(receive(&mut stream)));
+    stream.write_all(&frame(&(1_u8, 4_u32))).unwrap();
+    let (mut stream, _) = earlier.accept().unwrap();
+    (0..4).for_each(|_| drop(receive(&mut stream)));
+    let welcome = [frame(&0_u8), frame(&(0_u32, None::<(u64, u64)>)), frame(&SILENT)];
+    stream.write_all(&welcome.concat()).unwrap();
+    // A pulse would come first if the message had been dropped.
+    let parcel = FRAMING.decode::<(u8, u64, (u64, Vec<u8>))>(&receive(&mut stream));
+    assert_eq!(parcel.map(|(kind, _, message)| (kind, message)), Ok((0, (1, Vec::new()))));
+}
+
 /// A connection on which a node has said something, and its first answer.
 fn greet(node: &Runtime<Counter>, greeting: &[u8]) -> (TcpStream, Vec<u8>) {
     let mut stream = TcpStream::connect(node.address()).unwrap();

@@ -339,12 +339,17 @@ impl Link {
             }
             _ => None,
         };
-        self.pause = if older.is_some() { PAUSE_MIN } else { PAUSE_MAX };
-        self.fail(answer.to_string());
+        if older.is_some_and(|version| version >= VERSION_WITH_CLAIMS) {
+            // These versions encode messages alike, so those that wait can still be sent.
+            self.put_off(answer.to_string());
+        } else {
+            self.pause = if older.is_some() { PAUSE_MIN } else { PAUSE_MAX };
+            self.fail(answer.to_string());
+        }
         self.version = older.unwrap_or(VERSION);
     }
 
-    /// One of the two nodes stores the identity of the other one first. The link is dialled again soon, and stays opening.
+    /// Ends a handshake that the next one will complete. The link is dialled again soon, and stays opening.
     fn put_off(&mut self, reason: String) {
         let kept = (mem::take(&mut self.queue), self.opening.take());
         self.pause = PAUSE_MIN;
