@@ -50,7 +50,9 @@ impl Durable {
             Record::Checkpoint(checkpoint) => {
                 (self.term, self.vote) = (checkpoint.term, checkpoint.vote);
                 let position = checkpoint.position;
-                if self.term_at(position.index) == Some(position.term) {
+                // The retained records may begin right after the snapshot.
+                let is_next = self.base == position.index.0;
+                if is_next || self.term_at(position.index) == Some(position.term) {
                     self.log.drain(..(position.index.0 - self.base) as usize);
                 } else {
                     self.log.clear();
