@@ -129,9 +129,19 @@ impl Import {
         if !is_concord(&target.ask(&[b"INFO"])?.lossy()) {
             return reject("the server is no Concord node: --server names the cluster".into());
         }
-        let id = target.call(&[b"CLUSTER", b"ID"])?.lossy();
-        if !id.is_empty() && id == run.source.server.call(&[b"CLUSTER", b"ID"])?.lossy() {
-            return reject(format!("{name} is a node of the same cluster: check --server"));
+        let source = &mut run.source.server;
+        if is_concord(&source.ask(&[b"INFO"])?.lossy()) {
+            let id = target.call(&[b"CLUSTER", b"ID"])?.lossy();
+            let source_id = source.call(&[b"CLUSTER", b"ID"])?.lossy();
+            if id.is_empty() || source_id.is_empty() {
+                return reject(format!(
+                    "{name} may be a node of the same cluster, because one of the two has no \
+                     cluster ID yet: check --server, and try again in some seconds"
+                ));
+            }
+            if id == source_id {
+                return reject(format!("{name} is a node of the same cluster: check --server"));
+            }
         }
         if run.source.is_stale {
             return reject(format!(
