@@ -28,7 +28,7 @@ pub struct Place {
 /// One measured value.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Figure {
-    /// What was measured.
+    /// The name of the measurement.
     pub case: String,
     /// The value, in `unit`.
     pub value: f64,

@@ -10,7 +10,7 @@ use super::{Serve, join, member, tls};
 use crate::exit::BadInput;
 use crate::say::log;
 
-/// Who a node is, and whom it dials at first.
+/// A node's own endpoint, and the peers that it dials first.
 pub(super) struct Place {
     pub(super) own: Endpoint,
     /// This node included.

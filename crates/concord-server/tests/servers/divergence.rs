@@ -103,7 +103,7 @@ fn a_diverged_leader_is_reported_and_fenced_until_it_is_repaired() {
     expect(&healthy, || cluster.ctl(&["status"]));
     expect(&[":1000"], || cluster.node(2).ask("INCRBY balance 0"));
 
-    // Nobody requests this comparison.
+    // This comparison is periodic, not requested.
     cluster.tamper(2, "9000");
     for node in [1, 3] {
         cluster.kill(node);

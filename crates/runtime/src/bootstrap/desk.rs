@@ -22,7 +22,7 @@ const DIALS_MAX: usize = 4;
 /// The most requests, and the most verdicts, that a leader holds.
 const REQUESTS_MAX: usize = 64;
 
-/// What the threads of a node share.
+/// The bootstrap state that the threads of a node share.
 #[derive(Debug)]
 pub(crate) struct Desk {
     /// A checksum of the cluster name.

@@ -97,7 +97,7 @@ pub enum Waiting {
     Leader(String),
 }
 
-/// What a running node knows of its cluster.
+/// A running node's view of its cluster.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct View {

@@ -31,7 +31,7 @@ pub(super) enum Kind {
     Stream,
 }
 
-/// What the survey found out about a key.
+/// The metadata of a key in the source.
 pub(super) struct Key<'a> {
     pub(super) name: &'a [u8],
     pub(super) kind: Kind,

@@ -28,7 +28,7 @@ ip link set lo up
 ip link add name pods type bridge
 ip address add 10.77.0.1/24 dev pods
 ip link set pods up";
-/// What a container needs beyond the network, to find out whether this machine allows it.
+/// A script that checks whether this machine allows the namespaces of a container.
 const TRIAL: &str = "ip netns add trial
 ip link add name trial type veth peer name eth0 netns trial
 nsenter --net=/run/netns/trial unshare --uts --pid --fork unshare --map-user=1 --root=/ curl -V";

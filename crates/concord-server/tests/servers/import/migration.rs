@@ -67,7 +67,7 @@ pub(super) fn url(port: u16) -> String {
     format!("redis://127.0.0.1:{port}")
 }
 
-/// What a relay does with some requests.
+/// A relay's handling of a request.
 pub(super) enum Action {
     Forward,
     Disconnect,
