@@ -3,6 +3,7 @@
 //! | a request is | until | then |
 //! |---|---|---|
 //! | parked | a leader is known; a [`Replica`] asks its own Raft at once | planned if this node leads, else forwarded |
+//! | held by a leader | it knows the log's cluster version and clocks, and has planned the requests that it held earlier | planned |
 //! | planned | the machine returns a [`Plan`] | as below, or answered |
 //! | reading | Raft confirms that the state is up to date | the machine reads |
 //! | writing | its command is committed and applied | answered by the machine, or waiting |
@@ -333,7 +334,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Turns a request into one for Raft.
     pub(crate) fn plan<P: Around<M>>(&mut self, ticket: u64, cx: &mut Context<'_, P>) {
         let (id, leads, now) = (RequestId(ticket), self.leads(), self.time(cx));
-        if leads && (self.is_behind() || self.doubts_wall_clock(now, cx)) {
+        let is_queued = self.routes.has_held_requests;
+        if leads && (is_queued || self.is_behind() || self.doubts_wall_clock(now, cx)) {
+            self.routes.has_held_requests = true;
             return self.routes.look_by(Some(cx.now() + ALARM_PAUSE));
         }
         let Some(open) = self.open.get_mut(&ticket) else {

@@ -47,6 +47,8 @@ pub(crate) struct Routes {
     pub(crate) next_readers: Vec<u64>,
     /// When to check all open requests.
     pub(crate) look_at: Option<Time>,
+    /// Whether the leader holds requests until `look_at`. Later requests must not overtake them.
+    pub(crate) has_held_requests: bool,
     pub(crate) sent: Sent,
     pub(crate) taken: Taken,
 }
@@ -228,7 +230,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Checks every open request: after a leader change, at a timeout, and soon after a rejection.
     pub(crate) fn look_after_all<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
         let (now, term) = (cx.now(), self.raft.term().0);
-        self.routes.look_at = None;
+        (self.routes.look_at, self.routes.has_held_requests) = (None, false);
         let (stalled, allowance) = (self.stalled(cx), cx.step_limit().saturating_mul(2));
         let due = |open: &Open<_, _>| {
             open.due.map(|due| due + stalled.saturating_sub(open.stalled).min(allowance))

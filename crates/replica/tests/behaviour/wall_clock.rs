@@ -139,6 +139,23 @@ fn requests_do_not_wait_for_a_tolerable_correction() {
 }
 
 #[test]
+fn a_request_does_not_overtake_one_that_the_leader_holds() {
+    let mut cluster = cluster(&[5]);
+    assert_eq!(corrections(&mut cluster), [5]);
+    // The clock is wrong only when the first request arrives.
+    for (id, hours) in [(1, 9), (2, 5)] {
+        set_clock(&mut cluster, NodeId(0), hours);
+        cluster.request(NodeId(0), Request { id: RequestId(id), ask: () }).unwrap();
+    }
+    cluster.run(SECOND).unwrap();
+    let done = cluster.take_events(NodeId(0)).into_iter().filter_map(|event| match event {
+        Event::Done { id, .. } => Some(id.0),
+        _ => None,
+    });
+    assert_eq!(done.collect::<Vec<_>>(), [1, 2]);
+}
+
+#[test]
 fn a_leader_notices_that_the_other_clocks_were_set() {
     let mut cluster = cluster(&[9, 9, 9]);
     assert_eq!(corrections(&mut cluster), [9]);
