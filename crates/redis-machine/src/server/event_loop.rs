@@ -30,7 +30,7 @@ use crate::{Calls, Event, Node, Request};
 use long_replies::PartialReplies;
 use relay::Relays;
 use reserve::Reserve;
-use startup::StartupQueue;
+use startup::{Progress, StartupQueue};
 
 pub(super) const WAKER: Token = Token(0);
 const LISTENER: Token = Token(1);
@@ -390,7 +390,8 @@ impl EventLoop {
         if !is_read && self.shared.runtime.is_disk_full() {
             return self.refuse(at, Failure::DiskFull, None);
         }
-        let request = match self.early.hold(Request { id, calls, is_read }, &self.shared.runtime) {
+        let observe = |begin| Progress::of(&self.shared.runtime, begin);
+        let request = match self.early.hold(Request { id, calls, is_read }, observe) {
             None => return,
             Some(Ok(request)) => request,
             Some(Err(text)) => return self.refuse(at, Failure::NoLeader, Some(&text)),
@@ -418,19 +419,14 @@ impl EventLoop {
 
     /// Retries the requests that arrived before the node was ready.
     fn take_early(&mut self) {
-        for request in self.early.take(&self.shared.runtime) {
-            let id = request.id;
-            let text = match self.early.hold(request, &self.shared.runtime) {
-                None => continue,
-                Some(Err(text)) => text,
-                Some(Ok(request)) => match self.shared.runtime.request(request) {
-                    Ok(()) => continue,
-                    Err(_) => Failure::Stopping.text().to_owned(),
-                },
+        for (id, outcome) in self.early.release(|begin| Progress::of(&self.shared.runtime, begin)) {
+            let text = match outcome.map(|request| self.shared.runtime.request(request)) {
+                Ok(Ok(())) => continue,
+                Ok(Err(_)) => Failure::Stopping.text().to_owned(),
+                Err(text) => text,
             };
             if let Some(at) = self.place(id.0) {
                 self.refuse(at, Failure::NoLeader, Some(&text));
-                self.advance(at);
             }
         }
     }

@@ -8,6 +8,11 @@
 //! then, so that a new cluster never responds with the limits and results of an earlier version.
 //! Other stores hold only commands that need a later version. During a rolling upgrade it may be far
 //! off; the leader then responds with an error.
+//!
+//! # Invariant
+//!
+//! A request overtakes a held one only if that one needs a later cluster version. For this, new
+//! requests are judged by the same [`Progress`] as the held ones, until those are judged again.
 
 use std::time::{Duration, Instant};
 
@@ -20,69 +25,108 @@ use crate::{CommandSpec, Node, Request, find_command};
 /// How long a command waits, as for a leader.
 const PATIENCE: Duration = Duration::from_secs(4);
 
+/// The state of a node's start, as last observed.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) enum Progress {
+    /// The node waits for the other initial members.
+    Meeting,
+    /// The wait for these members has timed out.
+    Missing(Vec<NodeId>),
+    /// The node runs at an earlier cluster version.
+    Upgrading { version: u32, is_empty: bool },
+    /// The newest cluster version is in force, or the wait for it has timed out. This state is final.
+    Ready,
+}
+
+impl Progress {
+    /// Inspects the node of a server that started at `begin`.
+    pub(super) fn of(runtime: &Runtime<Node>, begin: Instant) -> Self {
+        match (runtime.has_begun(), begin.elapsed() > PATIENCE) {
+            (false, false) => Self::Meeting,
+            (false, true) => Self::Missing(runtime.awaited()),
+            (true, true) => Self::Ready,
+            (true, false) => {
+                let state =
+                    |node: &Node| (node.machine().rules().0, node.machine().keys_len() == 0);
+                match runtime.inspect(state) {
+                    Some((version, is_empty)) if version < <Node as Process>::RULES => {
+                        Self::Upgrading { version, is_empty }
+                    }
+                    _ => Self::Ready,
+                }
+            }
+        }
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct StartupQueue {
     begin: Instant,
     /// One at most of each connection.
     requests: Vec<Request>,
-    /// Whether the newest cluster version is in force. It never decreases.
-    is_newest: bool,
+    progress: Progress,
 }
 
 impl StartupQueue {
     pub(super) fn new() -> Self {
-        Self { begin: Instant::now(), requests: Vec::new(), is_newest: false }
+        Self { begin: Instant::now(), requests: Vec::new(), progress: Progress::Meeting }
     }
 
     pub(super) const fn is_empty(&self) -> bool {
         self.requests.is_empty()
     }
 
-    /// Keeps the request if the node has not begun. An error is the reply to it.
+    /// Keeps a new request if the node is not ready for it. An error is the reply to it.
     pub(super) fn hold(
         &mut self,
         request: Request,
-        runtime: &Runtime<Node>,
+        observe: impl FnOnce(Instant) -> Progress,
     ) -> Option<Result<Request, String>> {
-        let is_late = self.begin.elapsed() > PATIENCE;
-        if runtime.has_begun() && (is_late || self.has_rules_for(&request, runtime)) {
-            return Some(Ok(request));
+        if self.requests.is_empty() && self.progress != Progress::Ready {
+            self.progress = observe(self.begin);
         }
-        if is_late {
-            return Some(Err(waiting_for(&runtime.awaited())));
-        }
-        self.requests.push(request);
-        None
+        self.judge(request)
     }
 
-    /// Whether a request may run under the cluster version in force.
-    fn has_rules_for(&mut self, request: &Request, runtime: &Runtime<Node>) -> bool {
-        if self.is_newest {
-            return true;
+    /// Removes the requests whose wait has ended, oldest first. An error is the reply to its request.
+    pub(super) fn release(
+        &mut self,
+        observe: impl FnOnce(Instant) -> Progress,
+    ) -> Vec<(RequestId, Result<Request, String>)> {
+        if !self.requests.is_empty() {
+            self.progress = observe(self.begin);
         }
-        let state = |node: &Node| (node.machine().rules().0, node.machine().keys_len());
-        let (rules, keys_len) = runtime.inspect(state).unwrap_or_default();
-        self.is_newest = rules >= <Node as Process>::RULES;
-        if keys_len == 0 {
-            return self.is_newest;
+        let held = std::mem::take(&mut self.requests).into_iter();
+        held.filter_map(|request| Some((request.id, self.judge(request)?))).collect()
+    }
+
+    fn judge(&mut self, request: Request) -> Option<Result<Request, String>> {
+        let is_held = match &self.progress {
+            Progress::Missing(awaited) => return Some(Err(waiting_for(awaited))),
+            Progress::Meeting | Progress::Upgrading { is_empty: true, .. } => true,
+            Progress::Upgrading { version, .. } => needed_version(&request) > *version,
+            Progress::Ready => false,
+        };
+        if is_held {
+            self.requests.push(request);
+            return None;
         }
-        let needed = request.calls.names().filter_map(|name| match name {
-            SETTINGS => Some(METERED),
-            _ => find_command(name).map(CommandSpec::rules),
-        });
-        needed.max().is_none_or(|needed| needed <= rules)
+        Some(Ok(request))
     }
 
     /// Drops a request. Returns whether it was held.
     pub(super) fn forget(&mut self, id: RequestId) -> bool {
         self.requests.extract_if(.., |request| request.id == id).count() > 0
     }
+}
 
-    /// The requests whose time has come.
-    pub(super) fn take(&mut self, runtime: &Runtime<Node>) -> Vec<Request> {
-        let is_due = runtime.has_begun() || self.begin.elapsed() > PATIENCE;
-        if is_due { std::mem::take(&mut self.requests) } else { Vec::new() }
-    }
+/// The first cluster version that has all commands of a request.
+fn needed_version(request: &Request) -> u32 {
+    let needed = request.calls.names().filter_map(|name| match name {
+        SETTINGS => Some(METERED),
+        _ => find_command(name).map(CommandSpec::rules),
+    });
+    needed.max().unwrap_or(0)
 }
 
 fn waiting_for(awaited: &[NodeId]) -> String {
@@ -91,4 +135,48 @@ fn waiting_for(awaited: &[NodeId]) -> String {
     format!(
         "CLUSTERDOWN This node takes no commands before it has met the others once. It waits for: {nodes}"
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Calls;
+
+    fn request(id: u64, command: &[&str]) -> Request {
+        Request { id: RequestId(id), calls: Calls::new([command]), is_read: false }
+    }
+
+    fn released(queue: &mut StartupQueue, progress: Progress) -> Vec<(u64, bool)> {
+        queue.release(|_| progress).iter().map(|(id, outcome)| (id.0, outcome.is_ok())).collect()
+    }
+
+    #[test]
+    fn a_new_request_does_not_overtake_a_held_one() {
+        for before in [Progress::Meeting, Progress::Upgrading { version: 1, is_empty: true }] {
+            let mut queue = StartupQueue::new();
+            assert!(queue.hold(request(1, &["INCR", "k"]), |_| before).is_none());
+            assert!(queue.hold(request(2, &["INCR", "k"]), |_| Progress::Ready).is_none());
+            assert_eq!(released(&mut queue, Progress::Ready), [(1, true), (2, true)]);
+            assert!(queue.hold(request(3, &["INCR", "k"]), |_| unreachable!()).is_some());
+        }
+    }
+
+    #[test]
+    fn a_store_with_keys_holds_only_commands_of_a_later_version() {
+        let (mut queue, old) =
+            (StartupQueue::new(), Progress::Upgrading { version: 1, is_empty: false });
+        assert!(queue.hold(request(1, &["XADD", "s", "*", "f", "v"]), |_| old.clone()).is_none());
+        assert!(queue.hold(request(2, &["INCR", "k"]), |_| old.clone()).is_some());
+        assert_eq!(released(&mut queue, old), []);
+        assert_eq!(released(&mut queue, Progress::Ready), [(1, true)]);
+    }
+
+    #[test]
+    fn requests_fail_until_a_missing_member_appears() {
+        let mut queue = StartupQueue::new();
+        assert!(queue.hold(request(1, &["INCR", "k"]), |_| Progress::Meeting).is_none());
+        assert_eq!(released(&mut queue, Progress::Missing(vec![NodeId(2)])), [(1, false)]);
+        let outcome = queue.hold(request(2, &["INCR", "k"]), |_| Progress::Ready);
+        assert!(outcome.is_some_and(|it| it.is_ok()));
+    }
 }
