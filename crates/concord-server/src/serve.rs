@@ -8,8 +8,8 @@ mod local;
 mod member;
 mod notices;
 mod peers;
-mod place;
 mod tls;
+mod topology;
 mod units;
 mod watch;
 
@@ -23,10 +23,10 @@ use std::time::Duration;
 use advice::Contacts;
 use by_name::Admitted;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use place::{Local, Place};
 use redis_machine::{Eviction, Member, NodeConfig, Server, ServerConfig, StartupProbes};
 use runtime::bootstrap::Bootstrap;
 use runtime::{Error, Tls};
+use topology::{Local, Topology};
 
 use crate::ctl::client::{Access, Client, read_password};
 use crate::ctl::identity;
@@ -174,9 +174,9 @@ pub struct Serve {
     until_eof: bool,
 }
 
-/// A node that knows its place and has its ports.
+/// A node that knows its ID and its peers, and has its ports.
 struct Prepared {
-    place: Place,
+    topology: Topology,
     local: Local,
     clients: TcpListener,
     links: TcpListener,
@@ -237,9 +237,9 @@ impl Serve {
         let Some(prepared) = self.prepare(tls.as_ref(), stop)? else {
             return Ok(Ending::Holds);
         };
-        let Prepared { place, local, clients, links, mut bootstrap } = prepared;
-        let (members, naming) = self.naming(&place, &local);
-        let own = Member { id: place.own.id(), ..local.resolved };
+        let Prepared { topology, local, clients, links, mut bootstrap } = prepared;
+        let (members, naming) = self.naming(&topology, &local);
+        let own = Member { id: topology.own.id(), ..local.resolved };
         let journal = Arc::new(Journal::new(own.id.0, self.log_level));
         let (notify, notices) = mpsc::sync_channel(NOTICES_MAX);
         let logger = notices::log(notices, Arc::clone(&journal))?;
@@ -254,7 +254,7 @@ impl Serve {
         }
         let config = ServerConfig {
             runtime,
-            node: self.node_config(&place)?,
+            node: self.node_config(&topology)?,
             members: members.clone(),
             listener: clients,
             password,
@@ -262,7 +262,7 @@ impl Serve {
         };
         let mut contacts = Contacts::new(naming.clone());
         let ended = |error: &Error, contacts: &Contacts| {
-            self.ended_by_name(error).unwrap_or_else(|| self.ended(error, &place.own, contacts))
+            self.ended_by_name(error).unwrap_or_else(|| self.ended(error, &topology.own, contacts))
         };
         let server = Server::start_with_names(config, tls.clone(), naming);
         let server = server.map_err(|error| ended(&error, &contacts))?;
@@ -279,14 +279,14 @@ impl Serve {
             note!("connect with: redis-cli -p {port}{tls}");
         }
         if self.is_joining() {
-            self.take_part(&place)?;
+            self.take_part(&topology)?;
         }
         let listed = if self.is_joining() || admitted.is_some() { &[][..] } else { &members };
         let mut watch = watch::Watch::new(&journal, tls.clone(), listed);
         while server.runtime().is_running() && !stop.load(Ordering::Relaxed) {
             std::thread::sleep(PAUSE);
             if reload.swap(false, Ordering::Relaxed) {
-                watch.renewed(self.tls.renew(tls.as_ref(), &place.own, own.peer_address.ip()));
+                watch.renewed(self.tls.renew(tls.as_ref(), &topology.own, own.peer_address.ip()));
             }
             if let Some(admitted) = &mut admitted {
                 admitted.look(&server);
@@ -334,8 +334,8 @@ impl Serve {
     }
 
     /// Completes the join in the background.
-    fn take_part(&self, place: &Place) -> Result<(), BadInput> {
-        let (own, members) = (place.own.id(), place.members.clone());
+    fn take_part(&self, topology: &Topology) -> Result<(), BadInput> {
+        let (own, members) = (topology.own.id(), topology.members.clone());
         let mut client = self.contact()?;
         let (data, cluster) = (self.data.clone(), self.cluster.clone());
         std::thread::spawn(move || {
@@ -371,33 +371,33 @@ impl Serve {
             .map_err(|error| BadInput::at(format_args!("--join {contact}"), error))
     }
 
-    /// Finds this node's place, and binds its ports. `None`: a signal has ended the wait for it.
+    /// Determines the topology, and binds the ports. `None`: a signal has ended the wait for an ID.
     fn prepare(&self, tls: Option<&Tls>, stop: &AtomicBool) -> Result<Option<Prepared>, BadInput> {
         if self.initial_members.is_empty() {
-            let place = self.place(tls)?;
-            let local = self.local(&place.own, tls)?;
+            let topology = self.topology(tls)?;
+            let local = self.local(&topology.own, tls)?;
             // The client port comes first, so that an error names the port that the operator gave.
-            let clients = place::listen(local.bound.client_address)?;
+            let clients = topology::listen(local.bound.client_address)?;
             let links = self.listen_for_peers(&local)?;
-            return Ok(Some(Prepared { place, local, clients, links, bootstrap: None }));
+            return Ok(Some(Prepared { topology, local, clients, links, bootstrap: None }));
         }
         let names = self.names()?;
         let local = self.local(&names.0, tls)?;
         // A check only: during the wait, a client should be refused instead of left hanging.
-        drop(place::listen(local.bound.client_address)?);
+        drop(topology::listen(local.bound.client_address)?);
         let links = self.listen_for_peers(&local)?;
-        let Some((place, bootstrap)) = self.bootstrap(names, &links, tls, stop)? else {
+        let Some((topology, bootstrap)) = self.bootstrap(names, &links, tls, stop)? else {
             return Ok(None);
         };
-        let clients = place::listen(local.bound.client_address)?;
-        Ok(Some(Prepared { place, local, clients, links, bootstrap: Some(bootstrap) }))
+        let clients = topology::listen(local.bound.client_address)?;
+        Ok(Some(Prepared { topology, local, clients, links, bootstrap: Some(bootstrap) }))
     }
 
-    fn node_config(&self, place: &Place) -> Result<NodeConfig, BadInput> {
-        let raft = if place.voters.is_empty() {
-            raft_core::Config::joining(place.own.id())
+    fn node_config(&self, topology: &Topology) -> Result<NodeConfig, BadInput> {
+        let raft = if topology.voters.is_empty() {
+            raft_core::Config::joining(topology.own.id())
         } else {
-            raft_core::Config::new(place.own.id(), place.voters.iter().copied())
+            raft_core::Config::new(topology.own.id(), topology.voters.iter().copied())
         };
         let timeout = self.election_timeout;
         // Each call checks the two intervals against each other, so the heartbeat is set twice.

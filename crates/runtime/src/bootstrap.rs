@@ -21,18 +21,18 @@
 //! let own = listener.local_addr()?.to_string();
 //! let list = vec![own.clone()];
 //! let mut bootstrap = Bootstrap::open("shop", own, list, data.path(), None, str::to_owned)?;
-//! let seat = bootstrap.wait(&listener, &mut |_| true)?.expect("not cancelled");
-//! assert_eq!(seat.initial_members, [seat.id]);
-//! let config = bootstrap.configure(runtime::Config::new("shop", seat.id, data.path(), listener));
-//! // Next: start the runtime with `config`, and call `bootstrap.keep`.
+//! let assignment = bootstrap.wait(&listener, &mut |_| true)?.expect("not cancelled");
+//! assert_eq!(assignment.initial_members, [assignment.id]);
+//! let config = bootstrap.configure(runtime::Config::new("shop", assignment.id, data.path(), listener));
+//! // Next: start the runtime with `config`, and call `bootstrap.spawn_controller`.
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-mod desk;
-pub(crate) use desk::Desk;
+mod rpc;
+pub(crate) use rpc::Rpc;
 
-mod keeper;
-pub use keeper::{Cluster, Keeper};
+mod controller;
+pub use controller::{Cluster, Controller};
 
 mod machine;
 pub use machine::{Change, View, Waiting};
@@ -65,22 +65,22 @@ const CONNECTIONS_MAX: usize = 64;
 #[derive(Debug)]
 pub struct Bootstrap {
     machine: Machine,
-    desk: Arc<Desk>,
+    rpc: Arc<Rpc>,
     directory: PathBuf,
     /// Held until the runtime takes the directory over.
     lock: Option<File>,
 }
 
-/// The place of a node in its cluster.
+/// The ID and the initial membership that a node starts with.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
-pub struct Seat {
+pub struct Assignment {
     /// The node's ID.
     pub id: NodeId,
     /// The initial members, if the node has founded the cluster with them. Otherwise it is empty,
     /// and the node takes its membership from the log.
     pub initial_members: Vec<NodeId>,
-    /// The addresses to dial at first: see [`Keeper::members`].
+    /// The addresses to dial at first: see [`Controller::members`].
     pub members: Vec<(NodeId, String)>,
 }
 
@@ -113,9 +113,9 @@ impl Bootstrap {
             Err(error) if error.kind() == ErrorKind::NotFound => None,
             Err(error) => return Err(Error::io(format!("read {FILE}"))(error)),
         };
-        let desk = Arc::new(Desk::new(cluster, tls, peer_address));
-        desk.board().report.address.clone_from(&address);
-        desk.board().report.state = stored.clone().unwrap_or_default();
+        let rpc = Arc::new(Rpc::new(cluster, tls, peer_address));
+        rpc.state().report.address.clone_from(&address);
+        rpc.state().report.state = stored.clone().unwrap_or_default();
         // The hasher's keys are random.
         let new =
             || State { token: RandomState::new().build_hasher().finish(), ..State::default() };
@@ -131,17 +131,17 @@ impl Bootstrap {
             Err(error) => return Err(error),
         }
         let machine = Machine::new(address, initial_members, state);
-        let bootstrap = Self { machine, desk, directory: directory.to_owned(), lock };
+        let bootstrap = Self { machine, rpc, directory: directory.to_owned(), lock };
         bootstrap.store()?;
         Ok(bootstrap)
     }
 
     /// The node's place, unless it has to [`wait`](Self::wait) for one.
     #[must_use]
-    pub fn seat(&self) -> Option<Seat> {
+    pub fn assignment(&self) -> Option<Assignment> {
         let State { stage, founders, peers, .. } = &self.machine.state;
         let initial_members = (1..).map(NodeId).take(founders.len()).collect();
-        Some(Seat { id: stage.id()?, initial_members, members: peers.clone() })
+        Some(Assignment { id: stage.id()?, initial_members, members: peers.clone() })
     }
 
     /// Queries the other nodes, and responds to them on the peer listener, until this node has a
@@ -154,7 +154,7 @@ impl Bootstrap {
         &mut self,
         listener: &TcpListener,
         proceed: &mut dyn FnMut(Option<&Waiting>) -> bool,
-    ) -> Result<Option<Seat>, Error> {
+    ) -> Result<Option<Assignment>, Error> {
         listener.set_nonblocking(true).map_err(Error::io("listen for peers"))?;
         let mut round: Option<JoinHandle<Vec<Reply>>> = None;
         let (mut due, connections) = (Instant::now(), Arc::new(()));
@@ -165,23 +165,23 @@ impl Bootstrap {
             while Arc::strong_count(&connections) <= CONNECTIONS_MAX
                 && let Ok((socket, _)) = listener.accept()
             {
-                let (desk, place) = (Arc::clone(&self.desk), Arc::clone(&connections));
+                let (rpc, slot) = (Arc::clone(&self.rpc), Arc::clone(&connections));
                 // The other side repeats a query that fails.
-                drop(thread::Builder::new().spawn(move || drop((desk.serve(socket), place))));
+                drop(thread::Builder::new().spawn(move || drop((rpc.serve(socket), slot))));
             }
             if let Some(ended) = round.take_if(|round| round.is_finished()) {
                 self.machine.step(&ended.join().unwrap_or_default());
                 self.store()?;
-                self.desk.board().report.sees_cluster = self.machine.sees_cluster();
+                self.rpc.state().report.sees_cluster = self.machine.sees_cluster();
                 due = Instant::now() + ROUND_PAUSE;
             } else if round.is_none() && due <= Instant::now() {
-                let (desk, (query, targets)) = (Arc::clone(&self.desk), self.machine.round());
-                let thread = thread::Builder::new().spawn(move || desk.round(&query, targets));
+                let (rpc, (query, targets)) = (Arc::clone(&self.rpc), self.machine.round());
+                let thread = thread::Builder::new().spawn(move || rpc.round(&query, targets));
                 round = Some(thread.map_err(Error::io("start a thread"))?);
             }
             thread::sleep(TICK);
         }
-        Ok(self.seat())
+        Ok(self.assignment())
     }
 
     /// Makes the runtime respond to queries, and unlocks the data directory for it. The runtime
@@ -190,7 +190,7 @@ impl Bootstrap {
     #[must_use]
     pub fn configure(&mut self, mut config: Config) -> Config {
         self.lock = None;
-        config.desk = Some(Arc::clone(&self.desk));
+        config.bootstrap = Some(Arc::clone(&self.rpc));
         config
     }
 
@@ -200,17 +200,17 @@ impl Bootstrap {
     /// # Errors
     ///
     /// No thread can be started.
-    pub fn keep(self, cluster: Arc<dyn Cluster>) -> Result<Keeper, Error> {
-        Keeper::start(self, cluster)
+    pub fn spawn_controller(self, cluster: Arc<dyn Cluster>) -> Result<Controller, Error> {
+        Controller::start(self, cluster)
     }
 
     /// Makes a changed state durable, and only then reports it.
     fn store(&self) -> Result<(), Error> {
         let state = &self.machine.state;
-        if self.desk.board().report.state != *state {
+        if self.rpc.state().report.state != *state {
             replace(&self.directory, &state.encode())
                 .map_err(Error::io(format!("write {FILE}")))?;
-            self.desk.board().report.state = state.clone();
+            self.rpc.state().report.state = state.clone();
         }
         Ok(())
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::{Serialize, de::DeserializeOwned};
 use transport::{Bincode, Codec, FrameError, Limits, NodeId};
 
-use crate::bootstrap::Desk;
+use crate::bootstrap::Rpc;
 use crate::links::{Address, host_of};
 use crate::log::CLUSTER_BYTES_MAX;
 use crate::notice::Notifier;
@@ -58,7 +58,7 @@ pub struct Config {
     pub(crate) may_lose_disks: bool,
     pub(crate) tls: Option<Tls>,
     pub(crate) notifier: Notifier,
-    pub(crate) desk: Option<Arc<Desk>>,
+    pub(crate) bootstrap: Option<Arc<Rpc>>,
 }
 
 impl Config {
@@ -90,7 +90,7 @@ impl Config {
             may_lose_disks: false,
             tls: None,
             notifier: Notifier::default(),
-            desk: None,
+            bootstrap: None,
         }
     }
 

@@ -32,7 +32,7 @@ use mio::Token;
 use transport::{Bincode, Framing, NodeId};
 
 use crate::Tls;
-use crate::bootstrap::Desk;
+use crate::bootstrap::Rpc;
 use hello::PARCEL_BYTES;
 
 pub(crate) const WAKER: Token = Token(0);
@@ -52,7 +52,7 @@ pub(crate) struct Identity {
     /// The newest cluster version that the process supports.
     pub(crate) known: u32,
     /// Responds to the queries of nodes that bootstrap by name.
-    pub(crate) desk: Option<Arc<Desk>>,
+    pub(crate) bootstrap: Option<Arc<Rpc>>,
     pub(crate) lives: Arc<Mutex<StorageIds>>,
 }
 

@@ -48,7 +48,7 @@ impl SharedSockets {
             message_bytes_max: config.message_bytes_max,
             tls: config.tls.clone(),
             known,
-            desk: config.desk.clone(),
+            bootstrap: config.bootstrap.clone(),
             lives: Arc::new(Mutex::new(lives)),
         };
         let listener = config.listener.try_clone()?;

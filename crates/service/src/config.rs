@@ -5,7 +5,7 @@ use std::net::{IpAddr, TcpListener};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use runtime::bootstrap::{Bootstrap, Seat};
+use runtime::bootstrap::{Assignment, Bootstrap};
 use transport::NodeId;
 
 use crate::application::{Build, Kind};
@@ -32,7 +32,7 @@ pub struct Config {
     /// The addresses of the initial members, for a node without a configured ID.
     names: Option<Vec<String>>,
     /// What the bootstrap has found for such a node.
-    seat: Option<Seat>,
+    assignment: Option<Assignment>,
     listen: Option<String>,
     listener: Option<TcpListener>,
     tls: Option<Tls>,
@@ -69,7 +69,7 @@ impl Config {
             directory: directory.into(),
             initial_members: Vec::new(),
             names: None,
-            seat: None,
+            assignment: None,
             listen: None,
             listener: None,
             tls: None,
@@ -229,9 +229,10 @@ impl Config {
     }
 
     /// Takes the ID and the peers that the bootstrap has found.
-    pub(crate) fn take_seat(&mut self, seat: Seat) {
-        self.initial_members = seat.members.iter().map(|(id, it)| (id.0, it.clone())).collect();
-        (self.id, self.seat) = (seat.id.0, Some(seat));
+    pub(crate) fn assign(&mut self, assignment: Assignment) {
+        self.initial_members =
+            assignment.members.iter().map(|(id, it)| (id.0, it.clone())).collect();
+        (self.id, self.assignment) = (assignment.id.0, Some(assignment));
     }
 
     /// Divides a configuration that [`bind`](Self::bind) has validated.
@@ -305,7 +306,8 @@ impl Config {
 
     fn raft(&self) -> Result<raft_core::Config, raft_core::ConfigError> {
         let (id, listed) = (NodeId(self.id), self.initial_members.iter().map(|it| NodeId(it.0)));
-        let voters = self.seat.as_ref().map_or(listed.collect(), |it| it.initial_members.clone());
+        let voters =
+            self.assignment.as_ref().map_or(listed.collect(), |it| it.initial_members.clone());
         let raft = if voters.contains(&id) {
             raft_core::Config::new(id, voters)?
         } else {

@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use redis_machine::{Endpoint, Server};
-use runtime::bootstrap::{Bootstrap, Keeper, Waiting};
+use runtime::bootstrap::{Bootstrap, Controller, Waiting};
 use runtime::{Error, Tls};
 use transport::NodeId;
 
-use super::place::Place;
+use super::topology::Topology;
 use super::{Serve, member};
 use crate::exit::BadInput;
 use crate::program;
@@ -31,7 +31,7 @@ pub(super) struct Wait {
 
 /// Passes the results of the bootstrap to a running server.
 pub(super) struct Admitted {
-    keeper: Keeper,
+    controller: Controller,
     own: NodeId,
     members: Vec<(NodeId, String)>,
     /// Until the node has completed its join.
@@ -64,14 +64,14 @@ impl Serve {
         Ok((own, listed.iter().map(Endpoint::to_string).collect()))
     }
 
-    /// Waits until this node has a place in a cluster. `None`: a signal has come first.
+    /// Waits until this node has an ID in a cluster. `None`: a signal has come first.
     pub(super) fn bootstrap(
         &self,
         (own, listed): (Endpoint, Vec<String>),
         links: &TcpListener,
         tls: Option<&Tls>,
         stop: &AtomicBool,
-    ) -> Result<Option<(Place, Bootstrap)>, BadInput> {
+    ) -> Result<Option<(Topology, Bootstrap)>, BadInput> {
         let peer = |text: &str| {
             Endpoint::parse(NodeId(0), text).map_or(String::new(), |it| it.peer().to_owned())
         };
@@ -84,7 +84,7 @@ impl Serve {
             tls.cloned(),
             peer,
         )?;
-        if bootstrap.seat().is_none() {
+        if bootstrap.assignment().is_none() {
             note!("the data directory is empty: {address} looks for its cluster");
         }
         let mut wait = Wait::new();
@@ -92,13 +92,14 @@ impl Serve {
             wait.log(waiting);
             !stop.load(Ordering::Relaxed)
         };
-        let Some(seat) = bootstrap.wait(links, &mut proceed)? else {
+        let Some(assignment) = bootstrap.wait(links, &mut proceed)? else {
             return Ok(None);
         };
-        let members = seat.members.iter().filter_map(|(id, text)| Endpoint::parse(*id, text));
-        let own = Endpoint::parse(seat.id, &address).unwrap_or(own);
-        let place = Place { own, members: members.collect(), voters: seat.initial_members };
-        Ok(Some((place, bootstrap)))
+        let members = assignment.members.iter().filter_map(|(id, text)| Endpoint::parse(*id, text));
+        let own = Endpoint::parse(assignment.id, &address).unwrap_or(own);
+        let topology =
+            Topology { own, members: members.collect(), voters: assignment.initial_members };
+        Ok(Some((topology, bootstrap)))
     }
 
     /// The error of a node that an empty data directory would cure. Other advice has `--join`.
@@ -125,10 +126,10 @@ impl Admitted {
         own: NodeId,
         server: &Server,
     ) -> Result<Self, BadInput> {
-        let keeper = bootstrap.keep(server.cluster())?;
-        let wait = (!keeper.has_joined()).then(Wait::new);
+        let controller = bootstrap.spawn_controller(server.cluster())?;
+        let wait = (!controller.has_joined()).then(Wait::new);
         Ok(Self {
-            keeper,
+            controller,
             own,
             members: Vec::new(),
             wait,
@@ -137,7 +138,7 @@ impl Admitted {
     }
 
     pub(super) fn look(&mut self, server: &Server) {
-        let members = self.keeper.members();
+        let members = self.controller.members();
         let new = members.iter().filter(|member| !self.members.contains(member));
         new.filter_map(|(id, text)| Endpoint::parse(*id, text))
             .for_each(|endpoint| server.introduce_endpoint(endpoint));
@@ -147,11 +148,11 @@ impl Admitted {
                 "warning: --initial-members names only {listed} of the members. If those lose their data, they found a second cluster: list at least three on every node"
             );
         }
-        if self.wait.take_if(|_| self.keeper.has_joined()).is_some() {
+        if self.wait.take_if(|_| self.controller.has_joined()).is_some() {
             note!("node {} is a member", self.own.0);
         }
         if let Some(wait) = &mut self.wait {
-            wait.log(self.keeper.waiting().as_ref());
+            wait.log(self.controller.waiting().as_ref());
         }
     }
 }

@@ -21,7 +21,7 @@ use redis_machine::Endpoint;
 use transport::NodeId;
 
 use super::member;
-use super::place::Local;
+use super::topology::Local;
 use crate::ctl::client::Client;
 use crate::ctl::members::{Entry, members};
 use crate::ctl::retry::{is_open, order};

@@ -312,9 +312,9 @@ impl Connection {
     }
 
     fn greet(&mut self, identity: &Identity) -> io::Result<()> {
-        if let Some(desk) = &identity.desk {
+        if let Some(bootstrap) = &identity.bootstrap {
             let query =
-                self.reader.take(|bytes| Ok((desk.respond(bytes, &mut self.stream), bytes)));
+                self.reader.take(|bytes| Ok((bootstrap.respond(bytes, &mut self.stream), bytes)));
             if query.map_err(invalid)?.transpose()? == Some(true) {
                 return Ok(());
             }

@@ -231,7 +231,7 @@ impl Outbox {
     pub(crate) fn awaited(&self, has_patience: bool) -> Vec<NodeId> {
         let lives = self.identity.lives();
         let mut awaited = lives.awaited();
-        if self.identity.desk.is_some() {
+        if self.identity.bootstrap.is_some() {
             // The bootstrap has heard all initial members, and one may be lost since.
             awaited.clear();
         }

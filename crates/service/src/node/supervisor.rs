@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use runtime::bootstrap::{Bootstrap, Keeper, Waiting};
+use runtime::bootstrap::{Bootstrap, Controller, Waiting};
 use runtime::{Refused, Runtime, Unavailable};
 use transport::{Bytes, NodeId};
 
@@ -57,7 +57,7 @@ struct Supervisor {
     initial_members: BTreeMap<u32, String>,
     dialled: BTreeMap<u32, String>,
     /// For a node that has started by name: it knows the addresses to dial.
-    keeper: Option<Keeper>,
+    controller: Option<Controller>,
     /// The reason to wait that was reported last.
     waiting: Option<Waiting>,
 }
@@ -82,10 +82,10 @@ impl Handle {
             timeout: limits.timeout,
             initial_members: BTreeMap::new(),
             dialled: BTreeMap::new(),
-            keeper: None,
+            controller: None,
             waiting: None,
         };
-        let has_id = bootstrap.as_ref().is_none_or(|bootstrap| bootstrap.seat().is_some());
+        let has_id = bootstrap.as_ref().is_none_or(|bootstrap| bootstrap.assignment().is_some());
         let mut pending = Some(Launch { config, build, listener, bootstrap });
         if let Some(launch) = pending.take_if(|_| has_id) {
             supervisor.launch(launch)?;
@@ -191,7 +191,7 @@ impl Supervisor {
             if result.is_ok() {
                 self.supervise(runtime);
             }
-            self.keeper = None;
+            self.controller = None;
             result = result.and(self.stop_runtime(runtime));
         }
         self.queue.release(&self.shared);
@@ -207,10 +207,10 @@ impl Supervisor {
                 self.report(waiting);
                 !self.shared.must_stop.load(SeqCst) && !self.shared.is_shutting_down.load(SeqCst)
             };
-            let Some(seat) = bootstrap.wait(&listener, &mut proceed)? else {
+            let Some(assignment) = bootstrap.wait(&listener, &mut proceed)? else {
                 return Ok(());
             };
-            config.take_seat(seat);
+            config.assign(assignment);
         }
         let Parts { mut runtime, settings, initial_members } = config.open(build, listener)?;
         if let Some(bootstrap) = &mut bootstrap {
@@ -226,8 +226,9 @@ impl Supervisor {
         self.queue.runtime.get_or_init(|| runtime);
         (self.dialled, self.initial_members) = (initial_members.clone(), initial_members);
         let (shared, queue) = (Arc::clone(&self.shared), Arc::clone(&self.queue));
-        self.keeper =
-            bootstrap.map(|it| it.keep(Arc::new(Admission { shared, queue }))).transpose()?;
+        self.controller = bootstrap
+            .map(|it| it.spawn_controller(Arc::new(Admission { shared, queue })))
+            .transpose()?;
         Ok(())
     }
 
@@ -247,10 +248,10 @@ impl Supervisor {
         let (mut sample_at, mut shutdown_until) = (Instant::now(), None);
         while !self.shared.must_stop.load(SeqCst) {
             // Requests at a node that is still joining would be rejected, so they wait too.
-            let has_joined = self.keeper.as_ref().is_none_or(Keeper::has_joined);
+            let has_joined = self.controller.as_ref().is_none_or(Controller::has_joined);
             let is_member = has_joined || lock(&self.shared.view).server.is_ready;
             let (now, has_begun) = (Instant::now(), runtime.has_begun() && is_member);
-            self.report(self.keeper.as_ref().and_then(Keeper::waiting).as_ref());
+            self.report(self.controller.as_ref().and_then(Controller::waiting).as_ref());
             if has_begun {
                 self.queue.release(&self.shared);
             } else {
@@ -294,9 +295,9 @@ impl Supervisor {
 
     /// A node that is no member dials the initial members too: to join, or to learn of its removal.
     fn dial_members(&mut self, runtime: &Runtime<Server>) {
-        if let Some(keeper) = &self.keeper {
+        if let Some(controller) = &self.controller {
             self.initial_members =
-                keeper.members().into_iter().map(|(id, it)| (id.0, it)).collect();
+                controller.members().into_iter().map(|(id, it)| (id.0, it)).collect();
         }
         let Status { id, members, .. } = lock(&self.shared.view).server.clone();
         let mut wanted = BTreeMap::new();
@@ -304,7 +305,7 @@ impl Supervisor {
             wanted.clone_from(&self.initial_members);
         }
         for member in members {
-            let logged = member.address.filter(|_| self.keeper.is_none());
+            let logged = member.address.filter(|_| self.controller.is_none());
             let address = self.initial_members.get(&member.id).cloned().or(logged);
             wanted.extend(address.map(|address| (member.id, address)));
         }

@@ -8,8 +8,8 @@ use std::thread;
 
 use transport::NodeId;
 
-use super::desk::Desk;
 use super::machine::{Change, Query, Stage, View, Waiting};
+use super::rpc::Rpc;
 use super::{Bootstrap, ROUND_PAUSE, TICK};
 use crate::Error;
 
@@ -26,43 +26,43 @@ pub trait Cluster: Send + Sync {
     fn change(&self, change: &Change) -> Result<NodeId, String>;
 }
 
-/// The handle of the threads of [`Bootstrap::keep`]. After it is dropped they write nothing, and
+/// The handle of the threads of [`Bootstrap::spawn_controller`]. After it is dropped they write nothing, and
 /// exit when their current call returns.
 #[derive(Debug)]
-pub struct Keeper(Arc<Shared>);
+pub struct Controller(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
-    desk: Arc<Desk>,
+    rpc: Arc<Rpc>,
     /// `None`: the handle was dropped.
     bootstrap: Mutex<Option<Bootstrap>>,
     waiting: Mutex<Option<Waiting>>,
 }
 
-impl Keeper {
+impl Controller {
     pub(super) fn start(bootstrap: Bootstrap, cluster: Arc<dyn Cluster>) -> Result<Self, Error> {
-        let (desk, bootstrap) = (Arc::clone(&bootstrap.desk), Mutex::new(Some(bootstrap)));
-        let keeper = Self(Arc::new(Shared { desk, bootstrap, waiting: Mutex::default() }));
+        let (rpc, bootstrap) = (Arc::clone(&bootstrap.rpc), Mutex::new(Some(bootstrap)));
+        let controller = Self(Arc::new(Shared { rpc, bootstrap, waiting: Mutex::default() }));
         for job in [Shared::follow, Shared::admit] {
-            let (shared, cluster) = (Arc::clone(&keeper.0), Arc::clone(&cluster));
+            let (shared, cluster) = (Arc::clone(&controller.0), Arc::clone(&cluster));
             let run = move || while job(&shared, &*cluster).is_some() {};
             let thread = thread::Builder::new().name("bootstrap".into()).spawn(run);
             thread.map_err(Error::io("start a thread"))?;
         }
-        Ok(keeper)
+        Ok(controller)
     }
 
     /// The addresses at which to dial the members, this node included. They replace those in the
     /// log, and change with the membership.
     #[must_use]
     pub fn members(&self) -> Vec<(NodeId, String)> {
-        self.0.desk.board().report.state.peers.clone()
+        self.0.rpc.state().report.state.peers.clone()
     }
 
     /// Whether this node has founded the cluster, or has completed its join.
     #[must_use]
     pub fn has_joined(&self) -> bool {
-        matches!(self.0.desk.board().report.state.stage, Stage::Member(_))
+        matches!(self.0.rpc.state().report.state.stage, Stage::Member(_))
     }
 
     /// Why its join is not complete.
@@ -72,7 +72,7 @@ impl Keeper {
     }
 }
 
-impl Drop for Keeper {
+impl Drop for Controller {
     fn drop(&mut self) {
         lock(&self.0.bootstrap).take();
     }
@@ -91,16 +91,16 @@ impl Shared {
             if bootstrap.store().is_ok() && needs_round {
                 round = Some(bootstrap.machine.round());
             }
-            let mut board = self.desk.board();
-            board.report.has_leader = view.leader.is_some();
-            board.leads = view.leader == bootstrap.machine.state.stage.id();
+            let mut state = self.rpc.state();
+            state.report.has_leader = view.leader.is_some();
+            state.leads = view.leader == bootstrap.machine.state.stage.id();
         }
         drop(guard);
         let mut pause = ROUND_PAUSE;
         if let Some((query, targets)) = round {
             // A member only looks for the addresses of nodes that were configured with an ID.
             pause *= if query.stage.is_some() { 1 } else { 10 };
-            let replies = self.desk.round(&query, targets);
+            let replies = self.rpc.round(&query, targets);
             let mut guard = lock(&self.bootstrap);
             let bootstrap = guard.as_mut()?;
             bootstrap.machine.step(&replies);
@@ -113,11 +113,11 @@ impl Shared {
 
     fn admit(&self, cluster: &dyn Cluster) -> Option<()> {
         lock(&self.bootstrap).as_ref()?;
-        let Some(query) = self.desk.board().requests.first().cloned() else {
+        let Some(query) = self.rpc.state().requests.first().cloned() else {
             thread::sleep(5 * TICK);
             return Some(());
         };
-        let named = self.desk.ask(&Query { stage: None, ..query.clone() }, &query.address);
+        let named = self.rpc.ask(&Query { stage: None, ..query.clone() }, &query.address);
         let view = cluster.view();
         let change = {
             let mut guard = lock(&self.bootstrap);
@@ -130,7 +130,7 @@ impl Shared {
         };
         let execute = |change: Change| cluster.change(&change).map(|id| change.completed(id));
         let verdict = change.and_then(|change| change.and_then(execute).transpose());
-        self.desk.board().finish(verdict);
+        self.rpc.state().finish(verdict);
         Some(())
     }
 }

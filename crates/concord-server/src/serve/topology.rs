@@ -1,4 +1,4 @@
-//! A node's place in its cluster: its ID, the addresses of the members, and its own sockets.
+//! The topology that a node starts with: its ID, the addresses of the members, and its own sockets.
 
 use std::net::{SocketAddr, TcpListener};
 
@@ -11,7 +11,7 @@ use crate::exit::BadInput;
 use crate::say::log;
 
 /// A node's own endpoint, and the peers that it dials first.
-pub(super) struct Place {
+pub(super) struct Topology {
     pub(super) own: Endpoint,
     /// This node included.
     pub(super) members: Vec<Endpoint>,
@@ -30,14 +30,14 @@ pub(super) struct Local {
 }
 
 impl Serve {
-    /// The place that `--member` or `--join` gives, or that of a single node.
-    pub(super) fn place(&self, tls: Option<&Tls>) -> Result<Place, BadInput> {
+    /// The topology that `--member` or `--join` gives, or that of a single node.
+    pub(super) fn topology(&self, tls: Option<&Tls>) -> Result<Topology, BadInput> {
         if self.member.is_empty() {
             let own = self.advertised(NodeId(1), None)?;
             if self.join.is_some() {
                 return self.join(&own, tls);
             }
-            return Ok(Place { voters: vec![own.id()], members: vec![own.clone()], own });
+            return Ok(Topology { voters: vec![own.id()], members: vec![own.clone()], own });
         }
         let has_joined = self.join.is_some() || self.joined;
         let mut members: Vec<Endpoint> = Vec::new();
@@ -61,7 +61,7 @@ impl Serve {
         let own = self.advertised(listed.id(), Some(listed))?;
         listed.clone_from(&own);
         let voters = members.iter().map(Endpoint::id).filter(|_| !has_joined).collect();
-        Ok(Place { own, members, voters })
+        Ok(Topology { own, members, voters })
     }
 
     /// This node's address for others: from `--advertise`, or `default`, or where it listens.
@@ -115,13 +115,13 @@ impl Serve {
     }
 
     /// The members for the server, with and without their names.
-    pub(super) fn naming(&self, place: &Place, local: &Local) -> (Vec<Member>, Naming) {
+    pub(super) fn naming(&self, topology: &Topology, local: &Local) -> (Vec<Member>, Naming) {
         let mut naming = Naming::default();
-        naming.endpoints.clone_from(&place.members);
+        naming.endpoints.clone_from(&topology.members);
         naming.ignores_log = !self.initial_members.is_empty();
         // Clients of a cluster that has only `--member` may be unable to resolve or verify its names.
         naming.shows_names = naming.ignores_log || self.advertise.is_some() || local.needs_name;
-        let resolve = |it: &Endpoint| match it.id() == place.own.id() {
+        let resolve = |it: &Endpoint| match it.id() == topology.own.id() {
             true => Member { id: it.id(), ..local.resolved },
             false if naming.ignores_log => member::unresolved(it),
             false => member::look_up(it).unwrap_or_else(|error| {
@@ -130,7 +130,7 @@ impl Serve {
                 member::unresolved(it)
             }),
         };
-        (place.members.iter().map(resolve).collect(), naming)
+        (topology.members.iter().map(resolve).collect(), naming)
     }
 
     /// Binds the peer port.
@@ -163,7 +163,7 @@ impl Serve {
     }
 
     /// Obtains a node ID and the membership from the cluster.
-    fn join(&self, own: &Endpoint, tls: Option<&Tls>) -> Result<Place, BadInput> {
+    fn join(&self, own: &Endpoint, tls: Option<&Tls>) -> Result<Topology, BadInput> {
         let contact = self.join.as_deref().unwrap_or_default();
         let there = |error: std::io::Error| BadInput::at(format_args!("--join {contact}"), error);
         let local = self.local(own, tls)?;
@@ -177,7 +177,7 @@ impl Serve {
         }
         join::keep(&self.data, &self.cluster, own.id(), &members, Some(contact))
             .map_err(|error| BadInput::at(self.data.display(), error))?;
-        Ok(Place { own, members, voters: Vec::new() })
+        Ok(Topology { own, members, voters: Vec::new() })
     }
 }
 

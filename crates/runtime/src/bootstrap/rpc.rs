@@ -24,16 +24,16 @@ const REQUESTS_MAX: usize = 64;
 
 /// The bootstrap state that the threads of a node share.
 #[derive(Debug)]
-pub(crate) struct Desk {
+pub(crate) struct Rpc {
     /// A checksum of the cluster name.
     cluster: u32,
     tls: Option<Tls>,
     peer_address: fn(&str) -> String,
-    board: Mutex<Board>,
+    state: Mutex<RpcState>,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Board {
+pub(super) struct RpcState {
     pub(super) report: Report,
     pub(super) leads: bool,
     /// One for each token. The first is being executed.
@@ -41,14 +41,14 @@ pub(super) struct Board {
     verdicts: Vec<(Query, Result<Stage, String>)>,
 }
 
-impl Desk {
+impl Rpc {
     pub(super) fn new(cluster: &str, tls: Option<Tls>, peer_address: fn(&str) -> String) -> Self {
         let cluster = crc32fast::hash(cluster.as_bytes());
-        Self { cluster, tls, peer_address, board: Mutex::default() }
+        Self { cluster, tls, peer_address, state: Mutex::default() }
     }
 
-    pub(super) fn board(&self) -> MutexGuard<'_, Board> {
-        self.board.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn state(&self) -> MutexGuard<'_, RpcState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Takes the first bytes of a connection. Returns whether they begin a query that is incomplete.
@@ -64,12 +64,12 @@ impl Desk {
             return Ok(true);
         }
         let (cluster, query) = Query::decode(bytes).ok_or(ErrorKind::InvalidData)?;
-        let mut board = self.board();
-        let mut report = board.report.clone();
+        let mut state = self.state();
+        let mut report = state.report.clone();
         if cluster == self.cluster {
-            report.verdict = board.request(query);
+            report.verdict = state.request(query);
         }
-        drop(board);
+        drop(state);
         out.write_all(report.encode(self.cluster).as_bytes())?;
         out.flush()?;
         Err(ErrorKind::ConnectionAborted.into())
@@ -129,7 +129,7 @@ impl Desk {
     }
 }
 
-impl Board {
+impl RpcState {
     /// Queues the request in a query unless it has succeeded, and returns its last verdict.
     fn request(&mut self, query: Query) -> Option<Result<Stage, String>> {
         query.stage.filter(|_| self.leads)?;
