@@ -12,6 +12,12 @@ import redis
 
 port, until = int(sys.argv[1]), time.monotonic() + float(sys.argv[2])
 order = threading.Lock()
+released = []
+
+
+def is_running():
+    # An unknown outcome can block a lock until it expires, so a short history is extended.
+    return time.monotonic() < until + (60 if len(released) < 100 else 0)
 
 
 def tell(process, kind, function, key):
@@ -21,7 +27,7 @@ def tell(process, kind, function, key):
 
 def client(number):
     turn = 0
-    while time.monotonic() < until:
+    while is_running():
         turn += 1
         # After an unknown outcome a process ends, and another one goes on.
         process = number + 100 * turn
@@ -33,7 +39,7 @@ def client(number):
 
 
 def take_turns(server, number, process):
-    while time.monotonic() < until:
+    while is_running():
         key = f"lock {number % 2}"
         # Nobody holds it for so long, also while the cluster has no leader.
         lock = server.lock(key, timeout=8, sleep=0.005, blocking_timeout=0.5)
@@ -57,6 +63,7 @@ def take_turns(server, number, process):
             tell(process, "info", "release", key)
             raise
         tell(process, "ok", "release", key)
+        released.append(key)
 
 
 threads = [threading.Thread(target=client, args=(number,)) for number in range(6)]
