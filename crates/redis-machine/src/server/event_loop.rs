@@ -192,6 +192,11 @@ impl EventLoop {
         for at in 0..self.connections.len() {
             self.end_wait(at, Pop::Stopping);
         }
+        for id in self.early.clear() {
+            if let Some(at) = self.place(id.0) {
+                self.refuse(at, Failure::Stopping, None);
+            }
+        }
         loop {
             self.send_unsent();
             let is_last = begin.elapsed() > LEAVE_MAX || !self.shared.runtime.is_running();

@@ -149,6 +149,21 @@ fn a_pipeline_is_answered_in_order() {
 }
 
 #[test]
+fn a_request_that_waits_for_the_start_is_not_executed_if_the_node_stops() {
+    let nowhere = "0.0.0.0:0".parse().unwrap();
+    let absent = Member { id: NodeId(2), peer_address: nowhere, client_address: nowhere };
+    let served = serve_beside(&[absent], None, 10);
+    let mut client = served.connect();
+    // The server takes both commands at once.
+    assert_eq!(served.ask(&mut client, "PING\r\nINCR k"), "+PONG\r\n");
+    served.server.stop().unwrap();
+    let mut reply = String::new();
+    client.read_to_string(&mut reply).unwrap();
+    // On a slow machine the wait times out first, with the same code.
+    assert!(reply.starts_with("-CLUSTERDOWN "), "{reply}");
+}
+
+#[test]
 fn a_member_without_an_address_is_dialled_once_it_has_one() {
     let nowhere = "0.0.0.0:0".parse().unwrap();
     let absent = Member { id: NodeId(2), peer_address: nowhere, client_address: nowhere };

@@ -34,7 +34,8 @@ pub(super) enum Progress {
     Missing(Vec<NodeId>),
     /// The node runs at an earlier cluster version.
     Upgrading { version: u32, is_empty: bool },
-    /// The newest cluster version is in force, or the wait for it has timed out. This state is final.
+    /// The newest cluster version is in force, the wait for it has timed out, or the node has exited.
+    /// This state is final.
     Ready,
 }
 
@@ -112,6 +113,11 @@ impl StartupQueue {
             return None;
         }
         Some(Ok(request))
+    }
+
+    /// Drops all requests, and returns their IDs.
+    pub(super) fn clear(&mut self) -> Vec<RequestId> {
+        self.requests.drain(..).map(|request| request.id).collect()
     }
 
     /// Drops a request. Returns whether it was held.
