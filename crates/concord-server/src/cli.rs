@@ -41,6 +41,12 @@ pub fn parse<C: Parser>(version: &'static str) -> C {
     let name = words.get(1).filter(|name| *name == "serve" || *name == "ctl");
     let subcommand = name.and_then(|name| command.find_subcommand(name));
     let implied = subcommand.map_or(Vec::new(), |it| environment::arguments(it, &words));
+    if name.is_some_and(|name| name == "serve") {
+        let own = command.get_subcommands().filter(|it| matches!(it.get_name(), "serve" | "ctl"));
+        for variable in environment::unknown(own) {
+            log!("warning: {variable} is ignored, because there is no such option");
+        }
+    }
     let rest = words.split_off(words.len().min(2));
     words.extend_from_slice(&implied);
     words.extend(rest);

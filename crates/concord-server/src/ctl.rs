@@ -207,7 +207,9 @@ impl Ctl {
         let mut client =
             reach::connect(access, &self.server).map_err(|error| match error.kind() {
                 io::ErrorKind::ConnectionRefused => {
-                    BadInput::at(&self.server, "no node listens here; --server names another one")
+                    let why = "no node listens here; --server names another one. A node with \
+                               --initial-members listens only once it has an ID: see its log";
+                    BadInput::at(&self.server, why)
                 }
                 _ => here(error),
             })?;

@@ -27,6 +27,22 @@ pub(crate) fn arguments(command: &Command, given: &[OsString]) -> Vec<OsString> 
     words
 }
 
+/// The variables with the prefix that are set, but belong to no option of these commands.
+pub(crate) fn unknown<'a>(commands: impl Iterator<Item = &'a Command>) -> Vec<String> {
+    let known: Vec<String> = commands.flat_map(variables).map(|(_, name)| name).collect();
+    let is_unknown = |(name, value): (OsString, OsString)| {
+        let name = name.into_string().ok().filter(|name| name.starts_with("CONCORD_"))?;
+        (!known.contains(&name) && !is_injected(&name, &value.to_string_lossy())).then_some(name)
+    };
+    std::env::vars_os().filter_map(is_unknown).collect()
+}
+
+/// Whether a variable has a form that Kubernetes sets for each service, such as `X_SERVICE_HOST`,
+/// `X_PORT=tcp://...` and `X_PORT_6379_TCP_ADDR`.
+fn is_injected(name: &str, value: &str) -> bool {
+    name.contains("_SERVICE_") || name.contains("_PORT_") || value.starts_with("tcp://")
+}
+
 /// Whether the option `--long` is among the words.
 pub(crate) fn has_option(words: &[OsString], long: &str) -> bool {
     words.iter().any(|word| {

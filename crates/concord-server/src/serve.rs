@@ -62,7 +62,7 @@ Examples:
         --member 1=10.0.0.1:6379 --member 2=10.0.0.2:6379 \\
         --member 3=10.0.0.3:6379 --password-file secret
   Add a node to that cluster (see also `{program} ctl`):
-    {program} serve --join 10.0.0.1:6379 --address 10.0.0.4:6379 \\
+    {program} serve --join 10.0.0.1:6379 --advertise 10.0.0.4:6379 \\
         --data /var/lib/shop --password-file secret
   The same command in every container, to found, join or replace:
     {program} serve --initial-members db-0.db,db-1.db,db-2.db \\

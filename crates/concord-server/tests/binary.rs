@@ -73,6 +73,36 @@ fn a_member_that_is_listed_twice_is_rejected() {
 }
 
 #[test]
+fn a_misspelt_variable_is_named_without_its_value() {
+    let output = Command::new(SERVER)
+        .args(["serve", "--help"])
+        .env_clear()
+        .env("CONCORD_PASSWORD", "swordfish")
+        .env("CONCORD_MEMORY_MAX", "2G")
+        .env("CONCORD_SERVER", "db:6379")
+        .env("CONCORD_DB_SERVICE_HOST", "10.0.0.1")
+        .env("CONCORD_DB_PORT", "tcp://10.0.0.1:6379")
+        .env("CONCORD_PORT_6379_TCP_PROTO", "tcp")
+        .output()
+        .expect("the binary");
+    assert_eq!(
+        String::from_utf8_lossy(&output.stderr),
+        "warning: CONCORD_PASSWORD is ignored, because there is no such option\n"
+    );
+}
+
+#[test]
+fn a_join_with_a_given_id_warns_of_its_reuse() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let data = directory.path().to_str().expect("UTF-8");
+    // The node exits before it opens a socket, because it is not listed.
+    let options = ["--node=2", "--member=1=127.0.0.1:8101", "--join=127.0.0.1:8101"];
+    let output = run(&[&["serve", "--data", data], &options[..]].concat());
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(error.contains("--join gets no new ID") && error.contains("ctl remove 2"), "{error}");
+}
+
+#[test]
 fn the_test_tools_are_not_included() {
     for command in ["sim", "explore", "check"] {
         assert_eq!(run(&[command, "--help"]).status.code(), Some(2), "{command}");

@@ -177,7 +177,7 @@ impl Import {
             return Ok(is_repeated);
         }
         let hint = "add --replace to overwrite keys with the same names, or delete all keys \
-                    first: redis-cli flushall";
+                    first, with FLUSHALL at the node of --server";
         reject(match marker.as_str() {
             "" => format!("the cluster has {keys} keys: {hint}"),
             _ => format!("an import from {marker} was interrupted: run it again, or {hint}"),

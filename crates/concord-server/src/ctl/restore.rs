@@ -34,13 +34,13 @@ pub(super) fn run(client: &mut Client, file: &Path) -> Result<(), BadInput> {
         let keys = client.ask_text(&["DBSIZE"]).map_err(there)?;
         if keys != "0" {
             return reject(format!(
-                "the cluster has {keys} keys; delete them first: redis-cli flushall"
+                "the cluster has {keys} keys; delete them first, with FLUSHALL at the node of --server"
             ));
         }
     } else if marker != verified.end {
         return reject(format!(
-            "the restore of another backup was interrupted: give that command again, or delete the keys first: \
-             redis-cli flushall. The end of that file is: {marker}"
+            "the restore of another backup was interrupted: give that command again, or delete the keys first, \
+             with FLUSHALL at the node of --server. The end of that file is: {marker}"
         ));
     }
     let bar = ProgressBar::new(verified.commands);

@@ -42,6 +42,8 @@ fn address(id: NodeId, text: &str, ports: Option<(u16, u16)>) -> Result<Endpoint
             let host = if is_bare { format!("[{host}]") } else { host.to_owned() };
             (host, Some(port.parse().map_err(|_| EXPECTED)?))
         }
+        // The resolver would read a port as a 32-bit IP address.
+        _ if client.parse::<u32>().is_ok() => return Err(EXPECTED),
         _ => (client.to_owned(), None),
     };
     let port = port.or(ports.map(|ports| ports.0)).ok_or(EXPECTED)?;
@@ -98,7 +100,7 @@ mod tests {
         ] {
             assert_eq!(parsed(text).as_deref(), Ok(expected));
         }
-        for text in ["", "a b", "store:", "store:65000", "store:1@x", "redis://store:1"] {
+        for text in ["", "6379", "a b", "store:", "store:65000", "store:1@x", "redis://store:1"] {
             assert!(parsed(text).is_err(), "{text}");
         }
         assert_eq!(parse("2=::1:5@6").unwrap().client(), "[::1]:5");

@@ -39,6 +39,13 @@ impl Serve {
             }
             return Ok(Topology { voters: vec![own.id()], members: vec![own.clone()], own });
         }
+        if self.is_joining() && !join::file(&self.data).exists() {
+            log!(
+                "warning: --join gets no new ID, because --node is set. If node {0} was a member before, \
+                 this join fails: run `ctl remove {0}`, and join without --node and --member",
+                self.node.unwrap_or_default()
+            );
+        }
         let has_joined = self.join.is_some() || self.joined;
         let mut members: Vec<Endpoint> = Vec::new();
         for text in &self.member {
@@ -172,7 +179,7 @@ impl Serve {
             member::look_up(it).is_ok_and(|it| !it.client_address.ip().is_loopback())
         };
         if local.resolved.client_address.ip().is_loopback() && members.iter().any(is_far) {
-            let error = "the other members cannot reach 127.0.0.1: give --address or --advertise";
+            let error = "the other members cannot reach 127.0.0.1: give --advertise";
             return Err(BadInput::at(format_args!("--join {contact}"), error));
         }
         join::keep(&self.data, &self.cluster, own.id(), &members, Some(contact))
