@@ -3,7 +3,7 @@
 //! | a request is | until | then |
 //! |---|---|---|
 //! | parked | a leader is known; a [`Replica`] asks its own Raft at once | planned if this node leads, else forwarded |
-//! | held by a leader | it knows the log's cluster version and clocks, and has planned the requests that it held earlier | planned |
+//! | held by a leader | it knows the log's cluster version and clocks, and checks its open requests | planned, by ticket: for [`Routed`], the order of arrival |
 //! | planned | the machine returns a [`Plan`] | as below, or answered |
 //! | reading | Raft confirms that the state is up to date | the machine reads |
 //! | writing | its command is committed and applied | answered by the machine, or waiting |

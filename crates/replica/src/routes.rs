@@ -47,7 +47,7 @@ pub(crate) struct Routes {
     pub(crate) next_readers: Vec<u64>,
     /// When to check all open requests.
     pub(crate) look_at: Option<Time>,
-    /// Whether the leader holds requests until `look_at`. Later requests must not overtake them.
+    /// Whether the leader holds requests until `look_at`. Later requests are held with them.
     pub(crate) has_held_requests: bool,
     pub(crate) sent: Sent,
     pub(crate) taken: Taken,
@@ -227,7 +227,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         cx.emit_after(event.into(), after);
     }
 
-    /// Checks every open request: after a leader change, at a timeout, and soon after a rejection.
+    /// Checks every open request: after a leader change, at a timeout, and soon after one was
+    /// rejected or held.
     pub(crate) fn look_after_all<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
         let (now, term) = (cx.now(), self.raft.term().0);
         (self.routes.look_at, self.routes.has_held_requests) = (None, false);

@@ -136,7 +136,7 @@ impl Bootstrap {
         Ok(bootstrap)
     }
 
-    /// The node's place, unless it has to [`wait`](Self::wait) for one.
+    /// The node's assignment, unless it has to [`wait`](Self::wait) for one.
     #[must_use]
     pub fn assignment(&self) -> Option<Assignment> {
         let State { stage, founders, peers, .. } = &self.machine.state;
@@ -144,8 +144,8 @@ impl Bootstrap {
         Some(Assignment { id: stage.id()?, initial_members, members: peers.clone() })
     }
 
-    /// Queries the other nodes, and responds to them on the peer listener, until this node has a
-    /// place. `proceed` is called every 10 ms, and cancels the wait by returning `false`.
+    /// Queries the other nodes, and responds to them on the peer listener, until this node has an
+    /// ID. `proceed` is called every 10 ms, and cancels the wait by returning `false`.
     ///
     /// # Errors
     ///

@@ -153,7 +153,7 @@ impl Machine {
         state.relist(list);
         if let Some(id) = state.stage.id() {
             state.replaced.retain(|old| *old != address);
-            state.place(id, &address);
+            state.set_address(id, &address);
         }
         Self { address, state, previous: None, hints: Vec::new(), waiting: None }
     }
@@ -249,7 +249,7 @@ impl Machine {
         (self.state.stage, self.state.founders) = (Stage::Member(founder(position)), tokens);
     }
 
-    /// Takes the place that another initial member has recorded for this data directory.
+    /// Takes the ID that another initial member has recorded for this data directory.
     fn adopt(&mut self, other: &State) {
         let position = other.founders.iter().position(|token| *token == self.state.token);
         let id = position.map(founder).filter(|id| other.address_of(*id).is_some());
@@ -274,10 +274,10 @@ impl Machine {
         let Some(own) = self.state.stage.id() else {
             return;
         };
-        self.state.place(own, &self.address);
+        self.state.set_address(own, &self.address);
         for (id, address) in &report.state.peers {
             if self.state.address_of(*id).is_none() {
-                self.state.place(*id, address);
+                self.state.set_address(*id, address);
             }
         }
     }
@@ -303,7 +303,7 @@ impl Machine {
         }
         for (id, address) in &view.addresses {
             if *id != own && view.members.contains(id) {
-                self.state.place(*id, address);
+                self.state.set_address(*id, address);
             }
         }
         let lacks_address = view.members.iter().any(|id| self.state.address_of(*id).is_none());
@@ -316,7 +316,7 @@ impl State {
         self.peers.iter().find(|peer| peer.0 == id).map(|peer| peer.1.as_str())
     }
 
-    fn place(&mut self, id: NodeId, address: &str) {
+    fn set_address(&mut self, id: NodeId, address: &str) {
         if self.replaced.iter().any(|old| old == address) {
             return;
         }

@@ -103,7 +103,7 @@ impl Handle {
         response(self.admit(Budget::Requests(self.requests_max), operation)).await
     }
 
-    /// Waits for a place instead of failing.
+    /// Waits for an ID instead of failing.
     pub(super) async fn submit_for_watch(&self, operation: Operation) -> Result<Bytes, Error> {
         loop {
             let room = self.shared.watch_room.listen();
