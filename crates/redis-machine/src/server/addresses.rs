@@ -84,6 +84,12 @@ fn step<'a>(known: &'a str, told: &'a str, link: (&str, bool), failed_attempts: 
     }
 }
 
+/// Whether to dial `peer`, given the members in this node's log. A joining node replays memberships
+/// that lack both itself and the present leader, so it keeps its configured peers until it is named.
+fn needs_link(members: &[NodeId], own: NodeId, peer: NodeId, is_configured: bool) -> bool {
+    members.is_empty() || members.contains(&peer) || is_configured && !members.contains(&own)
+}
+
 impl Naming {
     /// Adds the members that have no endpoint.
     pub(super) fn complete(&mut self, members: &[Member]) {
@@ -127,7 +133,7 @@ impl Addresses {
 }
 
 impl Shared {
-    /// Connects to the members of the log, and to no other node.
+    /// Connects to the nodes that need a link, and to no other.
     pub(super) fn renew_members(&mut self, ids: &[NodeId], joined: Vec<Member>) {
         if !ids.is_empty() {
             self.ids = ids.to_vec();
@@ -144,7 +150,8 @@ impl Shared {
             let Some(endpoint) = self.addresses.of(id).filter(|_| id != self.settings.id) else {
                 continue;
             };
-            if !self.ids.is_empty() && !self.ids.contains(&id) {
+            let is_configured = find(&self.addresses.naming.endpoints, id).is_some();
+            if !needs_link(&self.ids, self.settings.id, id, is_configured) {
                 self.runtime.disconnect(id);
             } else if endpoint.ports().1 != 0 {
                 self.runtime.connect_by_name(id, endpoint.peer());
@@ -308,5 +315,14 @@ mod tests {
         assert_eq!(addresses.of(NodeId(4)), Some(&at(4, "joined")));
         addresses.naming.ignores_log = true;
         assert_eq!(addresses.of(NodeId(4)), None);
+    }
+
+    #[test]
+    fn a_joining_node_keeps_its_link_to_a_leader_that_an_old_membership_lacks() {
+        let (old, new) = ([1, 2, 3].map(NodeId), [5, 6, 8].map(NodeId));
+        assert!(needs_link(&old, NodeId(8), NodeId(4), true));
+        assert!(!needs_link(&old, NodeId(8), NodeId(4), false));
+        assert!(!needs_link(&new, NodeId(8), NodeId(4), true));
+        assert!(needs_link(&new, NodeId(8), NodeId(5), false));
     }
 }
