@@ -4,6 +4,8 @@
 //! Writes continue in between. Every key is in a page or a later record, or was dropped, so the
 //! records from the first page on contain the whole state. The closing record allows older ones to
 //! be deleted.
+//!
+//! An environment may keep them, so recovery skips what the latest complete checkpoint replaces.
 
 use transport::{Bytes, Token};
 
@@ -14,4 +16,35 @@ pub(crate) struct Pages {
     pub(crate) newest: Token,
     /// The last key of the newest page.
     pub(crate) last: Bytes,
+}
+
+/// The part that a record plays in checkpoints.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Role {
+    /// A checkpoint in one record.
+    Whole,
+    Page,
+    Closing,
+    /// No part of a checkpoint.
+    Change,
+}
+
+/// The number of leading records that a later checkpoint replaces. It is zero if the environment
+/// has deleted them, and passes the checkpoint first.
+pub(crate) fn replaced_len(roles: impl Iterator<Item = Role>) -> usize {
+    let mut replaced = 0;
+    // After a crash this is a page of an abandoned checkpoint, which only repeats other records.
+    let mut first_page = None;
+    for (index, role) in roles.enumerate() {
+        match role {
+            Role::Whole => {
+                replaced = index;
+                first_page = None;
+            }
+            Role::Page => first_page = first_page.or(Some(index)),
+            Role::Closing => replaced = first_page.take().unwrap_or(replaced),
+            Role::Change => {}
+        }
+    }
+    replaced
 }

@@ -5,13 +5,15 @@ use core::time::Duration;
 
 use transport::NodeId;
 
+use super::fit::WriteLimits;
+
 /// The maximum cluster size. Every key has a counter for each member.
 const MEMBERS_MAX: usize = 1_024;
 
 /// Upper bounds on an encoded integer, a sibling's overhead, and a message's overhead.
-const NUMBER_BYTES_MAX: usize = 9;
-const DOT_BYTES_MAX: usize = 3 * NUMBER_BYTES_MAX;
-const OVERHEAD_BYTES: usize = 64;
+pub(super) const NUMBER_BYTES_MAX: usize = 9;
+pub(super) const DOT_BYTES_MAX: usize = 3 * NUMBER_BYTES_MAX;
+pub(super) const OVERHEAD_BYTES: usize = 64;
 
 /// The validated configuration of one node.
 ///
@@ -59,6 +61,10 @@ pub struct Config {
     pub(super) checkpoint_changes: usize,
     pub(super) purge_interval_ns: Option<u64>,
     pub(super) allows_empty_deletes: bool,
+    /// The environment's limit on a message or record.
+    pub(super) bytes_max: usize,
+    /// The limits of local writes, once they are fitted to `bytes_max`.
+    pub(super) fitted: Option<WriteLimits>,
 }
 
 /// An invalid [`Config`].
@@ -132,6 +138,8 @@ impl Config {
             checkpoint_changes: 1_024,
             purge_interval_ns: None,
             allows_empty_deletes: false,
+            bytes_max: usize::MAX,
+            fitted: None,
         })
     }
 
@@ -274,10 +282,11 @@ impl Config {
     #[must_use]
     pub fn frame_bytes_max(&self) -> usize {
         let members = self.members.len();
-        let siblings = members.saturating_mul(self.siblings_max).saturating_mul(DOT_BYTES_MAX);
-        let values = members.saturating_mul(self.value_bytes_max);
+        let writes = self.write_limits();
+        let siblings = members.saturating_mul(writes.siblings_max).saturating_mul(DOT_BYTES_MAX);
+        let values = members.saturating_mul(writes.value_bytes_max);
         let clock = members.saturating_mul(NUMBER_BYTES_MAX);
-        let item = [values, siblings, clock, self.key_bytes_max, OVERHEAD_BYTES];
+        let item = [values, siblings, clock, writes.key_bytes_max, OVERHEAD_BYTES];
         let item = item.into_iter().fold(0, usize::saturating_add);
         // A page ends when its estimated size reaches the limit. Small items can encode to twice
         // their estimate.

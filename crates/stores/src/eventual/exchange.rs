@@ -15,6 +15,7 @@
 //! [`PAGES_MAX`] pages of versions, with the bytes of [`PAGES_BYTES_MAX`] full pages. Its last part
 //! is the sum of the remaining range, and the reply to that requests the next pages. So at most two
 //! responses are in flight. The first part always makes progress, so the exchange terminates.
+//! A response that exceeds the environment's size limit is cut in the same way.
 //!
 //! Traffic is O(difference · log keys). Work is O(log keys) for each part and each key of a
 //! response.
@@ -43,6 +44,14 @@ pub(super) const PARTS_MAX: usize = 64;
 const PAGES_MAX: usize = 32;
 /// The maximum total size of these pages, in full pages.
 const PAGES_BYTES_MAX: usize = 4;
+
+/// Upper bounds on the encoded size of a part and of a listed key, without the keys themselves.
+const PART_BYTES_MAX: usize = 24;
+const LISTED_BYTES_MAX: usize = 14;
+/// The smallest comparison that makes progress has a range with one listed key, and the remainder:
+/// five keys and this many other bytes.
+pub(super) const COMPARISON_KEYS_MIN: usize = 5;
+pub(super) const COMPARISON_BYTES_MIN: usize = 3 * PART_BYTES_MAX + LISTED_BYTES_MAX;
 
 /// The response to a comparison.
 #[derive(Debug, Default)]
@@ -103,7 +112,69 @@ pub(super) fn answer(table: &Table, config: &Config, parts: &[Part]) -> Answer {
             break;
         }
     }
+    cut(table, &mut answer.parts, config.bytes_max);
     answer
+}
+
+/// Replaces the end of a comparison that exceeds `bytes_max` by the sum of its range.
+fn cut(table: &Table, parts: &mut Vec<Part>, bytes_max: usize) {
+    let key_bytes = |key: Option<&Bytes>| key.map_or(0, |key| key.len());
+    let listed_bytes = |(key, _): &(Bytes, u64)| key.len() + LISTED_BYTES_MAX;
+    let part_bytes = |Part { span, content }: &Part| {
+        let listed = match content {
+            Content::Sum(_) => 0,
+            Content::Keys(keys) => keys.iter().map(listed_bytes).sum(),
+        };
+        PART_BYTES_MAX + span.from.len() + key_bytes(span.to.as_ref()) + listed
+    };
+    if parts.iter().map(part_bytes).sum::<usize>() + PART_BYTES_MAX <= bytes_max {
+        return;
+    }
+
+    // The header and the remainder are sent in any case.
+    let end = parts.last().and_then(|part| part.span.to.clone());
+    let room = bytes_max.saturating_sub(2 * PART_BYTES_MAX + key_bytes(end.as_ref()));
+    let mut used = 0;
+    let mut rest = None;
+    for (kept, part) in parts.iter().enumerate() {
+        if kept > 0 && used + part.span.from.len() <= room {
+            rest = Some((kept, part.span.from.clone()));
+        }
+        used += part_bytes(part);
+    }
+
+    let from = match (rest, parts.first_mut()) {
+        (Some((kept, from)), _) => {
+            parts.truncate(kept);
+            from
+        }
+        // Even the first part is too large, so its range ends at one of its keys.
+        (None, Some(Part { span, content: Content::Keys(keys) })) => {
+            let mut used = PART_BYTES_MAX + span.from.len();
+            let mut kept = 1;
+            for (index, listed) in keys.iter().enumerate() {
+                if index > 0 && used + 2 * listed.0.len() <= room {
+                    kept = index;
+                }
+                used += listed_bytes(listed);
+            }
+            span.to = keys.get(kept).map(|(key, _)| key.clone()).or(span.to.take());
+            keys.truncate(kept);
+            let from = span.to.clone();
+            parts.truncate(1);
+            match from {
+                Some(from) => from,
+                None => return,
+            }
+        }
+        // Only a key from before the limits were fitted can be this long.
+        (None, _) => return,
+    };
+    let span = Span { from, to: end };
+    if !span.is_empty() {
+        let content = Content::Sum(table.sum(&span).fingerprint);
+        parts.push(Part { span, content });
+    }
 }
 
 /// Whether most of many ranges differ. Listing keys then takes fewer round trips than narrowing the

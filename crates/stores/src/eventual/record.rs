@@ -1,13 +1,17 @@
 //! The write-ahead log records of the eventual store, and recovery from them.
 
 use alloc::vec::Vec;
+use core::slice;
 
 use transport::{Bytes, NodeId, Stored};
 
 use super::table::Table;
 use super::{Config, ConfigError, KeyVersions, Purges, Versions};
+use crate::pages::{self, Role};
 
-/// A record of a replica's write-ahead log.
+/// A record of a replica's write-ahead log. Recovery accepts the records in the order in which they
+/// were written, with or without those that a checkpoint replaces, or with the latest checkpoint
+/// first.
 ///
 /// ```
 /// use stores::eventual::{Config, EventualStore, KeyVersions, Record, Versions};
@@ -64,6 +68,17 @@ pub enum Record {
     DiskLost,
 }
 
+impl Record {
+    const fn role(&self) -> Role {
+        match self {
+            Self::Checkpoint { .. } => Role::Whole,
+            Self::Page { .. } => Role::Page,
+            Self::Closing { .. } => Role::Closing,
+            _ => Role::Change,
+        }
+    }
+}
+
 /// The reason why a replica cannot recover from its records.
 ///
 /// Recovery does not attempt repairs. Inspect the storage, or the code that wrote the records.
@@ -72,11 +87,10 @@ pub enum Record {
 /// use stores::eventual::{Config, EventualStore, Record, RecoverError};
 /// use transport::{NodeId, Recover, Stored, Token};
 /// let config = Config::new(NodeId(0), [NodeId(0)]).unwrap();
-/// let members = || vec![NodeId(0)];
-/// let record = || Record::Checkpoint { members: members(), written: vec![], learned: vec![] };
-/// let records = [1, 2].map(|token| Stored { token: Token(token), record: record() });
-/// let error = EventualStore::recover(&config, records.into()).unwrap_err();
-/// assert_eq!(error, RecoverError::LateCheckpoint);
+/// let members = vec![NodeId(0), NodeId(1)];
+/// let record = Record::Checkpoint { members: members.clone(), written: vec![], learned: vec![] };
+/// let error = EventualStore::recover(&config, vec![Stored { token: Token(1), record }]);
+/// assert_eq!(error, Err(RecoverError::OtherMembers { members }));
 /// ```
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
@@ -90,8 +104,8 @@ pub enum RecoverError {
         /// The members that the log names.
         members: Vec<NodeId>,
     },
-    /// A checkpoint follows other records.
-    #[error("a checkpoint follows other records")]
+    /// A checkpoint lacks a key of an earlier record, so the records are not in log order.
+    #[error("a checkpoint lacks a key of an earlier record")]
     LateCheckpoint,
     /// A key appears twice in a checkpoint.
     #[error("the key {key:?} appears twice in a checkpoint")]
@@ -167,13 +181,21 @@ pub(super) struct Durable {
     pub(super) table: Table,
     pub(super) purges: Purges<u64>,
     pub(super) is_disk_lost: bool,
+    /// The number of records that no checkpoint replaces.
+    pub(super) changes: usize,
 }
 
 /// Combines the records, oldest first.
-pub(super) fn fold(config: &Config, records: Vec<Stored<Record>>) -> Result<Durable, RecoverError> {
-    let mut durable = Durable::default();
-    let Durable { table, purges, is_disk_lost } = &mut durable;
-    for (place, stored) in records.into_iter().enumerate() {
+pub(super) fn fold(
+    config: &Config,
+    mut records: Vec<Stored<Record>>,
+) -> Result<Durable, RecoverError> {
+    let replaced = pages::replaced_len(records.iter().map(|stored| stored.record.role()));
+    let replaced: Vec<_> = records.drain(..replaced).collect();
+
+    let mut durable = Durable { changes: records.len(), ..Durable::default() };
+    let Durable { table, purges, is_disk_lost, .. } = &mut durable;
+    for stored in records {
         match stored.record {
             Record::Changed(items) => {
                 for item in items {
@@ -181,7 +203,6 @@ pub(super) fn fold(config: &Config, records: Vec<Stored<Record>>) -> Result<Dura
                 }
             }
             Record::Written(item) => take(config, table, item, true)?,
-            Record::Checkpoint { .. } if place > 0 => return Err(RecoverError::LateCheckpoint),
             Record::Checkpoint { members, .. } | Record::Closing { members, .. }
                 if members != config.members() =>
             {
@@ -196,6 +217,7 @@ pub(super) fn fold(config: &Config, records: Vec<Stored<Record>>) -> Result<Dura
                         take(config, table, item, has_own_dot)?;
                     }
                 }
+                check_complete(table, &replaced)?;
             }
             Record::Page { written, learned } => {
                 for (items, has_own_dot) in [(written, true), (learned, false)] {
@@ -216,6 +238,19 @@ pub(super) fn fold(config: &Config, records: Vec<Stored<Record>>) -> Result<Dura
         }
     }
     Ok(durable)
+}
+
+/// A checkpoint in one record is written only before the first purge, so it has every earlier key.
+fn check_complete(checkpoint: &Table, replaced: &[Stored<Record>]) -> Result<(), RecoverError> {
+    let mut items = replaced.iter().flat_map(|stored| match &stored.record {
+        Record::Changed(items) => items.as_slice(),
+        Record::Written(item) => slice::from_ref(item),
+        _ => &[],
+    });
+    if items.any(|item| checkpoint.get(&item.key).is_none()) {
+        return Err(RecoverError::LateCheckpoint);
+    }
+    Ok(())
 }
 
 /// Adds a key of a record to the table.

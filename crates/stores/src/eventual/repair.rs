@@ -2,11 +2,12 @@
 
 use alloc::vec;
 use alloc::vec::Vec;
+use core::mem;
 
 use clocks::Dot;
 use transport::{Context, NodeId};
 
-use super::exchange::{self, Page};
+use super::exchange::{self, Page, weight_bytes};
 use super::partner::Comparison;
 use super::{
     Content, Event, EventualStore, KeyVersions, Message, Part, Record, Span, Versions, fingerprint,
@@ -96,7 +97,9 @@ impl EventualStore {
         if is_answer_wanted {
             self.partner.hear_page(from, cx.now());
         }
-        let (mut changed, mut answer) = (Vec::new(), Page::default());
+        let mut changed = Vec::new();
+        let mut changed_bytes = 0_usize;
+        let mut answer = Page::default();
         for item in items {
             let Some(merged) = self.merged(&item) else {
                 self.refuse(from, item, cx);
@@ -110,15 +113,26 @@ impl EventualStore {
                 let _ = answer.push(ours.clone(), &self.config);
             }
             if merged.has_changed {
+                // With the local siblings, the keys of one message can exceed one record.
+                let bytes = weight_bytes(&ours);
+                if changed_bytes.saturating_add(bytes) > self.config.page_bytes_max {
+                    self.persist_changed(mem::take(&mut changed), cx);
+                    changed_bytes = 0;
+                }
+                changed_bytes = changed_bytes.saturating_add(bytes);
                 self.hold(&ours, false);
                 changed.push(ours);
             }
         }
+        self.persist_changed(changed, cx);
+        self.send_versions(from, answer, false, cx);
+    }
+
+    fn persist_changed(&mut self, changed: Vec<KeyVersions>, cx: &mut Context<'_, Self>) {
         if !changed.is_empty() {
             let count = changed.len();
             self.persist(Record::Changed(changed), count, cx);
         }
-        self.send_versions(from, answer, false, cx);
     }
 
     /// Detects storage loss: a peer has a write of this node that the node does not know.

@@ -5,8 +5,11 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use clocks::ClockError;
-use transport::{Bytes, Context, Input, Process, Recover, RequestId, Stored, Time, Token};
+use transport::{
+    Bytes, Context, Input, LimitError, Limits, Process, Recover, RequestId, Stored, Time, Token,
+};
 
+use super::fit::WriteLimits;
 use super::partner::Partner;
 use super::record;
 use super::table::Table;
@@ -162,6 +165,10 @@ impl Process for EventualStore {
         let times = [self.exchange_at, self.purge.due];
         times.into_iter().flatten().min()
     }
+
+    fn fit(&mut self, limits: Limits<Record>) -> Result<(), LimitError> {
+        self.fit_to(&limits)
+    }
 }
 
 /// Whether a delete of a known key advances the key's clock.
@@ -258,17 +265,19 @@ impl EventualStore {
             let requests_max = config.requests_max;
             return Err(Refusal::Overloaded { requests_max });
         }
-        if request.key().len() > config.key_bytes_max {
-            let bytes_max = config.key_bytes_max;
+        // A key from before the limits were fitted stays accessible.
+        let writes = config.write_limits();
+        if request.key().len() > writes.key_bytes_max && self.table.get(request.key()).is_none() {
+            let bytes_max = writes.key_bytes_max;
             return Err(Refusal::KeyTooLong { bytes_max });
         }
         if self.is_disk_lost && request.context().is_some() {
             return Err(Refusal::DiskLost);
         }
         if let Request::Put { value, .. } = request
-            && value.len() > config.value_bytes_max
+            && value.len() > writes.value_bytes_max
         {
-            let bytes_max = config.value_bytes_max;
+            let bytes_max = writes.value_bytes_max;
             return Err(Refusal::ValueTooLong { bytes_max });
         }
         if let Request::Delete { key, context, .. } = request
@@ -318,7 +327,8 @@ impl EventualStore {
         versions: &Versions,
         context: &CausalContext,
     ) -> Result<(), Refusal> {
-        let (siblings_max, bytes_max) = (self.config.siblings_max, self.config.value_bytes_max);
+        let WriteLimits { siblings_max, value_bytes_max: bytes_max, .. } =
+            self.config.write_limits();
         let siblings = || versions.unseen_by(context.clock());
         if siblings().count() >= siblings_max {
             return Err(Refusal::TooManySiblings { siblings_max });
@@ -384,7 +394,6 @@ impl Recover for EventualStore {
     type Error = RecoverError;
 
     fn recover(config: &Config, records: Vec<Stored<Record>>) -> Result<Self, RecoverError> {
-        let changes = records.len();
         // The records of a recovery are durable without an acknowledgement.
         let tokens = records.iter().map(|stored| stored.token);
         let newest = tokens.max().unwrap_or(Token::NONE);
@@ -397,7 +406,7 @@ impl Recover for EventualStore {
             purges: durable.purges,
             purge: Purge::default(),
             is_disk_lost: durable.is_disk_lost,
-            changes,
+            changes: durable.changes,
             pages: None,
             newest,
             durable: newest,

@@ -16,7 +16,9 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use quorum::Side;
-use transport::{Bytes, Context, Input, NodeId, Process, Recover, Stored, Time};
+use transport::{
+    Bytes, Context, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time,
+};
 
 use super::operation::{Operation, Progress};
 use super::{
@@ -121,6 +123,10 @@ impl Process for Store {
 
     fn deadline(&self) -> Option<Time> {
         self.operations.deadline()
+    }
+
+    fn fit(&mut self, limits: Limits<Record>) -> Result<(), LimitError> {
+        self.config.fit(&limits, &self.replica.versions)
     }
 }
 

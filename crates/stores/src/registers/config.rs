@@ -3,12 +3,19 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use transport::{Bytes, NodeId};
+use transport::{Bytes, LimitError, NodeId};
 
+use super::versions::Versions;
 use super::{Members, Timestamp, Version};
 
 /// Upper bound on a message's overhead: an operation ID, a timestamp, tags and lengths.
 const OVERHEAD_BYTES: usize = 64;
+
+const DEFAULT_LIMITS: Limits = Limits {
+    keys_max: 65_536,
+    key_bytes_max: 1 << 10,
+    value_bytes_max: (1 << 20) - (1 << 10) - OVERHEAD_BYTES,
+};
 
 /// The maximum cluster size: a set of members is a 64-bit mask.
 pub const MEMBERS_MAX: usize = 64;
@@ -16,7 +23,10 @@ pub const MEMBERS_MAX: usize = 64;
 /// The validated configuration of one node of a register store. `Q` holds the store's quorum
 /// settings.
 ///
-/// The limits on keys and values must be the same on all nodes.
+/// The limits on keys and values must be the same on all nodes. If the environment's size limit is
+/// lower, [`Process::fit`](transport::Process::fit) makes the node reject a request whose key and
+/// value do not fit into one message, with 64 bytes to spare. It fails if a stored version does not
+/// fit, or if both conflicting limits were set explicitly.
 ///
 /// | setting | default | when to change it |
 /// |---|---|---|
@@ -51,6 +61,8 @@ pub struct Config<Q> {
     pub(super) patience_ns: u64,
     pub(crate) operations_max: usize,
     pub(crate) limits: Limits,
+    /// The environment's limit on a message or record.
+    bytes_max: usize,
     pub(super) checkpoint_bytes_min: u64,
 }
 
@@ -120,11 +132,8 @@ impl<Q> Config<Q> {
             resend_interval_max_ns: 1_000_000_000,
             patience_ns: 10_000_000_000,
             operations_max: 1_024,
-            limits: Limits {
-                keys_max: 65_536,
-                key_bytes_max: 1 << 10,
-                value_bytes_max: (1 << 20) - (1 << 10) - OVERHEAD_BYTES,
-            },
+            limits: DEFAULT_LIMITS,
+            bytes_max: usize::MAX,
             checkpoint_bytes_min: 1 << 20,
         })
     }
@@ -214,7 +223,8 @@ impl<Q> Config<Q> {
     pub const fn frame_bytes_max(&self) -> usize {
         let Limits { key_bytes_max, value_bytes_max, .. } = self.limits;
         let content = key_bytes_max.saturating_add(value_bytes_max);
-        content.saturating_add(OVERHEAD_BYTES)
+        let bytes = content.saturating_add(OVERHEAD_BYTES);
+        if bytes < self.bytes_max { bytes } else { self.bytes_max }
     }
 
     /// The maximum size of a record in bytes of `transport::Bincode`.
@@ -249,6 +259,51 @@ impl<Q> Config<Q> {
     #[must_use]
     pub fn members(&self) -> &[NodeId] {
         &self.members
+    }
+
+    /// Implements [`transport::Process::fit`] for a replica that holds these versions. No message
+    /// or record exceeds [`frame_bytes_max`](Self::frame_bytes_max), so it lowers that.
+    pub(crate) fn fit<R>(
+        &mut self,
+        limits: &transport::Limits<R>,
+        held: &Versions,
+    ) -> Result<(), LimitError> {
+        let bytes = self.frame_bytes_max();
+        let bytes_max = limits.bytes_max();
+        if bytes <= bytes_max {
+            return Ok(());
+        }
+
+        let is_chosen = limits.is_chosen();
+        let has_own_values = self.limits.value_bytes_max != DEFAULT_LIMITS.value_bytes_max;
+        if bytes_max <= OVERHEAD_BYTES || is_chosen && has_own_values {
+            return Err(LimitError { limit: "value_bytes_max", bytes, bytes_max });
+        }
+        let has_own_keys = self.limits.key_bytes_max != DEFAULT_LIMITS.key_bytes_max;
+        if is_chosen && has_own_keys && self.limits.key_bytes_max > bytes_max - OVERHEAD_BYTES {
+            return Err(LimitError { limit: "key_bytes_max", bytes, bytes_max });
+        }
+
+        // The log may come from an environment with a higher limit.
+        let sizes = held.iter().map(|(key, version)| {
+            key.len() + version.value.as_ref().map_or(0, |value| value.len())
+        });
+        if let Some(bytes) = sizes.max().filter(|bytes| *bytes > bytes_max) {
+            return Err(LimitError { limit: "a stored key", bytes, bytes_max });
+        }
+
+        self.bytes_max = bytes_max;
+        Ok(())
+    }
+
+    /// The limits of a request with a key of this length.
+    pub(super) fn request_limits(&self, key_bytes: usize) -> Limits {
+        let room = self.bytes_max.saturating_sub(OVERHEAD_BYTES);
+        Limits {
+            keys_max: self.limits.keys_max,
+            key_bytes_max: self.limits.key_bytes_max.min(room),
+            value_bytes_max: self.limits.value_bytes_max.min(room.saturating_sub(key_bytes)),
+        }
     }
 
     /// The index of a member.

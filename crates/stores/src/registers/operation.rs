@@ -122,7 +122,8 @@ impl<S, A> Operations<S, A> {
         config: &Config<Q>,
         versions: &Versions,
     ) -> Option<Refusal> {
-        let (operations_max, limits) = (config.operations_max, config.limits);
+        let operations_max = config.operations_max;
+        let limits = config.request_limits(request.key().len());
         let (is_write, value) = match request {
             Request::Read { .. } => (false, None),
             Request::Write { value, .. } => (true, value.as_ref()),

@@ -6,9 +6,10 @@ use transport::{Bytes, Stored, Token};
 
 use super::versions::{Kept, OVERHEAD_BYTES, Versions, weight_bytes};
 use super::{Config, OperationName, Purges, Replica, Timestamp, Version};
+use crate::pages::{self, Role};
 
-/// A record of a node's write-ahead log. Recovery reads the records in the order in which they were
-/// written.
+/// A record of a node's write-ahead log. Recovery accepts the records in the order in which they were
+/// written, with or without those that a checkpoint replaces, or with the latest checkpoint first.
 ///
 /// ```
 /// use stores::strong::{Config, Record, Store, Timestamp, Version};
@@ -70,6 +71,17 @@ pub enum Record {
     },
     /// The node's participation status changed.
     Standing(Standing),
+}
+
+impl Record {
+    const fn role(&self) -> Role {
+        match self {
+            Self::Checkpoint { .. } => Role::Whole,
+            Self::Page { .. } => Role::Page,
+            Self::Closing { .. } => Role::Closing,
+            _ => Role::Change,
+        }
+    }
 }
 
 /// The participation status of a node of the strong store.
@@ -141,8 +153,8 @@ pub enum RecoverError {
         /// The timestamp.
         timestamp: Timestamp,
     },
-    /// A checkpoint follows other records.
-    #[error("a checkpoint follows other records")]
+    /// A checkpoint is not from the incarnation that wrote the records before it.
+    #[error("a checkpoint is not from the incarnation that precedes it in the log")]
     MisplacedCheckpoint,
     /// The keys of a checkpoint are not in order.
     #[error("key {key:?} is out of order in the checkpoint")]
@@ -166,7 +178,7 @@ impl Replica {
     /// Recovers the next incarnation of a node from its records, oldest first.
     pub(crate) fn recover<Q>(
         config: &Config<Q>,
-        records: impl IntoIterator<Item = Stored<Record>>,
+        records: Vec<Stored<Record>>,
     ) -> Result<Self, RecoverError> {
         let mut replica = Self {
             versions: Versions::new(config.limits.keys_max, config.members().len()),
@@ -178,7 +190,16 @@ impl Replica {
             purges: Purges::default(),
             standing: Standing::Member,
         };
-        for (place, stored) in records.into_iter().enumerate() {
+
+        let replaced = pages::replaced_len(records.iter().map(|stored| stored.record.role()));
+        let mut records = records.into_iter();
+        let replaced = records.by_ref().take(replaced);
+        let last_start = replaced.fold(None, |last, stored| match stored.record {
+            Record::Incarnation { number } => Some(number),
+            _ => last,
+        });
+
+        for stored in records {
             match stored.record {
                 Record::Incarnation { number } => {
                     replica.read_incarnation(number)?;
@@ -189,7 +210,9 @@ impl Replica {
                     let weight = weight_bytes(&key, &version);
                     replica.log_bytes = replica.log_bytes.saturating_add(weight);
                 }
-                Record::Checkpoint { .. } if place > 0 => {
+                Record::Checkpoint { incarnation, .. }
+                    if last_start.is_some_and(|last| last != incarnation) =>
+                {
                     return Err(RecoverError::MisplacedCheckpoint);
                 }
                 Record::Checkpoint { incarnation, registers } => {

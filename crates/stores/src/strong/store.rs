@@ -15,7 +15,10 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::mem;
 
-use transport::{Bytes, Context, Input, NodeId, Process, Recover, Stored, Time, Token, weakness};
+use transport::{
+    Bytes, Context, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time, Token,
+    weakness,
+};
 
 use super::operation::{Operation, Phase};
 use super::purge::Deleted;
@@ -160,6 +163,10 @@ impl Process for Store {
     fn deadline(&self) -> Option<Time> {
         let times = [self.operations.deadline(), self.purge.due, self.rejoin_due()];
         times.into_iter().flatten().min()
+    }
+
+    fn fit(&mut self, limits: Limits<Record>) -> Result<(), LimitError> {
+        self.config.fit(&limits, &self.replica.versions)
     }
 }
 

@@ -1,6 +1,8 @@
 //! Behaviour tests of the stores and CRDTs, in one test binary.
 
 mod crdt;
+#[cfg(feature = "codec")]
+mod event_loop;
 mod eventual;
 mod groups;
 mod partial;

@@ -25,7 +25,9 @@ use core::time::Duration;
 use clocks::{Dot, DriftPolicy, Hlc, VersionVector};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use transport::{Bytes, Context, Effects, Input, NodeId, Process, Recover, Stored, Time};
+use transport::{
+    Bytes, Context, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time,
+};
 
 use super::value::Value;
 use super::waiting::{Waiter, Waiting};
@@ -237,7 +239,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
             Action::Get | Action::Delete => (eventual::Request::Get { id, key }, Value::of(held)?),
             Action::Update(update) => {
                 let updated = self.updated(request, update, wall)?;
-                let value = updated.encode(self.store.config.value_bytes_max)?;
+                let value = updated.encode(self.store.config.write_limits().value_bytes_max)?;
                 (eventual::Request::Put { id, context: context(&key), key, value }, Some(updated))
             }
         };
@@ -339,6 +341,11 @@ impl<T: Crdt + DeserializeOwned + Serialize> Process for CrdtStore<T> {
 
     fn deadline(&self) -> Option<Time> {
         [self.store.deadline(), self.waiting.next_alarm()].into_iter().flatten().min()
+    }
+
+    fn fit(&mut self, limits: Limits<Record>) -> Result<(), LimitError> {
+        // The tag of `Message::Store` takes one byte of the slack in the store's estimates.
+        self.store.fit(limits)
     }
 }
 

@@ -1,0 +1,110 @@
+//! The limits of local writes, fitted to the size limit of the environment.
+//!
+//! A key travels with all its siblings, and each member may contribute as much as a local write
+//! allows. So each member gets an equal share of a message. Only local writes are restricted:
+//! versions from the log or from a peer are judged by the configured limits.
+
+use transport::{LimitError, Limits};
+
+use super::config::{DOT_BYTES_MAX, NUMBER_BYTES_MAX, OVERHEAD_BYTES};
+use super::exchange::{COMPARISON_BYTES_MIN, COMPARISON_KEYS_MIN};
+use super::{Config, EventualStore};
+
+/// What a local write may store.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(super) struct WriteLimits {
+    pub(super) key_bytes_max: usize,
+    pub(super) siblings_max: usize,
+    pub(super) value_bytes_max: usize,
+}
+
+impl Config {
+    pub(super) fn write_limits(&self) -> WriteLimits {
+        self.fitted.unwrap_or(WriteLimits {
+            key_bytes_max: self.key_bytes_max,
+            siblings_max: self.siblings_max,
+            value_bytes_max: self.value_bytes_max,
+        })
+    }
+
+    /// This configuration, with limits that keep every message and record within `bytes_max`. A
+    /// limit is zero if nothing fits.
+    fn within(&self, bytes_max: usize) -> Self {
+        let mut config = self.clone();
+        config.bytes_max = bytes_max;
+        let mut writes = self.write_limits();
+
+        let key_room = bytes_max.saturating_sub(COMPARISON_BYTES_MIN) / COMPARISON_KEYS_MIN;
+        writes.key_bytes_max = writes.key_bytes_max.min(key_room);
+        config.fitted = Some(writes);
+        if config.frame_bytes_max() <= bytes_max {
+            return config;
+        }
+
+        // A checkpoint also lists the members, and a key has a counter for each.
+        let members = self.members().len();
+        let list_bytes = members * NUMBER_BYTES_MAX;
+        let room = bytes_max.saturating_sub(OVERHEAD_BYTES + list_bytes);
+        config.page_bytes_max = self.page_bytes_max.min(room / 2);
+        let share =
+            room.saturating_sub(OVERHEAD_BYTES + list_bytes + writes.key_bytes_max) / members;
+
+        // Dots may take what the values leave, and at least a quarter.
+        let dots_room = share.saturating_sub(writes.value_bytes_max).max(share / 4);
+        writes.siblings_max = writes.siblings_max.min(dots_room / DOT_BYTES_MAX).max(1);
+        let value_room = share.saturating_sub(writes.siblings_max * DOT_BYTES_MAX);
+        writes.value_bytes_max = writes.value_bytes_max.min(value_room);
+        config.fitted = Some(writes);
+        config
+    }
+
+    /// The name of a limit that the application has set, and that `fitted` has lowered.
+    fn overridden_in(&self, fitted: &Self) -> Option<&'static str> {
+        let defaults = Self::new(self.id(), [self.id()]).ok()?;
+        let sizes = |config: &Self| {
+            let writes = config.write_limits();
+            [
+                writes.value_bytes_max,
+                writes.key_bytes_max,
+                writes.siblings_max,
+                config.page_bytes_max,
+            ]
+        };
+        let names = ["value_bytes_max", "key_bytes_max", "siblings_max", "page_bytes_max"];
+        let limits = names.into_iter().zip(sizes(self)).zip(sizes(&defaults)).zip(sizes(fitted));
+        let mut overridden =
+            limits.filter(|(((_, set), default), now)| set != default && now < set);
+        overridden.next().map(|(((name, _), _), _)| name)
+    }
+}
+
+impl EventualStore {
+    /// Implements [`transport::Process::fit`].
+    pub(super) fn fit_to<R>(&mut self, limits: &Limits<R>) -> Result<(), LimitError> {
+        let bytes_max = limits.bytes_max();
+        let bytes = self.config.frame_bytes_max();
+        let fitted = self.config.within(bytes_max);
+
+        let writes = fitted.write_limits();
+        if writes.key_bytes_max == 0 || writes.value_bytes_max == 0 {
+            return Err(LimitError { limit: "value_bytes_max", bytes, bytes_max });
+        }
+        if limits.is_chosen()
+            && bytes > bytes_max
+            && let Some(limit) = self.config.overridden_in(&fitted)
+        {
+            return Err(LimitError { limit, bytes, bytes_max });
+        }
+
+        // The log may come from an environment with a higher limit.
+        let sizes = self.iter().map(|(key, versions)| {
+            versions.values().map(|value| value.len()).fold(key.len(), usize::saturating_add)
+        });
+        if let Some(bytes) = sizes.max().filter(|bytes| *bytes > bytes_max) {
+            return Err(LimitError { limit: "a stored key", bytes, bytes_max });
+        }
+
+        self.config = fitted;
+        Ok(())
+    }
+}
