@@ -1,19 +1,18 @@
 //! Conflict-free replicated data types (CRDTs): values that replicas update independently and merge
 //! without coordination.
 //!
-//! The types are state-based (Shapiro, Preguiça, Baquero and Zawirski, "Conflict-free replicated
-//! data types", SSS 2011). A replica sends its whole state, and the receiver calls
-//! [`Merge::merge`]. States may be lost, duplicated and reordered: replicas that have received the
-//! same updates are equal. The types need no store and no network. To have them stored and
-//! replicated, use `eventual::typed::CrdtStore`.
+//! The types are those of the crate [`crdt`](::crdt), which documents them and needs no store. Here their
+//! actor defaults to [`ActorId`], and [`Crdt`] turns their updates into values. To have them stored
+//! and replicated, use `eventual::typed::CrdtStore`.
 //!
-//! | type | concurrent updates | size |
-//! |---|---|---|
-//! | [`Counter`] | all count | two integers per actor |
-//! | [`OrSet`] | an insert wins over a remove | one integer per actor, and the present elements |
-//! | [`LwwRegister`] | the greatest hybrid timestamp wins | one value |
-//! | [`MvRegister`] | all values are kept until the next write | one integer per actor, and the concurrent values |
-//! | `BTreeMap<K, V>` and tuples of these | merged per key or field | the sum of the parts |
+//! | type | concurrent updates |
+//! |---|---|
+//! | [`Counter`] | all count |
+//! | [`OrSet`], [`DeltaSet`] | an insert wins over a remove |
+//! | [`LwwRegister`] | the greatest hybrid timestamp wins |
+//! | [`MvRegister`] | all values are kept until the next write |
+//! | [`OrMap`] | merged per key; an update survives the removal of its key |
+//! | tuples, and `BTreeMap<K, V>` if no key is ever removed | merged per field or key |
 //!
 //! ```
 //! use stores::crdt::{Counter, Merge};
@@ -28,37 +27,31 @@
 //! assert_eq!(paris.value(), 7);
 //! # Ok::<(), clocks::ClockError>(())
 //! ```
-//!
-//! # Actors
-//!
-//! Every update names its *actor*, of any ordered type. **An actor updates one replica only, and
-//! that replica never loses state.** Otherwise two updates get the same sequence number, and a
-//! merge discards one of them. A replica that restarts empty or from a backup must continue as a
-//! new actor; [`clocks::Actor`] adds an incarnation number to a name for this purpose. Use one
-//! actor per replica, not per client: an actor's entry is never removed.
 
+#[doc(no_inline)]
+pub use ::crdt::{
+    ActorReused, Diff, Merge, OrMap, Summary, TryMerge, UpdateError, impl_merge, map,
+};
 #[doc(no_inline)]
 pub use clocks::{ClockError, DriftPolicy, Hlc, HlcStamp};
 
-mod counter;
-pub use counter::Counter;
-
-mod lww_register;
-pub use lww_register::LwwRegister;
-
-mod merge;
-pub use merge::Merge;
-
-mod mv_register;
-pub use mv_register::MvRegister;
-
-mod or_set;
-pub use or_set::OrSet;
-
-#[cfg(feature = "serde")]
-mod serial;
-
-mod text;
-
 mod update;
 pub use update::{ActorId, Crdt, SetUpdate, Writer};
+
+/// A counter that goes up and down.
+pub type Counter<A = ActorId> = ::crdt::Counter<A>;
+
+/// An observed-remove set that is replicated whole.
+pub type OrSet<T, A = ActorId> = ::crdt::OrSet<T, A>;
+
+/// An observed-remove set with deltas, which can also be a value in an [`OrMap`].
+pub type DeltaSet<T, A = ActorId> = ::crdt::DeltaSet<T, A>;
+
+/// A register in which the latest write wins.
+pub type LwwRegister<T, A = ActorId> = ::crdt::LwwRegister<T, A>;
+
+/// A register that keeps concurrent writes.
+pub type MvRegister<T, A = ActorId> = ::crdt::MvRegister<T, A>;
+
+/// The updates that a client has read.
+pub type ReadContext<A = ActorId> = ::crdt::ReadContext<A>;

@@ -9,6 +9,8 @@ extern crate alloc;
 #[cfg(any(feature = "std", test))]
 extern crate std;
 
+pub use {clocks, transport};
+
 #[doc(no_inline)]
 pub use quorum::QuorumSystem;
 

@@ -22,6 +22,7 @@ const PROMISES: &[&str] = &[
     "consistency-history",
     "consistency-isolation",
     "consistency-linearizable",
+    "crdt",
     "diagram",
     "objects",
     "paxos-core",

@@ -1,6 +1,5 @@
 //! The CRDTs without a store.
 
-mod cases;
 mod laws;
 #[cfg(feature = "serde")]
 mod serde;

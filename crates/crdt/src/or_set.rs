@@ -23,17 +23,22 @@ use core::borrow::Borrow;
 
 use clocks::{ClockError, Dot, VersionVector};
 
-use super::merge::insert_sorted;
-use super::{ActorId, Merge};
+use crate::causal::borrowed;
+use crate::merge::insert_sorted;
+use crate::try_merge::check_values;
+use crate::{ActorReused, Diff, Merge, ReadContext, Summary, TryMerge, UpdateError};
 
-/// An observed-remove set: a remove cancels only the inserts that its replica has seen, so a
-/// concurrent insert wins.
+/// An observed-remove set that is replicated whole: a remove cancels only the inserts that its
+/// replica has seen, so a concurrent insert wins.
+///
+/// Its version vector cannot describe a single update. Prefer [`DeltaSet`](crate::DeltaSet), which
+/// behaves the same, has deltas, can be a value in a map, and converts from this type.
 ///
 /// A removed element leaves no metadata behind. The size is O(actors + present elements × their
 /// concurrent inserts).
 ///
 /// ```
-/// use stores::crdt::{Merge, OrSet};
+/// use crdt::{Merge, OrSet};
 ///
 /// let mut here = OrSet::new();
 /// here.insert(&'a', "milk")?;
@@ -46,11 +51,10 @@ use super::{ActorId, Merge};
 /// assert!(here.iter().eq(&["milk"]));
 /// # Ok::<(), clocks::ClockError>(())
 /// ```
-#[doc(alias = "Orswot", alias = "AWSet")]
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-pub struct OrSet<T, A = ActorId> {
-    pub(super) seen: VersionVector<A>,
-    pub(super) elements: BTreeMap<T, Vec<Dot<A>>>,
+pub struct OrSet<T, A> {
+    pub(crate) seen: VersionVector<A>,
+    pub(crate) elements: BTreeMap<T, Vec<Dot<A>>>,
 }
 
 impl<T, A> OrSet<T, A> {
@@ -105,6 +109,54 @@ impl<T: Ord, A: Ord + Clone> OrSet<T, A> {
         self.elements.remove(element).is_some()
     }
 
+    /// Cancels the inserts of an element that a client has read, and returns whether there were
+    /// any.
+    ///
+    /// # Errors
+    ///
+    /// [`UpdateError::Behind`].
+    pub fn remove_observed<Q: Ord + ?Sized>(
+        &mut self,
+        element: &Q,
+        context: &ReadContext<A>,
+    ) -> Result<bool, UpdateError>
+    where
+        T: Borrow<Q>,
+    {
+        context.check_within_vector(&self.seen)?;
+        let Some(dots) = self.elements.get_mut(element) else {
+            return Ok(false);
+        };
+
+        let before = dots.len();
+        dots.retain(|dot| !context.covers(dot));
+        let kept = dots.len();
+        if kept == 0 {
+            self.elements.remove(element);
+        }
+        Ok(kept < before)
+    }
+
+    /// Cancels all inserts that a client has read. O(elements).
+    ///
+    /// # Errors
+    ///
+    /// [`UpdateError::Behind`].
+    pub fn clear_observed(&mut self, context: &ReadContext<A>) -> Result<(), UpdateError> {
+        context.check_within_vector(&self.seen)?;
+        self.elements.retain(|_, dots| {
+            dots.retain(|dot| !context.covers(dot));
+            !dots.is_empty()
+        });
+        Ok(())
+    }
+
+    /// The context of a client that reads the set now.
+    #[must_use]
+    pub fn context(&self) -> ReadContext<A> {
+        ReadContext::of((&self.seen).into())
+    }
+
     /// Whether the element is present. O(log elements).
     #[must_use]
     pub fn contains<Q: Ord + ?Sized>(&self, element: &Q) -> bool
@@ -112,6 +164,10 @@ impl<T: Ord, A: Ord + Clone> OrSet<T, A> {
         T: Borrow<Q>,
     {
         self.elements.contains_key(element)
+    }
+
+    fn inserts(&self) -> impl Iterator<Item = (&Dot<A>, &T)> {
+        self.elements.iter().flat_map(|(element, dots)| dots.iter().map(move |dot| (dot, element)))
     }
 }
 
@@ -145,9 +201,30 @@ impl<T: Ord + Clone, A: Ord + Clone> Merge for OrSet<T, A> {
     }
 }
 
+impl<T: Ord + Clone, A: Ord + Clone> TryMerge for OrSet<T, A> {
+    type Actor = A;
+
+    fn check_merge(&self, other: &Self) -> Result<(), ActorReused<A>> {
+        check_values(self.inserts(), other.inserts())
+    }
+}
+
+/// The delta is the whole set.
+impl<T: Ord + Clone, A: Ord + Clone> Diff for OrSet<T, A> {
+    type Summary = Summary<A>;
+
+    fn summary(&self) -> Summary<A> {
+        Summary::new((&self.seen).into(), self.inserts().map(|(dot, _)| borrowed(dot)).collect())
+    }
+
+    fn diff(&self, peer: &Summary<A>) -> Option<Self> {
+        (!self.summary().news_for(peer).is_empty()).then(|| self.clone())
+    }
+}
+
 /// Merges two lists that ascend by dot, each with the dots that its replica has seen. Returns
 /// whether `ours` changed.
-pub(super) fn merge_dotted<E: Clone, A: Ord + Clone>(
+pub(crate) fn merge_dotted<E: Clone, A: Ord + Clone>(
     (ours, we_saw): (&mut Vec<E>, &VersionVector<A>),
     (theirs, they_saw): (&[E], &VersionVector<A>),
     dot: impl Fn(&E) -> &Dot<A>,

@@ -4,16 +4,17 @@
 
 use clocks::{ClockError, Dot, VersionVector};
 
-use super::{ActorId, Merge};
+use crate::{ActorReused, Diff, Merge, TryMerge};
 
 /// A counter that goes up and down (PN-counter). Its value is the sum of all updates that it has
 /// received.
 ///
 /// It cannot enforce a bound such as "never below zero": two replicas may each subtract the last
-/// unit.
+/// unit. Nor can it be reset: two replicas that each subtract the value do so twice. A counter in an
+/// [`OrMap`](crate::OrMap) is reset by removing its key.
 ///
 /// ```
-/// use stores::crdt::{Counter, Merge};
+/// use crdt::{Counter, Merge};
 ///
 /// let (mut here, mut there) = (Counter::new(), Counter::new());
 /// here.add(&'a', 3)?;
@@ -24,9 +25,9 @@ use super::{ActorId, Merge};
 /// ```
 #[doc(alias = "PNCounter")]
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-pub struct Counter<A = ActorId> {
-    pub(super) increments: VersionVector<A>,
-    pub(super) decrements: VersionVector<A>,
+pub struct Counter<A> {
+    pub(crate) increments: VersionVector<A>,
+    pub(crate) decrements: VersionVector<A>,
 }
 
 impl<A> Counter<A> {
@@ -61,12 +62,53 @@ impl<A: Ord + Clone> Counter<A> {
         }
         Ok(())
     }
+
+    /// Like [`add`](Self::add), and returns the delta: a counter with one of this actor's sums.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`add`](Self::add).
+    pub fn add_with_delta(&mut self, actor: &A, amount: i64) -> Result<Self, ClockError> {
+        self.add(actor, amount)?;
+        let entry =
+            |sums: &VersionVector<A>| [(actor.clone(), sums.get(actor))].into_iter().collect();
+        Ok(if amount < 0 {
+            Self { decrements: entry(&self.decrements), ..Self::new() }
+        } else {
+            Self { increments: entry(&self.increments), ..Self::new() }
+        })
+    }
 }
 
 /// O(actors).
 impl<A: Ord + Clone> Merge for Counter<A> {
     fn merge(&mut self, other: &Self) -> bool {
         self.increments.merge(&other.increments) | self.decrements.merge(&other.decrements)
+    }
+}
+
+/// The check always passes: a sum does not show which updates it consists of.
+impl<A: Ord + Clone> TryMerge for Counter<A> {
+    type Actor = A;
+
+    fn check_merge(&self, _: &Self) -> Result<(), ActorReused<A>> {
+        Ok(())
+    }
+}
+
+/// The summary is the counter itself, and the delta has the sums that are greater.
+impl<A: Ord + Clone> Diff for Counter<A> {
+    type Summary = Self;
+
+    fn summary(&self) -> Self {
+        self.clone()
+    }
+
+    fn diff(&self, peer: &Self) -> Option<Self> {
+        let increments = Diff::diff(&self.increments, &peer.increments).unwrap_or_default();
+        let decrements = Diff::diff(&self.decrements, &peer.decrements).unwrap_or_default();
+        let has_news = !increments.is_empty() || !decrements.is_empty();
+        has_news.then_some(Self { increments, decrements })
     }
 }
 

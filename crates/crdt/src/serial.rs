@@ -2,13 +2,15 @@
 //!
 //! Each is a pair of sequences. Maps are avoided, because JSON allows only strings as their keys.
 
+mod causal;
+
 use alloc::vec::Vec;
 
 use clocks::{Dot, VersionVector};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::{Counter, MvRegister, OrSet};
+use crate::{Counter, MvRegister, OrSet};
 
 /// A collection as a sequence of its items.
 struct Items<C>(C);

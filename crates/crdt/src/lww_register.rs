@@ -5,31 +5,30 @@
 
 use clocks::{ClockError, Hlc, HlcStamp};
 
-use super::{ActorId, Merge};
+use crate::{ActorReused, Diff, Merge, TryMerge};
 
 /// A register in which the latest write wins, by hybrid logical clock ([`Hlc`]). The greater actor
 /// wins a tie.
 ///
 /// A write always wins over the writes that its replica has seen, even if its wall clock is behind.
-/// Of concurrent writes all but one are discarded; [`MvRegister`](super::MvRegister) keeps them.
+/// Of concurrent writes all but one are discarded; [`MvRegister`](crate::MvRegister) keeps them.
 ///
 /// ```
-/// use stores::crdt::{DriftPolicy, Hlc, LwwRegister, Merge};
+/// use crdt::{DriftPolicy, Hlc, LwwRegister, Merge};
 ///
 /// let (mut here, mut our_clock) = (LwwRegister::new(), Hlc::new(DriftPolicy::Off));
 /// let (mut there, mut their_clock) = (LwwRegister::new(), Hlc::new(DriftPolicy::Off));
-/// there.set(&'b', "draft", &mut their_clock, 5_000)?;
-/// here.merge(&there);
+/// here.merge(&there.set_with_delta(&'b', "draft", &mut their_clock, 5_000)?);
 ///
-/// here.set(&'a', "final", &mut our_clock, 4_000)?; // This wall clock is a second behind.
-/// there.merge(&here);
+/// // This wall clock is a second behind.
+/// there.merge(&here.set_with_delta(&'a', "final", &mut our_clock, 4_000)?);
 /// assert_eq!(there.get(), Some(&"final"));
 /// # Ok::<(), clocks::ClockError>(())
 /// ```
 #[doc(alias = "LWWReg")]
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize), serde(transparent))]
-pub struct LwwRegister<T, A = ActorId> {
+pub struct LwwRegister<T, A> {
     last: Option<Write<T, A>>,
 }
 
@@ -77,15 +76,28 @@ impl<T, A: Ord + Clone> LwwRegister<T, A> {
         clock: &mut Hlc,
         now_ms: u64,
     ) -> Result<HlcStamp, ClockError> {
-        let present = self.stamp().unwrap_or(HlcStamp::MIN);
-        let stamp = clock.receive(now_ms, present)?;
-        if stamp <= present {
-            let ahead_ms = present.physical_ms().saturating_sub(now_ms);
-            let ahead_max_ms = stamp.physical_ms().saturating_sub(now_ms);
-            return Err(ClockError::TooFarAhead { ahead_ms, ahead_max_ms });
-        }
+        let stamp = stamp_after(self.stamp(), clock, now_ms)?;
         self.set_at(actor, value, stamp);
         Ok(stamp)
+    }
+
+    /// Like [`set`](Self::set), but returns the delta, which is a copy of the register. Unlike a
+    /// timestamp, it can be ignored without a warning.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`set`](Self::set).
+    pub fn set_with_delta(
+        &mut self,
+        actor: &A,
+        value: T,
+        clock: &mut Hlc,
+        now_ms: u64,
+    ) -> Result<Self, ClockError>
+    where
+        T: Clone,
+    {
+        self.set(actor, value, clock, now_ms).map(|_| self.clone())
     }
 
     /// Writes a value under a timestamp that the caller chose, and returns whether it won. An actor
@@ -103,6 +115,22 @@ impl<T, A: Ord + Clone> LwwRegister<T, A> {
     }
 }
 
+/// The timestamp for a write that must win over the `present` one.
+pub(crate) fn stamp_after(
+    present: Option<HlcStamp>,
+    clock: &mut Hlc,
+    now_ms: u64,
+) -> Result<HlcStamp, ClockError> {
+    let present = present.unwrap_or(HlcStamp::MIN);
+    let stamp = clock.receive(now_ms, present)?;
+    if stamp <= present {
+        let ahead_ms = present.physical_ms().saturating_sub(now_ms);
+        let ahead_max_ms = stamp.physical_ms().saturating_sub(now_ms);
+        return Err(ClockError::TooFarAhead { ahead_ms, ahead_max_ms });
+    }
+    Ok(stamp)
+}
+
 /// O(1). The value is cloned only if it wins.
 impl<T: Clone, A: Ord + Clone> Merge for LwwRegister<T, A> {
     fn merge(&mut self, other: &Self) -> bool {
@@ -111,6 +139,36 @@ impl<T: Clone, A: Ord + Clone> Merge for LwwRegister<T, A> {
             self.last.clone_from(&other.last);
         }
         wins
+    }
+}
+
+impl<T: Clone + PartialEq, A: Ord + Clone> TryMerge for LwwRegister<T, A> {
+    type Actor = A;
+
+    fn check_merge(&self, other: &Self) -> Result<(), ActorReused<A>> {
+        if let (Some(ours), Some(theirs)) = (&self.last, &other.last)
+            && (ours.stamp, &ours.actor) == (theirs.stamp, &theirs.actor)
+            && ours.value != theirs.value
+        {
+            return Err(ActorReused { actor: ours.actor.clone() });
+        }
+        Ok(())
+    }
+}
+
+/// The summary is the register without its value, and the delta is the register if it wins.
+impl<T: Clone, A: Ord + Clone> Diff for LwwRegister<T, A> {
+    type Summary = LwwRegister<(), A>;
+
+    fn summary(&self) -> Self::Summary {
+        let blank =
+            |it: &Write<T, A>| Write { stamp: it.stamp, actor: it.actor.clone(), value: () };
+        LwwRegister { last: self.last.as_ref().map(blank) }
+    }
+
+    fn diff(&self, peer: &Self::Summary) -> Option<Self> {
+        let write = self.last.as_ref()?;
+        peer.loses_to(write.stamp, &write.actor).then(|| self.clone())
     }
 }
 

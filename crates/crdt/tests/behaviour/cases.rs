@@ -1,6 +1,6 @@
 //! Limits and corner cases of the CRDTs.
 
-use stores::crdt::{ClockError, Counter, DriftPolicy, Hlc, HlcStamp, LwwRegister, Merge, OrSet};
+use crdt::{ClockError, Counter, DriftPolicy, Hlc, HlcStamp, LwwRegister, Merge, OrSet};
 
 #[test]
 fn a_counter_rejects_an_overflow_and_sums_beyond_64_bits() {
@@ -46,5 +46,5 @@ fn display_shows_the_value_without_metadata() {
     set.insert(&1, "b").unwrap();
     set.insert(&1, "a").unwrap();
     assert_eq!(set.to_string(), "{a, b}");
-    assert_eq!(LwwRegister::<u8>::new().to_string(), "unset");
+    assert_eq!(LwwRegister::<u8, u8>::new().to_string(), "unset");
 }

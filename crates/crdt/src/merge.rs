@@ -1,4 +1,4 @@
-//! The `Merge` trait, and its implementations for maps and tuples.
+//! The `Merge` trait, and its implementations for maps, tuples and structs.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -8,11 +8,12 @@ use clocks::VersionVector;
 /// A state that can absorb the state of another replica: a join-semilattice.
 ///
 /// An implementation must be commutative, associative and idempotent, and each update of the type
-/// must be inflationary: merging the old state into the new one changes nothing.
+/// must be inflationary: merging the old state into the new one changes nothing. For a struct of
+/// CRDTs, [`impl_merge!`](crate::impl_merge) writes the implementation.
 ///
 /// ```
 /// use std::collections::BTreeMap;
-/// use stores::crdt::{Counter, Merge, OrSet};
+/// use crdt::{Counter, Merge, OrSet};
 ///
 /// // For each page: the number of views, and its tags.
 /// type Pages = BTreeMap<&'static str, (Counter<u8>, OrSet<&'static str, u8>)>;
@@ -31,13 +32,59 @@ pub trait Merge {
     fn merge(&mut self, other: &Self) -> bool;
 }
 
+/// Implements [`Merge`] for a struct whose fields are CRDTs. It takes the place of a derive, and
+/// does not compile if a field is missing.
+///
+/// ```
+/// use crdt::{Counter, DeltaSet, Merge};
+///
+/// #[derive(Default)]
+/// struct Post {
+///     likes: Counter<u8>,
+///     tags: DeltaSet<String, u8>,
+/// }
+/// crdt::impl_merge!(Post { likes, tags });
+///
+/// let (mut here, mut there) = (Post::default(), Post::default());
+/// let delta = Post { likes: here.likes.add_with_delta(&1, 5)?, ..Post::default() };
+/// assert!(there.merge(&delta));
+/// assert_eq!(there.likes.value(), 5);
+/// # Ok::<(), crdt::ClockError>(())
+/// ```
+///
+/// ```compile_fail
+/// # use crdt::Counter;
+/// struct Votes {
+///     up: Counter<u8>,
+///     down: Counter<u8>,
+/// }
+/// crdt::impl_merge!(Votes { up });
+/// ```
+#[macro_export]
+macro_rules! impl_merge {
+    ($name:ty { $($field:ident),+ $(,)? }) => {
+        impl $crate::Merge for $name {
+            fn merge(&mut self, other: &Self) -> bool {
+                let Self { $($field),+ } = self;
+                $($crate::Merge::merge($field, &other.$field))|+
+            }
+        }
+    };
+}
+
 /// The union of the keys, with the values of common keys merged. O(keys of both maps).
 ///
 /// Call it as `Merge::merge(&mut ours, &theirs)`: the standard library has an unstable method of
 /// the same name.
 ///
-/// A key cannot be removed: the next merge would restore it. Keep the live keys in an
-/// [`OrSet`](super::OrSet) beside the map, or use one key of a store for each entry.
+/// <div class="warning">
+///
+/// **Never remove a key: `remove` makes replicas diverge**, and so do `clear`, `retain` and
+/// replacing a value. They discard the value's history. The next merge restores the key, and if it
+/// was written again in between, updates are lost or the replicas differ for ever. Use
+/// [`OrMap`](crate::OrMap), which supports removal.
+///
+/// </div>
 impl<K: Ord + Clone, V: Merge + Clone> Merge for BTreeMap<K, V> {
     fn merge(&mut self, other: &Self) -> bool {
         let (mut has_changed, mut missing) = (false, Vec::new());
@@ -55,10 +102,13 @@ impl<K: Ord + Clone, V: Merge + Clone> Merge for BTreeMap<K, V> {
     }
 }
 
+/// Entries are looked up one by one in a map that has at least this many times as many.
+pub(crate) const FEW: usize = 8;
+
 /// Inserts entries with ascending keys: one by one if they are few, else by rebuilding the tree in
 /// linear time.
-pub(super) fn insert_sorted<K: Ord, V>(map: &mut BTreeMap<K, V>, entries: Vec<(K, V)>) {
-    if entries.len() <= map.len() / 8 {
+pub(crate) fn insert_sorted<K: Ord, V>(map: &mut BTreeMap<K, V>, entries: Vec<(K, V)>) {
+    if entries.len() <= map.len() / FEW {
         map.extend(entries);
     } else {
         map.append(&mut entries.into_iter().collect());

@@ -1,0 +1,233 @@
+//! Sets of dots as runs of consecutive sequence numbers.
+//!
+//! `clocks::DotContext` limits its runs, and so its union can fail. Here a merge must not fail, and
+//! the cancelled dots of a large set have as many runs as it has elements.
+//!
+//! Invariants: the actors ascend, and each has a run; its runs ascend, are not empty and do not
+//! touch. So equal sets are equal values.
+
+use alloc::vec;
+use alloc::vec::Vec;
+use core::ops::Range;
+
+use clocks::{Dot, VersionVector};
+
+use crate::Merge;
+
+/// The dots numbered `start + 1..=end`.
+pub(crate) type Run = Range<u64>;
+
+/// Up to this many runs are inserted one by one. More are sorted in, which takes linear time.
+const INSERTS_MAX: usize = 8;
+
+/// A set of dots.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub struct DotRuns<A> {
+    pub(crate) rows: Vec<(A, Vec<Run>)>,
+}
+
+impl<A> DotRuns<A> {
+    pub(crate) const fn new() -> Self {
+        Self { rows: Vec::new() }
+    }
+
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.rows.is_empty()
+    }
+
+    pub(crate) fn actors(&self) -> impl Iterator<Item = &A> {
+        self.rows.iter().map(|(actor, _)| actor)
+    }
+
+    pub(crate) fn runs(&self) -> impl Iterator<Item = (&A, &Run)> {
+        self.rows.iter().flat_map(|(actor, runs)| runs.iter().map(move |run| (actor, run)))
+    }
+}
+
+impl<A: Ord + Clone> DotRuns<A> {
+    pub(crate) fn from_dots(mut dots: Vec<Dot<&A>>) -> Self {
+        dots.sort_unstable();
+        let rows = dots.chunk_by(|left, right| left.actor == right.actor).map(|dots| {
+            let mut runs = dots.iter().map(run_of).collect();
+            coalesce(&mut runs);
+            (dots[0].actor.clone(), runs)
+        });
+        Self { rows: rows.collect() }
+    }
+
+    pub(crate) fn insert(&mut self, dot: &Dot<A>) {
+        match self.position(&dot.actor) {
+            Ok(index) => _ = insert(&mut self.rows[index].1, run_of(dot)),
+            Err(index) => self.rows.insert(index, (dot.actor.clone(), vec![run_of(dot)])),
+        }
+    }
+
+    pub(crate) fn contains(&self, dot: &Dot<A>) -> bool {
+        let runs = self.runs_of(&dot.actor);
+        let run = runs.get(runs.partition_point(|run| run.end < dot.number()));
+        run.is_some_and(|run| run.start < dot.number())
+    }
+
+    /// The greatest sequence number of an actor; 0 if it has none.
+    pub(crate) fn last_of(&self, actor: &A) -> u64 {
+        self.runs_of(actor).last().map_or(0, |run| run.end)
+    }
+
+    /// The number of dots in both sets, saturating.
+    pub(crate) fn count_common(&self, other: &Self) -> u64 {
+        let parts = other.runs().flat_map(|(actor, run)| common(self.runs_of(actor), run));
+        parts.fold(0, |count, part| count.saturating_add(part.end - part.start))
+    }
+
+    /// The dots of this set that are not in `other`.
+    pub(crate) fn without(&self, other: &Self) -> Self {
+        let rows = self.rows.iter().filter_map(|(actor, runs)| {
+            let rest = subtract(runs, other.runs_of(actor));
+            (!rest.is_empty()).then(|| (actor.clone(), rest))
+        });
+        Self { rows: rows.collect() }
+    }
+
+    fn runs_of(&self, actor: &A) -> &[Run] {
+        self.position(actor).map_or(&[], |index| &self.rows[index].1)
+    }
+
+    fn position(&self, actor: &A) -> Result<usize, usize> {
+        self.rows.binary_search_by(|(own, _)| own.cmp(actor))
+    }
+}
+
+impl<A: Ord + Clone> Merge for DotRuns<A> {
+    fn merge(&mut self, other: &Self) -> bool {
+        let mut has_changed = false;
+        let mut newcomers = Vec::new();
+        for row @ (actor, theirs) in &other.rows {
+            match self.position(actor) {
+                Ok(index) => has_changed |= unite(&mut self.rows[index].1, theirs),
+                Err(_) => newcomers.push(row.clone()),
+            }
+        }
+        if newcomers.is_empty() {
+            return has_changed;
+        }
+
+        self.rows.append(&mut newcomers);
+        self.rows.sort_by(|left, right| left.0.cmp(&right.0));
+        true
+    }
+}
+
+impl<A: Clone> From<&VersionVector<A>> for DotRuns<A> {
+    fn from(vector: &VersionVector<A>) -> Self {
+        let rows = vector.iter().map(|(actor, end)| (actor.clone(), vec![Run { start: 0, end }]));
+        Self { rows: rows.collect() }
+    }
+}
+
+const fn run_of<A>(dot: &Dot<A>) -> Run {
+    dot.number() - 1..dot.number()
+}
+
+/// Joins the runs that touch or overlap, in a list that ascends by start.
+fn coalesce(runs: &mut Vec<Run>) {
+    runs.dedup_by(|next, previous| {
+        let touches = next.start <= previous.end;
+        if touches {
+            previous.end = previous.end.max(next.end);
+        }
+        touches
+    });
+}
+
+/// Adds runs, and returns whether one had a new dot.
+fn unite(ours: &mut Vec<Run>, theirs: &[Run]) -> bool {
+    if theirs.len() <= INSERTS_MAX {
+        return theirs
+            .iter()
+            .fold(false, |has_changed, run| insert(ours, run.clone()) | has_changed);
+    }
+
+    let news = subtract(theirs, ours);
+    ours.extend_from_slice(&news);
+    ours.sort_by_key(|run| run.start);
+    coalesce(ours);
+    !news.is_empty()
+}
+
+/// Adds a run, and returns whether it had a new dot.
+fn insert(runs: &mut Vec<Run>, run: Run) -> bool {
+    let from = runs.partition_point(|own| own.end < run.start);
+    let to = runs.partition_point(|own| own.start <= run.end);
+    if from == to {
+        runs.insert(from, run);
+        return true;
+    }
+
+    let united = runs[from].start.min(run.start)..runs[to - 1].end.max(run.end);
+    let is_new = runs[from] != united;
+    runs[from] = united;
+    runs.drain(from + 1..to);
+    is_new
+}
+
+/// The parts of `run` that `runs` cover.
+fn common<'a>(runs: &'a [Run], run: &'a Run) -> impl Iterator<Item = Run> + 'a {
+    let from = runs.partition_point(|own| own.end <= run.start);
+    let overlapping = runs[from..].iter().take_while(|own| own.start < run.end);
+    overlapping.map(|own| own.start.max(run.start)..own.end.min(run.end))
+}
+
+fn subtract(runs: &[Run], holes: &[Run]) -> Vec<Run> {
+    let mut rest = Vec::new();
+    for run in runs {
+        let mut start = run.start;
+        for hole in common(holes, run) {
+            if start < hole.start {
+                rest.push(start..hole.start);
+            }
+            start = hole.end;
+        }
+        if start < run.end {
+            rest.push(start..run.end);
+        }
+    }
+    rest
+}
+
+#[cfg(test)]
+mod tests {
+    use quickcheck::{Gen, QuickCheck};
+
+    use super::*;
+
+    const ACTORS: [u8; 2] = [0, 1];
+
+    fn dot(bit: u32) -> Dot<&'static u8> {
+        Dot::new(&ACTORS[bit as usize / 64], u64::from(bit % 64) + 1).unwrap()
+    }
+
+    fn set(bits: u128) -> DotRuns<u8> {
+        DotRuns::from_dots((0..128).filter(|bit| bits >> bit & 1 == 1).map(dot).collect())
+    }
+
+    #[test]
+    fn the_operations_agree_with_a_bit_set() {
+        fn property(left: u128, right: u128, shift: u8) {
+            // A shifted operand has few runs, and perhaps only one actor.
+            let right = right >> (shift % 128);
+            for (left, right) in [(left, right), (right, left), (left | right, right)] {
+                let mut union = set(left);
+                assert_eq!(union.merge(&set(right)), left | right != left);
+                assert_eq!(union, set(left | right));
+                assert_eq!(set(left).without(&set(right)), set(left & !right));
+                assert_eq!(set(left).count_common(&set(right)), (left & right).count_ones().into());
+                for bit in 0..128 {
+                    let is_set = (left | right) >> bit & 1 == 1;
+                    assert_eq!(union.contains(&dot(bit).map(|actor| *actor)), is_set);
+                }
+            }
+        }
+        let mut check = QuickCheck::new().rng(Gen::from_size_and_seed(40, 1)).tests(300);
+        check.quickcheck(property as fn(u128, u128, u8));
+    }
+}

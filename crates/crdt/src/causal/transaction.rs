@@ -1,0 +1,62 @@
+//! One update of a causal CRDT: the dots that it creates and cancels.
+
+use alloc::vec::Vec;
+use core::num::NonZeroU64;
+
+use clocks::{ClockError, Dot};
+
+use super::DotRuns;
+use crate::{ReadContext, UpdateError};
+
+/// The greatest sequence number with which an update may begin. An update needs at most one dot
+/// for each that is in memory, so it cannot run out of them half way.
+const NUMBER_MAX: u64 = u64::MAX / 2;
+
+/// An update in progress. All its checks precede its first change.
+#[derive(Debug)]
+pub struct Transaction<'a, A> {
+    pub(crate) actor: &'a A,
+    /// What the client has read; `None` for everything that the replica has seen.
+    pub(crate) context: Option<&'a ReadContext<A>>,
+    seen: &'a mut DotRuns<A>,
+    touched: &'a mut Vec<Dot<A>>,
+}
+
+impl<'a, A: Ord + Clone> Transaction<'a, A> {
+    pub(super) fn begin(
+        actor: &'a A,
+        context: Option<&'a ReadContext<A>>,
+        seen: &'a mut DotRuns<A>,
+        touched: &'a mut Vec<Dot<A>>,
+    ) -> Result<Self, UpdateError> {
+        if let Some(context) = context {
+            context.check_within(seen)?;
+        }
+        if seen.last_of(actor) > NUMBER_MAX {
+            return Err(ClockError::CounterExhausted.into());
+        }
+        Ok(Self { actor, context, seen, touched })
+    }
+
+    pub(crate) fn next_dot(&mut self) -> Dot<A> {
+        let counter = NonZeroU64::MIN.saturating_add(self.seen.last_of(self.actor));
+        let dot = Dot { actor: self.actor.clone(), counter };
+        self.seen.insert(&dot);
+        self.touched.push(dot.clone());
+        dot
+    }
+
+    /// Records that the update cancels a dot.
+    pub(crate) fn cancel(&mut self, dot: &Dot<A>) {
+        self.touched.push(dot.clone());
+    }
+
+    /// Cancels a dot if the client has read it, and returns whether it has.
+    pub(crate) fn cancel_if_read(&mut self, dot: &Dot<A>) -> bool {
+        let is_read = self.context.is_none_or(|context| context.covers(dot));
+        if is_read {
+            self.cancel(dot);
+        }
+        is_read
+    }
+}

@@ -1,0 +1,220 @@
+//! The add-wins set with deltas: a causal CRDT that maps each element to the dots of its inserts.
+
+use alloc::vec::Vec;
+use core::borrow::Borrow;
+
+use clocks::Dot;
+
+use crate::causal::{Causal, DotFun, DotMap, DotRuns, DotStore, Transaction};
+use crate::{ActorReused, Diff, Merge, OrSet, ReadContext, Summary, TryMerge, UpdateError};
+
+/// The dot store of a set.
+pub(crate) type Elements<T, A> = DotMap<T, DotFun<(), A>>;
+
+/// An observed-remove set: a remove cancels only the inserts that it has seen, so a concurrent
+/// insert wins.
+///
+/// Every update returns its *delta*: a small set that has the effect of that update when it is
+/// [merged](Merge::merge). A delta that is not needed can be ignored.
+///
+/// A removed element leaves no metadata behind. The size is O(actors + present elements × their
+/// concurrent inserts), plus one range for each gap that missing deltas leave.
+///
+/// ```
+/// use crdt::{DeltaSet, Merge};
+///
+/// let (mut here, mut there) = (DeltaSet::new(), DeltaSet::new());
+/// there.merge(&here.insert(&'a', "milk")?);
+/// there.merge(&here.insert(&'a', "eggs")?);
+///
+/// let cleared = here.clear();
+/// let inserted = there.insert(&'b', "milk")?; // Concurrent with the removal.
+/// here.merge(&inserted);
+/// there.merge(&cleared);
+/// assert_eq!(here, there);
+/// assert!(here.iter().eq(&["milk"]));
+/// # Ok::<(), crdt::UpdateError>(())
+/// ```
+#[doc(alias = "Orswot", alias = "AWSet")]
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub struct DeltaSet<T, A>(pub(crate) Causal<Elements<T, A>, A>);
+
+impl<T, A> DeltaSet<T, A> {
+    /// An empty set.
+    #[must_use]
+    pub const fn new() -> Self {
+        Self(Causal { seen: DotRuns::new(), store: DotMap::new() })
+    }
+
+    /// The elements in ascending order.
+    pub fn iter(&self) -> impl ExactSizeIterator<Item = &T> + DoubleEndedIterator {
+        self.0.store.0.keys()
+    }
+
+    /// The number of elements.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.0.store.0.len()
+    }
+
+    /// Whether the set has no elements. The delta of a removal has none, but must still be sent.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.store.0.is_empty()
+    }
+}
+
+impl<T: Ord + Clone, A: Ord + Clone> DeltaSet<T, A> {
+    /// Inserts an element, and returns the delta. Inserting a present element also counts as an
+    /// update: it wins over concurrent removes. O(log elements).
+    ///
+    /// # Errors
+    ///
+    /// [`UpdateError::Clock`] after 2⁶³ inserts by this actor.
+    #[doc(alias = "add")]
+    pub fn insert(&mut self, actor: &A, element: T) -> Result<Self, UpdateError> {
+        let update = |elements: &mut _, transaction: Transaction<'_, A>| {
+            insert(elements, element, transaction)
+        };
+        self.0.update(actor, None, update).map(Self)
+    }
+
+    /// Removes an element, and returns the delta. O(log elements).
+    pub fn remove<Q: Ord + ?Sized>(&mut self, element: &Q) -> Self
+    where
+        T: Borrow<Q>,
+    {
+        self.remove_if(element, |_| true)
+    }
+
+    /// Cancels the inserts of an element that a client has read, and returns the delta.
+    ///
+    /// # Errors
+    ///
+    /// [`UpdateError::Behind`].
+    pub fn remove_observed<Q: Ord + ?Sized>(
+        &mut self,
+        element: &Q,
+        context: &ReadContext<A>,
+    ) -> Result<Self, UpdateError>
+    where
+        T: Borrow<Q>,
+    {
+        context.check_within(&self.0.seen)?;
+        Ok(self.remove_if(element, |dot| context.covers(dot)))
+    }
+
+    /// Removes all elements that this replica has seen, and returns the delta.
+    pub fn clear(&mut self) -> Self {
+        self.0.store.0.clear();
+        self.clone()
+    }
+
+    /// Cancels all inserts that a client has read, and returns the delta. O(elements).
+    ///
+    /// # Errors
+    ///
+    /// [`UpdateError::Behind`].
+    pub fn clear_observed(&mut self, context: &ReadContext<A>) -> Result<Self, UpdateError> {
+        context.check_within(&self.0.seen)?;
+        let delta = Self(Causal { seen: context.seen.clone(), store: DotMap::new() });
+        self.merge(&delta);
+        Ok(delta)
+    }
+
+    /// Whether the element is present. O(log elements).
+    #[must_use]
+    pub fn contains<Q: Ord + ?Sized>(&self, element: &Q) -> bool
+    where
+        T: Borrow<Q>,
+    {
+        self.0.store.0.contains_key(element)
+    }
+
+    /// The context of a client that reads the set now.
+    #[must_use]
+    pub fn context(&self) -> ReadContext<A> {
+        ReadContext::of(self.0.seen.clone())
+    }
+
+    fn remove_if<Q: Ord + ?Sized>(&mut self, element: &Q, is_read: impl Fn(&Dot<A>) -> bool) -> Self
+    where
+        T: Borrow<Q>,
+    {
+        let mut cancelled = Vec::new();
+        remove(&mut self.0.store, element, |dot| {
+            let is_cancelled = is_read(dot);
+            if is_cancelled {
+                cancelled.push(dot.clone());
+            }
+            is_cancelled
+        });
+        Self(Causal::delta(DotMap::new(), &cancelled))
+    }
+}
+
+/// Inserts an element, and returns the store of the delta.
+pub(crate) fn insert<T: Ord + Clone, A: Ord + Clone>(
+    elements: &mut Elements<T, A>,
+    element: T,
+    mut transaction: Transaction<'_, A>,
+) -> Result<Elements<T, A>, UpdateError> {
+    elements.change(element, |dots| Ok(dots.replace((), &mut transaction)))
+}
+
+/// Drops the inserts of an element that `is_cancelled` selects.
+pub(crate) fn remove<T: Ord + Clone + Borrow<Q>, Q: Ord + ?Sized, A: Ord + Clone>(
+    elements: &mut Elements<T, A>,
+    element: &Q,
+    mut is_cancelled: impl FnMut(&Dot<A>) -> bool,
+) {
+    elements.change_held(element, |dots| {
+        dots.cancel(&mut is_cancelled);
+        DotFun::default()
+    });
+}
+
+/// O(log elements) for the delta of an insert that arrives once and in order. Anything else takes
+/// one pass over both sets, so merge a batch of removals with each other first.
+impl<T: Ord + Clone, A: Ord + Clone> Merge for DeltaSet<T, A> {
+    fn merge(&mut self, other: &Self) -> bool {
+        self.0.merge(&other.0)
+    }
+}
+
+impl<T: Ord + Clone, A: Ord + Clone> TryMerge for DeltaSet<T, A> {
+    type Actor = A;
+
+    fn check_merge(&self, other: &Self) -> Result<(), ActorReused<A>> {
+        self.0.check_merge(&other.0)
+    }
+}
+
+/// The delta has exactly the inserts and removals that the peer lacks. O(elements × log elements).
+impl<T: Ord + Clone, A: Ord + Clone> Diff for DeltaSet<T, A> {
+    type Summary = Summary<A>;
+
+    fn summary(&self) -> Summary<A> {
+        self.0.summary()
+    }
+
+    fn diff(&self, peer: &Summary<A>) -> Option<Self> {
+        self.0.diff(peer).map(Self)
+    }
+}
+
+/// Keeps the history, so replicas can convert independently and go on merging.
+impl<T: Ord, A: Ord + Clone> From<OrSet<T, A>> for DeltaSet<T, A> {
+    fn from(set: OrSet<T, A>) -> Self {
+        let elements = set.elements.into_iter().map(|(element, dots)| {
+            (element, DotFun::Many(dots.into_iter().map(|dot| (dot, ())).collect()))
+        });
+        Self(Causal { seen: (&set.seen).into(), store: DotMap(elements.collect()) })
+    }
+}
+
+impl<T, A> Default for DeltaSet<T, A> {
+    fn default() -> Self {
+        Self::new()
+    }
+}

@@ -1,0 +1,131 @@
+//! Anti-entropy: computing the delta that a peer lacks.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use clocks::{Dot, VersionVector};
+
+use crate::Merge;
+use crate::causal::DotRuns;
+
+/// A CRDT that can compute what a peer lacks, for example after deltas were lost.
+///
+/// The peer sends its [`summary`](Self::summary), and merges the [`diff`](Self::diff) that it gets
+/// back. It is then equal to what a merge of the whole state would have made it. Neither side keeps
+/// a log of deltas, or any state for the other.
+///
+/// ```
+/// use crdt::{DeltaSet, Diff, Merge};
+///
+/// let mut here = DeltaSet::new();
+/// here.insert(&'a', "milk")?;
+/// let mut there = here.clone();
+/// here.insert(&'a', "eggs")?; // This delta is lost.
+///
+/// let delta = here.diff(&there.summary()).expect("the peer lacks the eggs");
+/// assert!(delta.iter().eq(&["eggs"]));
+/// there.merge(&delta);
+/// assert_eq!(here.diff(&there.summary()), None);
+/// # Ok::<(), crdt::UpdateError>(())
+/// ```
+#[doc(alias = "Delta", alias = "sync")]
+pub trait Diff: Merge + Sized {
+    /// What a replica has, without its elements and values.
+    type Summary;
+
+    /// Describes this replica for a peer's [`diff`](Self::diff).
+    #[must_use]
+    fn summary(&self) -> Self::Summary;
+
+    /// A delta with everything that the peer lacks; `None` if it lacks nothing.
+    ///
+    /// An outdated summary is harmless: the delta then repeats some updates.
+    #[must_use]
+    fn diff(&self, peer: &Self::Summary) -> Option<Self>;
+}
+
+/// The [summary](Diff::summary) of a set, a map or a multi-value register: the updates that it has
+/// seen, and which of them were cancelled.
+///
+/// Both are ranges of sequence numbers. So the size is O(actors) without removals, and at most one
+/// more range for each update that is still in effect, or missing.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub struct Summary<A> {
+    pub(crate) seen: DotRuns<A>,
+    /// A removal has no dot of its own, so `seen` does not show whether a peer has received it.
+    pub(crate) cancelled: DotRuns<A>,
+}
+
+impl<A: Ord + Clone> Summary<A> {
+    pub(crate) fn new(seen: DotRuns<A>, live: Vec<Dot<&A>>) -> Self {
+        Self { cancelled: seen.without(&DotRuns::from_dots(live)), seen }
+    }
+
+    /// The dots that `peer` has not seen, or does not know to be cancelled.
+    pub(crate) fn news_for(&self, peer: &Self) -> DotRuns<A> {
+        let mut news = self.seen.without(&peer.seen);
+        news.merge(&self.cancelled.without(&peer.cancelled));
+        news
+    }
+}
+
+/// The summary is the vector itself, and the delta has the entries that are greater.
+impl<A: Ord + Clone> Diff for VersionVector<A> {
+    type Summary = Self;
+
+    fn summary(&self) -> Self {
+        self.clone()
+    }
+
+    fn diff(&self, peer: &Self) -> Option<Self> {
+        let ahead = self.iter().filter(|(actor, count)| *count > peer.get(*actor));
+        let delta: Self = ahead.map(|(actor, count)| (actor.clone(), count)).collect();
+        (!delta.is_empty()).then_some(delta)
+    }
+}
+
+/// The summary has every key. The delta has the keys whose values the peer lacks in part or whole.
+impl<K: Ord + Clone, V: Diff + Clone> Diff for BTreeMap<K, V> {
+    type Summary = BTreeMap<K, V::Summary>;
+
+    fn summary(&self) -> Self::Summary {
+        self.iter().map(|(key, value)| (key.clone(), value.summary())).collect()
+    }
+
+    fn diff(&self, peer: &Self::Summary) -> Option<Self> {
+        let deltas = self.iter().filter_map(|(key, value)| {
+            let delta = match peer.get(key) {
+                Some(summary) => value.diff(summary)?,
+                None => value.clone(),
+            };
+            Some((key.clone(), delta))
+        });
+        let delta: Self = deltas.collect();
+        (!delta.is_empty()).then_some(delta)
+    }
+}
+
+macro_rules! diff_fields {
+    ($($field:ident $index:tt),+) => {
+        /// Field by field. A field that the peer has is empty in the delta.
+        impl<$($field: Diff + Default),+> Diff for ($($field,)+) {
+            type Summary = ($($field::Summary,)+);
+
+            fn summary(&self) -> Self::Summary {
+                ($(self.$index.summary(),)+)
+            }
+
+            fn diff(&self, peer: &Self::Summary) -> Option<Self> {
+                let deltas = ($(self.$index.diff(&peer.$index),)+);
+                let has_news = $(deltas.$index.is_some())||+;
+                has_news.then(|| ($(deltas.$index.unwrap_or_default(),)+))
+            }
+        }
+    };
+}
+
+diff_fields!(A 0, B 1);
+diff_fields!(A 0, B 1, C 2);
+diff_fields!(A 0, B 1, C 2, D 3);
+diff_fields!(A 0, B 1, C 2, D 3, E 4);
+diff_fields!(A 0, B 1, C 2, D 3, E 4, F 5);

@@ -1,0 +1,68 @@
+//! [OrMap]: crate::OrMap
+//! [DeltaSet]: crate::DeltaSet
+//! [Counter]: crate::Counter
+//! [MvRegister]: crate::MvRegister
+//! [LwwRegister]: crate::LwwRegister
+//! [Merge]: crate::Merge
+//! [Diff]: crate::Diff
+//! [TryMerge]: crate::TryMerge
+//! [ReadContext]: crate::ReadContext
+//! [impl_merge]: crate::impl_merge
+//! [Actor]: clocks::Actor
+//! [guarantees]: crate::docs::guarantees
+//!
+#![doc = include_str!("../README.md")]
+#![no_std]
+#![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
+#![deny(clippy::disallowed_methods, clippy::disallowed_types)]
+
+extern crate alloc;
+
+pub use clocks;
+#[doc(no_inline)]
+pub use clocks::{Actor, ClockError, DriftPolicy, Hlc, HlcStamp};
+
+#[cfg(any(doc, doctest))]
+pub mod docs;
+
+mod merge;
+pub use merge::Merge;
+
+mod try_merge;
+pub use try_merge::TryMerge;
+
+mod diff;
+pub use diff::{Diff, Summary};
+
+mod context;
+pub use context::ReadContext;
+
+mod error;
+pub use error::{ActorReused, UpdateError};
+
+mod counter;
+pub use counter::Counter;
+
+mod delta_set;
+pub use delta_set::DeltaSet;
+
+mod or_set;
+pub use or_set::OrSet;
+
+mod lww_register;
+pub use lww_register::LwwRegister;
+
+mod mv_register;
+pub use mv_register::MvRegister;
+
+mod or_map;
+pub use or_map::OrMap;
+
+pub mod map;
+
+mod causal;
+
+#[cfg(feature = "serde")]
+mod serial;
+
+mod text;

@@ -1,0 +1,133 @@
+//! The values of an [`OrMap`](crate::OrMap).
+//!
+//! The values share the metadata of their map, so they are not stand-alone CRDTs. A [`View`] reads
+//! one, and an [`Edit`] updates it, with the method names of the stand-alone type.
+//!
+//! | value | [`View`] | [`Edit`] |
+//! |---|---|---|
+//! | [`Counter`](crate::Counter) | `value` | `add` |
+//! | [`DeltaSet`](crate::DeltaSet) | `contains`, `iter`, `len` | `insert`, `remove`, `clear` |
+//! | [`MvRegister`](crate::MvRegister) | `values` | `set` |
+//! | [`LwwRegister`](crate::LwwRegister) | `get`, `stamp` | `set`, `set_at` |
+//! | [`OrMap`](crate::OrMap) | `get`, `contains_key`, `iter`, `keys`, `len` | `update`, `remove`, `clear` |
+//!
+//! ```
+//! use crdt::{DeltaSet, OrMap};
+//!
+//! // For each project and role, the users that have it.
+//! let mut roles = OrMap::<&str, OrMap<&str, DeltaSet<&str, u8>>>::new();
+//! roles.update(&1, "web", |project| project.update("admin", |users| users.insert("alice")))?;
+//!
+//! let admins = roles.get("web").and_then(|project| project.get("admin"));
+//! assert!(admins.is_some_and(|users| users.contains("alice")));
+//! # Ok::<(), crdt::UpdateError>(())
+//! ```
+
+mod counter;
+mod nested;
+mod registers;
+mod set;
+
+use alloc::vec::Vec;
+use core::fmt::{self, Debug, Formatter};
+
+use clocks::Dot;
+
+use crate::causal::{DotStore, Transaction};
+use crate::context::Sums;
+pub(crate) use sealed::Embed;
+
+/// A type that can be the value of an [`OrMap`](crate::OrMap). The [module](self) lists them; the
+/// trait is sealed. Generic code can name the actor type as `V::Actor`.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` cannot be the value of an `OrMap`",
+    note = "use `Counter`, `DeltaSet`, `MvRegister`, `LwwRegister` or `OrMap`",
+    note = "put a plain value into a register; it must be `Clone` and `PartialEq`"
+)]
+pub trait MapValue: Embed {}
+
+/// Read access to a value in a map.
+pub struct View<'a, V: MapValue> {
+    pub(crate) store: &'a V::Store,
+}
+
+/// The right to make one update of a value in a map. To send several updates as one delta, merge
+/// their deltas.
+pub struct Edit<'a, V: MapValue> {
+    pub(crate) store: &'a mut V::Store,
+    pub(crate) transaction: Transaction<'a, V::Actor>,
+}
+
+/// The result of an [`Edit`], from which the map builds the delta.
+#[must_use = "return it from the closure, or the delta lacks the update"]
+pub struct Change<V: MapValue> {
+    /// The new dots of the value.
+    pub(crate) created: V::Store,
+}
+
+mod sealed {
+    use super::{Dot, DotStore, Sums, Transaction, Vec};
+
+    /// How a kind of value is kept in a map. The defaults suit every kind without counters.
+    pub trait Embed {
+        /// The type that identifies a replica.
+        type Actor: Ord + Clone;
+
+        /// The dots of one value.
+        type Store: DotStore<Self::Actor>;
+
+        /// Whether the value is a counter, or contains some.
+        const HAS_COUNTERS: bool = false;
+
+        /// Whether an update is in effect, as opposed to only markers.
+        fn is_present(store: &Self::Store) -> bool {
+            !store.is_empty()
+        }
+
+        /// Cancels what the client has read, and returns the new markers.
+        fn reset(
+            store: &mut Self::Store,
+            transaction: &mut Transaction<'_, Self::Actor>,
+        ) -> Self::Store {
+            store.cancel(&mut |dot| transaction.cancel_if_read(dot));
+            Self::Store::default()
+        }
+
+        /// Drops the series of `actor` that were removed whole, and records their dots.
+        fn drop_markers(
+            _store: &mut Self::Store,
+            _actor: &Self::Actor,
+            _dropped: &mut Vec<Dot<Self::Actor>>,
+        ) {
+        }
+
+        /// Records the sum of each series that is in effect.
+        fn read_sums(_store: &Self::Store, _sums: &mut Sums<Self::Actor>) {}
+    }
+}
+
+impl<V: MapValue> Clone for View<'_, V> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<V: MapValue> Copy for View<'_, V> {}
+
+impl<V: MapValue<Store: Debug>> Debug for View<'_, V> {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("View").field(self.store).finish()
+    }
+}
+
+impl<V: MapValue> Debug for Edit<'_, V> {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Edit").finish_non_exhaustive()
+    }
+}
+
+impl<V: MapValue> Debug for Change<V> {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Change").finish_non_exhaustive()
+    }
+}

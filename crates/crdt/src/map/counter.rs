@@ -1,0 +1,199 @@
+//! Counters in a map, with observed removal.
+//!
+//! A dot for each addition would make removal simple, but grow without bound. One total per actor
+//! is small, but an addition that is concurrent with a removal would bring the removed amount back.
+//! So the consecutive additions of an actor form a *series*, named after its first dot. The store
+//! holds the running total of each series, and *markers* of how much of it was removed.
+//!
+//! A series is *open* if its latest total is later than its latest marker. It then contributes the
+//! difference between the two.
+//!
+//! | operation | effect on a series |
+//! |---|---|
+//! | its actor adds | if it is open, a new total replaces the old; otherwise it is dropped, and a new series begins |
+//! | its actor removes all of it | dropped |
+//! | any other removal | a marker of the total that was read replaces older markers, and totals up to it |
+//! | its actor compacts | dropped unless it is open |
+//!
+//! Invariant: a marker is dropped only for a later one, or by the actor of its series, which then
+//! never continues the series.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::num::NonZeroU64;
+
+use clocks::Dot;
+
+use super::{Change, Edit, Embed, MapValue, View};
+use crate::causal::{DotFun, Transaction, borrowed};
+use crate::context::{Sum, Sums};
+use crate::{Counter, UpdateError};
+
+type Tallies<A> = DotFun<Tally<A>, A>;
+
+/// The value of a dot in a counter.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
+pub enum Tally<A> {
+    /// The total of the series that the dot's actor began with the number `first`, up to the dot.
+    Added { first: NonZeroU64, total: i64 },
+    /// A marker.
+    Removed { series: Dot<A>, sum: Sum },
+}
+
+/// The latest total and the latest marker of a series. Deltas that arrive out of order, and
+/// concurrent removals, can leave earlier ones beside them.
+#[derive(Clone, Copy, Default)]
+struct Series {
+    added: Sum,
+    removed: Sum,
+}
+
+impl Series {
+    const fn is_open(self) -> bool {
+        self.added.last > self.removed.last
+    }
+}
+
+impl<A: Ord + Clone> View<'_, Counter<A>> {
+    /// The sum of the additions that no removal has seen. O(actors × log actors).
+    #[must_use]
+    pub fn value(self) -> i128 {
+        let open = series_by(self.store, |_| true).into_values().filter(|series| series.is_open());
+        open.map(|series| i128::from(series.added.total) - i128::from(series.removed.total)).sum()
+    }
+}
+
+impl<A: Ord + Clone> Edit<'_, Counter<A>> {
+    /// Adds `amount`, which may be negative. O(actors).
+    ///
+    /// # Errors
+    ///
+    /// None: the counter does not overflow. All edits have the same result type.
+    #[doc(alias = "increment", alias = "decrement")]
+    #[expect(clippy::should_implement_trait, reason = "it is named after `Counter::add`")]
+    pub fn add(self, amount: i64) -> Result<Change<Counter<A>>, UpdateError> {
+        let Self { store, mut transaction } = self;
+        let own = series_by(store, |actor| actor == transaction.actor);
+
+        // A total that would overflow stays as it is, and a new series begins.
+        let latest = own.last_key_value().filter(|(_, series)| series.is_open());
+        let continued = latest.and_then(|(first, series)| {
+            Some((first.counter, series.added.total.checked_add(amount)?))
+        });
+
+        store.drop_if(|dot, tally| {
+            let name = series_of(dot, tally);
+            let is_replaced = matches!(tally, Tally::Added { .. })
+                && continued.is_some_and(|(first, _)| first == name.counter);
+            let is_dropped = name.actor == transaction.actor
+                && (is_replaced || !own[&name.map(A::clone)].is_open());
+            if is_dropped {
+                transaction.cancel(dot);
+            }
+            is_dropped
+        });
+
+        let dot = transaction.next_dot();
+        let (first, total) = continued.unwrap_or((dot.counter, amount));
+        let tally = Tally::Added { first, total };
+        store.insert(dot.clone(), tally.clone());
+        Ok(Change { created: DotFun::One((dot, tally)) })
+    }
+}
+
+impl<A: Ord + Clone> MapValue for Counter<A> {}
+
+impl<A: Ord + Clone> Embed for Counter<A> {
+    type Actor = A;
+    type Store = Tallies<A>;
+
+    const HAS_COUNTERS: bool = true;
+
+    fn is_present(store: &Tallies<A>) -> bool {
+        match store.entries() {
+            [(_, tally)] => matches!(tally, Tally::Added { .. }),
+            _ => series_by(store, |_| true).into_values().any(Series::is_open),
+        }
+    }
+
+    fn reset(store: &mut Tallies<A>, transaction: &mut Transaction<'_, A>) -> Tallies<A> {
+        let mut markers = DotFun::default();
+        for (name, series) in series_by(store, |_| true) {
+            let read = match transaction.context {
+                Some(context) => context.sums.get(&name).copied().unwrap_or_default(),
+                None => series.added,
+            };
+            if read.last <= series.removed.last {
+                continue;
+            }
+
+            store.drop_if(|dot, tally| {
+                let is_covered =
+                    matches!(tally, Tally::Removed { .. }) || dot.number() <= read.last;
+                let is_dropped = is_covered && series_of(dot, tally) == borrowed(&name);
+                if is_dropped {
+                    transaction.cancel(dot);
+                }
+                is_dropped
+            });
+
+            // Only the actor of a series knows that no later addition exists.
+            let has_ended = name.actor == *transaction.actor && read.last >= series.added.last;
+            if !has_ended {
+                let dot = transaction.next_dot();
+                let marker = Tally::Removed { series: name, sum: read };
+                store.insert(dot.clone(), marker.clone());
+                markers.insert(dot, marker);
+            }
+        }
+        markers
+    }
+
+    fn drop_markers(store: &mut Tallies<A>, actor: &A, dropped: &mut Vec<Dot<A>>) {
+        let own = series_by(store, |origin| origin == actor);
+        store.drop_if(|dot, tally| {
+            let name = series_of(dot, tally);
+            let is_dropped = name.actor == actor && !own[&name.map(A::clone)].is_open();
+            if is_dropped {
+                dropped.push(dot.clone());
+            }
+            is_dropped
+        });
+    }
+
+    fn read_sums(store: &Tallies<A>, sums: &mut Sums<A>) {
+        let open = series_by(store, |_| true).into_iter().filter(|(_, series)| series.is_open());
+        sums.extend(open.map(|(name, series)| (name, series.added)));
+    }
+}
+
+/// The name of the series that an entry belongs to.
+const fn series_of<'a, A>(dot: &'a Dot<A>, tally: &'a Tally<A>) -> Dot<&'a A> {
+    match tally {
+        Tally::Added { first, .. } => Dot { actor: &dot.actor, counter: *first },
+        Tally::Removed { series, .. } => borrowed(series),
+    }
+}
+
+/// The series of the selected actors, by name.
+fn series_by<A: Ord + Clone>(
+    store: &Tallies<A>,
+    is_selected: impl Fn(&A) -> bool,
+) -> BTreeMap<Dot<A>, Series> {
+    let mut all = BTreeMap::<_, Series>::new();
+    for (dot, tally) in store.entries() {
+        let name = series_of(dot, tally);
+        if !is_selected(name.actor) {
+            continue;
+        }
+        let series = all.entry(name.map(A::clone)).or_default();
+        match *tally {
+            Tally::Added { total, .. } => {
+                series.added = series.added.max(Sum { last: dot.number(), total });
+            }
+            Tally::Removed { sum, .. } => series.removed = series.removed.max(sum),
+        }
+    }
+    all
+}

@@ -1,0 +1,115 @@
+//! Maps in a map. The outermost map uses the same code.
+
+use alloc::vec::Vec;
+use core::borrow::Borrow;
+
+use clocks::Dot;
+
+use super::{Change, Edit, Embed, MapValue, View};
+use crate::causal::{DotMap, Transaction};
+use crate::context::Sums;
+use crate::{OrMap, UpdateError};
+
+impl<'a, K: Ord + Clone, V: MapValue> View<'a, OrMap<K, V>> {
+    /// The value of a key. O(log keys).
+    #[must_use]
+    pub fn get<Q: Ord + ?Sized>(self, key: &Q) -> Option<View<'a, V>>
+    where
+        K: Borrow<Q>,
+    {
+        self.store.0.get(key).and_then(view)
+    }
+
+    /// Whether the key is present. O(log keys).
+    #[must_use]
+    pub fn contains_key<Q: Ord + ?Sized>(self, key: &Q) -> bool
+    where
+        K: Borrow<Q>,
+    {
+        self.get(key).is_some()
+    }
+
+    /// The keys in ascending order, with their values.
+    pub fn iter(self) -> impl DoubleEndedIterator<Item = (&'a K, View<'a, V>)> {
+        self.store.0.iter().filter_map(|(key, store)| Some((key, view(store)?)))
+    }
+
+    /// The keys in ascending order.
+    pub fn keys(self) -> impl DoubleEndedIterator<Item = &'a K> {
+        self.iter().map(|(key, _)| key)
+    }
+
+    /// The number of keys. O(keys) if the map contains counters, else O(1).
+    #[must_use]
+    #[expect(clippy::len_without_is_empty, reason = "an empty value is absent from its map")]
+    pub fn len(self) -> usize {
+        if V::HAS_COUNTERS { self.iter().count() } else { self.store.0.len() }
+    }
+}
+
+fn view<V: MapValue>(store: &V::Store) -> Option<View<'_, V>> {
+    V::is_present(store).then_some(View { store })
+}
+
+impl<K: Ord + Clone, V: MapValue> Edit<'_, OrMap<K, V>> {
+    /// Updates the value of a key, which starts empty if it is absent.
+    ///
+    /// # Errors
+    ///
+    /// Those of `edit`.
+    pub fn update(
+        self,
+        key: K,
+        edit: impl FnOnce(Edit<'_, V>) -> Result<Change<V>, UpdateError>,
+    ) -> Result<Change<OrMap<K, V>>, UpdateError> {
+        let Self { store, transaction } = self;
+        let created = store.change(key, |store| Ok(edit(Edit { store, transaction })?.created))?;
+        Ok(Change { created })
+    }
+
+    /// Cancels the updates of a key that were seen. It does not fail.
+    pub fn remove<Q: Ord + ?Sized>(mut self, key: &Q) -> Result<Change<OrMap<K, V>>, UpdateError>
+    where
+        K: Borrow<Q>,
+    {
+        let created = self.store.change_held(key, |value| V::reset(value, &mut self.transaction));
+        Ok(Change { created })
+    }
+
+    /// Cancels all updates that were seen. It does not fail.
+    pub fn clear(mut self) -> Result<Change<OrMap<K, V>>, UpdateError> {
+        Ok(Change { created: OrMap::<K, V>::reset(self.store, &mut self.transaction) })
+    }
+}
+
+impl<K: Ord + Clone, V: MapValue> MapValue for OrMap<K, V> {}
+
+impl<K: Ord + Clone, V: MapValue> Embed for OrMap<K, V> {
+    type Actor = V::Actor;
+    type Store = DotMap<K, V::Store>;
+
+    const HAS_COUNTERS: bool = V::HAS_COUNTERS;
+
+    fn is_present(store: &Self::Store) -> bool {
+        store.0.values().any(V::is_present)
+    }
+
+    fn reset(store: &mut Self::Store, transaction: &mut Transaction<'_, V::Actor>) -> Self::Store {
+        store.change_all(|value| V::reset(value, transaction))
+    }
+
+    fn drop_markers(store: &mut Self::Store, actor: &V::Actor, dropped: &mut Vec<Dot<V::Actor>>) {
+        if V::HAS_COUNTERS {
+            store.change_all(|value| {
+                V::drop_markers(value, actor, dropped);
+                V::Store::default()
+            });
+        }
+    }
+
+    fn read_sums(store: &Self::Store, sums: &mut Sums<V::Actor>) {
+        if V::HAS_COUNTERS {
+            store.0.values().for_each(|value| V::read_sums(value, sums));
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! Registers in a map. Both kinds keep all concurrent writes.
+//!
+//! The last-writer-wins register picks the winner when it is read. A write that lost must remain:
+//! it is the value again if a concurrent removal has seen only the winner.
+
+use clocks::{Dot, Hlc, HlcStamp};
+
+use super::{Change, Edit, Embed, MapValue, View};
+use crate::causal::{DotFun, DotStore};
+use crate::lww_register::stamp_after;
+use crate::{LwwRegister, MvRegister, UpdateError};
+
+impl<'a, T: Clone + PartialEq, A: Ord + Clone> View<'a, MvRegister<T, A>> {
+    /// The concurrent values, ordered by actor. There is at least one; more are a conflict.
+    pub fn values(self) -> impl ExactSizeIterator<Item = &'a T> + DoubleEndedIterator {
+        self.store.entries().iter().map(|(_, value)| value)
+    }
+}
+
+impl<T: Clone + PartialEq, A: Ord + Clone> Edit<'_, MvRegister<T, A>> {
+    /// Replaces the values that were seen. It does not fail.
+    pub fn set(mut self, value: T) -> Result<Change<MvRegister<T, A>>, UpdateError> {
+        self.store.cancel(&mut |dot| self.transaction.cancel_if_read(dot));
+        Ok(Change { created: self.store.write(value, &mut self.transaction) })
+    }
+}
+
+impl<T: Clone + PartialEq, A: Ord + Clone> MapValue for MvRegister<T, A> {}
+
+impl<T: Clone + PartialEq, A: Ord + Clone> Embed for MvRegister<T, A> {
+    type Actor = A;
+    type Store = DotFun<T, A>;
+}
+
+impl<'a, T: Clone + PartialEq, A: Ord + Clone> View<'a, LwwRegister<T, A>> {
+    /// The value with the greatest timestamp and actor among the concurrent writes.
+    #[must_use]
+    pub fn get(self) -> &'a T {
+        &self.winner().1
+    }
+
+    /// The timestamp of the value.
+    pub fn stamp(self) -> HlcStamp {
+        self.winner().0
+    }
+
+    fn winner(self) -> &'a (HlcStamp, T) {
+        let rank = |(dot, (stamp, _)): &'a (Dot<A>, (HlcStamp, T))| (*stamp, dot);
+
+        // A map has no view of a value without an entry.
+        let entries = self.store.entries();
+        let best = |best, next| if rank(next) > rank(best) { next } else { best };
+        &entries.iter().fold(&entries[0], best).1
+    }
+}
+
+impl<T: Clone + PartialEq, A: Ord + Clone> Edit<'_, LwwRegister<T, A>> {
+    /// Replaces all writes at this replica, with a timestamp above theirs. `now_ms` is the wall
+    /// clock in milliseconds since the Unix epoch.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`LwwRegister::set`].
+    pub fn set(
+        self,
+        value: T,
+        clock: &mut Hlc,
+        now_ms: u64,
+    ) -> Result<Change<LwwRegister<T, A>>, UpdateError> {
+        let present = self.store.entries().iter().map(|(_, (stamp, _))| *stamp).max();
+        self.set_at(value, stamp_after(present, clock, now_ms)?)
+    }
+
+    /// Replaces all writes at this replica, whatever their timestamps. `stamp` decides only between
+    /// this write and concurrent ones. It does not fail.
+    pub fn set_at(
+        mut self,
+        value: T,
+        stamp: HlcStamp,
+    ) -> Result<Change<LwwRegister<T, A>>, UpdateError> {
+        Ok(Change { created: self.store.replace((stamp, value), &mut self.transaction) })
+    }
+}
+
+impl<T: Clone + PartialEq, A: Ord + Clone> MapValue for LwwRegister<T, A> {}
+
+impl<T: Clone + PartialEq, A: Ord + Clone> Embed for LwwRegister<T, A> {
+    type Actor = A;
+    type Store = DotFun<(HlcStamp, T), A>;
+}

@@ -1,0 +1,63 @@
+//! Sets in a map. They have the dot store of `DeltaSet`.
+
+use core::borrow::Borrow;
+
+use super::{Change, Edit, Embed, MapValue, View};
+use crate::causal::DotMap;
+use crate::delta_set::{self, Elements};
+use crate::{DeltaSet, UpdateError};
+
+impl<'a, T: Ord + Clone, A: Ord + Clone> View<'a, DeltaSet<T, A>> {
+    /// Whether the element is present. O(log elements).
+    #[must_use]
+    pub fn contains<Q: Ord + ?Sized>(self, element: &Q) -> bool
+    where
+        T: Borrow<Q>,
+    {
+        self.store.0.contains_key(element)
+    }
+
+    /// The elements in ascending order.
+    pub fn iter(self) -> impl ExactSizeIterator<Item = &'a T> + DoubleEndedIterator {
+        self.store.0.keys()
+    }
+
+    /// The number of elements, which is at least 1.
+    #[must_use]
+    #[expect(clippy::len_without_is_empty, reason = "an empty value is absent from its map")]
+    pub fn len(self) -> usize {
+        self.store.0.len()
+    }
+}
+
+/// These edits do not fail.
+impl<T: Ord + Clone, A: Ord + Clone> Edit<'_, DeltaSet<T, A>> {
+    /// Inserts an element. This wins over concurrent removes, even if it was present.
+    pub fn insert(self, element: T) -> Result<Change<DeltaSet<T, A>>, UpdateError> {
+        Ok(Change { created: delta_set::insert(self.store, element, self.transaction)? })
+    }
+
+    /// Cancels the inserts of an element that were seen.
+    pub fn remove<Q: Ord + ?Sized>(
+        mut self,
+        element: &Q,
+    ) -> Result<Change<DeltaSet<T, A>>, UpdateError>
+    where
+        T: Borrow<Q>,
+    {
+        delta_set::remove(self.store, element, |dot| self.transaction.cancel_if_read(dot));
+        Ok(Change { created: DotMap::new() })
+    }
+
+    /// Cancels all inserts that were seen.
+    pub fn clear(mut self) -> Result<Change<DeltaSet<T, A>>, UpdateError> {
+        Ok(Change { created: DeltaSet::reset(self.store, &mut self.transaction) })
+    }
+}
+
+impl<T: Ord + Clone, A: Ord + Clone> MapValue for DeltaSet<T, A> {}
+
+impl<T: Ord + Clone, A: Ord + Clone> Embed for DeltaSet<T, A> {
+    type Actor = A;
+    type Store = Elements<T, A>;
+}

@@ -1,0 +1,168 @@
+//! The serde forms of the causal CRDTs, read contexts and summaries.
+//!
+//! | type | form |
+//! |---|---|
+//! | set of dots | for each actor `[actor, runs]`; a run is `[first, last]` |
+//! | leaf | for each dot `[actor, number, value]` |
+//! | inner node | for each key `[key, store]` |
+//! | `DeltaSet`, `OrMap` | `[seen, store]` |
+//! | `ReadContext` | `[seen, sums]` |
+//! | `Summary` | `[seen, cancelled]` |
+
+use alloc::vec::Vec;
+use core::num::NonZeroU64;
+
+use clocks::Dot;
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::Items;
+use crate::causal::{Causal, DotFun, DotMap, DotRuns, DotStore, dots_of};
+use crate::context::Sum;
+use crate::map::MapValue;
+use crate::{DeltaSet, OrMap, ReadContext, Summary};
+
+fn require<E: Error>(holds: bool, otherwise: &str) -> Result<(), E> {
+    if holds { Ok(()) } else { Err(E::custom(otherwise)) }
+}
+
+impl<A: Serialize> Serialize for DotRuns<A> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.rows.iter().map(|(actor, runs)| {
+            let runs: Vec<_> = runs.iter().map(|run| (run.start + 1, run.end)).collect();
+            (actor, runs)
+        }))
+    }
+}
+
+impl<'de, A: Deserialize<'de> + Ord> Deserialize<'de> for DotRuns<A> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let forms = Vec::<(A, Vec<(NonZeroU64, u64)>)>::deserialize(deserializer)?;
+        require(forms.is_sorted_by(|a, b| a.0 < b.0), "the actors are not in ascending order")?;
+
+        let mut rows = Vec::with_capacity(forms.len());
+        for (actor, runs) in forms {
+            let runs: Vec<_> = runs.iter().map(|(first, last)| first.get() - 1..*last).collect();
+            require(!runs.is_empty(), "an actor has no run")?;
+            require(runs.iter().all(|run| !run.is_empty()), "a run has no dot")?;
+            require(runs.is_sorted_by(|a, b| a.end < b.start), "the runs touch or do not ascend")?;
+            rows.push((actor, runs));
+        }
+        Ok(Self { rows })
+    }
+}
+
+impl<T: Serialize, A: Serialize> Serialize for DotFun<T, A> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let entries = self.entries().iter();
+        serializer.collect_seq(entries.map(|(dot, value)| (&dot.actor, dot.counter, value)))
+    }
+}
+
+impl<'de, T: Deserialize<'de>, A: Deserialize<'de> + Ord> Deserialize<'de> for DotFun<T, A> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let forms = Vec::<(A, NonZeroU64, T)>::deserialize(deserializer)?.into_iter();
+        let entries: Vec<_> =
+            forms.map(|(actor, counter, value)| (Dot { actor, counter }, value)).collect();
+        require(!entries.is_empty(), "an element or a value has no dot")?;
+        require(entries.is_sorted_by(|a, b| a.0 < b.0), "the dots are not in ascending order")?;
+        Ok(<[_; 1]>::try_from(entries).map_or_else(Self::Many, |[entry]| Self::One(entry)))
+    }
+}
+
+impl<K: Serialize, V: Serialize> Serialize for DotMap<K, V> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        Items(&self.0).serialize(serializer)
+    }
+}
+
+/// An inner map, which is never empty.
+impl<'de, K: Deserialize<'de> + Ord, V: Deserialize<'de>> Deserialize<'de> for DotMap<K, V> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let entries = Vec::deserialize(deserializer)?;
+        require(!entries.is_empty(), "a key has an empty value")?;
+        dot_map(entries)
+    }
+}
+
+fn dot_map<K: Ord, V, E: Error>(entries: Vec<(K, V)>) -> Result<DotMap<K, V>, E> {
+    require(entries.is_sorted_by(|a, b| a.0 < b.0), "the keys are not in ascending order")?;
+    Ok(DotMap(entries.into_iter().collect()))
+}
+
+fn causal<'de, K, V, A, D>(deserializer: D) -> Result<Causal<DotMap<K, V>, A>, D::Error>
+where
+    K: Deserialize<'de> + Ord + Clone,
+    V: Deserialize<'de> + DotStore<A>,
+    A: Deserialize<'de> + Ord + Clone,
+    D: Deserializer<'de>,
+{
+    let (seen, entries) = <(DotRuns<A>, _)>::deserialize(deserializer)?;
+    let store = dot_map(entries)?;
+
+    let mut dots = dots_of(&store);
+    dots.sort_unstable();
+    require(dots.is_sorted_by(|a, b| a < b), "a dot occurs twice")?;
+    require(DotRuns::from_dots(dots).without(&seen).is_empty(), "a dot was not seen")?;
+    Ok(Causal { seen, store })
+}
+
+impl<T: Serialize, A: Serialize> Serialize for DeltaSet<T, A> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (&self.0.seen, &self.0.store).serialize(serializer)
+    }
+}
+
+impl<'de, T, A> Deserialize<'de> for DeltaSet<T, A>
+where
+    T: Deserialize<'de> + Ord + Clone,
+    A: Deserialize<'de> + Ord + Clone,
+{
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        causal(deserializer).map(Self)
+    }
+}
+
+impl<K: Serialize, V: MapValue<Store: Serialize, Actor: Serialize>> Serialize for OrMap<K, V> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (&self.0.seen, &self.0.store).serialize(serializer)
+    }
+}
+
+impl<'de, K, V> Deserialize<'de> for OrMap<K, V>
+where
+    K: Deserialize<'de> + Ord + Clone,
+    V: MapValue<Store: Deserialize<'de>, Actor: Deserialize<'de>>,
+{
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        causal(deserializer).map(Self)
+    }
+}
+
+impl<A: Serialize> Serialize for ReadContext<A> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (&self.seen, Items(&self.sums)).serialize(serializer)
+    }
+}
+
+impl<'de, A: Deserialize<'de> + Ord> Deserialize<'de> for ReadContext<A> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let (seen, sums) = <(_, Vec<(Dot<A>, Sum)>)>::deserialize(deserializer)?;
+        require(sums.is_sorted_by(|a, b| a.0 < b.0), "the sums are not in ascending order")?;
+        Ok(Self { seen, sums: sums.into_iter().collect() })
+    }
+}
+
+impl<A: Serialize> Serialize for Summary<A> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (&self.seen, &self.cancelled).serialize(serializer)
+    }
+}
+
+impl<'de, A: Deserialize<'de> + Ord + Clone> Deserialize<'de> for Summary<A> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let (seen, cancelled) = <(DotRuns<A>, DotRuns<A>)>::deserialize(deserializer)?;
+        require(cancelled.without(&seen).is_empty(), "a cancelled dot was not seen")?;
+        Ok(Self { seen, cancelled })
+    }
+}

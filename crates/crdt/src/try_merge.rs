@@ -1,0 +1,108 @@
+//! Merges that first check for a reused actor.
+
+use alloc::collections::BTreeMap;
+
+use clocks::Dot;
+
+use crate::{ActorReused, Merge};
+
+/// A merge that detects some violations of the rule that an actor updates only one replica.
+///
+/// A replica that was copied, wiped or restored from a backup, and that keeps its actor, gives a
+/// new update the *dot* (actor and sequence number) of an old one. [`Merge::merge`] then silently
+/// drops one update or both, or leaves the replicas different. `try_merge` reports it instead.
+///
+/// ```
+/// use crdt::{DeltaSet, TryMerge};
+///
+/// let (mut original, mut wiped) = (DeltaSet::new(), DeltaSet::new());
+/// original.insert(&"phone", "milk")?;
+/// wiped.insert(&"phone", "eggs")?;
+///
+/// assert_eq!(wiped.try_merge(&original).unwrap_err().actor, "phone");
+/// assert!(wiped.iter().eq(&["eggs"]));
+/// # Ok::<(), crdt::UpdateError>(())
+/// ```
+///
+/// To recover, read the value of the faulty replica, replace its state by that of a healthy one,
+/// and repeat its updates as a new actor.
+///
+/// # What it misses
+///
+/// It reports one dot with two values, so both updates must still be in effect, and differ. It
+/// cannot detect a reuse:
+///
+/// - if either update has been removed or overwritten. The other one is then lost, because it looks
+///   like the cancelled one. A register or a counter in a map keeps only an actor's latest update,
+///   so there the two copies must have made equally many updates;
+/// - if both updates are equal, such as two additions of 1 to a counter in a map. They count once;
+/// - in a [`Counter`](crate::Counter) outside a map, which has no dots. The greater sum wins;
+/// - in a [`LwwRegister`](crate::LwwRegister) outside a map, unless the timestamps are equal. Only
+///   then is the reuse harmful.
+///
+/// So it is a diagnostic, and no substitute for a new actor.
+#[doc(alias = "validate_merge")]
+pub trait TryMerge: Merge {
+    /// The type that identifies a replica.
+    type Actor;
+
+    /// Checks a merge without performing it. O(n log n) in the size of both states.
+    ///
+    /// # Errors
+    ///
+    /// [`ActorReused`] if the states have different updates with the same dot.
+    fn check_merge(&self, other: &Self) -> Result<(), ActorReused<Self::Actor>>;
+
+    /// Merges `other` into `self` if the check passes. Returns whether `self` changed.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`check_merge`](Self::check_merge). `self` is then unchanged.
+    fn try_merge(&mut self, other: &Self) -> Result<bool, ActorReused<Self::Actor>> {
+        self.check_merge(other)?;
+        Ok(self.merge(other))
+    }
+}
+
+/// Checks that each dot on both sides has the same value on both.
+pub(crate) fn check_values<'a, T: PartialEq + 'a, A: Ord + Clone + 'a>(
+    ours: impl Iterator<Item = (&'a Dot<A>, &'a T)>,
+    mut theirs: impl Iterator<Item = (&'a Dot<A>, &'a T)>,
+) -> Result<(), ActorReused<A>> {
+    let ours: BTreeMap<_, _> = ours.collect();
+    match theirs.find(|(dot, value)| ours.get(dot).is_some_and(|ours| ours != value)) {
+        Some((dot, _)) => Err(ActorReused { actor: dot.actor.clone() }),
+        None => Ok(()),
+    }
+}
+
+/// Checks the values of common keys.
+impl<K: Ord + Clone, V: TryMerge + Clone> TryMerge for BTreeMap<K, V> {
+    type Actor = V::Actor;
+
+    fn check_merge(&self, other: &Self) -> Result<(), ActorReused<V::Actor>> {
+        let mut common = other.iter().filter_map(|(key, theirs)| Some((self.get(key)?, theirs)));
+        common.try_for_each(|(ours, theirs)| ours.check_merge(theirs))
+    }
+}
+
+macro_rules! check_fields {
+    ($($field:ident $index:tt),+) => {
+        /// Checks every field before it merges any.
+        impl<A: TryMerge, $($field: TryMerge<Actor = A::Actor>),+> TryMerge for (A, $($field),+) {
+            type Actor = A::Actor;
+
+            fn check_merge(&self, other: &Self) -> Result<(), ActorReused<A::Actor>> {
+                self.0.check_merge(&other.0)?;
+                $(self.$index.check_merge(&other.$index)?;)+
+                Ok(())
+            }
+        }
+    };
+}
+
+check_fields!(B 1);
+check_fields!(B 1, C 2);
+check_fields!(B 1, C 2, D 3);
+check_fields!(B 1, C 2, D 3, E 4);
+check_fields!(B 1, C 2, D 3, E 4, F 5);

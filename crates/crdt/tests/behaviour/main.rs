@@ -1,0 +1,3 @@
+//! Behaviour tests of the CRDTs, in one test binary.
+
+mod cases;
