@@ -32,6 +32,14 @@ use crate::{Merge, UpdateError};
 ///
 /// Its size is O(actors + gaps left by missing deltas). The context of a map also has the amount
 /// that was read from each counter; [`OrMap::context_of`](crate::OrMap::context_of) is smaller.
+///
+/// # One context for several values
+///
+/// Each field of a tuple numbers its updates from 1, and so needs its own context. A server that
+/// replicates whole states can number them together instead. Before each update it calls `skip_to`
+/// with the actor's [`last`](Self::last) number in any field. A client then gets the
+/// [merge](Merge::merge) of the fields' contexts, and each field the part that is
+/// [`restricted_to`](Self::restricted_to) its own. No delta of an update has the skipped numbers.
 #[doc(alias = "CausalContext", alias = "RmCtx")]
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct ReadContext<A> {
@@ -83,6 +91,12 @@ impl<A> ReadContext<A> {
 }
 
 impl<A: Ord + Clone> ReadContext<A> {
+    /// The greatest sequence number of `actor` that it covers; 0 if there is none.
+    #[must_use]
+    pub fn last(&self, actor: &A) -> u64 {
+        self.seen.last_of(actor)
+    }
+
     /// The part of this context that `other` covers too.
     ///
     /// With a replica's own context as `other`, the result never causes [`UpdateError::Behind`]
@@ -124,6 +138,13 @@ impl<A: Ord + Clone> Merge for ReadContext<A> {
             }
         }
         has_changed
+    }
+}
+
+/// The updates that the vector covers. It has no amounts, so it cancels no counter in a map.
+impl<A: Clone> From<&VersionVector<A>> for ReadContext<A> {
+    fn from(vector: &VersionVector<A>) -> Self {
+        Self::of(vector.into())
     }
 }
 

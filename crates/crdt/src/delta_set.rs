@@ -122,6 +122,12 @@ impl<T: Ord + Clone, A: Ord + Clone> DeltaSet<T, A> {
         Ok(delta)
     }
 
+    /// Skips the sequence numbers of this replica's own `actor` up to `number`, so that several
+    /// values can [share one context](ReadContext#one-context-for-several-values).
+    pub fn skip_to(&mut self, actor: &A, number: u64) {
+        self.0.seen.skip_to(actor, number);
+    }
+
     /// Whether the element is present. O(log elements).
     #[must_use]
     pub fn contains<Q: Ord + ?Sized>(&self, element: &Q) -> bool

@@ -117,10 +117,18 @@ impl<T, A: Ord + Clone> MvRegister<T, A> {
         Ok(())
     }
 
+    /// Skips the sequence numbers of this replica's own `actor` up to `number`, so that several
+    /// values can [share one context](ReadContext#one-context-for-several-values).
+    pub fn skip_to(&mut self, actor: &A, number: u64) {
+        if let Some(dot) = Dot::new(actor.clone(), number) {
+            self.seen.witness(dot);
+        }
+    }
+
     /// The context of a client that reads the register now.
     #[must_use]
     pub fn context(&self) -> ReadContext<A> {
-        ReadContext::of((&self.seen).into())
+        ReadContext::from(&self.seen)
     }
 
     fn writes(&self) -> impl Iterator<Item = (&Dot<A>, &T)> {

@@ -174,6 +174,12 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
         Self(Causal::delta(DotMap::new(), &dropped))
     }
 
+    /// Skips the sequence numbers of this replica's own `actor` up to `number`, so that several
+    /// values can [share one context](ReadContext#one-context-for-several-values).
+    pub fn skip_to(&mut self, actor: &V::Actor, number: u64) {
+        self.0.seen.skip_to(actor, number);
+    }
+
     /// The value of a key. O(log keys).
     #[must_use]
     pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<View<'_, V>>

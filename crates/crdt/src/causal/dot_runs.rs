@@ -56,9 +56,14 @@ impl<A: Ord + Clone> DotRuns<A> {
     }
 
     pub(crate) fn insert(&mut self, dot: &Dot<A>) {
-        match self.position(&dot.actor) {
-            Ok(index) => _ = insert(&mut self.rows[index].1, run_of(dot)),
-            Err(index) => self.rows.insert(index, (dot.actor.clone(), vec![run_of(dot)])),
+        self.insert_run(&dot.actor, run_of(dot));
+    }
+
+    /// Inserts the dots that follow the last one of an actor, up to `number`.
+    pub(crate) fn skip_to(&mut self, actor: &A, number: u64) {
+        let skipped = self.last_of(actor)..number;
+        if !skipped.is_empty() {
+            self.insert_run(actor, skipped);
         }
     }
 
@@ -86,6 +91,13 @@ impl<A: Ord + Clone> DotRuns<A> {
             (!rest.is_empty()).then(|| (actor.clone(), rest))
         });
         Self { rows: rows.collect() }
+    }
+
+    fn insert_run(&mut self, actor: &A, run: Run) {
+        match self.position(actor) {
+            Ok(index) => _ = insert(&mut self.rows[index].1, run),
+            Err(index) => self.rows.insert(index, (actor.clone(), vec![run])),
+        }
     }
 
     fn runs_of(&self, actor: &A) -> &[Run] {
