@@ -250,6 +250,13 @@ pub enum Error {
         /// The transaction placed too early.
         operation: OperationId,
     },
+    /// A verifier lacks an entry that it should have recorded. That is a bug in the verifier, and
+    /// the witness proves nothing.
+    #[error("the verifier has no entry {index} in one of its tables")]
+    WitnessUnverified {
+        /// The index of the entry.
+        index: usize,
+    },
     /// `transactions::verify`: the consistency model is not transactional.
     #[error("{level} is a model of single operations, not of transactions")]
     NotTransactional {

@@ -59,4 +59,7 @@ pub mod intern;
 pub mod order;
 
 #[doc(hidden)]
+pub mod table;
+
+#[doc(hidden)]
 pub mod value;

@@ -50,6 +50,10 @@
 //! # Indeterminate operations
 //! An indeterminate write counts when a read returned its value. It follows the earlier operations of its session and
 //! precedes none of the later ones. Indeterminate reads constrain nothing. A failed write never happened.
+//!
+//! An indeterminate compare-and-set that counts has read its expected value, so the write of that value counts too. It
+//! is a *branch* of its session: its read must agree with the earlier operations of the session, but not with the later
+//! ones. For CM and PRAM, each branch has an order of its own.
 
 mod certificate;
 mod conflict;

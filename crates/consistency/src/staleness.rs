@@ -60,7 +60,7 @@ pub struct Staleness {
 /// The history must consist of single operations, as [`of_operations`](crate::causal::of_operations) produces them: at
 /// most one step in each transaction, a read or a write. *Violated* means that no k suffices: a read returned a value
 /// that no operation wrote, or returned before its write was called. *Not checkable*: a value that was read was written
-/// twice to its key, or a step is neither a read nor a write.
+/// twice to its key, or a step is neither a read nor a write, or a compare-and-set took effect.
 ///
 /// Exact for k = 1 (Gibbons and Korach 1997) and k = 2 (Golab, Hurwitz and Li 2013), in O(n log n) with O(n) memory.
 /// For k >= 3 no fast algorithm is known (with weights it is NP-complete). There `lower` counts for each read the

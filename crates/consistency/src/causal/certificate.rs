@@ -26,6 +26,9 @@ pub enum Certificate {
     /// CM, PRAM: for each process with a read, an order in which each of its reads sees the last
     /// write of its key. For CM the order contains all operations and respects causality. For PRAM
     /// it contains the writes and the process's own operations, and respects program order.
+    ///
+    /// These are followed by one view for each indeterminate compare-and-set that took effect. It
+    /// ends with that operation, and explains its read and the earlier reads of its process.
     Views(Vec<(ProcessId, Vec<OperationId>)>),
     /// The session guarantees, which constrain single reads and need no order as a certificate.
     ReadByRead,

@@ -1,15 +1,18 @@
 //! The operation graph of the causal checkers. Each node reads a key, writes a key, or does both.
 //! Nodes form chains in session order, and each read refers to its write.
 //!
-//! Nodes: every committed operation with a known read or a write, and every indeterminate write whose value was read.
+//! Nodes: every committed operation with a known read or a write, and every indeterminate write whose value a node read.
 //! Failed operations are left out. Indeterminate writes without a reader are left out too, because they constrain
 //! nothing.
 //!
 //! Chains: a session's operations in their order form a chain. An indeterminate write may take effect at any time after
 //! its call. So it follows the earlier operations of its session and precedes none of the later ones. Unless it is the
 //! last of its session, it forms a chain of its own after the node of the session that it follows.
+//!
+//! Branches: an indeterminate compare-and-set that is a node took effect, so it read its expected value. It always forms
+//! a chain of its own.
 
-use alloc::{vec, vec::Vec};
+use alloc::{collections::BTreeMap, vec, vec::Vec};
 
 use super::order::{Chains, NONE};
 use crate::{
@@ -39,6 +42,13 @@ pub(super) struct Node {
     pub(super) written: u32,
     /// Whether it is an indeterminate write.
     pub(super) is_loose: bool,
+}
+
+impl Node {
+    /// Whether it is an indeterminate compare-and-set.
+    pub(super) const fn is_branch(&self) -> bool {
+        self.is_loose && self.source != NONE
+    }
 }
 
 /// Nodes, ascending by operation, and the order among them.
@@ -91,10 +101,11 @@ impl Chains for Graph {
     }
 
     fn source(&self, node: u32, index: usize) -> Option<u32> {
-        if index > 0 {
-            return None;
+        match (index, self.writer(node)) {
+            (0, Some(writer)) => Some(writer),
+            (0, None) | (1, Some(_)) => self.parent(node),
+            _ => None,
         }
-        self.writer(node).or_else(|| self.parent(node))
     }
 }
 
@@ -122,16 +133,16 @@ impl Graph {
                 written: NONE,
                 is_loose: header.ending == Ending::Indeterminate,
             };
+            if header.ending != Ending::Committed && !sources.is_read(place) {
+                continue;
+            }
             for micro in history.micros_of(place) {
-                match (micro.kind, header.ending) {
-                    (MicroKind::Read, Ending::Committed) => {
+                match micro.kind {
+                    MicroKind::Read => {
                         node.read = micro.key;
                         node.source = sources.of(place);
                     }
-                    (MicroKind::Write, Ending::Committed) => node.written = micro.key,
-                    (MicroKind::Write, Ending::Indeterminate) if sources.is_read(place) => {
-                        node.written = micro.key;
-                    }
+                    MicroKind::Write => node.written = micro.key,
                     _ => {}
                 }
             }
@@ -150,15 +161,21 @@ impl Graph {
         Ok(Self::new(nodes, history.keys_count(), history.sessions_count()))
     }
 
-    /// The graph of these nodes alone (ascending). A read whose write is not kept constrains nothing.
+    /// The graph of these nodes alone (ascending). A read whose write is not kept constrains nothing, and
+    /// neither does that of a branch without a reader.
     pub(super) fn keep(&self, kept: &[u32]) -> Self {
         let place_of = |node: u32| kept.binary_search(&node).map_or(NONE, |it| it as u32);
         let mut nodes: Vec<Node> =
             kept.iter().filter_map(|node| self.nodes.get(*node as usize).copied()).collect();
+        for node in nodes.iter_mut().filter(|node| node.source < THIN_AIR) {
+            node.source = place_of(node.source);
+        }
+
+        let readers = readers_of_loose(&nodes);
         let (mut keys, mut sessions) = (Vec::new(), Vec::new());
-        for node in &mut nodes {
-            if node.source < THIN_AIR {
-                node.source = place_of(node.source);
+        for (number, node) in (0..).zip(&mut nodes) {
+            if node.is_loose && !readers.contains_key(&number) {
+                node.source = NONE;
             }
             if node.source == NONE {
                 node.read = NONE;
@@ -216,7 +233,8 @@ impl Graph {
             let Some(end) = ends.get_mut(session) else {
                 continue;
             };
-            if node.is_loose && last.get(session) != Some(&(number as u32)) {
+            let is_last = last.get(session) == Some(&(number as u32));
+            if node.is_branch() || node.is_loose && !is_last {
                 let chain = self.sessions_count.saturating_add(self.parents.len());
                 self.parents.push(end.0);
                 self.places.push((chain as u32, 1));
@@ -328,6 +346,25 @@ impl Graph {
         (parent != NONE).then_some(parent)
     }
 
+    /// The indeterminate compare-and-sets, ascending.
+    pub(super) fn branches(&self) -> impl Iterator<Item = u32> {
+        (0..).zip(&self.nodes).filter(|(_, node)| node.is_branch()).map(|(number, _)| number)
+    }
+
+    /// The readers that prove that the branches among these nodes took effect.
+    pub(super) fn proofs_of_branches(&self, nodes: &[u32]) -> Vec<u32> {
+        let mut readers = readers_of_loose(&self.nodes);
+        let mut proofs = Vec::new();
+        let is_branch = |node: &u32| self.node(*node).is_some_and(Node::is_branch);
+        for mut node in nodes.iter().copied().filter(is_branch) {
+            while let Some(reader) = readers.remove(&node) {
+                proofs.push(reader);
+                node = reader;
+            }
+        }
+        proofs
+    }
+
     /// The previous node of its chain.
     pub(super) fn previous(&self, node: u32) -> Option<u32> {
         let (chain, place) = self.place(node);
@@ -397,6 +434,21 @@ impl Graph {
         let each = size_of::<Node>().saturating_add(24 + size_of::<Group>());
         self.nodes.len().saturating_mul(each)
     }
+}
+
+/// For each indeterminate write that took effect, one reader. These readers lead to a committed operation.
+fn readers_of_loose(nodes: &[Node]) -> BTreeMap<u32, u32> {
+    let mut readers = BTreeMap::new();
+    for (mut reader, _) in (0..).zip(nodes).filter(|(_, node)| !node.is_loose) {
+        while let source = nodes[reader as usize].source
+            && nodes.get(source as usize).is_some_and(|write| write.is_loose)
+            && !readers.contains_key(&source)
+        {
+            readers.insert(source, reader);
+            reader = source;
+        }
+    }
+    readers
 }
 
 /// The writer of each value of each key.
@@ -488,38 +540,47 @@ impl Writers {
         });
     }
 
-    /// Finds the write of every read. Two writes of one value do no harm when no operation read it.
+    /// Finds the write of every read that happened. Two writes of one value do no harm when no operation read it.
     fn sources(&self, history: &Transactions) -> Result<Sources, NotCheckable> {
         let mut sources = vec![NONE; history.len()];
         let mut is_read = vec![false; history.len()];
-        for (place, header) in history.headers().iter().enumerate() {
-            if header.ending != Ending::Committed {
-                continue;
-            }
-            let reads = history.micros_of(place).iter();
-            for micro in reads.filter(|micro| micro.kind == MicroKind::Read) {
-                let is_initial = micro.value == Transactions::NIL;
-                let found = self.find(micro.key, micro.value);
-                let source = match found.and_then(|it| self.writes.get(it)) {
-                    // The value was the key's initial one, so a write of it is the second write.
-                    Some(it) if it.is_twice || is_initial => {
-                        return Err(NotCheckable::WrittenTwice {
-                            key: history.key(micro.key),
-                            value: history.value(micro.value),
-                        });
-                    }
-                    Some(it) => it.operation,
-                    None if is_initial => INITIAL,
-                    None => THIN_AIR,
+        let headers = history.headers().iter().enumerate();
+        for (mut reader, _) in headers.filter(|(_, header)| header.ending == Ending::Committed) {
+            // An indeterminate compare-and-set whose value was read is a reader in turn.
+            loop {
+                let source = self.source(history, reader)?;
+                sources[reader] = source;
+                let Some(was_read) = is_read.get_mut(source as usize) else {
+                    break;
                 };
-                if let Some(slot) = sources.get_mut(place) {
-                    *slot = source;
+                if core::mem::replace(was_read, true)
+                    || history.ending(source) == Some(Ending::Committed)
+                {
+                    break;
                 }
-                if let Some(slot) = is_read.get_mut(source as usize) {
-                    *slot = true;
-                }
+                reader = source as usize;
             }
         }
         Ok(Sources { sources, is_read })
+    }
+
+    /// The operation whose write this one read, or a marker as in [`Node::source`].
+    fn source(&self, history: &Transactions, reader: usize) -> Result<u32, NotCheckable> {
+        let mut steps = history.micros_of(reader).iter();
+        let Some(micro) = steps.find(|micro| micro.kind == MicroKind::Read) else {
+            return Ok(NONE);
+        };
+        let is_initial = micro.value == Transactions::NIL;
+        let found = self.find(micro.key, micro.value);
+        match found.and_then(|it| self.writes.get(it)) {
+            // The value was the key's initial one, so a write of it is the second write.
+            Some(it) if it.is_twice || is_initial => Err(NotCheckable::WrittenTwice {
+                key: history.key(micro.key),
+                value: history.value(micro.value),
+            }),
+            Some(it) => Ok(it.operation),
+            None if is_initial => Ok(INITIAL),
+            None => Ok(THIN_AIR),
+        }
     }
 }

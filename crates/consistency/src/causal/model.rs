@@ -45,16 +45,22 @@ impl Model {
         if graph.bytes() > limits.bytes_max {
             return Err(UnknownReason::MemoryBound);
         }
-        if let Some(flaw) = thin_air(graph) {
-            return Ok(Err(flaw));
-        }
-        match self {
-            Self::Visibility { is_convergent } => {
-                visibility::examine(graph, is_convergent, limits, keep_going)
+        let found = match (thin_air(graph), self) {
+            (Some(flaw), _) => Err(flaw),
+            (None, Self::Visibility { is_convergent }) => {
+                visibility::examine(graph, is_convergent, limits, keep_going)?
             }
-            Self::View(kind) => view::examine_all(history, graph, kind, limits, keep_going),
-            Self::Session(guarantee) => sessions::examine(graph, guarantee, keep_going),
-            Self::WritesFollowReads => writes_follow_reads::examine(graph, limits, keep_going),
-        }
+            (None, Self::View(kind)) => {
+                view::examine_all(history, graph, kind, limits, keep_going)?
+            }
+            (None, Self::Session(guarantee)) => sessions::examine(graph, guarantee, keep_going)?,
+            (None, Self::WritesFollowReads) => {
+                writes_follow_reads::examine(graph, limits, keep_going)?
+            }
+        };
+        Ok(found.map_err(|mut flaw| {
+            flaw.rest_on(graph.proofs_of_branches(&flaw.support));
+            flaw
+        }))
     }
 }

@@ -43,7 +43,8 @@ pub trait ReadWrite: Model<State = Value> {
     fn key_of(&self, input: &Self::Input) -> Value;
 
     /// The values that this operation read and wrote. `output` is `None` for an indeterminate
-    /// operation. The result is `None` if the operation is neither a read nor a write.
+    /// operation, which accessed these values if it took effect. The result is `None` if the
+    /// operation is neither a read nor a write.
     fn access(&self, input: &Self::Input, output: Option<&Self::Output>) -> Option<Access>;
 }
 
@@ -95,8 +96,7 @@ fn register(call: &RegisterCall, output: Option<&RegisterOutput>) -> Option<Acce
         (RegisterCall::Write(value), None | Some(RegisterOutput::Done)) => {
             Some(Access::written(value.clone()))
         }
-        (RegisterCall::Cas { new, .. }, None) => Some(Access::written(new.clone())),
-        (RegisterCall::Cas { expected, new }, Some(RegisterOutput::Done)) => {
+        (RegisterCall::Cas { expected, new }, None | Some(RegisterOutput::Done)) => {
             Some(Access::swap(expected, new))
         }
         _ => None,
@@ -127,8 +127,7 @@ impl ReadWrite for KeyValue {
             (KvInput::Delete { .. }, Some(KvOutput::Value(replaced))) => {
                 Some(Access::swap(replaced, &Value::Nil))
             }
-            (KvInput::Cas { new, .. }, None) => Some(Access::written(new.clone())),
-            (KvInput::Cas { expected, new, .. }, Some(KvOutput::Done)) => {
+            (KvInput::Cas { expected, new, .. }, None | Some(KvOutput::Done)) => {
                 Some(Access::swap(expected, new))
             }
             (KvInput::Delete { .. }, None | Some(KvOutput::Done | KvOutput::Deleted(_))) => {
@@ -147,7 +146,7 @@ impl ReadWrite for KeyValue {
 ///   so it is omitted. (One that returns the value it found, [`KvOutput::Found`], is a read of that
 ///   value.)
 /// - A failed operation wrote nothing, and a read of its value is a read out of thin air. An indeterminate operation
-///   may have written, and read nothing.
+///   may have written. The read of an indeterminate compare-and-set is the condition of its write.
 /// - The flat history represents "never written" by [`Value::Nil`]. Where the model gives a key another initial value,
 ///   the two values are exchanged.
 ///
@@ -189,6 +188,7 @@ pub fn of_operations<M: ReadWrite>(
             Completion::Info { at } => (Ending::Indeterminate, *at),
         };
         let access = match model.access(&operation.input, operation.completion.output()) {
+            Some(access) if ending == Ending::Aborted => Access { read: None, ..access },
             Some(access) => access,
             None if ending == Ending::Aborted => Access::default(),
             None => {

@@ -9,6 +9,8 @@
 //! - read your writes: the session's last write of each key;
 //! - monotonic reads: for each key and each writer, the greatest reach of the versions read;
 //! - monotonic writes: for each writer, the greatest reach of the versions read, over all keys.
+//!
+//! A branch (an indeterminate compare-and-set) is checked where it leaves its session, and is not remembered.
 
 use alloc::{vec, vec::Vec};
 
@@ -45,12 +47,20 @@ pub(super) fn examine(
     if guarantee == Guarantee::MonotonicWrites {
         sessions.next = next_writes(graph);
     }
+    let mut branches: IndexedMap<u32, Vec<u32>> = IndexedMap::new();
+    for branch in graph.branches() {
+        branches.entry(graph.nodes[branch as usize].session).or_default().push(branch);
+    }
+
     let mut pace = Pace::default();
     for session in 0..graph.sessions_count as u32 {
         sessions.per_key.clear();
         sessions.per_session.clear();
         sessions.per_pair.clear();
-        for node in graph.chain(session) {
+        let mut nodes = branches.remove(&session).unwrap_or_default();
+        nodes.extend(graph.chain(session));
+        nodes.sort_unstable();
+        for node in &nodes {
             pace.step(keep_going)?;
             let found = match guarantee {
                 Guarantee::ReadYourWrites => sessions.own_writes(*node),
@@ -111,6 +121,11 @@ struct Sessions<'a> {
 }
 
 impl Sessions<'_> {
+    /// Whether the later operations of its session follow this one.
+    fn is_remembered(&self, node: u32) -> bool {
+        !self.graph.nodes[node as usize].is_branch()
+    }
+
     fn own_writes(&mut self, node: u32) -> Result<(), Flaw> {
         if let Some((key, source)) = self.graph.read(node)
             && let Some(last) = self.per_key.get(key)
@@ -122,7 +137,7 @@ impl Sessions<'_> {
                 return Err(self.flaw(rule, source, required, &way, node));
             }
         }
-        if let Some(key) = self.graph.written(node) {
+        if let Some(key) = self.graph.written(node).filter(|_| self.is_remembered(node)) {
             let seen = Seen { reach: 0, version: node, reader: node };
             self.per_key.set(key, seen);
         }
@@ -149,7 +164,7 @@ impl Sessions<'_> {
             let rule = rules::MONOTONIC_READS;
             return Err(self.flaw(rule, source, seen.version, &way, node));
         }
-        if source != INITIAL {
+        if source != INITIAL && self.is_remembered(node) {
             let (session, reach) = reach(self.graph, source);
             let seen = Seen { reach, version: source, reader: node };
             self.per_key.set(key, seen);
@@ -165,7 +180,7 @@ impl Sessions<'_> {
         let Some((key, source)) = self.graph.read(node) else {
             return Ok(());
         };
-        if source != INITIAL {
+        if source != INITIAL && self.is_remembered(node) {
             let (session, reach) = reach(self.graph, source);
             if self.per_session.get(session).is_none_or(|it| it.reach < reach) {
                 let seen = Seen { reach, version: source, reader: node };

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::UnknownReason;
 
-/// All nodes in an order that keeps the chains, the sources that `is_kept` accepts, and these edges (sorted by the
+/// All nodes in an order that keeps the chains, the reads-from edges into the nodes that `is_kept` accepts, and these edges (sorted by the
 /// newer node). Where the order leaves a choice, the node of least `rank` is first. If there is a cycle, the result is
 /// how far each chain got. O(n log n).
 pub(super) fn linear(
@@ -21,15 +21,17 @@ pub(super) fn linear(
     keep_going: &mut dyn FnMut() -> bool,
 ) -> Result<Result<Vec<u32>, Vec<u32>>, UnknownReason> {
     let nodes = graph.nodes_count();
-    let source = |node: u32| graph.source(node, 0).filter(|_| is_kept(node));
+    let sources = |node: u32| [graph.writer(node).filter(|_| is_kept(node)), graph.parent(node)];
     let mut missing = vec![0_u32; nodes];
     let mut successors = Successors::new(nodes);
     for node in 0..nodes as u32 {
-        let before = source(node).into_iter().chain(graph.previous(node));
+        let before = sources(node).into_iter().flatten().chain(graph.previous(node));
         if let Some(missing) = missing.get_mut(node as usize) {
             *missing = before.count() as u32;
         }
-        successors.count(source(node));
+        for source in sources(node) {
+            successors.count(source);
+        }
     }
     for edge in edges {
         successors.count(Some(edge.older));
@@ -39,7 +41,9 @@ pub(super) fn linear(
     }
     successors.begin();
     for node in 0..nodes as u32 {
-        successors.add(source(node), node);
+        for source in sources(node) {
+            successors.add(source, node);
+        }
     }
     for edge in edges {
         successors.add(Some(edge.older), edge.newer);

@@ -9,12 +9,14 @@ mod views;
 use super::Certificate;
 use crate::{Consistency, Error, transactions::Transactions};
 use lines::Lines;
+use order::Overwrites;
+use views::Respects;
 
 /// Verifies a certificate that the history satisfies this model.
 ///
 /// An order is replayed with a clock for each session, in O(n · k) for k sessions. Memory holds as many clocks as there
 /// are writes with a later read. Views take O(n) each. The session guarantees have no certificate: the definition is
-/// applied read by read, in O(n²) and more, for histories of some thousand operations.
+/// applied read by read, in O(n² log n), for histories of some thousand operations.
 ///
 /// # Errors
 /// [`Error::WitnessKind`] for a certificate of another model. Otherwise the error names the first
@@ -45,17 +47,19 @@ pub fn verify(
     level: Consistency,
     certificate: &Certificate,
 ) -> Result<(), Error> {
-    let lines = Lines::of(history);
+    let lines = Lines::of(history)?;
     match (level, certificate) {
-        (Consistency::Causal, Certificate::Order(order)) => order::replay(&lines, order, false),
+        (Consistency::Causal, Certificate::Order(order)) => {
+            order::replay(&lines, order, Overwrites::ByCausality)
+        }
         (Consistency::CausalConvergence, Certificate::Order(order)) => {
-            order::replay(&lines, order, true)
+            order::replay(&lines, order, Overwrites::ByCertificate)
         }
         (Consistency::CausalMemory, Certificate::Views(views)) => {
-            views::replay(history, &lines, views, true)
+            views::replay(history, &lines, views, Respects::Causality)
         }
         (Consistency::Pram, Certificate::Views(views)) => {
-            views::replay(history, &lines, views, false)
+            views::replay(history, &lines, views, Respects::ProgramOrder)
         }
         (
             Consistency::ReadYourWrites

@@ -22,6 +22,9 @@
 //! By transitivity the last two rules stand for all edges from a write to a write that a later read saw, so O(n) edges
 //! are enough.
 //!
+//! A branch (an indeterminate compare-and-set) is examined as a process of its own. Its reads are those of its session
+//! before it, and then its own.
+//!
 //! Time is O(n) for each process and round. There are as many rounds as levels fall in sequence: two or three as a
 //! rule, polynomially many at worst. Memory is O(n), and a certificate of n numbers for each process that reads.
 
@@ -47,7 +50,38 @@ pub(super) enum Kind {
     Pram,
 }
 
-/// Finds an order for each process that reads. For CM it runs only after causality was found acyclic.
+/// The owner of a view.
+#[derive(Clone, Copy, Debug)]
+enum Viewer {
+    Session(u32),
+    /// This node, and the nodes of its session before it.
+    Branch(u32),
+}
+
+impl Viewer {
+    /// Its nodes that read, ascending.
+    fn reads(self, graph: &Graph) -> Vec<u32> {
+        let (session, branch) = match self {
+            Self::Session(session) => (session, None),
+            Self::Branch(node) => (graph.nodes[node as usize].session, Some(node)),
+        };
+        let chain = graph.chain(session).iter().copied();
+        let own = chain.take_while(|node| branch.is_none_or(|branch| *node < branch)).chain(branch);
+        own.filter(|node| graph.read(*node).is_some()).collect()
+    }
+
+    fn owns(self, graph: &Graph, node: u32) -> bool {
+        let (chain, _) = graph.place(node);
+        match self {
+            Self::Session(session) => chain == session,
+            Self::Branch(branch) => {
+                node == branch || node < branch && chain == graph.nodes[branch as usize].session
+            }
+        }
+    }
+}
+
+/// Finds an order for each process that reads, and then for each branch. For CM it runs only after causality was found acyclic.
 pub(super) fn examine_all(
     history: &Transactions,
     graph: &Graph,
@@ -62,12 +96,12 @@ pub(super) fn examine_all(
     }
     let mut views = Vec::new();
     let mut bytes = 0_usize;
-    for session in 0..graph.sessions_count as u32 {
-        let mut members = graph.chain(session).iter().copied();
-        let Some(first) = members.find(|node| graph.read(*node).is_some()) else {
+    let sessions = (0..graph.sessions_count as u32).map(Viewer::Session);
+    for viewer in sessions.chain(graph.branches().map(Viewer::Branch)) {
+        let Some(first) = viewer.reads(graph).first().copied() else {
             continue;
         };
-        let order = match examine(graph, kind, session, limits, keep_going)? {
+        let order = match examine(graph, kind, viewer, limits, keep_going)? {
             Ok(order) => order,
             Err(flaw) => return Ok(Err(flaw)),
         };
@@ -83,15 +117,15 @@ pub(super) fn examine_all(
     Ok(Ok(Certificate::Views(views)))
 }
 
-/// The order for the process of this session, as nodes. For PRAM it leaves out the reads of other processes.
+/// The order for this viewer, as nodes. For PRAM it leaves out the reads of other processes.
 fn examine(
     graph: &Graph,
     kind: Kind,
-    session: u32,
+    viewer: Viewer,
     limits: &Limits,
     keep_going: &mut dyn FnMut() -> bool,
 ) -> Result<Found<Vec<u32>>, UnknownReason> {
-    let mut view = View::new(graph, kind, session, limits.bytes_max);
+    let mut view = View::new(graph, kind, viewer, limits.bytes_max);
     view.rise(keep_going)?;
     if let Some(flaw) = view.initial_read() {
         return Ok(Err(flaw));
@@ -101,6 +135,10 @@ fn examine(
     match linear(graph, &edges, level, |node| view.is_kept(node), keep_going)? {
         Ok(mut order) => {
             order.retain(|node| view.is_in_order(*node));
+            // Only the past of a branch has a level, so its view ends with it.
+            if matches!(viewer, Viewer::Branch(_)) {
+                order.retain(|node| view.level(*node) != NONE);
+            }
             Ok(Ok(order))
         }
         Err(walked) => Ok(Err(view.cycle(&edges, &walked))),
@@ -110,7 +148,7 @@ fn examine(
 struct View<'a> {
     graph: &'a Graph,
     kind: Kind,
-    session: u32,
+    viewer: Viewer,
     reads: Vec<u32>,
     /// Sorted by key, then by turn.
     by_key: Vec<KeyRead>,
@@ -147,9 +185,8 @@ struct Entry {
 }
 
 impl<'a> View<'a> {
-    fn new(graph: &'a Graph, kind: Kind, session: u32, bytes_max: usize) -> Self {
-        let chain = graph.chain(session).iter();
-        let reads: Vec<u32> = chain.copied().filter(|node| graph.read(*node).is_some()).collect();
+    fn new(graph: &'a Graph, kind: Kind, viewer: Viewer, bytes_max: usize) -> Self {
+        let reads = viewer.reads(graph);
         let mut by_key: Vec<KeyRead> = (0..)
             .zip(&reads)
             .filter_map(|(turn, node)| {
@@ -161,7 +198,7 @@ impl<'a> View<'a> {
         Self {
             graph,
             kind,
-            session,
+            viewer,
             reads,
             by_key,
             levels: vec![NONE; graph.nodes_count()],
@@ -181,23 +218,21 @@ impl<'a> View<'a> {
         self.reads.get(turn as usize).copied().unwrap_or(NONE)
     }
 
-    /// Whether the edge into this node from another chain counts.
+    /// Whether the reads-from edge into this node counts.
     fn is_kept(&self, node: u32) -> bool {
-        self.kind == Kind::CausalMemory
-            || self.graph.writer(node).is_none()
-            || self.graph.place(node).0 == self.session
+        self.kind == Kind::CausalMemory || self.viewer.owns(self.graph, node)
     }
 
     fn is_in_order(&self, node: u32) -> bool {
         self.kind == Kind::CausalMemory
             || self.graph.written(node).is_some()
-            || self.graph.place(node).0 == self.session
+            || self.viewer.owns(self.graph, node)
     }
 
     /// The first turn at which this write may be before a read. An operation of p that both reads and writes is not
     /// before itself, whatever its level. (A level below its turn would mean a cycle anyway.)
     fn first_turn(&self, write: u32) -> u32 {
-        if self.graph.place(write).0 == self.session
+        if self.viewer.owns(self.graph, write)
             && let Ok(turn) = self.reads.binary_search(&write)
         {
             (turn as u32).saturating_add(1)
@@ -316,8 +351,8 @@ impl<'a> View<'a> {
                     return Err(UnknownReason::MemoryBound);
                 }
                 self.write(entry);
-                let source = self.graph.source(entry.node, 0);
-                if let Some(source) = source.filter(|_| self.is_kept(entry.node)) {
+                let writer = self.graph.writer(entry.node).filter(|_| self.is_kept(entry.node));
+                for source in writer.into_iter().chain(self.graph.parent(entry.node)) {
                     self.set(Entry {
                         node: source,
                         level: head.level,
@@ -418,9 +453,8 @@ impl<'a> View<'a> {
 
     fn cycle(&self, edges: &[Conflict], walked: &[u32]) -> Flaw {
         let mut incoming = |node: u32, into: &mut Vec<(u32, Why)>| {
-            if self.is_kept(node) {
-                causes(self.graph, node, into);
-            }
+            causes(self.graph, node, into);
+            into.retain(|(_, why)| *why != Why::Reads || self.is_kept(node));
             let first = edges.partition_point(|it| it.newer < node);
             let all = edges.get(first..).unwrap_or_default().iter();
             let own = all.take_while(|it| it.newer == node);

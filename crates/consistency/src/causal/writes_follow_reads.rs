@@ -14,6 +14,9 @@
 //! the key that the next session reads. That session reads W, so v is required, and the rest of the cycle shows that W
 //! is older than v.
 //!
+//! A branch (an indeterminate compare-and-set) counts as a session of its own, numbered by its chain. As a reader and as
+//! a writer, it also has the reads that precede it in its session.
+//!
 //! Time is O(n · k) for k sessions that read the same key. Memory is O(n) plus the clocks of one key.
 
 use alloc::{vec, vec::Vec};
@@ -89,11 +92,14 @@ struct KnownEntry {
 impl Known {
     fn new(graph: &Graph) -> Self {
         let mut entries: Vec<KnownEntry> = Vec::new();
-        for (number, node) in (0..).zip(&graph.nodes) {
-            if let Some(write) = graph.writer(number) {
-                let (writer, reach) = reads_before(graph, write);
+        for number in 0..graph.nodes.len() as u32 {
+            let Some(write) = graph.writer(number) else {
+                continue;
+            };
+            let own_read = graph.nodes[write as usize].is_branch().then(|| graph.place(write));
+            for (writer, reach) in own_read.into_iter().chain([reads_before(graph, write)]) {
                 entries.push(KnownEntry {
-                    session: node.session,
+                    session: graph.place(number).0,
                     writer,
                     reader: number,
                     reach,
@@ -113,8 +119,8 @@ impl Known {
             }
             best = Some(*entry);
         }
-        let mut first = Vec::with_capacity(graph.sessions_count.saturating_add(1));
-        for session in 0..=graph.sessions_count as u32 {
+        let mut first = Vec::with_capacity(graph.chains_count().saturating_add(1));
+        for session in 0..=graph.chains_count() as u32 {
             first.push(entries.partition_point(|entry| entry.session < session));
         }
         Self { first, entries }
@@ -191,8 +197,8 @@ impl<'a> OneKey<'a> {
             let is_read = graph.read(*original).is_some_and(|(read, _)| read == *key);
             if let Some(source) = local.writer(node).filter(|_| is_read)
                 && let Some(clock) = clocks.get(source as usize)
-                && let Some(session) = graph.node(*original).map(|it| it.session)
             {
+                let (session, _) = graph.place(*original);
                 let readings = readers.entry(session).or_default();
                 let mut all = readings.last().map_or_else(Clock::default, |it| it.clock.clone());
                 all.join(clock);
@@ -241,9 +247,12 @@ impl<'a> OneKey<'a> {
             return Ok(Ok(()));
         };
         let local = self.nodes.binary_search(&source).ok();
+        let (chain, _) = self.graph.place(node);
         for (writer, readings) in &self.readers {
             question()?;
-            let Some(entry) = known.at(session, *writer, node) else {
+            let of_branch = (chain != session).then(|| known.at(chain, *writer, node)).flatten();
+            let entries = known.at(session, *writer, node).into_iter().chain(of_branch);
+            let Some(entry) = entries.max_by_key(|entry| entry.reach) else {
                 continue;
             };
             let is_before = |it: &Reading| self.graph.place(it.node).1 <= entry.reach;

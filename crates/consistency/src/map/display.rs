@@ -1,6 +1,7 @@
 //! Formatting of a `ModelMap` as an ASCII table.
 
 use alloc::{
+    collections::BTreeSet,
     format,
     string::{String, ToString},
     vec::Vec,
@@ -110,9 +111,7 @@ fn answer<W>(
 
 fn proof(proof: &Proof, level: Consistency) -> String {
     match proof {
-        Proof::OrderOfEachKey(orders) => {
-            format!("an order for each of {}", counted(orders.len(), "object"))
-        }
+        Proof::OrderOfEachKey(orders) => one_order_each(orders.len(), "object"),
         Proof::Order(order) => {
             let noun = if level.is_transactional() { "committed transaction" } else { "operation" };
             format!("one order of {}", counted(order.len(), noun))
@@ -121,7 +120,8 @@ fn proof(proof: &Proof, level: Consistency) -> String {
             format!("one order of {}", counted(order.len(), "operation"))
         }
         Proof::Causal(Certificate::Views(views)) => {
-            format!("an order for each of {}", counted(views.len(), "process"))
+            let processes: BTreeSet<_> = views.iter().map(|(process, _)| process).collect();
+            one_order_each(processes.len(), "process")
         }
         Proof::Causal(_) => "no read violates it".into(),
         Proof::Stronger => "a stronger model holds".into(),
@@ -152,6 +152,13 @@ fn listed(noun: &str, mut names: Vec<String>) -> String {
         names.push(format!("and {more} more"));
     }
     format!("{noun} {}", names.join(", "))
+}
+
+fn one_order_each(count: usize, noun: &str) -> String {
+    match count {
+        1 => format!("an order for the only {noun}"),
+        _ => format!("an order for each of {}", counted(count, noun)),
+    }
 }
 
 fn counted(count: usize, one: &str) -> String {

@@ -142,7 +142,15 @@ impl Object {
             operations.push(operation);
         }
         let mut choices: Vec<Vec<(Option<Value>, Value)>> = vec![Vec::new()];
-        for (key, values) in self.possible_beginnings(&operations) {
+        let mut beginnings = self.possible_beginnings(&operations);
+        // An indeterminate compare-and-set of the evidence may have found the initial value.
+        for operation in &known {
+            let values = beginnings.get_mut(&self.key(&operation.input));
+            if let Some((values, expected)) = values.zip(expected_of(&operation.input)) {
+                values.insert(expected.clone());
+            }
+        }
+        for (key, values) in beginnings {
             if choices.len().saturating_mul(values.len()) > BEGINNINGS_MAX {
                 return Ok(None);
             }
@@ -219,8 +227,8 @@ impl Object {
             }
             if let ObjectInput::Kv(KvInput::Append { value, .. }) = &operation.input {
                 tails.entry(key).or_default().push(value.clone());
-            } else if let Some(access) =
-                model.access(&operation.input, operation.completion.output())
+            } else if let Some(output) = operation.completion.output()
+                && let Some(access) = model.access(&operation.input, Some(output))
             {
                 values.extend(access.read);
             }
@@ -280,7 +288,8 @@ impl Object {
                 continue;
             };
             let beginning = keys.entry(self.key(&operation.input)).or_default();
-            if let Some(read) = access.read {
+            // An indeterminate compare-and-set may never have found its expected value.
+            if let Some(read) = access.read.filter(|_| operation.completion.output().is_some()) {
                 beginning.reads.push((operation.return_position(), read));
             }
             if let Some(written) = access.written {

@@ -40,6 +40,8 @@ struct Row {
     is_read: bool,
     /// Whether it certainly happened.
     is_heard: bool,
+    /// Whether it is an indeterminate compare-and-set.
+    is_conditional: bool,
     operation: u32,
     call: u32,
     end: u32,
@@ -183,6 +185,8 @@ fn the_writer(history: &Transactions, writes: &[Row], reads: &[Row]) -> Result<C
     let is_initial = read.value == Transactions::NIL;
     match writes {
         [] if is_initial => Ok(initial),
+        // It took effect, so it read too, and k-atomicity is not defined for such an operation.
+        [write] if !is_initial && write.is_conditional => Err(other(write.operation as usize)),
         [write] if !is_initial => Ok(Cluster::of(write)),
         [] => Err(Refusal::Anomaly(Box::new(Anomaly {
             rule: THIN_AIR,
@@ -276,10 +280,16 @@ fn rows(history: &Transactions) -> Result<Vec<Row>, Refusal> {
     };
     let mut rows = Vec::new();
     for (place, header) in history.headers().iter().enumerate() {
-        let micro = match history.micros_of(place) {
+        let (micro, is_conditional) = match history.micros_of(place) {
             [] => continue,
             _ if header.ending == Ending::Aborted => continue,
-            [micro] => micro,
+            [micro] => (micro, false),
+            [read, write]
+                if header.ending == Ending::Indeterminate
+                    && (read.kind, write.kind) == (MicroKind::Read, MicroKind::Write) =>
+            {
+                (write, true)
+            }
             _ => return Err(other(place)),
         };
         let is_read = match micro.kind {
@@ -298,6 +308,7 @@ fn rows(history: &Transactions) -> Result<Vec<Row>, Refusal> {
             value: micro.value,
             is_read,
             is_heard,
+            is_conditional,
             operation: place as u32,
             call: rank(header.call.position),
             end: end.filter(|end| *end != u64::MAX).map_or(NEVER, rank),

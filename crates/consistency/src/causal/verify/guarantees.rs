@@ -1,88 +1,132 @@
-//! Verifier for the session guarantees: applies the definition to each read.
+//! Verifier for the session guarantees: applies the definition to each read, in O(n log n) each.
 
-use alloc::{vec, vec::Vec};
-
-use super::lines::{Line, Lines};
-use crate::{
-    Consistency, Error, OperationId,
-    transactions::{Ending, Transactions},
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    vec::Vec,
 };
 
+use consistency_history::table::Table as _;
+
+use super::lines::{Line, Lines};
+use crate::{Consistency, Error, OperationId};
+
 pub(super) fn apply(lines: &Lines, level: Consistency) -> Result<(), Error> {
-    let follows = level == Consistency::WritesFollowReads;
     for (place, line) in lines.all.iter().enumerate() {
-        let Some((key, value)) = line.read else {
+        let Some(read) = line.read else {
             continue;
         };
-        let operation = OperationId(place);
-        let required = required(lines, level, place, key);
-        let is_wrong = match line.source {
-            None if value != Transactions::NIL => true,
-            None => !required.is_empty(),
-            Some(source) => {
-                let newer = newer(lines, source, key, follows);
-                required.iter().any(|it| newer.get(*it) == Some(&true))
-            }
+        let of_key = OfKey { lines, level, key: read.key() };
+        let required = of_key.required(place)?;
+
+        let is_right = match line.source {
+            // Every write is newer than "never written".
+            None => read.is_initial() && required.is_empty(),
+            Some(source) => !of_key.older_than(required)?.contains(&source),
         };
-        if is_wrong {
-            return Err(Error::WitnessIllegal { operation });
+        if !is_right {
+            return Err(Error::WitnessIllegal { operation: OperationId(place) });
         }
     }
     Ok(())
 }
 
-/// The committed operations of the same session before this one, latest first.
-fn before(lines: &Lines, place: usize) -> impl Iterator<Item = (usize, &Line)> {
-    let previous = |place: usize| lines.all.get(place)?.previous;
-    let all = core::iter::successors(previous(place), move |place| previous(*place));
-    all.filter_map(|place| Some((place, lines.all.get(place)?)))
+/// The versions of one key, each named by the operation that wrote it.
+struct OfKey<'a> {
+    lines: &'a Lines,
+    level: Consistency,
+    key: usize,
 }
 
-fn itself(lines: &Lines, place: usize) -> impl Iterator<Item = (usize, &Line)> {
-    lines.all.get(place).map(|line| (place, line)).into_iter()
-}
-
-fn required(lines: &Lines, level: Consistency, read: usize, key: u32) -> Vec<usize> {
-    let writes = |(place, line): (usize, &Line)| (line.written?.0 == key).then_some(place);
-    let reads =
-        |(_, line): (usize, &Line)| line.source.filter(|_| line.read.is_some_and(|it| it.0 == key));
-    let known = || {
-        let reads = itself(lines, read).chain(before(lines, read));
-        reads.filter_map(|(_, line)| line.source)
-    };
-    match level {
-        Consistency::ReadYourWrites => before(lines, read).filter_map(writes).collect(),
-        Consistency::MonotonicReads => before(lines, read).filter_map(reads).collect(),
-        Consistency::MonotonicWrites => {
-            known().flat_map(|write| before(lines, write).filter_map(writes)).collect()
-        }
-        _ => known()
-            .flat_map(|write| itself(lines, write).chain(before(lines, write)))
-            .filter_map(reads)
-            .collect(),
-    }
-}
-
-/// For each operation whether its write is certainly newer than this one.
-fn newer(lines: &Lines, write: usize, key: u32, follows: bool) -> Vec<bool> {
-    let mut is_newer = vec![false; lines.all.len()];
-    let mut pending = vec![write];
-    while let Some(older) = pending.pop() {
-        for (place, line) in lines.all.iter().enumerate() {
-            let is_write = line.written.is_some_and(|it| it.0 == key);
-            if !is_write || line.ending == Ending::Aborted || is_newer.get(place) == Some(&true) {
-                continue;
-            }
-            let reads_it = |line: &Line| line.source == Some(older);
-            let has =
-                before(lines, place).any(|(it, line)| it == older || (follows && reads_it(line)));
-            if has || (follows && reads_it(line)) {
-                if let Some(is_newer) = is_newer.get_mut(place) {
-                    *is_newer = true;
+impl OfKey<'_> {
+    /// The versions that the guarantee requires for this read.
+    fn required(&self, read: usize) -> Result<Vec<usize>, Error> {
+        let mut required = Vec::new();
+        match self.level {
+            Consistency::ReadYourWrites => self.walk_back(read, |place, line| {
+                required.extend(self.writes(line).then_some(place));
+            })?,
+            Consistency::MonotonicReads => self.walk_back(read, |_, line| {
+                required.extend(self.version_read(line));
+            })?,
+            Consistency::MonotonicWrites => {
+                for write in self.latest_of_sessions(&self.writes_read(read)?)? {
+                    self.walk_back(write, |place, line| {
+                        required.extend(self.writes(line).then_some(place));
+                    })?;
                 }
-                pending.push(place);
+            }
+            Consistency::WritesFollowReads => {
+                let writes = self.writes_read(read)?;
+                for write in &writes {
+                    required.extend(self.version_read(self.lines.all.at(*write)?));
+                }
+                for write in self.latest_of_sessions(&writes)? {
+                    self.walk_back(write, |_, line| required.extend(self.version_read(line)))?;
+                }
+            }
+            level => return Err(Error::WitnessKind { level }),
+        }
+        Ok(required)
+    }
+
+    /// The versions that are certainly older than one of these.
+    fn older_than(&self, mut pending: Vec<usize>) -> Result<BTreeSet<usize>, Error> {
+        let follows_reads = self.level == Consistency::WritesFollowReads;
+        let mut older = BTreeSet::new();
+        while let Some(write) = pending.pop() {
+            let mut add = |version: Option<usize>| {
+                pending.extend(version.filter(|version| older.insert(*version)));
+            };
+
+            // Walk back to the session's previous write of the key. The rest is older than that one.
+            let mut line = self.lines.all.at(write)?;
+            loop {
+                add(self.version_read(line).filter(|_| follows_reads));
+                let Some(previous) = line.previous else {
+                    break;
+                };
+                line = self.lines.all.at(previous)?;
+                if self.writes(line) {
+                    add(Some(previous));
+                    break;
+                }
             }
         }
+        Ok(older)
     }
-    is_newer
+
+    /// The writes of any key that the session has read, up to and including this read.
+    fn writes_read(&self, read: usize) -> Result<Vec<usize>, Error> {
+        let mut writes = Vec::from_iter(self.lines.all.at(read)?.source);
+        self.walk_back(read, |_, line| writes.extend(line.source))?;
+        Ok(writes)
+    }
+
+    /// The last of these operations in each session. What precedes the others also precedes it.
+    fn latest_of_sessions(&self, operations: &[usize]) -> Result<Vec<usize>, Error> {
+        let mut latest = BTreeMap::new();
+        for place in operations.iter().copied() {
+            let known = latest.entry(self.lines.all.at(place)?.session).or_insert(place);
+            *known = place.max(*known);
+        }
+        Ok(latest.into_values().collect())
+    }
+
+    /// Visits the committed operations of the same session before this one.
+    fn walk_back(&self, from: usize, mut visit: impl FnMut(usize, &Line)) -> Result<(), Error> {
+        let mut line = self.lines.all.at(from)?;
+        while let Some(previous) = line.previous {
+            line = self.lines.all.at(previous)?;
+            visit(previous, line);
+        }
+        Ok(())
+    }
+
+    fn writes(&self, line: &Line) -> bool {
+        line.written.is_some_and(|written| written.key() == self.key)
+    }
+
+    fn version_read(&self, line: &Line) -> Option<usize> {
+        line.source.filter(|_| line.read.is_some_and(|read| read.key() == self.key))
+    }
 }

@@ -1,217 +1,258 @@
 //! Verifier for CC and CCv: replays the order with a vector clock for each session.
+//!
+//! The clock of an operation is its causal past. A read is wrong if its past has
+//! - any write of its key, although it returned "never written";
+//! - CC: a write of its key that has the write it read in its own past;
+//! - CCv: a write of its key that the order places after the write it read.
+//!
+//! An indeterminate write precedes nothing of its session, so it counts as a session of its own.
 
 use alloc::{collections::BTreeMap, rc::Rc, vec, vec::Vec};
+
+use consistency_history::table::Table as _;
 
 use super::lines::{Line, Lines, Placed};
 use crate::{Error, OperationId, transactions::Ending};
 
-/// For each session the last known operation, plus one. An indeterminate write counts as a session of its own.
-type Clock = Vec<usize>;
+/// The order in which one write of a key replaces another.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Overwrites {
+    /// CC.
+    ByCausality,
+    /// CCv.
+    ByCertificate,
+}
 
 pub(super) fn replay(
     lines: &Lines,
     order: &[OperationId],
-    is_convergent: bool,
+    overwrites: Overwrites,
 ) -> Result<(), Error> {
-    let mut replay = Replay::new(lines, is_convergent);
+    let mut placed = Placed::new(lines);
+    let mut replay = Replay::new(lines, overwrites)?;
     for operation in order.iter().copied() {
         let line = lines.placed(operation)?;
-        replay.placed.place(operation, line.previous)?;
-        replay.placed.has_source(operation, line)?;
+        placed.place(operation, line.previous)?;
+        placed.has_source(operation, line)?;
         replay.step(operation, line)?;
     }
-    for (place, line) in lines.all.iter().enumerate() {
-        let says_something = line.read.is_some() || line.written.is_some();
-        if line.ending == Ending::Committed && says_something && !replay.placed.is(place) {
-            let operation = OperationId(place);
-            return Err(Error::WitnessMisses { operation });
+    placed.has_all(lines, |_, _| true)
+}
+
+/// An operation, and the session under which clocks count it.
+#[derive(Clone, Copy)]
+struct Stamp {
+    session: u32,
+    operation: u32,
+}
+
+/// For each session the last known operation, plus one. Nothing is known of sessions beyond its end.
+#[derive(Clone, Default)]
+struct Clock(Vec<u32>);
+
+impl Clock {
+    fn knows(&self, stamp: Stamp) -> bool {
+        self.0.get(stamp.session as usize).is_some_and(|known| *known > stamp.operation)
+    }
+
+    fn join(&mut self, other: &Self) {
+        self.widen(other.0.len());
+        for (own, other) in self.0.iter_mut().zip(&other.0) {
+            *own = (*own).max(*other);
         }
     }
-    Ok(())
+
+    fn add(&mut self, stamp: Stamp) -> Result<(), Error> {
+        self.widen(stamp.session as usize + 1);
+        *self.0.at_mut(stamp.session as usize)? = stamp.operation + 1;
+        Ok(())
+    }
+
+    fn widen(&mut self, sessions: usize) {
+        self.0.resize(self.0.len().max(sessions), 0);
+    }
+}
+
+/// The state of one operation.
+#[derive(Clone, Default)]
+struct Entry {
+    /// The number of operations that have yet to join its clock.
+    joins_left: u32,
+    /// Its clock, from its own step until the last of those.
+    clock: Option<Rc<Clock>>,
+    /// For a placed write: its index in [`Key::writes`].
+    index: Option<u32>,
+    /// CC: writes of its key that causally follow it. Every such write is or follows one of them.
+    newer: Vec<Stamp>,
+}
+
+/// The writes of one key that are placed so far.
+#[derive(Clone, Default)]
+struct Key {
+    /// In the order of the certificate.
+    writes: Vec<Stamp>,
+    /// The operations of each session, ascending.
+    by_session: BTreeMap<u32, Vec<u32>>,
+    /// The session of each write that may still be read, by operation.
+    awaited: BTreeMap<u32, u32>,
+}
+
+impl Key {
+    /// The last write of each session that this clock knows.
+    fn last_known<'a>(&'a self, clock: &'a Clock) -> impl Iterator<Item = u32> + 'a {
+        self.by_session.iter().filter_map(|(&session, writes)| {
+            let known = writes.partition_point(|&it| clock.knows(Stamp { session, operation: it }));
+            writes[..known].last().copied()
+        })
+    }
 }
 
 struct Replay {
-    is_convergent: bool,
-    placed: Placed,
-    clocks: Vec<Rc<Clock>>,
-    /// For each operation the one whose clock it joins: the write that it read. An indeterminate write with a reader joins the
-    /// previous operation of its session, because later ones may stand before it in the order and are not in its past.
-    joined: Vec<Option<usize>>,
-    /// The clock of each such operation until its last reader has joined it, and the number of readers left.
-    snapshots: Vec<Option<Rc<Clock>>>,
-    readers: Vec<usize>,
-    /// The writes placed so far, by key and session, and when each was placed.
-    writes: BTreeMap<(u32, usize), Vec<(usize, usize)>>,
-    /// The writes of each key in the order, as (session, number); and the session of each that has a reader to come.
-    listed: Vec<Vec<(usize, usize)>>,
-    awaited: Vec<BTreeMap<usize, usize>>,
-    /// For each write its place among those of its key, from one, and the writes (session, number) that causally follow it.
-    times: Vec<usize>,
-    newer: Vec<Vec<(usize, usize)>>,
-    next_session: usize,
+    overwrites: Overwrites,
+    /// The clock of the last committed operation of each session.
+    sessions: Vec<Rc<Clock>>,
+    operations: Vec<Entry>,
+    keys: Vec<Key>,
+    /// The session that the next indeterminate write gets.
+    next_session: u32,
+}
+
+/// The operations whose clocks this one joins. An indeterminate write cannot take its session's
+/// clock: the order may place later operations of the session before it.
+fn joined(line: &Line) -> impl Iterator<Item = usize> {
+    let previous = line.previous.filter(|_| line.ending == Ending::Indeterminate);
+    line.source.into_iter().chain(previous)
 }
 
 impl Replay {
-    fn new(lines: &Lines, is_convergent: bool) -> Self {
-        let count = lines.all.len();
-        let mut joined: Vec<_> = lines.all.iter().map(|line| line.source).collect();
-        for source in lines.all.iter().filter_map(|line| line.source) {
-            if let (Some(write), Some(joined)) = (lines.all.get(source), joined.get_mut(source))
-                && write.ending == Ending::Indeterminate
-            {
-                *joined = write.previous;
-            }
+    fn new(lines: &Lines, overwrites: Overwrites) -> Result<Self, Error> {
+        let mut operations = vec![Entry::default(); lines.all.len()];
+        let accesses = lines.all.iter().filter(|it| it.read.is_some() || it.written.is_some());
+        for other in accesses.flat_map(joined) {
+            operations.at_mut(other)?.joins_left += 1;
         }
-        let mut readers = vec![0_usize; count];
-        for source in joined.iter().flatten() {
-            if let Some(readers) = readers.get_mut(*source) {
-                *readers = readers.saturating_add(1);
-            }
-        }
-        Self {
-            is_convergent,
-            placed: Placed::new(lines),
-            clocks: vec![Rc::default(); lines.sessions_count],
-            joined,
-            snapshots: vec![None; count],
-            readers,
-            writes: BTreeMap::new(),
-            listed: vec![Vec::new(); lines.keys_count],
-            awaited: vec![BTreeMap::new(); lines.keys_count],
-            times: vec![0; count],
-            newer: vec![Vec::new(); count],
-            next_session: lines.sessions_count,
-        }
+        Ok(Self {
+            overwrites,
+            sessions: vec![Rc::default(); lines.sessions_count],
+            operations,
+            keys: vec![Key::default(); lines.keys_count],
+            next_session: lines.sessions_count as u32,
+        })
     }
 
     fn step(&mut self, operation: OperationId, line: &Line) -> Result<(), Error> {
-        let mut session = line.session;
-        if line.ending == Ending::Indeterminate {
-            session = self.next_session;
-            self.next_session = session.saturating_add(1);
+        let is_committed = line.ending == Ending::Committed;
+        let mut stamp = Stamp { session: line.session as u32, operation: operation.0 as u32 };
+        let mut clock = Rc::default();
+        if is_committed {
+            clock = core::mem::take(self.sessions.at_mut(line.session)?);
+        } else {
+            stamp.session = self.next_session;
+            self.next_session += 1;
         }
-        let clock = self.clocks.get(session).cloned().unwrap_or_default();
-        let mut clock = self.learn(operation, clock);
-        if !self.is_right(line, &clock) {
-            return Err(Error::WitnessIllegal { operation });
+        for other in joined(line) {
+            let theirs = self.clock_to_join(other)?;
+            Rc::make_mut(&mut clock).join(&theirs);
         }
-        if let (Some((key, _)), Some(source)) = (line.read, line.source)
-            && self.readers[source] == 0
-        {
-            self.awaited[key as usize].remove(&source);
+
+        if let Some(read) = line.read {
+            if !self.is_latest(read.key(), line.source, &clock)? {
+                return Err(Error::WitnessIllegal { operation });
+            }
+            if let Some(source) = line.source
+                && self.operations.at(source)?.joins_left == 0
+            {
+                self.keys.at_mut(read.key())?.awaited.remove(&(source as u32));
+            }
         }
-        if let Some((key, _)) = line.written {
-            self.write(key, session, operation.0, &clock);
+        if let Some(written) = line.written {
+            self.write(written.key(), stamp, &clock)?;
         }
-        raise(Rc::make_mut(&mut clock), session, operation.0);
-        if self.readers.get(operation.0).is_some_and(|it| *it > 0)
-            && let Some(snapshot) = self.snapshots.get_mut(operation.0)
-        {
-            *snapshot = Some(Rc::clone(&clock));
+
+        Rc::make_mut(&mut clock).add(stamp)?;
+        let entry = self.operations.at_mut(operation.0)?;
+        if entry.joins_left > 0 {
+            entry.clock = Some(Rc::clone(&clock));
         }
-        if let Some(own) = self.clocks.get_mut(session) {
-            *own = clock;
+        if is_committed {
+            *self.sessions.at_mut(line.session)? = clock;
         }
         Ok(())
     }
 
-    /// The clock joined with that of the operation that `joined` names for this one.
-    fn learn(&mut self, operation: OperationId, mut clock: Rc<Clock>) -> Rc<Clock> {
-        if let Some(source) = self.joined.get(operation.0).copied().flatten()
-            && let Some(snapshot) = self.snapshots.get_mut(source)
-            && let Some(readers) = self.readers.get_mut(source)
-            && let Some(theirs) = snapshot.clone()
-        {
-            *readers = readers.saturating_sub(1);
-            if *readers == 0 {
-                *snapshot = None;
-            }
-            let own = Rc::make_mut(&mut clock);
-            own.resize(own.len().max(theirs.len()), 0);
-            for (mine, theirs) in own.iter_mut().zip(theirs.iter()) {
-                *mine = (*mine).max(*theirs);
-            }
+    /// The clock of a placed operation. It is dropped after its last use, which bounds the memory.
+    fn clock_to_join(&mut self, index: usize) -> Result<Rc<Clock>, Error> {
+        let entry = self.operations.at_mut(index)?;
+        let clock = entry.clock.take().ok_or(Error::WitnessUnverified { index })?;
+        entry.joins_left -= 1;
+        if entry.joins_left > 0 {
+            entry.clock = Some(Rc::clone(&clock));
         }
-        clock
+        Ok(clock)
     }
 
-    /// Whether no newer version of the key is known that the read should have seen.
-    fn is_right(&self, line: &Line, clock: &Clock) -> bool {
-        let Some((key, _)) = line.read else {
-            return true;
+    /// Whether this past has no write of the key that replaces the version of `source`.
+    fn is_latest(&self, key: usize, source: Option<usize>, past: &Clock) -> Result<bool, Error> {
+        let key = self.keys.at(key)?;
+        let Some(source) = source else {
+            return Ok(key.last_known(past).next().is_none());
         };
-        let mut known = self.last_known(key, clock);
-        match line.source {
-            None => known.next().is_none(),
-            Some(source) if self.is_convergent => {
-                let time = self.times.get(source).copied().unwrap_or(0);
-                // Of the writes after the source and the last known ones, it looks at the shorter list.
-                match self.listed[key as usize].get(time..).filter(|it| it.len() <= clock.len()) {
-                    Some(later) => !later.iter().any(|write| is_known(clock, *write)),
-                    None => known.all(|(_, placed)| placed <= time),
-                }
-            }
-            Some(source) => !self.is_overwritten(source, clock),
+        if self.overwrites == Overwrites::ByCausality {
+            return Ok(!self.operations.at(source)?.newer.iter().any(|write| past.knows(*write)));
         }
-    }
 
-    fn is_overwritten(&self, write: usize, clock: &Clock) -> bool {
-        let newer = self.newer.get(write).map_or(&[][..], Vec::as_slice);
-        newer.iter().any(|write| is_known(clock, *write))
-    }
-
-    /// The last known write of this key in each session, and its place in the order.
-    fn last_known<'a>(
-        &'a self,
-        key: u32,
-        clock: &'a Clock,
-    ) -> impl Iterator<Item = (usize, usize)> + 'a {
-        let of_key = self.writes.range((key, 0)..=(key, usize::MAX));
-        of_key.filter_map(|((_, session), writes)| {
-            let known = clock.get(*session).copied().unwrap_or(0);
-            let count = writes.partition_point(|(number, _)| *number < known);
-            writes.get(count.checked_sub(1)?).copied()
-        })
-    }
-
-    fn write(&mut self, key: u32, session: usize, number: usize, clock: &Clock) {
-        if !self.is_convergent {
-            // Only a write with a reader to come is asked about again.
-            let awaited = &self.awaited[key as usize];
-            let known: Vec<usize> = if awaited.len() <= clock.len() {
-                let known = awaited.iter().filter(|(write, of)| is_known(clock, (**of, **write)));
-                known.map(|(write, _)| *write).collect()
-            } else {
-                let known = self.last_known(key, clock).map(|(write, _)| write);
-                known.filter(|write| awaited.contains_key(write)).collect()
-            };
-            for write in known {
-                if !self.is_overwritten(write, clock)
-                    && let Some(newer) = self.newer.get_mut(write)
-                {
-                    newer.push((session, number));
-                }
+        // Both lists give the same result, so the shorter one is searched.
+        let index = self.index_of(source)?;
+        if key.writes.len() - index <= key.by_session.len() {
+            return Ok(!key.writes.iter().skip(index + 1).any(|write| past.knows(*write)));
+        }
+        for write in key.last_known(past) {
+            if self.index_of(write as usize)? > index {
+                return Ok(false);
             }
         }
-        if self.readers[number] > 0 {
-            self.awaited[key as usize].insert(number, session);
+        Ok(true)
+    }
+
+    fn index_of(&self, write: usize) -> Result<usize, Error> {
+        let index = self.operations.at(write)?.index;
+        index.map(|index| index as usize).ok_or(Error::WitnessUnverified { index: write })
+    }
+
+    fn write(&mut self, key: usize, stamp: Stamp, past: &Clock) -> Result<(), Error> {
+        if self.overwrites == Overwrites::ByCausality {
+            self.overwrite(key, stamp, past)?;
         }
-        let listed = &mut self.listed[key as usize];
-        listed.push((session, number));
-        self.times[number] = listed.len();
-        self.writes.entry((key, session)).or_default().push((number, listed.len()));
-    }
-}
 
-fn is_known(clock: &Clock, (session, number): (usize, usize)) -> bool {
-    clock.get(session).is_some_and(|known| *known > number)
-}
-
-fn raise(clock: &mut Clock, session: usize, number: usize) {
-    if clock.len() <= session {
-        clock.resize(session.saturating_add(1), 0);
+        let key = self.keys.at_mut(key)?;
+        let entry = self.operations.at_mut(stamp.operation as usize)?;
+        entry.index = Some(key.writes.len() as u32);
+        key.writes.push(stamp);
+        key.by_session.entry(stamp.session).or_default().push(stamp.operation);
+        if entry.joins_left > 0 {
+            key.awaited.insert(stamp.operation, stamp.session);
+        }
+        Ok(())
     }
-    if let Some(known) = clock.get_mut(session) {
-        *known = number.saturating_add(1).max(*known);
+
+    /// Records a write in [`Entry::newer`] of those in its past that may still be read.
+    fn overwrite(&mut self, key: usize, stamp: Stamp, past: &Clock) -> Result<(), Error> {
+        // The second list lacks only writes that a later one of their own session has replaced.
+        let key = self.keys.at(key)?;
+        let older: Vec<u32> = if key.awaited.len() <= key.by_session.len() {
+            let awaited =
+                key.awaited.iter().map(|(&operation, &session)| Stamp { session, operation });
+            awaited.filter(|write| past.knows(*write)).map(|write| write.operation).collect()
+        } else {
+            key.last_known(past).filter(|write| key.awaited.contains_key(write)).collect()
+        };
+
+        for write in older {
+            let newer = &mut self.operations.at_mut(write as usize)?.newer;
+            if !newer.iter().any(|write| past.knows(*write)) {
+                newer.push(stamp);
+            }
+        }
+        Ok(())
     }
 }

@@ -481,3 +481,33 @@ fn a_deadline_strikes_while_many_sessions_read_one_key() {
     assert!(judgement.holds(), "{judgement:?}");
     assert!(questions > 100, "asked {questions} times");
 }
+
+#[test]
+fn a_timed_out_compare_and_set_whose_value_was_read_found_its_expected_value() {
+    let swap = |session, expected, new| timed_out(cas(session, 'x', expected, new));
+    for level in LEVELS {
+        // Nobody wrote 7. The evidence has the reads that show that the operation took effect.
+        let chain = [w(0, 'x', 1), swap(0, 7, 2), swap(1, 2, 3), r(2, 'x', 3)];
+        assert_eq!(anomaly(&chain, level).operations, [1, 2, 3].map(OperationId), "{level}");
+
+        let unread = vec![w(0, 'x', 1), swap(0, 7, 2), swap(1, 2, 3), r(2, 'x', 1)];
+        // It took effect after its session had gone on, and had written the expected value.
+        let late = vec![swap(0, 5, 6), w(0, 'x', 5), r(0, 'x', 5), r(1, 'x', 6)];
+        let unseen_by_its_session = vec![w(0, 'x', 1), swap(0, 1, 2), r(0, 'x', 1), r(1, 'x', 2)];
+        for ops in [unread, late, unseen_by_its_session] {
+            let Judgement::Holds(certificate) = judge(&ops, level) else {
+                panic!("{level}: {ops:?}");
+            };
+            assert_eq!(verify(&history(&ops), level, &certificate), Ok(()), "{level}: {ops:?}");
+        }
+    }
+
+    // It cannot have found a value that its own session had overwritten.
+    let stale = [w(0, 'x', 1), w(0, 'x', 2), swap(0, 1, 3), w(0, 'y', 1), r(1, 'x', 3)];
+    for level in [CausalMemory, CausalConvergence, Causal, Pram, ReadYourWrites] {
+        assert_eq!(anomaly(&stale, level).operations, [0, 1, 2, 4].map(OperationId), "{level}");
+    }
+    let order = Certificate::Order((0..5).map(OperationId).collect());
+    let illegal = Error::WitnessIllegal { operation: OperationId(2) };
+    assert_eq!(verify(&history(&stale), Causal, &order), Err(illegal));
+}

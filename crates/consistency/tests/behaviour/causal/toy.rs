@@ -76,9 +76,11 @@ pub(crate) fn history(ops: &[Op]) -> Transactions {
         let at = Moment { position: place as u64, time_ns: None };
         let id = builder.invoke(ProcessId(op.session), at);
         let key = || Value::from(op.key.to_string().as_str());
+        // A compare-and-set names its expected value, whatever its outcome.
+        let is_known = op.ending == Ending::Committed || op.written.is_some();
         let read = op.read.map(|heard| MicroOperation::Read {
             key: key(),
-            value: (op.ending == Ending::Committed).then(|| value(heard)),
+            value: is_known.then(|| value(heard)),
         });
         let written =
             op.written.map(|written| MicroOperation::Write { key: key(), value: value(written) });

@@ -136,7 +136,7 @@ fn random(g: &mut Gen, count: u64, wrong: u64) -> Vec<Op> {
         }
         let (name, new) = (['x', 'y'][key], place as i64 + 1);
         let held = &mut replicas[session as usize][key];
-        let op = match below(g, 12) {
+        let op = match below(g, 15) {
             0 => failed(w(session, name, new)),
             1 | 2 => {
                 if below(g, 2) == 0 {
@@ -145,6 +145,13 @@ fn random(g: &mut Gen, count: u64, wrong: u64) -> Vec<Op> {
                 timed_out(w(session, name, new))
             }
             3 => cas(session, name, core::mem::replace(held, new), new),
+            12..=14 => {
+                let op = timed_out(cas(session, name, *held, new));
+                if below(g, 4) > 0 {
+                    *held = new;
+                }
+                op
+            }
             4..=7 => {
                 *held = new;
                 w(session, name, new)
@@ -159,7 +166,7 @@ fn random(g: &mut Gen, count: u64, wrong: u64) -> Vec<Op> {
         let key = ops[place].key;
         let is_written = value == 0 || ops[value as usize - 1].written.is_some();
         let is_same = value == 0 || ops[value as usize - 1].key == key;
-        if ops[place].ending == Ending::Committed
+        if ops[place].ending != Ending::Aborted
             && ops[place].read.is_some()
             && is_written
             && is_same

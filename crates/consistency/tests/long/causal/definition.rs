@@ -20,22 +20,19 @@ type Relation = Vec<Vec<bool>>;
 
 impl Facts {
     pub(crate) fn of(history: &[Op]) -> Self {
-        let is_read = |op: &Op| {
-            history.iter().any(|other| {
-                other.ending == Ending::Committed && other.key == op.key && other.read == op.written
-            })
-        };
-        let happened = |op: &&Op| match op.ending {
-            Ending::Committed => true,
-            Ending::Indeterminate => op.written.is_some() && is_read(op),
-            Ending::Aborted => false,
-        };
-        let mut ops: Vec<Op> = history.iter().filter(happened).copied().collect();
-        for op in &mut ops {
-            if op.ending == Ending::Indeterminate {
-                op.read = None;
+        // An indeterminate write happened if an operation that happened read its value.
+        let mut happened: Vec<bool> =
+            history.iter().map(|op| op.ending == Ending::Committed).collect();
+        for _ in history {
+            for (place, op) in history.iter().enumerate() {
+                let mut readers = history.iter().zip(&happened).filter(|(_, happened)| **happened);
+                let is_read = readers.any(|(it, _)| it.key == op.key && it.read == op.written);
+                happened[place] |=
+                    op.ending == Ending::Indeterminate && op.written.is_some() && is_read;
             }
         }
+        let ops = history.iter().zip(&happened).filter(|(_, happened)| **happened);
+        let ops: Vec<Op> = ops.map(|(op, _)| *op).collect();
         let mut sessions = Vec::new();
         for (a, first) in ops.iter().enumerate() {
             for (b, second) in ops.iter().enumerate().skip(a + 1) {
@@ -136,10 +133,9 @@ impl Facts {
     fn is_pram(&self) -> bool {
         let all: Vec<usize> = (0..self.ops.len()).collect();
         let order = closure(all.len(), self.sessions.iter().copied());
-        let mut sessions: Vec<u64> = self.ops.iter().map(|op| op.session).collect();
-        sessions.dedup();
-        sessions.iter().all(|session| {
-            let is_own = |it: &usize| self.ops[*it].session == *session;
+        // The reads of a process, up to any operation. An indeterminate one precedes no other.
+        all.iter().all(|last| {
+            let is_own = |it: &usize| it == last || self.sessions.contains(&(*it, *last));
             let own: Vec<usize> = all.iter().copied().filter(is_own).collect();
             let is_seen = |it: &usize| is_own(it) || self.ops[*it].written.is_some();
             let seen: Vec<usize> = all.iter().copied().filter(is_seen).collect();
