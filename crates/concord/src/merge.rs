@@ -160,13 +160,9 @@ impl Merge {
             print_header();
         }
         for Found { shards, mut artefacts } in found {
-            let options = shards.options.clone();
-            let report = Report::new(options.scenario, options.asked, shards.whole());
+            let report = Report::merged(&shards);
             worst = worst.max(report.ending());
             let missing = shards.missing();
-            if !missing.is_empty() {
-                worst = worst.max(Ending::Unknown);
-            }
             artefacts.sort();
             artefacts.dedup();
             if self.json {
@@ -179,11 +175,12 @@ impl Merge {
                 reports.push((report, missing, artefacts));
             }
         }
-        for (report, missing, artefacts) in &reports {
+        // The cause of an unknown verdict belongs next to the table.
+        for (report, missing, _) in reports.iter().filter(|(_, missing, _)| !missing.is_empty()) {
+            say!("{}: missing shards: {}", report.scenario().protocol.name(), missing.join(", "));
+        }
+        for (report, _, artefacts) in &reports {
             report.print_details();
-            if !missing.is_empty() {
-                say!("missing shards: {}", missing.join(", "));
-            }
             for file in artefacts {
                 say!("Run it again: concord replay {file}");
             }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use simulator::{Fault, FaultSet};
 
 use super::campaign::Campaign;
-use super::shard::{Options, Shard};
+use super::shard::{Options, Shard, Shards};
 use crate::check::name_of;
 use crate::exit::{BadInput, Ending};
 use crate::paint::{Tone, paint};
@@ -24,11 +24,20 @@ pub(crate) struct Report {
     artefact: Option<(PathBuf, Artefact)>,
     /// For a shard: its number and the campaign's options.
     part: Option<(Share, Options)>,
+    /// Whether it was merged from only some of its shards.
+    lacks_shards: bool,
 }
 
 impl Report {
     pub(crate) const fn new(scenario: Scenario, asked: FaultSet, campaign: Campaign) -> Self {
-        Self { scenario, asked, campaign, artefact: None, part: None }
+        Self { scenario, asked, campaign, artefact: None, part: None, lacks_shards: false }
+    }
+
+    /// The report on the campaign of these shards. It does not hold while one is missing.
+    pub(crate) fn merged(shards: &Shards) -> Self {
+        let Options { scenario, asked, .. } = &shards.options;
+        let lacks_shards = !shards.missing().is_empty();
+        Self { lacks_shards, ..Self::new(scenario.clone(), *asked, shards.whole()) }
     }
 
     /// Adds the data that `concord merge` needs to the JSON object.
@@ -66,9 +75,10 @@ impl Report {
         // A fault that was enabled but never injected was not tested.
         let silent = campaign.silent_faults(&self.scenario);
         let is_covered = silent.is_empty() && campaign.missed_situations(&self.scenario).is_empty();
+        let is_complete = campaign.unknowns.is_empty() && !self.lacks_shards;
         if !campaign.violations.is_empty() {
             Ending::Violated
-        } else if campaign.unknowns.is_empty() && is_covered && !self.is_idle() {
+        } else if is_complete && is_covered && !self.is_idle() {
             Ending::Holds
         } else {
             Ending::Unknown

@@ -239,3 +239,21 @@ fn a_shard_needs_the_memory_of_its_keys() {
         assert!(ran.code == 0 && ran.out.contains("(30000 operations"), "{ran:?}");
     }
 }
+
+#[test]
+fn a_campaign_with_a_missing_shard_is_unknown_in_the_table_and_in_json() {
+    let here = folder("shards-campaign");
+    let shard = |number| {
+        let flags = "--protocol paxos --faults none --seeds 4 --json";
+        run(&here, &format!("sim {flags} --shard {number}/2")).out
+    };
+    std::fs::write(here.join("first"), shard(1)).expect("a file");
+    std::fs::write(here.join("second"), shard(2)).expect("a file");
+    assert_eq!(run(&here, "merge first second").code, 0);
+
+    let text = run(&here, "merge first");
+    let lines: Vec<&str> = text.out.lines().collect();
+    assert!(text.code == 3 && lines[1].ends_with("unknown"), "{text:?}");
+    assert_eq!(lines[2], "paxos: missing shards: 2");
+    assert_eq!(run(&here, "merge first --json").json()[0]["verdict"], "unknown");
+}
