@@ -3,7 +3,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `arguments`, `choices`, `options` | flags and help text; the plain options that they become |
-//! | `input`, `encoding` | files, directories and format detection; UTF-16 |
+//! | `directory`, `input`, `encoding` | the histories in a directory; files and format detection; UTF-16 |
 //! | `models` | object models by name, and their detection |
 //! | `budget`, `memory` | limits on time, memory and threads |
 //! | `interpretation`, `initial_state`, `isolation_hints` | ambiguous notation, unknown initial values, hints |
@@ -19,6 +19,7 @@ mod arguments;
 mod budget;
 mod choices;
 mod convergence;
+mod directory;
 mod encoding;
 mod file;
 mod finding;
@@ -45,8 +46,8 @@ mod workload;
 use std::time::Instant;
 
 pub(crate) use self::arguments::{Check, positive_seconds};
+use self::directory::Candidate;
 use self::finding::Finding;
-use self::input::Candidate;
 use self::memory::Memory;
 use self::options::Options;
 use self::page::Page;
@@ -62,7 +63,7 @@ impl Check {
     /// of the others.
     pub(crate) fn run(&self) -> Result<Ending, BadInput> {
         let options = &self.options();
-        let candidates = input::candidates(&self.files)?;
+        let candidates = directory::candidates(&self.files, options.format)?;
         let mut part = part::of(options, candidates.len())?;
         let page = self.report.as_deref();
         let page = page.map(|path| Page::prepare(path, &candidates));

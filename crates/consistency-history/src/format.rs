@@ -55,12 +55,14 @@ pub enum Format {
     /// name of the function. `key`, `value` and `error` are any values, `time` is in nanoseconds,
     /// and `index` must increase. Bytes are `{"bytes":"<hex>"}`. A transaction has the `f` `txn`
     /// (or none) and a list of steps as its value: `["append",key,element]`, `["r",key,value]`,
-    /// `["w",key,value]`. An `ok` without a `value`, and a step `["r",key]`, have no recorded
-    /// result. A `time` may be a string, an integer may end in `.0`, and `final?` marks a read
+    /// `["w",key,value]`. An `ok` without a `value` may have its result in `result` or `output`.
+    /// Otherwise it has no recorded result, like a step `["r",key]`.
+    /// A `time` may be a string, an integer may end in `.0`, and `final?` marks a read
     /// after the recovery from all faults.
     JsonLines,
     /// Jepsen's EDN: one vector of maps, or a sequence of maps, with `:process :type :f :value` and
-    /// optionally `:key :error :time :index`. Other fields are ignored. Events of non-numeric
+    /// optionally `:key :error :time :index`; an `:ok` without a `:value` may have a `:result` or an
+    /// `:output`. Other fields are ignored. Events of non-numeric
     /// processes (the nemesis) are skipped. A transaction has the `:f` `:txn` (or none) and steps
     /// `[:append k v]`, `[:r k v]`, `[:w k v]`, whose reads are `nil` until the `:ok`. An event
     /// without a `:process` completes the operation that the previous such event invoked.

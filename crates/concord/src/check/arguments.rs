@@ -27,8 +27,9 @@ A history has two lines for each operation, in real-time order:
 
   invoke  a client invoked the operation
   ok      it returned; value is the result of a read, and false means that a
-          compare-and-set, a lock or a transfer had no effect. Without the field
-          value, the result is unknown; null is a result
+          compare-and-set, a lock or a transfer had no effect. Without value, the
+          result is in the field result or output, or is unknown. null is a
+          result
   fail    it certainly had no effect
   info    its outcome is unknown: a timeout, a lost connection. It may still
           take effect. The client may continue as the same or a new process
@@ -42,9 +43,10 @@ An operation can also be one line, with \"start\" and \"end\" in place of the ty
 examples/record.py in the sources records a history of a Redis server.
 
 Each file gets a verdict: holds, violated or unknown. Unknown means that time or
-memory ran out, that the model is not defined for such a history, or that every
-write failed. A violation comes with a minimal set of operations that no order
-explains. For holds, separate code verifies the order that was found.")]
+memory ran out, that the model is not defined for such a history, that every
+write failed, or that no read has a recorded result. A violation comes with a
+minimal set of operations that no order explains. For holds, separate code
+verifies the order that was found.")]
 #[command(after_help = "\
 Examples:
   concord check store/ --consistency all --timeout 60
@@ -57,9 +59,10 @@ Examples:
   concord check big.jsonl --model kv --shard 3/40 --json > shard-3.json
   concord merge shard-*.json
 
-A directory stands for its visible files, sorted by name. A Jepsen run in it or
-below it stands for its history.edn, or for its history.txt if that has results
-which the former lacks. - is standard input.
+A directory stands for the histories in it and below it, sorted by name. A line
+on standard error names what was skipped. The history of a Jepsen run is its
+history.edn, or its history.txt if that has results which the former lacks.
+- is standard input.
 
 Consistency models of single operations (--consistency), strongest first:
   linearizable         one total order that respects real time (default)

@@ -10,6 +10,7 @@ use consistency::{
 };
 
 use super::budget::Budget;
+use super::choices::NilReads;
 use super::finding::{Finding, witness_fault};
 use super::input::Input;
 use super::job::Job;
@@ -46,23 +47,31 @@ pub(super) fn decide(
         return Ok(unchecked(options, title, &reason));
     };
     // The report shows `node`, which the checks ignore.
-    let other_fields = input.other_fields.iter().map(String::as_str).filter(|name| *name != "node");
-    let (other_fields, assumed) =
-        (other_fields.collect::<Vec<_>>().join(", "), input.assumed.clone());
+    let ignored: Vec<String> =
+        input.other_fields.iter().filter(|name| *name != "node").cloned().collect();
+    let assumed = input.assumed.clone();
     let has_whole_operations = input.has_whole_operations;
+
     let mut finding = decide_content(options, title, input, memory, part)?;
     if has_whole_operations {
         finding.assumed.retain(|assumed| assumed != interpretation::SORTED);
     }
     finding.assumed.splice(0..0, assumed);
-    // One of them may be a misspelled key, without which all objects look like one.
-    if finding.verdict == Ending::Violated && !other_fields.is_empty() {
-        let (noun, verb) =
-            if other_fields.contains(',') { ("fields", "say") } else { ("field", "says") };
-        let left_out = format!("the {noun} {other_fields} {verb} nothing about the operations");
-        finding.assumed.push(left_out);
-    }
+    finding.assumed.extend(about_ignored(&ignored, &finding));
     Ok(finding)
+}
+
+/// Names the ignored fields, if the verdict may depend on one of them.
+fn about_ignored(fields: &[String], finding: &Finding) -> Option<String> {
+    // Without a misspelled key, all objects look like one.
+    let may_be_key = finding.verdict == Ending::Violated;
+    let may_be_result =
+        finding.lacks_a_result || fields.iter().any(|name| name == "result" || name == "output");
+    if fields.is_empty() || !(may_be_key || may_be_result) {
+        return None;
+    }
+    let (noun, verb) = if fields.len() > 1 { ("fields", "say") } else { ("field", "says") };
+    Some(format!("the {noun} {} {verb} nothing about the operations", fields.join(", ")))
 }
 
 fn decide_content(
@@ -184,6 +193,9 @@ fn of_operations(context: Context<'_>, mut history: History) -> Result<Finding, 
         }
     };
     history.require_results(|function| name == ModelName::Map && *function != Function::Cas);
+    if !name.can_read_nil() && options.nil_reads == NilReads::Value {
+        history.reject_nil_results();
+    }
     let functions = Functions::of(&history);
     let found = of_object(context, name, property, history);
     let mut finding = found.map_err(|error| match &suggested {
@@ -191,6 +203,7 @@ fn of_operations(context: Context<'_>, mut history: History) -> Result<Finding, 
         None => error,
     })?;
     finding.assumed.splice(0..0, suggested);
+    finding.lacks_a_result = functions.lack_a_result();
     if part.is_some() {
         // Other parts may have succeeded.
         finding.functions = Some(functions);

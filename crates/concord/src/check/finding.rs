@@ -7,7 +7,7 @@ use consistency::{Method, OperationId, Value};
 use serde::{Deserialize, Serialize};
 
 use super::successes::{Functions, Shown};
-use crate::exit::Ending;
+use crate::exit::{Ending, name_of};
 
 /// The verdict on one file, and what is printed of it.
 pub(super) struct Finding {
@@ -25,6 +25,8 @@ pub(super) struct Finding {
     pub(super) assumed: Vec<String>,
     /// Which kinds of operations succeeded.
     pub(super) shown: Shown,
+    /// Whether an operation completed without a recorded result.
+    pub(super) lacks_a_result: bool,
     /// For a shard: the outcomes of each function.
     pub(super) functions: Option<Functions>,
     /// The lower and the upper bound of k-atomicity.
@@ -88,6 +90,7 @@ impl Finding {
             seconds,
             assumed: Vec::new(),
             shown: Shown::default(),
+            lacks_a_result: false,
             functions: None,
             staleness: None,
             notes: Vec::new(),
@@ -108,6 +111,12 @@ impl Finding {
     /// Makes the verdict unknown, because the history holds vacuously.
     pub(super) fn shows_nothing(&mut self, reason: &str) {
         self.becomes_unknown(reason, "Nothing to check");
+        if let Some(answers) = &mut self.answers {
+            answers.table.clear();
+            answers.strongest.clear();
+            let held = answers.models.values_mut().filter(|it| **it == name_of(Ending::Holds));
+            held.for_each(|answer| *answer = name_of(Ending::Unknown));
+        }
     }
 
     /// Makes the verdict unknown, for this reason.

@@ -1,8 +1,8 @@
-//! Input of histories from files, directories and standard input, with format detection.
+//! Input of histories from files and standard input, with format detection.
 
 use std::fs::File;
 use std::io::{Cursor, ErrorKind, IsTerminal as _, Read};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use consistency::{Annotations, EventKind, Format, Recorded, RecordedReader, Value};
 use flate2::read::MultiGzDecoder;
@@ -20,22 +20,6 @@ const HEAD_BYTES: usize = 1 << 20;
 /// How much of a file is in memory as text. Most processors have a fast cache of this size.
 const PIECE_BYTES: usize = 1 << 18;
 
-/// How deep to search for Jepsen runs, whose layout is `store/TEST/TIME`.
-const DEPTH_MAX: usize = 3;
-
-/// The histories that a run of Jepsen writes, the best first.
-const HISTORIES: [&str; 3] = ["history.edn", "history.edn.gz", LOG];
-
-/// The history as a log. It has no times and no `final?`, but Maelstrom writes the results of its last polls only there.
-const LOG: &str = "history.txt";
-
-/// A file to be checked.
-pub(super) struct Candidate {
-    pub(super) path: PathBuf,
-    /// The same run as a log, if a directory was named that has both.
-    pub(super) log: Option<PathBuf>,
-}
-
 /// The content of a file.
 pub(super) struct Input {
     pub(super) recorded: Recorded,
@@ -50,53 +34,6 @@ pub(super) struct Input {
     pub(super) has_whole_operations: bool,
     /// Faults and nodes; collected only for an HTML report.
     pub(super) annotations: Annotations,
-}
-
-/// The files to check, with each directory replaced by its files.
-pub(super) fn candidates(files: &[PathBuf]) -> Result<Vec<Candidate>, BadInput> {
-    let mut candidates = Vec::new();
-    for path in files {
-        if path.is_dir() {
-            candidates.extend(of_folder(path)?);
-        } else {
-            let path = path.clone();
-            candidates.push(Candidate { path, log: None });
-        }
-    }
-    Ok(candidates)
-}
-
-/// The directory of a Jepsen run yields only its history. Any other directory yields its files and
-/// the runs below it.
-fn of_folder(folder: &Path) -> Result<Vec<Candidate>, BadInput> {
-    let mut paths = Vec::new();
-    if let Some(history) = history_of_run(folder) {
-        paths.push(history);
-    } else {
-        let failed = |error: std::io::Error| BadInput::at(folder.display(), error);
-        runs_below(folder, 1, &mut paths).map_err(failed)?;
-        // Files next to runs are not histories.
-        if paths.is_empty() {
-            for entry in std::fs::read_dir(folder).map_err(failed)? {
-                let entry = entry.map_err(failed)?;
-                let is_hidden = entry.file_name().to_string_lossy().starts_with('.');
-                if !is_hidden && !entry.path().is_dir() {
-                    paths.push(entry.path());
-                }
-            }
-        }
-    }
-    if paths.is_empty() {
-        return Err(BadInput::at(folder.display(), "the directory contains no file"));
-    }
-    paths.sort();
-    let candidate = |path: PathBuf| {
-        let is_of_run = HISTORIES.iter().any(|name| path.ends_with(name));
-        let log =
-            Some(path.with_file_name(LOG)).filter(|log| is_of_run && *log != path && log.is_file());
-        Candidate { path, log }
-    };
-    Ok(paths.into_iter().map(candidate).collect())
 }
 
 /// Replaces a history that lacks results by the log of its run, if that has all operations and more results.
@@ -145,29 +82,60 @@ fn counts(recorded: &Recorded) -> (usize, usize) {
     }
 }
 
-fn history_of_run(folder: &Path) -> Option<PathBuf> {
-    let histories = HISTORIES.iter().map(|name| folder.join(name));
-    histories.into_iter().find(|path| path.is_file())
-}
-
-/// Adds the runs in the subdirectories. Links such as `latest` duplicate a run and are skipped.
-fn runs_below(folder: &Path, depth: usize, runs: &mut Vec<PathBuf>) -> std::io::Result<()> {
-    for entry in std::fs::read_dir(folder)? {
-        let entry = entry?;
-        if !entry.file_type()?.is_dir() {
-            continue;
-        }
-        if let Some(history) = history_of_run(&entry.path()) {
-            runs.push(history);
-        } else if depth < DEPTH_MAX {
-            runs_below(&entry.path(), depth + 1, runs)?;
-        }
-    }
-    Ok(())
-}
-
 /// The bytes of a file, including those already read to detect its format.
 type Source = Box<dyn Read>;
+
+/// A file whose first chunk was read.
+struct Opened {
+    /// The first chunk, as UTF-8.
+    head: Vec<u8>,
+    rest: Source,
+    /// The length of the file, or 0 if it is unknown.
+    bytes: u64,
+    /// Whether lines end with a carriage return alone.
+    has_bare_returns: bool,
+}
+
+impl Opened {
+    fn new(path: &Path) -> std::io::Result<Self> {
+        let read_head = |source: &mut Source| {
+            let mut head = Vec::new();
+            source.take(HEAD_BYTES as u64).read_to_end(&mut head).map(|_| head)
+        };
+        let (mut rest, bytes) = open(path)?;
+        let mut head = read_head(&mut rest)?;
+        if let Some(order) = Utf16::of(&head) {
+            rest = Box::new(Decoded::new(Cursor::new(head).chain(rest), order));
+            head = read_head(&mut rest)?;
+        }
+
+        let has_bare_returns = encoding::has_bare_returns(&head);
+        if has_bare_returns {
+            encoding::end_lines(&mut head);
+        }
+        Ok(Self { head, rest, bytes, has_bare_returns })
+    }
+}
+
+/// Whether the file begins with an operation of a history. Its format alone does not show that: a
+/// server's log may be JSON Lines too.
+pub(super) fn is_history(path: &Path, format: Option<Format>) -> bool {
+    let Ok(Opened { head, .. }) = Opened::new(path) else {
+        return false;
+    };
+    if preamble(&head, format).is_some() {
+        return true;
+    }
+    let Some(format) = format.or_else(|| Format::detect(&head)) else {
+        return false;
+    };
+
+    // An error after the first operation is left to the check, which reports it.
+    let mut reader = RecordedReader::new(format);
+    let empty_bytes = reader.bytes();
+    let _ = reader.feed(&head).and_then(|()| reader.feed(b"\n"));
+    reader.bytes() > empty_bytes || reader.finish().is_ok_and(|all| counts(&all).0 > 0)
+}
 
 /// Reads a file in chunks, detecting its format unless it is given. Returns `None` if the history
 /// exceeds `bytes_max`. For a shard, keeps only its operations.
@@ -180,22 +148,12 @@ pub(super) fn read(
 ) -> Result<Option<Input>, BadInput> {
     let place = path.display();
     let at = |error: std::io::Error| BadInput::at(&place, error);
-    let (mut source, bytes) = open(path).map_err(at)?;
+    let Opened { head: mut piece, rest: mut source, bytes, has_bare_returns } =
+        Opened::new(path).map_err(at)?;
     let bar = progress(bytes);
-    let mut piece = vec![0; HEAD_BYTES];
-    let mut read = fill(&mut source, &mut piece).map_err(at)?;
+    let mut read = piece.len();
     if read == 0 {
         return Err(BadInput::at(&place, "the file is empty"));
-    }
-    if let Some(order) = Utf16::of(&piece[..read]) {
-        piece.truncate(read);
-        source = Box::new(Decoded::new(Cursor::new(piece).chain(source), order));
-        piece = vec![0; HEAD_BYTES];
-        read = fill(&mut source, &mut piece).map_err(at)?;
-    }
-    let has_bare_returns = encoding::has_bare_returns(&piece[..read]);
-    if has_bare_returns {
-        encoding::end_lines(&mut piece[..read]);
     }
     let head = &piece[..read];
     if let Some(cause) = preamble(head, format) {
@@ -230,7 +188,7 @@ pub(super) fn read(
             return Ok(None);
         }
         bar.inc(read as u64);
-        piece.truncate(PIECE_BYTES);
+        piece.resize(PIECE_BYTES, 0);
         read = fill(&mut source, &mut piece).map_err(at)?;
         if has_bare_returns {
             encoding::end_lines(&mut piece[..read]);

@@ -98,6 +98,12 @@ impl ModelName {
         matches!(self, Self::Register | Self::CasRegister | Self::Kv | Self::Map)
     }
 
+    /// Whether nil can be the result of a read.
+    pub(super) const fn can_read_nil(self) -> bool {
+        let is_counter = matches!(self, Self::Counter | Self::PnCounter | Self::CounterBounds);
+        !is_counter && !matches!(self, Self::Set | Self::SetFull | Self::Bank)
+    }
+
     /// The function that takes a value, for an object that can be drained.
     pub(super) const fn take(self) -> Option<Function> {
         match self {

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use super::directory::Candidate;
 use super::finding::Finding;
-use super::input::Candidate;
 use crate::exit::{BadInput, Ending};
 use crate::report_file::ReportFile;
 

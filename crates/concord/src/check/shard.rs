@@ -202,6 +202,10 @@ impl Shards {
         if !self.hint_counts(&others) {
             others.remove("hint");
         }
+        let assumed = self.assumed(&others);
+        if !assumed.is_empty() {
+            others.insert("assumed".to_owned(), json!(assumed));
+        }
         let mut ending = worst;
         if !missing.is_empty() && worst == Ending::Holds {
             ending = Ending::Unknown;
@@ -241,7 +245,7 @@ impl Shards {
         let functions = functions.filter(|_| is_complete).unwrap_or_default();
         let reason = match shown {
             Some(Shown::Nothing) => Some(vacuity::NOTHING),
-            Some(_) => functions.have_all_writes_failed().then_some(vacuity::NO_WRITE),
+            Some(_) => vacuity::reason_of(&functions),
             None => None,
         };
         if let Some(reason) = reason {
@@ -254,6 +258,19 @@ impl Shards {
             object.insert("notes".to_owned(), json!(notes));
         }
         ending
+    }
+
+    /// The assumptions in `deciding`, and then those of other shards: only one that lacks a result
+    /// names the ignored fields.
+    fn assumed(&self, deciding: &Map<String, serde_json::Value>) -> Vec<serde_json::Value> {
+        let objects = [deciding].into_iter().chain(self.parts.values().map(|part| &part.others));
+        let mut assumed = Vec::new();
+        for line in objects.filter_map(|object| object.get("assumed")?.as_array()).flatten() {
+            if !assumed.contains(line) {
+                assumed.push(line.clone());
+            }
+        }
+        assumed
     }
 
     /// How many keys were decided in which way, up to the violated one.

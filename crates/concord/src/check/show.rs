@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
+use super::directory::Candidate;
 use super::finding::{Finding, Summary};
-use super::input::Candidate;
 use super::options::Options;
 use super::part::Part;
 use super::shard::{Field, Whole};
@@ -113,7 +113,7 @@ pub(crate) fn merged(whole: &Whole) {
         let about = format!("(concord check with --shard {share} --explain tells more)");
         say!("  {}", paint(Tone::Quiet, &about));
     }
-    if whole.ending == Ending::Violated && !whole.missing.is_empty() {
+    if !whole.missing.is_empty() && !text("reason").starts_with("missing shards") {
         say!("  missing shards: {}", whole.missing.join(", "));
     }
 }

@@ -53,6 +53,18 @@ impl Functions {
         self.0.keys().any(is_write) && writes.all(|(_, all)| all.failed == all.calls)
     }
 
+    /// Whether some operation completed without a recorded result.
+    pub(super) fn lack_a_result(&self) -> bool {
+        self.0.values().any(|all| all.unrecorded > 0)
+    }
+
+    /// Whether reads completed, and none of them has a recorded result.
+    pub(super) fn lack_all_results(&self) -> bool {
+        let reads = self.0.iter().filter(|(name, _)| Function::from_name(name).has_result());
+        let mut completed = reads.map(|(_, all)| all).filter(|all| all.succeeded > 0).peekable();
+        completed.peek().is_some() && completed.all(|all| all.unrecorded == all.succeeded)
+    }
+
     /// The operations without a recorded result; unless the history is violated, also the functions that never succeeded.
     pub(super) fn notes(&self, verdict: Ending) -> Vec<String> {
         let mut notes = Vec::new();
@@ -97,7 +109,8 @@ pub(super) enum Shown {
 
 impl Shown {
     pub(super) fn by(history: &History) -> Self {
-        if history.has_success(tells) {
+        // A read without a recorded result succeeded too.
+        if history.has_success(tells) || Functions::of(history).lack_all_results() {
             Self::Reads
         } else if history.has_success(|_| true) {
             Self::Updates

@@ -1,5 +1,5 @@
-//! Vacuity checks: *holds* means nothing if no operation succeeded or every write failed, and
-//! little if no read succeeded.
+//! Vacuity checks: *holds* means nothing if no operation succeeded, every write failed or no read
+//! has a recorded result. It means little if no read succeeded.
 //!
 //! A write that timed out has not failed: it may have taken effect.
 
@@ -15,12 +15,25 @@ use crate::exit::Ending;
 pub(super) const NOTHING: &str = "No operation succeeded, so this run shows nothing.";
 
 /// The reason of an unknown verdict if every write failed.
-pub(super) const NO_WRITE: &str = "No write succeeded, so the reads show only the initial state.";
+const NO_WRITE: &str = "No write succeeded, so the reads show only the initial state.";
 
-/// Makes *holds* unknown if every write failed, and adds the notes.
+/// The reason of an unknown verdict if reads completed, and none has a result.
+const NO_RESULT: &str = "No read has a recorded result, so this run shows nothing. A completion has \
+                         its result in the field value, result or output.";
+
+/// The reason why a history with these outcomes holds vacuously, if it does.
+pub(super) fn reason_of(functions: &Functions) -> Option<&'static str> {
+    if functions.have_all_writes_failed() {
+        Some(NO_WRITE)
+    } else {
+        functions.lack_all_results().then_some(NO_RESULT)
+    }
+}
+
+/// Makes a vacuous *holds* unknown, and adds the notes.
 pub(super) fn of_functions(finding: &mut Finding, functions: &Functions) {
-    if finding.verdict == Ending::Holds && functions.have_all_writes_failed() {
-        finding.shows_nothing(NO_WRITE);
+    if let Some(reason) = reason_of(functions).filter(|_| finding.verdict == Ending::Holds) {
+        finding.shows_nothing(reason);
     }
     finding.notes.extend(functions.notes(finding.verdict));
 }
@@ -47,17 +60,17 @@ pub(super) fn of_operations(finding: &mut Finding, history: &History, nil_reads:
 /// The same for transactions.
 pub(super) fn of_transactions(finding: &mut Finding, history: &Transactions) {
     if finding.verdict == Ending::Holds {
-        let mut committed = all(history).filter(|it| it.ending == End::Committed).peekable();
-        if committed.peek().is_none() {
+        if committed(history).next().is_none() {
             finding.shows_nothing("No transaction committed, so this run shows nothing.");
-        } else if !committed.any(|it| it.steps.iter().any(has_read)) {
+        } else if !has_a_result(history) && !lacks_a_result(history) {
             finding.notes.push(NO_READ.to_owned());
         }
     }
     of_steps(finding, history);
 }
 
-/// Makes *holds* unknown if every transaction that writes aborted, and notes reads without a recorded result.
+/// Makes *holds* unknown if every transaction that writes aborted, or if no read has a recorded
+/// result. Notes the reads without one.
 pub(super) fn of_steps(finding: &mut Finding, history: &Transactions) {
     if finding.verdict == Ending::Holds {
         let mut writers =
@@ -67,9 +80,29 @@ pub(super) fn of_steps(finding: &mut Finding, history: &Transactions) {
             finding.notes.push("every transaction with a write or an append aborted".to_owned());
         }
     }
+
+    finding.lacks_a_result = lacks_a_result(history);
+    if finding.verdict == Ending::Holds && finding.lacks_a_result && !has_a_result(history) {
+        finding.shows_nothing(NO_RESULT);
+    }
     let ids = history.unrecorded_transactions();
     let line = ids.first().and_then(|id| history.line(*id));
     finding.notes.extend(unrecorded("read of the transaction", ids.len() as u64, line));
+}
+
+/// Whether a committed transaction read something with a recorded result.
+fn has_a_result(history: &Transactions) -> bool {
+    committed(history).any(|it| it.steps.iter().any(has_read))
+}
+
+/// Whether a result is missing. In a file without invocations, the steps are missing with it.
+fn lacks_a_result(history: &Transactions) -> bool {
+    let has_no_steps = history.steps_count() == 0 && committed(history).next().is_some();
+    has_no_steps || !history.unrecorded_transactions().is_empty()
+}
+
+fn committed(history: &Transactions) -> impl Iterator<Item = Transaction> {
+    all(history).filter(|it| it.ending == End::Committed)
 }
 
 fn all(history: &Transactions) -> impl Iterator<Item = Transaction> {

@@ -48,7 +48,10 @@ fn an_operation_without_its_result_constrains_nothing() {
         let model = if write == "enqueue" { &["--model", "queue"][..] } else { &[] };
         let run =
             |end| check(&[update(write, "1", "ok"), operation(1, read, "", "ok", end)], model);
-        expect(&run(""), 0, &["in line 4 has no recorded answer"]);
+        expect(&run(""), 3, &["in line 4 has no recorded answer"]);
+        let beside_another =
+            [update(write, "1", "ok"), answer(2, read, "1"), operation(1, read, "", "ok", "")];
+        expect(&check(&beside_another, model), 0, &["in line 6 has no recorded answer"]);
         expect(&run("\"value\":null"), 1, &[]);
     }
     let put = operation(1, "put", "\"key\":1,\"value\":2", "ok", "");
@@ -56,11 +59,10 @@ fn an_operation_without_its_result_constrains_nothing() {
     let read = |end| operation(1, "txn", "\"value\":[[\"r\",1,null]]", "ok", end);
     for end in ["", "\"value\":[[\"r\",1]]"] {
         for model in [&[][..], &["--model", "multi-register"]] {
-            expect(
-                &check(&[transaction(0, "['w',1,5]"), read(end)], model),
-                0,
-                &["no recorded answer"],
-            );
+            let alone = [transaction(0, "['w',1,5]"), read(end)];
+            expect(&check(&alone, model), 3, &["no recorded answer"]);
+            let beside_another = [transaction(0, "['w',1,5],['r',1,5]"), read(end)];
+            expect(&check(&beside_another, model), 0, &["no recorded answer"]);
         }
     }
 }
@@ -224,4 +226,133 @@ fn odd_spellings_are_read_or_rejected_with_their_cause() {
         "\"value\":[[\"w\",1,5]]",
     );
     expect(&check(&[short], &[]), 2, &["has 2 steps, and this answer has 1"]);
+}
+
+#[test]
+fn a_result_is_read_from_result_or_output_if_there_is_no_value() {
+    for field in ["result", "output"] {
+        let with = |value: &str| format!("\"{field}\":{value}");
+        for (write, read, model) in [("write", "read", "register"), ("push", "pop", "stack")] {
+            for (value, code) in [("1", 0), ("99", 1)] {
+                let written = operation(0, write, "\"value\":1", "ok", &with("\"OK\""));
+                let history = [written, operation(1, read, "", "ok", &with(value))];
+                let ran = check(&history, &["--model", model]);
+                assert!(ran.code == code && !ran.out.contains("nothing about"), "{ran:#?}");
+            }
+        }
+
+        for (value, code) in [(5, 0), (99, 1)] {
+            let call = "\"value\":[[\"r\",1,null]]";
+            let steps = with(&format!("[[\"r\",1,{value}]]"));
+            let read = operation(1, "txn", call, "ok", &steps);
+            expect(&check(&[transaction(0, "['w',1,5]"), read], &[]), code, &[]);
+
+            let whole = |function: &str, start: u8, rest: &str| {
+                format!(
+                    "{{\"process\":0,\"f\":\"{function}\",\"start\":{start},\"end\":{start},{rest}}}\n"
+                )
+            };
+            let write = whole("txn", 1, "\"value\":[[\"w\",1,5]]");
+            expect(&check(&[write, whole("txn", 2, &format!("{call},{steps}"))], &[]), code, &[]);
+            let read = whole("read", 2, &with(&value.to_string()));
+            expect(&check(&[whole("write", 1, "\"value\":5"), read], &[]), code, &[]);
+
+            let edn = format!(
+                "{{:process 0, :type :invoke, :f :read}} {{:process 0, :type :ok, :f :read, :{field} {value}}}"
+            );
+            expect(&check(&[edn], &["--model", "register", "--initial", "5"]), code, &[]);
+        }
+
+        let both = operation(1, "read", "", "ok", &format!("\"value\":1,{}", with("99")));
+        let named = format!("the field {field} says nothing");
+        expect(&check(&[update("write", "1", "ok"), both], &[]), 0, &[&named]);
+    }
+}
+
+#[test]
+fn reads_without_any_result_are_unknown_and_name_the_ignored_fields() {
+    let words = ["No read has a recorded result", "the field val says nothing"];
+    let misnamed = |function, value| operation(1, function, "", "ok", value);
+    let register = [update("write", "1", "ok"), misnamed("read", "\"val\":99")];
+    for level in ["linearizable", "sequential", "causal", "staleness", "all"] {
+        let ran = check(&register, &["--consistency", level]);
+        expect(&ran, 3, &words);
+        assert!(!ran.out.contains("holds") && !ran.out.contains("no read succeeded"), "{ran:#?}");
+    }
+    expect(&check(&register[1..], &["--model", "register"]), 3, &words);
+
+    // Nil is not a result of these.
+    for model in ["counter", "set"] {
+        let history = [update("add", "1", "ok"), misnamed("read", "\"value\":null,\"val\":99")];
+        expect(&check(&history, &["--model", model]), 3, &words);
+    }
+
+    let read = operation(1, "txn", "\"value\":[[\"r\",1,null]]", "ok", "\"val\":[[\"r\",1,9]]");
+    expect(&check(&[transaction(0, "['w',1,5]"), read.clone()], &[]), 3, &words);
+    let completion = read.lines().nth(1).expect("two lines").to_owned();
+    expect(&check(&[completion], &[]), 3, &words);
+
+    let one_of_two = [register.concat(), answer(2, "read", "1")];
+    expect(&check(&one_of_two, &[]), 0, &words[1..]);
+
+    let here = folder("verdicts-no-result");
+    std::fs::write(here.join("h.jsonl"), register.concat()).expect("a file for the test");
+    let shards = ["1/2", "2/2"].map(|share| {
+        concord(&here, &["check", "h.jsonl", "--model", "register", "--json", "--shard", share]).out
+    });
+    std::fs::write(here.join("all.json"), shards.concat()).expect("a file for the test");
+    expect(&concord(&here, &["merge", "all.json"]), 3, &words);
+}
+
+#[test]
+fn a_timed_out_compare_and_set_is_not_a_blind_write() {
+    let history = |read| {
+        [update("write", "1", "ok"), update("cas", "[7,3]", "info"), answer(1, "read", read)]
+    };
+    for level in ["causal", "causal-memory", "causal-convergence", "pram", "monotonic-reads"] {
+        expect(&check(&history("3"), &["--consistency", level]), 1, &["cas"]);
+        expect(&check(&history("1"), &["--consistency", level]), 0, &[]);
+        let unknown = ["--consistency", level, "--initial", "unknown"];
+        assert_ne!(check(&history("3")[1..], &unknown).code, 1, "it may have begun at 7");
+    }
+    expect(&check(&history("3"), &["--consistency", "staleness"]), 3, &["not checkable"]);
+    expect(&check(&history("1"), &["--consistency", "staleness"]), 0, &[]);
+    let all = check(&history("3"), &["--consistency", "all"]);
+    assert!(all.code == 1 && !all.out.contains("k = 1"), "{all:#?}");
+}
+
+#[test]
+fn a_jepsen_run_does_not_hide_the_histories_beside_it() {
+    let run = "{:process 0, :type :invoke, :f :write, :value 1} {:process 0, :type :ok, :f :write}";
+    let stale = [update("write", "1", "ok"), answer(1, "read", "null")].concat();
+    for place in ["today.jsonl", "old/today", "other/deeper/today.json", "old/n1/today.jsonl"] {
+        let here = folder("verdicts-directory");
+        let files = [
+            ("old/history.edn", run),
+            ("old/results.edn", "{:valid? true}"),
+            ("old/jepsen.log", "INFO  jepsen.util - 0\t:invoke\t:read\tnil\n"),
+            ("old/independent/1/history.edn", run),
+            ("old/n1/server.jsonl", "{\"level\":\"info\",\"msg\":\"started\"}\n"),
+            ("old/n1/steps.json", "[[1, 2]]"),
+            ("notes.txt", "remember the milk"),
+            (place, &stale),
+        ];
+        for (name, text) in files {
+            let path = here.join("runs").join(name);
+            std::fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
+            std::fs::write(path, text).expect("a file for the test");
+        }
+
+        let ran = concord(&here, &["check", "runs"]);
+        expect(&ran, 1, &[place, "2 files: 1 hold, 1 violated, 0 unknown, 0 unusable"]);
+        assert_eq!(
+            ran.err.replace('\\', "/"),
+            "skipped in runs: notes.txt, old/n1/server.jsonl, old/n1/steps.json (not a history); \
+             independent, jepsen.log, results.edn (part of a Jepsen run)\n"
+        );
+        assert_eq!(concord(&here, &["check", "runs", "--json"]).json().len(), 2);
+
+        std::fs::write(here.join("runs/broken.jsonl"), "{\"proces\":0}").expect("a file");
+        expect(&concord(&here, &["check", "runs"]), 2, &["broken.jsonl: line 1"]);
+    }
 }

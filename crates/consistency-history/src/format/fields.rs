@@ -9,7 +9,10 @@ use super::{
     taken::{Part, Taken},
     whole,
 };
-use crate::{Error, Event, EventKind, ProcessId, Value, transactions::MicroOperation};
+use crate::{
+    Error, Event, EventKind, Function, ProcessId, Value, history::asks,
+    transactions::MicroOperation,
+};
 
 /// The relevant fields of one event.
 #[derive(Debug)]
@@ -28,19 +31,21 @@ pub(super) struct Fields<'a> {
     last: Option<Node<'a>>,
     /// In JSON another name for `process`.
     client: Option<Node<'a>>,
-    /// In JSON the answer, if it is `false` or if the event is a whole operation.
-    pub(super) result: Option<Node<'a>>,
+    /// The result of the operation, unless `value` has it.
+    result: Option<Node<'a>>,
+    /// Porcupine's name for `result`.
+    output: Option<Node<'a>>,
     /// In JSON the times of a whole operation.
     pub(super) start: Option<Node<'a>>,
     pub(super) end: Option<Node<'a>>,
     /// The field `node`, which only [`Annotations`](super::Annotations) use.
     pub(super) server: Option<Node<'a>>,
-    /// The last fields that no event has.
+    /// The first fields that no event has.
     others: [&'a str; OTHERS_MAX],
 }
 
 /// The number of unknown fields of one event that are noted.
-const OTHERS_MAX: usize = 4;
+const OTHERS_MAX: usize = 16;
 
 impl<'a> Fields<'a> {
     /// Creates an empty set of fields.
@@ -58,6 +63,7 @@ impl<'a> Fields<'a> {
             last: None,
             client: None,
             result: None,
+            output: None,
             start: None,
             end: None,
             server: None,
@@ -70,8 +76,9 @@ impl<'a> Fields<'a> {
         if name == "node" {
             self.server = Some(value);
         }
-        let [first, second, third, _] = self.others;
-        self.others = [name, first, second, third];
+        if let Some(free) = self.others.iter_mut().find(|other| other.is_empty()) {
+            *free = name;
+        }
     }
 
     /// The slot for the value of this field.
@@ -89,6 +96,7 @@ impl<'a> Fields<'a> {
             "final?" => &mut self.last,
             "client" => &mut self.client,
             "result" => &mut self.result,
+            "output" => &mut self.output,
             "start" => &mut self.start,
             "end" => &mut self.end,
             _ => return None,
@@ -105,6 +113,7 @@ impl<'a> Fields<'a> {
             (&self.key, "key"),
             (&self.value, "value"),
             (&self.result, "result"),
+            (&self.output, "output"),
             (&self.error, "error"),
             (&self.time, "time"),
             (&self.start, "start"),
@@ -113,7 +122,7 @@ impl<'a> Fields<'a> {
             (&self.last, "final?"),
         ];
         let known = known.into_iter().filter_map(|(field, name)| field.as_ref().map(|_| name));
-        known.chain(self.others.iter().rev().copied().filter(|name| !name.is_empty()))
+        known.chain(self.others.iter().copied().filter(|name| !name.is_empty()))
     }
 
     /// The error for an event without a field that it needs. It names those that the event has.
@@ -129,14 +138,17 @@ impl<'a> Fields<'a> {
     /// Notes the fields that say nothing about a single event.
     fn note(&self, is_json: bool, is_whole: bool, memory: &mut Memory) {
         memory.note(&self.others);
+        let uses_result = self.used_result(is_json, is_whole).is_some();
         let is_used = |name| match name {
             "client" => is_json && self.process.is_none(),
-            "result" => is_whole || self.is_refused(is_json),
+            "result" => uses_result,
+            "output" => uses_result && self.result.is_none(),
             _ => is_whole,
         };
         let extra = [
             (&self.client, "client"),
             (&self.result, "result"),
+            (&self.output, "output"),
             (&self.start, "start"),
             (&self.end, "end"),
         ];
@@ -151,12 +163,30 @@ impl<'a> Fields<'a> {
         self.last.as_ref().is_some_and(|node| matches!(node.tree, Tree::Bool(true)))
     }
 
-    /// Whether the event says that the client was answered `false`.
-    fn is_refused(&self, is_json: bool) -> bool {
-        let is_false = |node: &Node<'_>| matches!(node.tree, Tree::Bool(false));
-        is_json
-            && self.kind.as_ref().and_then(Node::name) == Some("ok")
-            && self.result.as_ref().is_some_and(is_false)
+    /// The field `result`, or else `output`, if it holds the result of the operation.
+    pub(super) fn used_result(&self, is_json: bool, is_whole: bool) -> Option<&Node<'a>> {
+        let result = self.result.as_ref().or(self.output.as_ref())?;
+        let function = self.function.as_ref().and_then(Node::name);
+        let is_ok = self.kind.as_ref().and_then(Node::name) == Some("ok");
+        let is_rejection = is_json && is_ok && matches!(result.tree, Tree::Bool(false));
+
+        // The result of a transaction lists its steps. A status such as "committed" is none.
+        let is_transaction =
+            function == Some("txn") || self.value.as_ref().is_some_and(Node::has_steps);
+        if is_transaction && !is_rejection && !matches!(result.tree, Tree::List(_)) {
+            return None;
+        }
+
+        let is_used = match &self.value {
+            None => is_ok || is_whole,
+            // In a whole operation `value` is the argument, unless a read has its result there.
+            Some(value) if is_whole => {
+                let has_argument = !function.is_some_and(|name| asks(&Function::from_name(name)));
+                self.result.is_some() || has_argument || matches!(value.tree, Tree::Nil)
+            }
+            Some(_) => is_rejection,
+        };
+        is_used.then_some(result)
     }
 }
 
@@ -171,10 +201,7 @@ pub(super) fn taken(
 ) -> Result<Taken, Error> {
     let offset = fields.offset;
     let line = cursor.line(offset);
-    let held = match &fields.result {
-        result @ Some(_) if fields.is_refused(is_json) => result.as_ref(),
-        _ => fields.value.as_ref(),
-    };
+    let held = fields.used_result(is_json, false).or(fields.value.as_ref());
     let is_transaction = match fields.function.as_ref().map(Node::name) {
         None => held.is_some_and(Node::is_transaction),
         Some(Some("txn")) => !held.is_some_and(Node::has_messages),

@@ -166,7 +166,7 @@ fn form_of(event: &str, is_json: bool) -> Option<Form> {
             "time" => Field::Time,
             "index" => Field::Index,
             // Their meaning depends on other fields, or few events have them.
-            "error" | "result" | "final?" => return None,
+            "error" | "result" | "output" | "final?" => return None,
             _ => Field::Other,
         };
         form.push(Part::new(before, field));

@@ -4,7 +4,7 @@
 //!
 //! The first event determines whether a file is of this kind. A line becomes an invocation at
 //! `start` and a completion at `end`. `value` is the argument if the function has one, and
-//! otherwise the result; `result` is always the result. Without a `type`, the operation is `ok`, or
+//! otherwise the result; `result`, or else `output`, is the result. Without a `type`, the operation is `ok`, or
 //! `info` if it has an error or no end.
 
 use alloc::boxed::Box;
@@ -64,9 +64,12 @@ pub(super) fn taken(
         }
         (ended, _) => ended.unwrap_or(called),
     };
+    let result = fields.used_result(true, true);
     if is_transaction {
-        let held = fields.value.as_ref();
+        let result = result.filter(|node| node.has_steps());
+        let value = fields.value.as_ref();
         let part = |kind, time_ns, memory: &mut Memory| {
+            let held = if kind == EventKind::Ok { result.or(value) } else { value.or(result) };
             let steps = steps(cursor, fields.offset, held, kind, memory)?;
             let process = Some(process);
             Ok::<_, Error>(Taken::Part(Part { line, process, kind, steps, time_ns: Some(time_ns) }))
@@ -78,13 +81,14 @@ pub(super) fn taken(
         return Err(fields.missing(cursor, "an operation with a function f"));
     };
     let function = memory.function(name);
-    let mut value_of = |node: &Option<Node<'_>>| match node {
+    let mut value_of = |node: Option<&Node<'_>>| match node {
         Some(node) => node.value(cursor, &mut memory.texts),
         None => Ok(Value::Nil),
     };
-    let key = Some(value_of(&fields.key)?).filter(|key| *key != Value::Nil);
-    let value = value_of(&fields.value)?;
-    let result = if fields.result.is_some() { Some(value_of(&fields.result)?) } else { None };
+    let key = Some(value_of(fields.key.as_ref())?).filter(|key| *key != Value::Nil);
+    let value = value_of(fields.value.as_ref())?;
+    let has_value = result.is_some() || fields.value.is_some();
+    let result = if result.is_some() { Some(value_of(result)?) } else { None };
     let argument = if asks(&function) { Value::Nil } else { value.clone() };
     let answer = match kind {
         EventKind::Ok => result.unwrap_or(value),
@@ -102,7 +106,6 @@ pub(super) fn taken(
         time_ns: Some(called),
     };
     let end = Event { kind, value: answer, error, time_ns: Some(ended), ..call.clone() };
-    let has_value = fields.result.is_some() || fields.value.is_some();
     let end = Taken::event(line, end, has_value, fields.is_final());
     Ok(Taken::Both(Box::new([Taken::event(line, call, true, false), end])))
 }

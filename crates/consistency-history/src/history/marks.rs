@@ -55,6 +55,21 @@ pub(crate) fn has_result(function: &str) -> bool {
     )
 }
 
+impl Function {
+    /// Whether it is a read: every model calls it for its result.
+    ///
+    /// ```
+    /// # use consistency_history as consistency;
+    /// use consistency::Function;
+    ///
+    /// assert!(Function::Dequeue.has_result() && !Function::Put.has_result());
+    /// ```
+    #[must_use]
+    pub fn has_result(&self) -> bool {
+        has_result(self.name())
+    }
+}
+
 impl History {
     /// The operations whose call or completion has the field `final?`, ascending. Maelstrom marks the reads that follow the
     /// recovery from all faults in this way. O(n).
@@ -125,6 +140,32 @@ impl History {
         });
         for place in bare {
             self.table.leave_open(place);
+        }
+        self.listed = OnceBox::new();
+    }
+
+    /// Treats each read that returned nil as having no recorded result, for an object such as a
+    /// counter, whose reads cannot return nil. O(n).
+    ///
+    /// ```
+    /// # use consistency_history as consistency;
+    /// use consistency::{Format, parse};
+    ///
+    /// let text = b"{:process 0, :type :invoke, :f :read} {:process 0, :type :ok, :f :read, :value nil}";
+    /// let mut history = parse(text, Format::JepsenEdn)?;
+    /// history.reject_nil_results();
+    /// assert_eq!(history.unrecorded_operations().len(), 1);
+    /// # Ok::<(), consistency::Error>(())
+    /// ```
+    pub fn reject_nil_results(&mut self) {
+        for place in 0..self.table.len() {
+            if matches!(self.table.key_and_value(place), Some([_, Code::NIL]))
+                && self.table.kind(place) == Some(EventKind::Ok)
+                && self.table.function_of(place).is_some_and(Function::has_result)
+            {
+                self.table.leave_open(place);
+                self.table.mark(place, Marks::BARE);
+            }
         }
         self.listed = OnceBox::new();
     }
