@@ -340,8 +340,11 @@ impl Connection {
                 Err(error) => return Err(error),
             }
         }
-        if self.written == self.output.len() {
-            self.output.clear();
+        // A slow client may never catch up, and must not keep all that it has ever read in memory.
+        if self.written == self.output.len()
+            || self.written >= self.unread_len().max(UNREAD_BYTES_MAX)
+        {
+            self.output.drain(..self.written);
             self.written = 0;
         }
         if !self.has_unsent()

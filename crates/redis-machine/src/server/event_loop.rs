@@ -38,7 +38,7 @@ const FIRST: usize = 2;
 
 /// How long a server that stops waits for the answers to open requests, and for clients to read them.
 const LEAVE_MAX: Duration = Duration::from_secs(2);
-/// How long a silent network, or a client that has vanished, may keep a connection.
+/// How long an idle connection outlasts a client that has vanished, or a silent network.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
 /// How long subscribers and blocked clients stay at a node that has lost its leader. Some elections take less.
 const LEADERLESS_MAX: Duration = Duration::from_secs(10);
@@ -271,7 +271,8 @@ impl EventLoop {
                 .and_then(|()| stream.set_nodelay(true));
             let tls = self.shared.settings.tls.as_ref();
             let stream = ready.and_then(|()| Stream::accept(stream, tls)).and_then(|stream| {
-                stream.notice_silence(SILENCE_MAX)?;
+                // A user timeout would also reset a live client whose receive window stays closed.
+                stream.keep_alive(SILENCE_MAX)?;
                 Ok(stream)
             });
             let Ok(stream) = stream else {

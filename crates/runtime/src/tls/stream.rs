@@ -174,6 +174,28 @@ impl Stream {
         notice_silence(&self.socket, after)
     }
 
+    /// Enables TCP keepalive alone, so that an idle connection fails when the other side has not
+    /// responded for this long. Unlike with [`notice_silence`](Self::notice_silence), a receiver
+    /// may pause for any time. While data is in transit, the system's retransmission limit applies
+    /// instead: 15 to 30 minutes with the defaults of Linux.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    /// let listener = std::net::TcpListener::bind("127.0.0.1:0")?;
+    /// let socket = mio::net::TcpStream::connect(listener.local_addr()?)?;
+    /// let stream = runtime::Stream::connect(socket, None, "localhost")?;
+    /// stream.keep_alive(Duration::from_secs(20))?;
+    /// assert!(socket2::SockRef::from(stream.socket()).keepalive()?);
+    /// # Ok::<(), std::io::Error>(())
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The system rejects the socket options.
+    pub fn keep_alive(&self, after: Duration) -> io::Result<()> {
+        keep_alive(&self.socket, after)
+    }
+
     /// Whether [`read_chunk`](Self::read_chunk) may find something. If not, an event follows.
     pub const fn is_readable(&self) -> bool {
         self.is_readable
@@ -258,14 +280,24 @@ impl<S: Read + Write> Write for Stream<S> {
 }
 
 pub(crate) fn notice_silence(socket: &mio::net::TcpStream, after: Duration) -> io::Result<()> {
-    let socket = SockRef::from(socket);
-    let second = Duration::from_secs(1);
-    let probes = TcpKeepalive::new().with_time((after / 2).max(second)).with_interval(second);
-    socket.set_tcp_keepalive(&probes)?;
+    keep_alive(socket, after)?;
     // Elsewhere, only a connection on which nothing is sent ends early.
     #[cfg(any(target_os = "android", target_os = "linux"))]
-    socket.set_tcp_user_timeout(Some(after))?;
+    SockRef::from(socket).set_tcp_user_timeout(Some(after))?;
     Ok(())
+}
+
+/// Waits for half of the time, and then sends a probe every second.
+fn keep_alive(socket: &mio::net::TcpStream, after: Duration) -> io::Result<()> {
+    /// The greatest count that Linux accepts.
+    const PROBES_MAX: u64 = 127;
+
+    let second = Duration::from_secs(1);
+    let idle = (after / 2).max(second);
+    let probes = TcpKeepalive::new().with_time(idle).with_interval(second);
+    #[cfg(any(target_os = "android", target_os = "linux", target_os = "macos"))]
+    let probes = probes.with_retries(idle.as_secs().min(PROBES_MAX) as u32);
+    SockRef::from(socket).set_tcp_keepalive(&probes)
 }
 
 fn lost() -> io::Error {
