@@ -13,6 +13,9 @@ use crate::varint::{read_number, write_number};
 
 const LEAF_BYTES: usize = 1 << 10;
 
+/// Weights decide replicated results, so this must not follow the size of the type.
+const EMPTY_WEIGHT_BYTES: usize = 48;
+
 /// How many children a branch has at most.
 const CHILDREN_MAX: usize = 32;
 
@@ -62,7 +65,7 @@ impl Packed {
     /// Returns an estimate of the memory in use.
     #[inline]
     pub const fn weight_bytes(&self) -> usize {
-        size_of::<Self>() + self.bytes + self.bytes / 2
+        EMPTY_WEIGHT_BYTES + self.bytes + self.bytes / 2
     }
 
     /// Returns the element at index `at`.

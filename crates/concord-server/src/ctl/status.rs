@@ -180,8 +180,9 @@ fn find_problems(rows: &mut [Row], reach: &Reach<'_>) -> bool {
 /// Adds the results of the comparison of states.
 fn find_differences(rows: &mut [Row], requested: Option<u64>) {
     for at in 0..rows.len() {
-        let infos: Vec<_> =
-            rows.iter().filter_map(|row| Some(&row.look.as_ref().ok()?.info)).collect();
+        let infos = rows.iter().filter_map(|row| Some(&row.look.as_ref().ok()?.info));
+        let own = rows[at].look.as_ref().ok().map(|look| &look.info);
+        let infos: Vec<_> = infos.filter(|info| digests::is_comparable(own, info)).collect();
         let report = Report::latest(rows[at].entry.node, &infos);
         rows[at].problems.extend(digests::problem(report.as_ref(), requested));
         rows[at].report = report;

@@ -25,6 +25,10 @@ use leaf::{Head, Leaf};
 /// The entries that one change copies at most.
 const LEAF_MAX: usize = 32;
 
+/// The weight of an [`Entry`] itself. Weights decide replicated results, so it must not follow the
+/// size of the type, which depends on the platform and the build.
+const ENTRY_BYTES: usize = 56;
+
 /// The bytes of a command besides its key and its text, nearly.
 const COMMAND_BYTES: usize = 24;
 
@@ -143,7 +147,7 @@ impl Entry {
             Value::Changed(text) => (text.len(), 0),
             Value::Elements(value) => (value.weight_bytes(), value.weight_bytes()),
         };
-        size_of::<Self>() + own + 2 * (COMMAND_BYTES + self.key.len as usize + value)
+        ENTRY_BYTES + own + 2 * (COMMAND_BYTES + self.key.len as usize + value)
     }
 
     pub(super) const fn type_name(&self) -> &'static str {
@@ -179,7 +183,7 @@ impl Entry {
             Value::Elements(elements) => elements.weight_bytes(),
             _ => self.as_text().map_or(0, <[u8]>::len),
         };
-        size_of::<Self>() + self.key.len as usize + value
+        ENTRY_BYTES + self.key.len as usize + value
     }
 
     /// The answer of `OBJECT ENCODING`.

@@ -149,7 +149,7 @@ macro_rules! kinds {
                 match self { $(Self::$kind(value) => value.sortable()),* }
             }
 
-            /// The size for which a copy is charged. Unlike the weight, it is the same in every build.
+            /// The size for which a copy is charged. It has none of the overheads that the weight includes.
             pub(super) fn bytes(&self) -> usize {
                 match self { $(Self::$kind(value) => value.bytes()),* }
             }

@@ -4,6 +4,7 @@ use redis_commands::internal::Layout;
 use redis_machine::{Digest, Machine};
 
 use crate::store::Store;
+use crate::transcript::{RECORDED, RECORDED_STREAMS, RECORDED_TYPES, words};
 
 const LIBRARY: &str = "#!lua name=library\nredis.register_function('f', function() return 1 end)";
 
@@ -64,7 +65,7 @@ fn the_digest_of_a_state_changes_only_with_the_digest_version() {
     // The first is the SHA-1 of eight zero bytes.
     assert_eq!(
         (Digest::VERSION, digests.join(" ").as_str()),
-        (1, "05fe405753166f12 281e0f191d40dc39")
+        (2, "05fe405753166f12 281e0f191d40dc39")
     );
 }
 
@@ -107,4 +108,91 @@ fn a_scan_takes_bounded_steps_and_does_not_see_the_writes_between_them() {
     assert!(steps >= 1_300_000 / (128 << 10) + 2, "{steps} steps");
     store.text(&["FLUSHALL"]);
     assert_ne!(store.machine.digest(), digest);
+}
+
+/// Its flags are neither sorted nor distinct.
+const FLAGGED_LIBRARY: &str = "#!lua name=shop
+redis.register_function{function_name='price', callback=function() return 1 end, description='',
+    flags={'no-writes', 'allow-stale', 'no-writes'}}";
+
+/// A node that has restarted from a snapshot of this one.
+fn reloaded(store: &Store) -> Store {
+    let mut machine = Machine::default();
+    store.machine.snapshot().for_each(|command| machine.load(&command));
+    machine.loaded(store.machine.applied());
+    Store { machine, ..*store }
+}
+
+/// Compares a node that never restarts with nodes that restart before and after an upgrade.
+fn assert_snapshots_preserve_the_digest(store: &Store, context: &str) {
+    let mut original = Store { machine: store.machine.clone(), ..*store };
+    let mut restarted = reloaded(store);
+    assert_eq!(restarted.machine.digest(), original.machine.digest(), "{context}");
+
+    let newest = Machine::newest().rules().0.to_string();
+    original.text(&["RULES", &newest, "1"]);
+    restarted.text(&["RULES", &newest, "1"]);
+    for copy in [restarted, reloaded(&original)] {
+        assert_eq!(copy.machine.digest(), original.machine.digest(), "upgraded: {context}");
+        assert_eq!(copy.machine.weight_bytes(), original.machine.weight_bytes(), "{context}");
+    }
+}
+
+#[test]
+fn a_snapshot_preserves_the_digest_of_states_built_at_every_cluster_version() {
+    let recorded = [RECORDED, RECORDED_TYPES, RECORDED_STREAMS].into_iter().flat_map(str::lines);
+    let recorded: Vec<_> = recorded.filter_map(|line| line.strip_prefix("> ")).map(words).collect();
+
+    for version in 0..=Machine::newest().rules().0 {
+        let mut store = if version == 0 {
+            Store { machine: Machine::default(), ..Store::new() }
+        } else {
+            Store::with_version(version)
+        };
+
+        // A version rejects the commands that it lacks.
+        let loaded = store.text(&["FUNCTION", "LOAD", FLAGGED_LIBRARY]);
+        assert_eq!(loaded.contains("shop"), version >= 4, "{loaded}");
+        for (call, ..) in PARTS.iter().filter(|(call, ..)| call[0] != "AWAIT") {
+            store.text(call);
+        }
+        store.pipeline(&[&["AWAIT", "1", "2", "0", "0"], &["BLPOP", "list", "0"]]);
+        assert_snapshots_preserve_the_digest(&store, &format!("version {version}"));
+
+        for (number, calls) in recorded.chunks(100).enumerate() {
+            for call in calls {
+                store.text(&call.iter().map(String::as_str).collect::<Vec<_>>());
+            }
+            assert_snapshots_preserve_the_digest(&store, &format!("version {version}, {number}"));
+        }
+    }
+}
+
+#[test]
+fn a_snapshot_keeps_the_flags_of_a_function_as_earlier_releases_wrote_them() {
+    let mut store = Store::with_version(4);
+    store.text(&["FUNCTION", "LOAD", FLAGGED_LIBRARY]);
+    let commands = store.machine.snapshot().map(|command| command.calls.to_string());
+    assert!(commands.collect::<String>().contains("price no-writes,allow-stale,no-writes ="));
+}
+
+// Weights decide evictions and `OOM` errors, so every platform and release must have these.
+#[test]
+fn the_weight_of_each_type_is_that_of_the_released_64_bit_builds() {
+    let mut store = Store::new();
+    let weights = [
+        "SET a value",
+        "RPUSH b one two",
+        "HSET c field value",
+        "SADD d 1 2",
+        "ZADD e 1 member",
+        "XADD f 1-1 field value",
+        "XGROUP CREATE f group 0",
+    ]
+    .map(|line| {
+        store.text(&line.split(' ').collect::<Vec<_>>());
+        store.machine.weight_bytes()
+    });
+    assert_eq!(weights, [116, 402, 724, 1055, 1371, 1741, 2740]);
+    assert_eq!(store.text(&["MEMORY", "USAGE", "a"]), ":62\r\n");
 }

@@ -3,14 +3,14 @@
 use raft_core::Index;
 use redis_machine::{Access, Calls, CallsBuilder, Command, Machine, find_command};
 
-const RECORDED: &str = include_str!("../data/redis-7.0.15.txt");
+pub(crate) const RECORDED: &str = include_str!("../data/redis-7.0.15.txt");
 /// Commands that begin with rules 3 of the log.
-const RECORDED_TYPES: &str = include_str!("../data/redis-7.0.15-types.txt");
+pub(crate) const RECORDED_TYPES: &str = include_str!("../data/redis-7.0.15-types.txt");
 /// Commands that begin with rules 4.
-const RECORDED_STREAMS: &str = include_str!("../data/redis-7.0.15-streams.txt");
+pub(crate) const RECORDED_STREAMS: &str = include_str!("../data/redis-7.0.15-streams.txt");
 
 /// Words between spaces; a part between quotes is one word.
-fn words(line: &str) -> Vec<String> {
+pub(crate) fn words(line: &str) -> Vec<String> {
     let mut words = vec![String::new()];
     let mut is_quoted = false;
     for letter in line.chars() {

@@ -20,6 +20,9 @@ const BLOCK_BYTES: u64 = 4_096;
 const SHAPES_MAX: usize = 32;
 const SHAPE_BYTES_MAX: usize = 512;
 
+/// The weight of a shape besides its names. Like all weights, it is the same on every platform.
+const SHAPE_WEIGHT_BYTES: usize = 16;
+
 /// The entries of a stream, sorted by ID.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Entries {
@@ -142,7 +145,7 @@ impl Entries {
     /// Appends an encoded shape.
     pub fn add_shape(&mut self, names: &[u8]) {
         Arc::make_mut(&mut self.shapes).push(names.into());
-        self.shapes_bytes += size_of::<Box<[u8]>>() + names.len();
+        self.shapes_bytes += SHAPE_WEIGHT_BYTES + names.len();
     }
 
     /// Iterates over the encoded shapes.

@@ -14,6 +14,9 @@ use std::collections::BTreeMap;
 use super::id::{Id, read_ordered, write_ordered};
 use crate::packed::Packed;
 
+/// The weight of a group besides its sequences. Like all weights, it is the same on every platform.
+const GROUP_WEIGHT_BYTES: usize = 184;
+
 /// A consumer group.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Group {
@@ -109,7 +112,7 @@ impl Group {
 
     /// Returns an estimate of the memory in use.
     pub const fn weight_bytes(&self) -> usize {
-        size_of::<Self>()
+        GROUP_WEIGHT_BYTES
             + self.consumers.weight_bytes()
             + self.pending.weight_bytes()
             + self.owned.weight_bytes()

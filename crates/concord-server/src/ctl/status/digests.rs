@@ -43,6 +43,16 @@ impl Report {
     }
 }
 
+/// Whether the verdicts in `other` apply to a node. One with another digest version only remembers what it knew before an
+/// upgrade, and no comparison would ever correct that. `own` is absent if the node is unreachable.
+pub(super) fn is_comparable(
+    own: Option<&BTreeMap<String, String>>,
+    other: &BTreeMap<String, String>,
+) -> bool {
+    const VERSION: &str = "raft_digest_version";
+    own.is_none_or(|own| own.get(VERSION) == other.get(VERSION))
+}
+
 /// Begins a comparison, waits for these nodes to take part, and returns its entry.
 pub(super) fn compare(client: &mut Client, nodes: &[u32]) -> io::Result<u64> {
     let index = client.ask_text(&["CLUSTER", "COMPARE"]).map_err(|error| {
@@ -114,6 +124,14 @@ mod tests {
         assert_eq!(verdict(&[(9, "differs", 9), (5, "agrees", 5)]), "differs");
         assert_eq!(verdict(&[(9, "differs", 9), (9, "agrees", 5)]), "differs");
         assert_eq!(verdict(&[(9, "agrees", 9), (9, "diverged", 5)]), "agrees");
+    }
+
+    #[test]
+    fn verdicts_of_another_digest_version_do_not_count() {
+        let [old, new] =
+            ["1", "2"].map(|it| BTreeMap::from([("raft_digest_version".into(), it.into())]));
+        assert!(!is_comparable(Some(&new), &old));
+        assert!(is_comparable(Some(&new), &new) && is_comparable(None, &old));
     }
 
     #[test]

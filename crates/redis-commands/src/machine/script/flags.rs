@@ -6,6 +6,11 @@ use super::super::METERED;
 pub(super) const NAMES: [&str; 5] =
     ["allow-cross-slot-keys", "allow-oom", "allow-stale", "no-cluster", "no-writes"];
 
+/// The canonical form of a list of flags: each one once, in the order of [`NAMES`].
+pub(super) fn canonical(flags: &[&str]) -> Vec<&'static str> {
+    NAMES.into_iter().filter(|name| flags.contains(name)).collect()
+}
+
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Flags {
     /// Whether the script has a shebang, or is a function. It is then taken to write unless it has `no-writes`.

@@ -7,7 +7,7 @@ use redis_lua::{Chunk, Function};
 
 use super::super::METERED;
 use super::budget::{Failure, Limit};
-use super::flags::NAMES as FLAGS;
+use super::flags::{NAMES as FLAGS, canonical};
 
 /// The name of a library in errors.
 pub(super) const PLACE: &str = "user_function";
@@ -147,6 +147,16 @@ impl Functions {
 
     /// The arguments of `LIBRARY` in a snapshot: a name, the text, and for each function its name, its flags and its description.
     pub(in crate::machine) fn all(&self) -> Vec<Vec<Arc<[u8]>>> {
+        self.encode(|flags| flags.join(","))
+    }
+
+    /// The same for a digest. Before cluster version 5 a function keeps its flags as written, but [`restore`](Self::restore)
+    /// sorts them and drops repetitions.
+    pub(in crate::machine) fn all_canonical(&self) -> Vec<Vec<Arc<[u8]>>> {
+        self.encode(|flags| canonical(flags).join(","))
+    }
+
+    fn encode(&self, join: fn(&[&str]) -> String) -> Vec<Vec<Arc<[u8]>>> {
         let libraries = self.libraries.iter();
         libraries
             .map(|(name, library)| {
@@ -156,7 +166,7 @@ impl Functions {
                     // An empty description is one.
                     let description = description.as_ref().map(|text| format!("={text}"));
                     words.push(name.as_bytes().into());
-                    words.push(flags.join(",").into_bytes().into());
+                    words.push(join(flags).into_bytes().into());
                     words.push(description.unwrap_or_default().into_bytes().into());
                 }
                 words

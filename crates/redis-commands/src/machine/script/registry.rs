@@ -130,7 +130,7 @@ fn named(vm: &mut Vm<'_>, table: u32) -> Run<Result<Registered, &'static str>> {
     }
     if !vm.is_legacy() {
         // The form that a snapshot restores.
-        flags = FLAGS.into_iter().filter(|flag| flags.contains(flag)).collect();
+        flags = super::flags::canonical(&flags);
     }
     Ok(match (name, callback) {
         (None, _) => Err("redis.register_function must get a function name argument"),

@@ -1,10 +1,11 @@
 //! State digests, by which replicas are compared.
 //!
-//! # Digest version 1
+//! # Digest version 2
 //!
 //! The digest is the first 8 bytes of a SHA-1, as a big-endian number. Its input is the machine's
 //! clock, and then each command of a snapshot with the fixed [`LAYOUT`], preceded by its length.
-//! Both numbers have 8 bytes, little-endian.
+//! Both numbers have 8 bytes, little-endian. The flags of each function are sorted and without
+//! repetitions, as loading a snapshot leaves them.
 //!
 //! So a digest covers whatever a snapshot holds. It depends neither on the platform, nor on the
 //! order and the sizes of the commands from which the state was loaded. Any change to the commands
@@ -30,7 +31,7 @@ pub struct Digest(pub u64);
 
 impl Digest {
     /// The version of this build's definition. Digests of different versions are not comparable.
-    pub const VERSION: u32 = 1;
+    pub const VERSION: u32 = 2;
 }
 
 /// Shows 16 hexadecimal digits.
@@ -80,7 +81,9 @@ impl Machine {
     /// Begins the digest of the current state, without copying any key.
     #[doc(hidden)]
     pub fn digest_scan(&self) -> DigestScan {
-        let snapshot = self.snapshot().with_layout(LAYOUT);
+        let mut snapshot = self.snapshot().with_layout(LAYOUT);
+        snapshot.libraries = self.keys.functions.all_canonical();
+
         let hasher = Sha1::from(self.time_ms().to_le_bytes());
         DigestScan { snapshot, hasher, command: Bytes::default(), hashed_bytes: 0 }
     }

@@ -241,7 +241,10 @@ mod tests {
         let note = table.encode();
         assert_eq!(Table::decode(&note), Some(table));
         let next_version = (Digest::VERSION + 1).to_le_bytes();
-        for (at, argument) in [(1, &next_version[..]), (2, &[0; 47]), (2, &[0; 56])] {
+        let first_version = 1_u32.to_le_bytes();
+        for (at, argument) in
+            [(1, &first_version[..]), (1, &next_version), (2, &[0; 47]), (2, &[0; 56])]
+        {
             let mut call = note.iter().next().unwrap();
             call[at] = argument;
             let mut calls = CallsBuilder::default();
