@@ -3,7 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use clap_complete::Shell;
+use clap_complete::{Generator, Shell};
+use clap_mangen::Man;
 
 use crate::exit::{BadInput, Ending};
 use crate::say::say;
@@ -29,17 +30,36 @@ impl Manual {
     /// `program` is the whole command line.
     pub(crate) fn run(&self, mut program: clap::Command) -> Result<Ending, BadInput> {
         let pages = made(self.folder.join("man1"))?;
-        clap_mangen::generate_to(program.clone(), &pages)
-            .map_err(|error| BadInput::at(pages.display(), error))?;
+        let mut documented = program.clone().disable_help_subcommand(true);
+        documented.build();
+        write_pages(&documented, &pages)?;
+
         let completions = made(self.folder.join("completions"))?;
         for shell in SHELLS {
-            clap_complete::generate_to(shell, &mut program, "concord", &completions)
-                .map_err(|error| BadInput::at(completions.display(), error))?;
+            let mut script = Vec::new();
+            clap_complete::generate(shell, &mut program, "concord", &mut script);
+            write(&completions.join(shell.file_name("concord")), &script)?;
         }
+
         say!("{}", pages.display());
         say!("{}", completions.display());
         Ok(Ending::Holds)
     }
+}
+
+/// Writes the page of a command, and those of its visible subcommands.
+fn write_pages(command: &clap::Command, directory: &Path) -> Result<(), BadInput> {
+    let page = Man::new(command.clone());
+    let mut text = Vec::new();
+    page.render(&mut text)?;
+    write(&directory.join(page.get_filename()), &text)?;
+
+    let mut visible = command.get_subcommands().filter(|command| !command.is_hide_set());
+    visible.try_for_each(|command| write_pages(command, directory))
+}
+
+fn write(path: &Path, content: &[u8]) -> Result<(), BadInput> {
+    runtime::files::write_result(path, content).map_err(|error| BadInput::at(path.display(), error))
 }
 
 fn made(folder: PathBuf) -> Result<PathBuf, BadInput> {

@@ -3,6 +3,8 @@
 use std::fs::{self, OpenOptions};
 use std::path::{Path, PathBuf};
 
+use runtime::files::{self, Output, Readers};
+
 use crate::exit::BadInput;
 
 /// A file that could be written when the command began.
@@ -24,17 +26,22 @@ impl ReportFile {
                 return Err(BadInput::at(path.display(), message));
             }
         }
-        let is_new = !path.exists();
-        let file = OpenOptions::new().append(true).create(true).open(path);
-        drop(file.map_err(failed)?);
-        if is_new {
-            fs::remove_file(path).map_err(failed)?;
+
+        match fs::metadata(path) {
+            Ok(found) if found.is_file() || found.is_dir() => {
+                drop(OpenOptions::new().append(true).open(path).map_err(failed)?);
+            }
+            // Opening and closing a named pipe would end the input of its reader.
+            Ok(_) => {}
+            // Another command may be writing this path, so only a temporary file is tried.
+            Err(_) => drop(Output::create(path, Readers::Anyone).map_err(failed)?),
         }
         Ok(Self(path.to_owned()))
     }
 
     /// Replaces the content of the file.
     pub(crate) fn write(&self, text: &str) -> Result<(), BadInput> {
-        fs::write(&self.0, text).map_err(|error| BadInput::at(self.0.display(), error))
+        files::write_result(&self.0, text.as_bytes())
+            .map_err(|error| BadInput::at(self.0.display(), error))
     }
 }

@@ -103,7 +103,7 @@ impl Bootstrap {
     ) -> Result<Self, Error> {
         check(&address, &initial_members, peer_address)
             .map_err(|reason| Error::Config { field: "initial members", reason })?;
-        let created = fs::create_dir_all(directory);
+        let created = crate::files::create_private_directory(directory);
         created.map_err(Error::io(format!("create {}", directory.display())))?;
         let lock = Some(stopped::lock(directory)?);
         let stored = match fs::read(directory.join(FILE)) {
@@ -232,11 +232,13 @@ fn check(own: &String, list: &[String], peer_address: fn(&str) -> String) -> Res
 }
 
 fn replace(directory: &Path, line: &str) -> io::Result<()> {
-    let mut file = File::create(directory.join(PARTIAL))?;
+    let mut file = crate::files::create_private(&directory.join(PARTIAL))?;
     file.write_all(line.as_bytes())?;
     file.sync_all()?;
-    fs::rename(directory.join(PARTIAL), directory.join(FILE))?;
-    crate::log::Folder::sync(&OsFolder::new(directory))
+
+    let directory: &dyn crate::log::Folder = &OsFolder::new(directory);
+    directory.rename(PARTIAL, FILE)?;
+    directory.sync()
 }
 
 #[cfg(test)]

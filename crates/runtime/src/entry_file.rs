@@ -44,7 +44,7 @@ impl EntryFile {
         }
         let mut file = self.file.borrow_mut();
         if !self.is_open.replace(true) {
-            *file = File::create(&self.path).ok();
+            *file = crate::files::create_private(&self.path).ok();
         }
         if let Some(file) = &mut *file {
             let line =

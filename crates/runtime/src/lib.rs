@@ -25,6 +25,9 @@ pub use error::Error;
 
 mod event_loop;
 
+#[doc(hidden)]
+pub mod files;
+
 mod handler;
 pub use handler::Handler;
 

@@ -1,6 +1,5 @@
 //! `Runtime`: the handle of a running node.
 
-use std::fs;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -124,7 +123,8 @@ where
     ) -> Result<Self, Error> {
         config.check()?;
         let folder = config.folder.display().to_string();
-        fs::create_dir_all(&config.folder).map_err(Error::io(format!("create {folder}")))?;
+        crate::files::create_private_directory(&config.folder)
+            .map_err(Error::io(format!("create {folder}")))?;
         let lock = stopped::lock(&config.folder)?;
         let owner = Owner { cluster: config.cluster.clone(), node: config.node };
         let directory = Arc::new(OsFolder::new(&config.folder));

@@ -154,7 +154,7 @@ impl std::fmt::Debug for StoppedLog {
 
 /// Locks the data directory until the file is closed.
 pub(crate) fn lock(folder: &Path) -> Result<File, Error> {
-    let file = File::create(folder.join("lock"));
+    let file = crate::files::create_private(&folder.join("lock"));
     let folder = folder.display().to_string();
     let file = file.map_err(Error::io(format!("lock {folder}")))?;
     match FileExt::try_lock(&file) {

@@ -13,11 +13,11 @@
 //! A node with `joined = true` sends none of these commands, so a removed node does not rejoin by
 //! itself.
 
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use redis_machine::Endpoint;
+use runtime::files::{self, Readers};
 use transport::NodeId;
 
 use super::member;
@@ -90,7 +90,7 @@ pub(super) fn keep(
     all: &[Endpoint],
     contact: Option<&str>,
 ) -> io::Result<()> {
-    fs::create_dir_all(data)?;
+    files::create_private_directory(data)?;
     let members: String = all.iter().map(|it| format!("  \"{}={it}\",\n", it.id().0)).collect();
     let cluster = cluster.escape_default();
     let state = match contact {
@@ -102,9 +102,5 @@ pub(super) fn keep(
          member = [\n{members}]\n",
         own.0
     );
-    let partial = data.join("node.partial");
-    let mut new = File::create(&partial)?;
-    new.write_all(text.as_bytes())?;
-    new.sync_all()?;
-    fs::rename(partial, file(data))
+    files::replace(&file(data), text.as_bytes(), Readers::Owner)
 }

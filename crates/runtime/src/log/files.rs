@@ -1,8 +1,10 @@
 //! The file system interface of the log, which tests replace to inject faults.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
+
+use crate::files::{self, Readers};
 
 /// The directory of a log.
 pub(crate) trait Folder: Send + Sync {
@@ -44,13 +46,16 @@ impl Folder for OsFolder {
     }
 
     fn open(&self, name: &str) -> io::Result<Box<dyn Storage>> {
-        let mut options = OpenOptions::new();
-        options.read(true).write(true).create(true).truncate(false);
+        let mut options = files::options(Readers::Owner);
+        options.read(true).create(true).truncate(false);
         Ok(Box::new(options.open(self.path.join(name))?))
     }
 
     fn rename(&self, source: &str, target: &str) -> io::Result<()> {
-        fs::rename(self.path.join(source), self.path.join(target))
+        let source = self.path.join(source);
+        let target = self.path.join(target);
+        files::inherit_access(&source, &target)?;
+        fs::rename(source, target)
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {

@@ -46,7 +46,8 @@ impl Location {
     /// Creates an empty directory for the next database.
     pub(super) fn stage(&self) -> io::Result<PathBuf> {
         self.discard()?;
-        fs::create_dir_all(self.incoming())?;
+        runtime::files::create_private_directory(&self.data)?;
+        runtime::files::create_private_directory(&self.incoming())?;
         Ok(self.incoming())
     }
 

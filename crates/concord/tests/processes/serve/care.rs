@@ -77,7 +77,8 @@ fn a_backup_without_a_leader_is_refused_and_keeps_the_file() {
     let (text, code) = ctl(port, &["backup", file.to_str().expect("a path")]);
     assert!(code == 2 && text.contains("no node leads"), "{code}: {text}");
     assert_eq!(fs::read_to_string(&file).expect("the file"), "a good backup");
-    assert!(!here.join("monday.partial").exists());
+    let mut names = fs::read_dir(&here).expect("a directory").map(|it| it.expect("a file").path());
+    assert!(!names.any(|name| name.extension() == Some("partial".as_ref())));
 }
 
 #[test]

@@ -1,0 +1,341 @@
+//! Atomic replacement of files, and the permissions of new ones. Internal to the Concord workspace.
+//!
+//! | the path leads to | an [`Output`] |
+//! |---|---|
+//! | nothing, or a regular file | fills a temporary file beside it, then syncs it, renames it, and syncs the directory |
+//! | a pipe, a device, or an open descriptor such as `/dev/stdout` | writes into it |
+//!
+//! # Invariants
+//!
+//! - *Atomic*: a file has its old or its complete new content, also after a crash.
+//! - *Isolated*: each writer has a temporary file of its own. Of concurrent writers, the last wins.
+//! - *Unobtrusive*: a replaced file keeps its mode, and symbolic links to it stay links.
+
+use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::hash::{BuildHasher, RandomState};
+use std::io::{self, ErrorKind, Write};
+use std::path::{Path, PathBuf};
+
+/// The longest chain of symbolic links, as in Linux.
+const LINKS_MAX: usize = 40;
+/// How much of a name its temporary file repeats. File systems allow 255 bytes.
+const NAME_BYTES_MAX: usize = 200;
+
+/// Who may read a new file.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Readers {
+    /// Only its owner.
+    Owner,
+    /// Everyone whom the umask allows.
+    Anyone,
+}
+
+/// A file that is being written. Dropping it without [`commit`](Self::commit) keeps the old one.
+#[derive(Debug)]
+pub struct Output {
+    file: File,
+    /// `None`: the bytes go directly to their destination.
+    rename: Option<Rename>,
+}
+
+#[derive(Debug)]
+struct Rename {
+    temporary: PathBuf,
+    target: PathBuf,
+}
+
+impl Output {
+    /// Begins to write `path`. For a named pipe, this waits for a reader.
+    ///
+    /// # Errors
+    ///
+    /// The path is a directory, or its directory is not writable.
+    pub fn create(path: &Path, readers: Readers) -> io::Result<Self> {
+        let Some(target) = replaceable(path)? else {
+            // A descriptor can lead to a file that a shell has opened with `>>`.
+            let file = OpenOptions::new().append(true).open(path)?;
+            return Ok(Self { file, rename: None });
+        };
+
+        let temporary = temporary_path(&target);
+        let file = options(readers).create_new(true).open(&temporary)?;
+        let inherited = inherit_access(&temporary, &target);
+        let output = Self { file, rename: Some(Rename { temporary, target }) };
+        inherited.map(|()| output)
+    }
+
+    /// Makes the new content visible and durable.
+    ///
+    /// # Errors
+    ///
+    /// Those of the file system. The path then has its old or its new content.
+    pub fn commit(mut self) -> io::Result<()> {
+        let Some(Rename { temporary, target }) = &self.rename else {
+            return sync_if_supported(&self.file);
+        };
+        self.file.sync_all()?;
+        fs::rename(temporary, target)?;
+        let directory = File::open(directory_of(target));
+        self.rename = None;
+
+        match directory {
+            // Windows cannot open a directory, nor can a user who may only write to it.
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => Ok(()),
+            directory => sync_if_supported(&directory?),
+        }
+    }
+}
+
+impl Write for Output {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.file.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
+}
+
+impl Drop for Output {
+    fn drop(&mut self) {
+        if let Some(rename) = &self.rename {
+            // It may have filled the disk.
+            let _ = fs::remove_file(&rename.temporary);
+        }
+    }
+}
+
+/// Replaces the content of a file, through an [`Output`].
+///
+/// # Errors
+///
+/// Those of [`Output`].
+pub fn replace(path: &Path, content: &[u8], readers: Readers) -> io::Result<()> {
+    let mut output = Output::create(path, readers)?;
+    output.write_all(content)?;
+    output.commit()
+}
+
+/// Writes a result that can be computed again, such as a report. Unlike [`replace`], it overwrites
+/// a file that cannot be replaced: one in a read-only directory, or one mounted into a container.
+///
+/// # Errors
+///
+/// The file cannot be written.
+pub fn write_result(path: &Path, content: &[u8]) -> io::Result<()> {
+    use ErrorKind::{PermissionDenied, ReadOnlyFilesystem, ResourceBusy};
+
+    match replace(path, content, Readers::Anyone) {
+        Err(error)
+            if matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem | ResourceBusy) =>
+        {
+            fs::write(path, content)
+        }
+        outcome => outcome,
+    }
+}
+
+/// Creates a directory that only its owner can enter. An existing one keeps its mode, and missing
+/// parents get the usual one.
+///
+/// # Errors
+///
+/// Those of [`fs::create_dir_all`].
+pub fn create_private_directory(path: &Path) -> io::Result<()> {
+    fs::create_dir_all(directory_of(path))?;
+    private_directory().recursive(true).create(path)
+}
+
+/// A builder of directories that only their owner can enter.
+#[must_use]
+pub fn private_directory() -> DirBuilder {
+    #[cfg_attr(not(unix), expect(unused_mut, reason = "only Unix has modes"))]
+    let mut builder = DirBuilder::new();
+    #[cfg(unix)]
+    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+    builder
+}
+
+/// [`File::create`] for a file that only its owner can read.
+pub(crate) fn create_private(path: &Path) -> io::Result<File> {
+    options(Readers::Owner).create(true).truncate(true).open(path)
+}
+
+/// The options for writing a file that may be new.
+pub(crate) fn options(readers: Readers) -> OpenOptions {
+    let mut options = OpenOptions::new();
+    options.write(true);
+    if readers == Readers::Owner {
+        #[cfg(unix)]
+        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    }
+    options
+}
+
+/// Gives a file the mode and the owner of the one that it is about to replace, if that exists.
+pub(crate) fn inherit_access(new: &Path, old: &Path) -> io::Result<()> {
+    let old = match fs::metadata(old) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+        old => old?,
+    };
+
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::{MetadataExt, chown};
+
+        // Only root can give a file away, but a member of a group can keep the group.
+        let _ = chown(new, Some(old.uid()), Some(old.gid()))
+            .or_else(|_| chown(new, None, Some(old.gid())));
+    }
+
+    // Some file systems have one mode for all files, and reject any attempt to set it.
+    if fs::metadata(new)?.permissions() == old.permissions() {
+        return Ok(());
+    }
+    fs::set_permissions(new, old.permissions())
+}
+
+/// Follows symbolic links to the name that a rename must replace. `None`: it is not a file's name.
+fn replaceable(path: &Path) -> io::Result<Option<PathBuf>> {
+    let mut path = path.to_owned();
+    for _ in 0..LINKS_MAX {
+        // The owner of a descriptor would keep the replaced file, and never see the new one.
+        let directory = directory_of(&path).canonicalize()?;
+        if directory.starts_with("/proc") || directory == Path::new("/dev/fd") {
+            return Ok(None);
+        }
+
+        match fs::symlink_metadata(&path) {
+            Ok(found) if found.is_symlink() => path = directory.join(fs::read_link(&path)?),
+            Ok(found) => return Ok(found.is_file().then_some(path)),
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Some(path)),
+            Err(error) => return Err(error),
+        }
+    }
+    Err(io::Error::other("too many levels of symbolic links"))
+}
+
+/// `NAME.RANDOM.partial`, in the same directory, because a rename stays within a file system.
+fn temporary_path(target: &Path) -> PathBuf {
+    let mut name = target.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    while name.len() > NAME_BYTES_MAX {
+        name.pop();
+    }
+
+    // The hasher's keys are random. A process ID would repeat in containers that share a volume.
+    let random = RandomState::new().hash_one(());
+    directory_of(target).join(format!("{name}.{random:016x}.partial"))
+}
+
+fn directory_of(path: &Path) -> &Path {
+    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+/// Pipes, terminals, and the directories of some network file systems have no fsync.
+fn sync_if_supported(file: &File) -> io::Result<()> {
+    match file.sync_all() {
+        Err(error) if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) => {
+            Ok(())
+        }
+        outcome => outcome,
+    }
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use std::os::fd::AsRawFd;
+    use std::os::unix::fs::{FileTypeExt, PermissionsExt, symlink};
+    use std::process::Command;
+
+    use super::*;
+
+    fn mode(path: &Path) -> u32 {
+        fs::metadata(path).unwrap().permissions().mode() & 0o777
+    }
+
+    #[test]
+    fn concurrent_writers_never_share_a_temporary_file() {
+        let directory = tempfile::tempdir().unwrap();
+        let long = "é".repeat(127);
+        let names = ["backup.shop", "backup.auth", "backup.auth", &long];
+        let paths = names.map(|name| directory.path().join(name));
+
+        let mut outputs =
+            paths.each_ref().map(|path| Output::create(path, Readers::Owner).unwrap());
+        for (number, output) in outputs.iter_mut().enumerate() {
+            write!(output, "{number}").unwrap();
+        }
+        for (number, (output, path)) in outputs.into_iter().zip(&paths).enumerate() {
+            output.commit().unwrap();
+            assert_eq!(fs::read_to_string(path).unwrap(), number.to_string());
+        }
+        assert_eq!(fs::read_dir(&directory).unwrap().count(), 3);
+    }
+
+    #[test]
+    fn an_abandoned_output_leaves_only_the_old_file() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("file");
+        replace(&path, b"old", Readers::Owner).unwrap();
+
+        Output::create(&path, Readers::Owner).unwrap().write_all(b"new").unwrap();
+        assert_eq!(fs::read(&path).unwrap(), b"old");
+        assert_eq!(fs::read_dir(&directory).unwrap().count(), 1);
+    }
+
+    #[test]
+    fn new_files_are_private_and_existing_ones_keep_their_modes() {
+        let root = tempfile::tempdir().unwrap();
+        let directory = root.path().join("parent/data");
+        let file = directory.join("file");
+        let create = || {
+            create_private_directory(&directory).unwrap();
+            replace(&file, b"secret", Readers::Owner).unwrap();
+            [mode(&directory), mode(&file)]
+        };
+        assert_eq!(create(), [0o700, 0o600]);
+
+        fs::set_permissions(&directory, fs::Permissions::from_mode(0o750)).unwrap();
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o640)).unwrap();
+        assert_eq!(create(), [0o750, 0o640]);
+    }
+
+    #[test]
+    fn a_symbolic_link_stays_a_link() {
+        let directory = tempfile::tempdir().unwrap();
+        let [link, target, cycle] = ["link", "target", "cycle"].map(|it| directory.path().join(it));
+        symlink("target", &link).unwrap();
+        for content in ["created", "replaced"] {
+            replace(&link, content.as_bytes(), Readers::Owner).unwrap();
+            assert_eq!(fs::read_to_string(&target).unwrap(), content);
+        }
+        assert!(link.is_symlink());
+
+        symlink("cycle", &cycle).unwrap();
+        assert!(replace(&cycle, b"", Readers::Owner).is_err());
+        assert!(replace(directory.path(), b"", Readers::Owner).is_err());
+    }
+
+    #[test]
+    fn a_named_pipe_is_written_and_not_replaced() {
+        let directory = tempfile::tempdir().unwrap();
+        let pipe = directory.path().join("pipe");
+        assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+        // With this end open, the writer does not wait for a reader.
+        let mut reader = OpenOptions::new().read(true).write(true).open(&pipe).unwrap();
+
+        replace(&pipe, b"sent", Readers::Owner).unwrap();
+        assert!(fs::metadata(&pipe).unwrap().file_type().is_fifo());
+        let mut received = [0; 4];
+        io::Read::read_exact(&mut reader, &mut received).unwrap();
+        assert_eq!(&received, b"sent");
+    }
+
+    #[test]
+    fn the_owner_of_a_descriptor_sees_what_is_written_to_it() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let path = format!("/dev/fd/{}", file.as_raw_fd());
+        write_result(Path::new(&path), b"report").unwrap();
+        assert_eq!(file.as_file().metadata().unwrap().len(), 6);
+    }
+}
