@@ -91,7 +91,7 @@ enum Work {
     Compact,
     /// Writes a point-in-time backup of all keys while the cluster runs.
     Backup {
-        /// Backup file. `redis-cli --pipe` can load it too.
+        /// Backup file, or `-` for standard output. `redis-cli --pipe` can load it too.
         file: PathBuf,
         /// Read the data directory of a stopped node instead, including its uncommitted writes.
         #[arg(long, value_name = "DIR")]
@@ -102,12 +102,12 @@ enum Work {
     },
     /// Verifies the length and the checksum of a backup.
     Verify {
-        /// Backup file.
+        /// Backup file, or `-` for standard input.
         file: PathBuf,
     },
     /// Restores a backup into an empty cluster. If interrupted, run it again.
     Restore {
-        /// Backup file.
+        /// Backup file. It is read several times, so it cannot be a pipe.
         file: PathBuf,
     },
     Import(import::Import),
@@ -153,9 +153,11 @@ impl Ctl {
             return rescue::run(data, lost, before.map(Index), *accept_loss);
         }
         if let Work::Verify { file } = &self.work {
-            let verified = backup::verify(file, |_| {});
+            let verified =
+                backup::open(file).and_then(|mut it| backup::verify(&mut it, &mut |_| {}));
             let verified = verified.map_err(|error| BadInput::at(file.display(), error))?;
             say!("{}: intact, {} commands", file.display(), verified.commands);
+            verified.warn_if_partial(file);
             return Ok(Ending::Holds);
         }
         if let Work::Backup { file, folder: Some(folder), before } = &self.work {
@@ -192,7 +194,7 @@ impl Ctl {
                 let mut source = backup::begin(client, &reach).map_err(here)?;
                 let len = backup::write(&mut source, file);
                 let len = len.map_err(|error| BadInput::at(file.display(), error))?;
-                say!("{}: {len} bytes", file.display());
+                backup::report(file, &format!("{}: {len} bytes", file.display()));
             }
             Work::Restore { file } => restore::run(&mut client, file)?,
             Work::Import(import) => return import.run(client),

@@ -5,7 +5,7 @@ pub use redis_types::hash;
 pub use crate::eviction::Memory;
 pub use crate::machine::statistics::{CallCount, TRACED_ARGUMENT_BYTES_MAX};
 pub use crate::machine::{
-    Client, DigestScan, EVENT_CHANNELS, Layout, LocalNode, METERED, NEWEST, NOT_BEGUN,
+    Client, DigestScan, EVENT_CHANNELS, LIMIT_NOTE, Layout, LocalNode, METERED, NEWEST, NOT_BEGUN,
     OUT_OF_MEMORY, POSTPONED, READ_FROM, RECEIPTS_MAX, Ready, SETTINGS, STREAMS, Settings, TURN_MS,
     VALID_MS, block_ms, glob_matches, needs_memory, unsigned,
 };

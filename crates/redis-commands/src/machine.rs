@@ -65,7 +65,7 @@ pub use notifications::EVENT_CHANNELS;
 pub use notifications::News;
 pub use receipts::{RECEIPTS_MAX, VALID_MS};
 pub use settings::{SETTINGS, Settings};
-pub use snapshot::{Digest, DigestScan, Layout, Snapshot};
+pub use snapshot::{Digest, DigestScan, LIMIT_NOTE, Layout, Snapshot};
 use table::Run;
 pub use table::{Access, CommandSpec, commands, find_command};
 pub use waits::{Client, LocalNode, READ_FROM, TURN_MS, unsigned};

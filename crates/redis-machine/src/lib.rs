@@ -32,7 +32,7 @@ pub use node::{
 };
 
 mod restore;
-pub use restore::{Restore, RestoreScan};
+pub use restore::{Restore, RestoreDryRun, RestorePlan, RestoreScan, RestoreTooLarge};
 
 #[cfg(feature = "server")]
 mod server;

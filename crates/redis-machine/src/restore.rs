@@ -9,12 +9,16 @@
 //! | `XCLAIM` of an entry that left its stream | a placeholder entry, removed afterwards | `XCLAIM` ignores absent entries: see `stream.rs` |
 //! | a request over the size limit | several requests | see `oversized.rs` |
 //! | the keys of an unfinished restore | nothing | they would replace the marker of this restore |
+//!
+//! `memory.rs` orders these requests under a memory limit.
 
+mod memory;
 mod oversized;
 mod stream;
 
 use std::collections::BTreeMap;
 
+pub use memory::{RestoreDryRun, RestorePlan, RestoreTooLarge};
 use oversized::{STAGING, send_in_parts};
 use stream::{Orphans, StreamRestore, StreamScan};
 
@@ -75,7 +79,7 @@ impl RestoreScan {
 /// assert_eq!(sent, [&b"DEL list"[..], b"RPUSH list a"]);
 /// # Ok::<(), std::io::Error>(())
 /// ```
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Restore {
     orphans: BTreeMap<Vec<u8>, Orphans>,
     is_repeated: bool,
@@ -83,7 +87,7 @@ pub struct Restore {
 }
 
 /// The key whose requests are being read.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Current {
     key: Vec<u8>,
     deadline: Option<Vec<u8>>,
@@ -94,7 +98,7 @@ struct Current {
 type Sink<'a, E> = &'a mut dyn FnMut(&[&[u8]]) -> Result<(), E>;
 
 impl Restore {
-    /// The key with which the caller marks an unfinished restore. It is never restored from a backup.
+    /// The key with which the caller marks an unfinished restore. [`read`](Self::read) skips it: if the backup has one, the caller sets it last.
     pub const MARKER: &str = "concord:restore";
 
     /// Reads the next request of the backup, and passes the requests to send to `send`.
@@ -151,7 +155,7 @@ impl Current {
 /// The key that a request of a backup writes.
 fn key<'a>(request: &[&'a [u8]]) -> Option<&'a [u8]> {
     match request {
-        [b"FUNCTION", ..] => None,
+        [b"FUNCTION" | b"PING", ..] => None,
         [b"XGROUP", _, key, ..] | [_, key, ..] => Some(key),
         _ => None,
     }

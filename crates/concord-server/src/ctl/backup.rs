@@ -9,20 +9,22 @@
 //!
 //! Backups of earlier releases have no checksum, and the text begins with `end`.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Error, Read, Write};
 use std::ops::Range;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use crc32fast::Hasher;
-use redis_machine::Machine;
+use redis_machine::{Machine, Restore};
+use runtime::files::{Output, Readers};
 
 use super::client::{Client, info};
 use super::members::members;
 use super::reach::Reach;
 use super::retry::{PAUSE, order};
 use crate::program;
+use crate::say::{log, say};
 
 const END: &str = "end of backup after";
 /// The prefix of the last command. No other command has it.
@@ -98,45 +100,99 @@ fn term_as_leader(node: &mut Client) -> io::Result<Option<String>> {
     Ok(info.remove("raft_current_term").filter(|_| leads))
 }
 
-/// Writes a node's snapshot to a file, and returns its length. The file appears only when it is
-/// complete.
+/// Yields the next commands of a backup, or `None` after the last.
+type Parts<'a> = &'a mut dyn FnMut() -> io::Result<Option<Vec<u8>>>;
+
+/// Writes a node's snapshot, and returns its length. A file appears only when it is complete.
 pub(super) fn write(node: &mut Client, path: &Path) -> io::Result<u64> {
-    write_parts(path, || node.ask(&["BACKUP", "NEXT"]))
+    // This saves the transfer. The snapshot is checked too, since the restore may just have ended.
+    if matches!(node.ask(&["GET", Restore::MARKER]), Ok(Some(_))) {
+        return Err(half_restored());
+    }
+    write_parts(path, &mut || node.ask(&["BACKUP", "NEXT"]))
 }
 
-/// Writes the keys of a machine to a file, and returns its length.
+/// Writes the keys of a machine, and returns their length.
 pub(super) fn write_machine(machine: &Machine, path: &Path) -> io::Result<u64> {
     let mut snapshot = machine.snapshot();
-    write_parts(path, || Ok(snapshot.next_requests()))
+    write_parts(path, &mut || Ok(snapshot.next_requests()))
 }
 
-fn write_parts(path: &Path, next: impl FnMut() -> io::Result<Option<Vec<u8>>>) -> io::Result<u64> {
-    let partial = path.with_extension("partial");
-    let written = write_whole(next, &partial).and_then(|len| {
-        fs::rename(&partial, path)?;
-        Ok(len)
-    });
-    if written.is_err() {
-        // The partial file may have filled the disk.
-        let _ = fs::remove_file(&partial);
+/// Prints a line about a finished backup, but never into the backup itself.
+pub(super) fn report(path: &Path, line: &str) {
+    if is_standard_output(path) { log!("{line}") } else { say!("{line}") }
+}
+
+/// Whether the path stands for standard input or output.
+pub(super) fn is_standard_stream(path: &Path) -> bool {
+    path.as_os_str() == "-"
+}
+
+/// Whether the path is `-`, or another name for standard output.
+fn is_standard_output(path: &Path) -> bool {
+    #[cfg(unix)]
+    if let (Ok(named), Ok(output)) = (path.metadata(), Path::new("/dev/stdout").metadata()) {
+        use std::os::unix::fs::MetadataExt;
+
+        if (named.dev(), named.ino()) == (output.dev(), output.ino()) {
+            return true;
+        }
     }
-    written
+    is_standard_stream(path)
 }
 
-fn write_whole(
-    mut next: impl FnMut() -> io::Result<Option<Vec<u8>>>,
-    path: &Path,
-) -> io::Result<u64> {
-    let mut file = BufWriter::new(File::create(path)?);
-    let (mut len, mut sum) = (0, Hasher::new());
-    while let Some(commands) = next()? {
-        file.write_all(&commands)?;
+fn write_parts(path: &Path, parts: Parts<'_>) -> io::Result<u64> {
+    if is_standard_output(path) {
+        return write_whole(parts, &mut io::stdout().lock());
+    }
+    let mut output = Output::create(path, Readers::Owner)?;
+    let len = write_whole(parts, &mut output)?;
+    output.commit()?;
+    Ok(len)
+}
+
+/// After an error the last command is missing, so the reader of a stream detects it too.
+fn write_whole(parts: Parts<'_>, output: &mut dyn Write) -> io::Result<u64> {
+    let mut output = BufWriter::new(output);
+    let mut len = 0;
+    let mut sum = Hasher::new();
+    while let Some(commands) = parts()? {
+        if has_marker(&commands)? {
+            return Err(half_restored());
+        }
+        output.write_all(&commands)?;
         len += commands.len() as u64;
         sum.update(&commands);
     }
-    file.write_all(&end(&text(len, Some(sum))))?;
-    file.into_inner()?.sync_all()?;
+
+    output.write_all(&end(&text(len, Some(sum))))?;
+    output.flush()?;
     Ok(len)
+}
+
+fn has_marker(mut commands: &[u8]) -> io::Result<bool> {
+    while let Some(command) = next_command(&mut commands)? {
+        if marker(&command.words()).is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The text of the marker of an unfinished restore, if this command sets it.
+fn marker<'a>(command: &[&'a [u8]]) -> Option<&'a [u8]> {
+    match command {
+        [b"SET", key, text] if *key == Restore::MARKER.as_bytes() => Some(text),
+        _ => None,
+    }
+}
+
+fn half_restored() -> Error {
+    Error::other(format!(
+        "a restore is running or was interrupted, so the backup would lack keys: finish that restore, \
+         or accept the data by deleting the key {} in the running cluster",
+        Restore::MARKER
+    ))
 }
 
 /// The text of the last command.
@@ -155,35 +211,61 @@ pub(super) struct Verified {
     pub(super) commands: u64,
     /// The text of the last command.
     pub(super) end: String,
+    /// The marker of an unfinished restore. Earlier releases wrote backups that contain one.
+    pub(super) marker: Option<Vec<u8>>,
+}
+
+impl Verified {
+    pub(super) fn warn_if_partial(&self, path: &Path) {
+        if self.marker.is_some() {
+            log!(
+                "warning: {} may lack keys: it was taken during an unfinished restore, and has the key {}",
+                path.display(),
+                Restore::MARKER
+            );
+        }
+    }
 }
 
 /// Checks a backup, and passes each command to `visit`.
-pub(super) fn verify(path: &Path, mut visit: impl FnMut(&[&[u8]])) -> io::Result<Verified> {
+pub(super) fn verify(
+    mut file: &mut dyn BufRead,
+    visit: &mut dyn FnMut(&[&[u8]]),
+) -> io::Result<Verified> {
     let mut commands = 0;
-    let end = each_command(&mut open(path)?, |command| {
+    let mut found = None;
+    let end = each_command(&mut file, &mut |command| {
         commands += 1;
+        if let Some(text) = marker(command) {
+            found = Some(text.to_vec());
+        }
         visit(command);
         Ok(())
     })?;
-    Ok(Verified { commands, end })
+    Ok(Verified { commands, end, marker: found })
 }
 
-pub(super) fn open(path: &Path) -> io::Result<BufReader<File>> {
-    File::open(path).map(BufReader::new)
+/// Opens a file, a pipe or standard input, to read it once.
+pub(super) fn open(path: &Path) -> io::Result<Box<dyn BufRead>> {
+    if is_standard_stream(path) {
+        return Ok(Box::new(io::stdin().lock()));
+    }
+    Ok(Box::new(BufReader::new(File::open(path)?)))
 }
+
+/// The receiver of the commands of a backup.
+pub(super) type Sink<'a> = &'a mut dyn FnMut(&[&[u8]]) -> io::Result<()>;
 
 /// Visits every command but the trailer, verifies the trailer, and returns its text.
-pub(super) fn each_command(
-    file: &mut impl BufRead,
-    mut visit: impl FnMut(&[&[u8]]) -> io::Result<()>,
-) -> io::Result<String> {
+pub(super) fn each_command(file: &mut impl BufRead, visit: Sink<'_>) -> io::Result<String> {
     let (mut len, mut sum) = (0, Hasher::new());
     loop {
-        let Some(Encoded { bytes: command, words }) = next_command(file)? else {
+        let Some(encoded) = next_command(file)? else {
             return Err(Error::other(
                 "the file has no end marker: it is truncated, or is not a backup",
             ));
         };
+        let command = &encoded.bytes[..];
         if command.starts_with(ECHO) {
             let texts = [text(len, Some(sum)), text(len, None)];
             let found = texts.into_iter().find(|text| end(text) == command);
@@ -194,8 +276,8 @@ pub(super) fn each_command(
             };
         }
         len += command.len() as u64;
-        sum.update(&command);
-        visit(&words.into_iter().map(|word| &command[word]).collect::<Vec<_>>())?;
+        sum.update(command);
+        visit(&encoded.words())?;
     }
 }
 
@@ -203,6 +285,12 @@ pub(super) fn each_command(
 struct Encoded {
     bytes: Vec<u8>,
     words: Vec<Range<usize>>,
+}
+
+impl Encoded {
+    fn words(&self) -> Vec<&[u8]> {
+        self.words.iter().map(|word| &self.bytes[word.clone()]).collect()
+    }
 }
 
 /// The next command; `None` at the end of the file.
@@ -245,7 +333,7 @@ mod tests {
 
     fn read(mut file: &[u8]) -> io::Result<u64> {
         let mut count = 0;
-        each_command(&mut file, |_| {
+        each_command(&mut file, &mut |_| {
             count += 1;
             Ok(())
         })?;

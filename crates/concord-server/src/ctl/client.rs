@@ -116,6 +116,19 @@ impl Client {
         String::from_utf8(reply).map_err(Error::other)
     }
 
+    /// The cluster's `maxmemory` in bytes, if it has one.
+    pub(super) fn memory_limit(&mut self) -> io::Result<Option<usize>> {
+        self.send(&[b"CONFIG", b"GET", b"maxmemory"])?;
+        let limit = match self.replies(1, 0)?.pop() {
+            Some(Reply::Error(text)) => return Err(Error::other(text)),
+            Some(Reply::List(mut pair)) => pair.pop(),
+            _ => None,
+        };
+        let Some(Reply::Text(digits)) = limit else { return Ok(None) };
+        let bytes: usize = String::from_utf8_lossy(&digits).parse().map_err(Error::other)?;
+        Ok((bytes > 0).then_some(bytes))
+    }
+
     pub(crate) fn allow_long_steps(&self) -> io::Result<()> {
         self.stream.socket().set_read_timeout(Some(LONG_PATIENCE))?;
         self.stream.socket().set_write_timeout(Some(LONG_PATIENCE))

@@ -2,6 +2,7 @@
 //!
 //! | pass | scans | purpose |
 //! |---|---|---|
+//! | measure | the source | warn if the keys may not fit; only if the cluster has a memory limit |
 //! | copy | the source | write each key |
 //! | verify | the source | read each key again, and compare every element and the deadline |
 //! | extra keys | the cluster | name the keys that the source lacks; not with `--replace` |
@@ -24,6 +25,7 @@
 //! - Every key of the source is verified, or named, or expires within [`EXPIRY_MARGIN_MS`].
 
 mod functions;
+mod memory;
 mod progress;
 mod reply;
 mod source;
@@ -187,6 +189,8 @@ impl Import {
 
 impl Run {
     fn all(&mut self, name: &str, replaces: bool, is_repeated: bool) -> io::Result<Ending> {
+        self.warn_of_memory(replaces && !is_repeated)?;
+
         let marker = MARKER.as_bytes();
         if !replaces {
             self.order(&[b"SET", marker, name.as_bytes()])?;

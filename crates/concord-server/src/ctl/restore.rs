@@ -8,80 +8,229 @@
 //! | absent | some | reject |
 //! | of this backup | any | the same as the first row, and each key is deleted before it is written |
 //! | of another backup | any | reject |
+//!
+//! Under a memory limit, a [dry run](RestoreDryRun) precedes the first write. A backup that contains a marker is itself
+//! incomplete, so that marker takes the place of ours at the end.
 
-use std::io;
+use std::fs::File;
+use std::io::{self, BufReader, Error, Seek};
 use std::path::Path;
+use std::time::Instant;
 
 use indicatif::ProgressBar;
-use redis_machine::{Restore, RestoreScan};
+use redis_machine::{Restore, RestoreDryRun, RestorePlan, RestoreScan};
 
-use super::backup::{self, Verified};
-use super::client::Client;
+use super::backup::{self, Sink, Verified};
+use super::client::{Client, Reply, encode, info};
+use super::retry::{PATIENCE, PAUSE, order};
 use crate::exit::BadInput;
-use crate::say::say;
+use crate::say::{log, say};
 
 /// The length of the pipeline.
 const IN_FLIGHT_MAX: usize = 64;
 
+/// A verified backup. It stays open, so a newer file with its name does not affect the restore.
+struct Backup {
+    file: File,
+    verified: Verified,
+}
+
 pub(super) fn run(client: &mut Client, file: &Path) -> Result<(), BadInput> {
-    let there = |error: io::Error| BadInput::at(file.display(), error);
+    let there = |error: Error| BadInput::at(file.display(), error);
     let mut scan = RestoreScan::default();
-    let verified = backup::verify(file, |request| scan.read(request)).map_err(there)?;
+    let backup = Backup::open(file, &mut scan).map_err(there)?;
+
     client.allow_long_steps().map_err(there)?;
-    let reject = |error: String| Err(BadInput::at("restore", error));
     let marker = client.ask_text(&["GET", Restore::MARKER]).map_err(there)?;
-    if marker.is_empty() {
-        let keys = client.ask_text(&["DBSIZE"]).map_err(there)?;
-        if keys != "0" {
-            return reject(format!(
-                "the cluster has {keys} keys; delete them first, with FLUSHALL at the node of --server"
-            ));
-        }
-    } else if marker != verified.end {
-        return reject(format!(
-            "the restore of another backup was interrupted: give that command again, or delete the keys first, \
-             with FLUSHALL at the node of --server. The end of that file is: {marker}"
-        ));
-    }
-    let bar = ProgressBar::new(verified.commands);
-    let restored = send(client, file, &verified, scan.finish(!marker.is_empty()), &bar);
-    bar.finish_and_clear();
-    restored.map_err(|error| {
+    admit(client, &marker, &backup.verified).map_err(|error| BadInput::at("restore", error))?;
+    let restore = scan.finish(!marker.is_empty());
+    let limit_bytes = client.memory_limit().map_err(there)?;
+    let plan = limit_bytes.map(|limit_bytes| backup.plan(&restore, limit_bytes));
+    let plan = plan.transpose().map_err(there)?;
+
+    write(client, &backup, &restore, plan, !marker.is_empty()).map_err(|error| {
         let hint = "The restore is incomplete: remove the cause, and run the same command again";
         BadInput::at(file.display(), format_args!("{error}\n{hint}"))
     })?;
+
     let keys = client.ask_text(&["DBSIZE"]).map_err(there)?;
     say!("{}: {keys} keys", file.display());
+    backup.verified.warn_if_partial(file);
+    if backup.verified.marker.is_some() {
+        log!(
+            "The cluster has that key again: finish that restore, or delete the key to accept the data."
+        );
+    }
     Ok(())
 }
 
-fn send(
-    client: &mut Client,
-    file: &Path,
-    verified: &Verified,
-    mut restore: Restore,
-    bar: &ProgressBar,
-) -> io::Result<()> {
-    client.ask(&["SET", Restore::MARKER, &verified.end])?;
-    let mut in_flight = 0;
-    let mut send = |request: &[&[u8]]| {
-        client.send(request)?;
-        in_flight += 1;
-        if in_flight == IN_FLIGHT_MAX {
-            client.skip_reply()?;
-            in_flight -= 1;
+/// Checks that the cluster is empty, or has an interrupted restore of this backup.
+fn admit(client: &mut Client, marker: &str, verified: &Verified) -> io::Result<()> {
+    if marker.is_empty() {
+        let keys = client.ask_text(&["DBSIZE"])?;
+        if keys != "0" {
+            return Err(Error::other(format!(
+                "the cluster has {keys} keys; delete them first, with FLUSHALL at the node of --server"
+            )));
         }
-        io::Result::Ok(())
-    };
-    let end = backup::each_command(&mut backup::open(file)?, |request| {
-        bar.inc(1);
-        restore.read(request, &mut send)
-    })?;
-    if end != verified.end {
-        return Err(io::Error::other("the file was replaced during the restore"));
+    } else if marker != verified.end {
+        return Err(Error::other(format!(
+            "the restore of another backup was interrupted: give that command again, or delete the keys first, \
+             with FLUSHALL at the node of --server. The end of that file is: {marker}"
+        )));
     }
-    restore.finish(&mut send)?;
-    (0..in_flight).try_for_each(|_| client.skip_reply())?;
-    client.ask(&["DEL", Restore::MARKER])?;
     Ok(())
+}
+
+impl Backup {
+    fn open(path: &Path, scan: &mut RestoreScan) -> io::Result<Self> {
+        // Opening a named pipe would wait for its writer.
+        let path = if backup::is_standard_stream(path) { Path::new("/dev/stdin") } else { path };
+        if !path.metadata()?.is_file() {
+            return Err(Error::other(
+                "not a regular file: a restore checks the whole backup before its first write, so save it to a file first",
+            ));
+        }
+
+        let file = File::open(path)?;
+        let verified =
+            backup::verify(&mut BufReader::new(&file), &mut |request| scan.read(request))?;
+        Ok(Self { file, verified })
+    }
+
+    /// Fails if the backup does not fit under this memory limit.
+    fn plan(&self, restore: &Restore, limit_bytes: usize) -> io::Result<RestorePlan> {
+        let mut dry_run = RestoreDryRun::new(limit_bytes, self.verified.end.as_bytes());
+        self.each_request(restore, &mut |request| {
+            dry_run.read(request);
+            Ok(())
+        })?;
+
+        dry_run.finish().map_err(|too_large| {
+            let needed_bytes = too_large.needed_bytes;
+            Error::other(format!(
+                "the backup needs a memory limit of {needed_bytes} bytes, and the cluster has {limit_bytes}. Nothing was \
+                 written: raise --memory-max, or run CONFIG SET maxmemory {needed_bytes}"
+            ))
+        })
+    }
+
+    /// Reads the file once more, and passes on the requests that restore it.
+    fn each_request(&self, restore: &Restore, sink: Sink<'_>) -> io::Result<()> {
+        let mut restore = restore.clone();
+        let mut file = BufReader::new(&self.file);
+        file.rewind()?;
+
+        let bar = ProgressBar::new(self.verified.commands);
+        let end = backup::each_command(&mut file, &mut |request| {
+            bar.inc(1);
+            restore.read(request, &mut *sink)
+        });
+        bar.finish_and_clear();
+
+        if end? != self.verified.end {
+            return Err(Error::other("the file was replaced during the restore"));
+        }
+        restore.finish(sink)
+    }
+
+    /// Sends the requests that `is_wanted` selects, in a pipeline.
+    fn send(
+        &self,
+        client: &mut Client,
+        restore: &Restore,
+        is_wanted: &dyn Fn(u64, &[&[u8]]) -> bool,
+    ) -> io::Result<()> {
+        let mut position = 0;
+        let mut in_flight = 0;
+        self.each_request(restore, &mut |request| {
+            if is_wanted(position, request) {
+                client.send(request)?;
+                in_flight += 1;
+            }
+            position += 1;
+
+            if in_flight == IN_FLIGHT_MAX {
+                client.skip_reply()?;
+                in_flight -= 1;
+            }
+            Ok(())
+        })?;
+        (0..in_flight).try_for_each(|_| client.skip_reply())
+    }
+}
+
+/// All writes of a restore. `plan` is absent without a memory limit.
+fn write(
+    client: &mut Client,
+    backup: &Backup,
+    restore: &Restore,
+    plan: Option<RestorePlan>,
+    is_repeated: bool,
+) -> io::Result<()> {
+    let set_marker = ["SET", Restore::MARKER, &backup.verified.end];
+    if !is_repeated {
+        client.ask(&set_marker)?;
+    } else if plan.is_some() {
+        // The plan assumes an empty cluster, and the earlier attempt may have filled it.
+        backup.send(client, restore, &|_, request| request[0] == b"DEL")?;
+    }
+
+    let plan = plan.unwrap_or_default();
+    let evicted_before = evicted_keys(client)?;
+    backup.send(client, restore, &|position, _| !plan.defers(position))?;
+    let older_marker = backup.verified.marker.as_deref();
+    let keep_marker = older_marker.map(|text| vec![b"SET", Restore::MARKER.as_bytes(), text]);
+    send_transaction(client, keep_marker.into_iter().chain(plan.deferred()).collect())?;
+
+    if evicted_keys(client)? != evicted_before {
+        // The marker may be among them.
+        client.ask(&set_marker)?;
+        return Err(Error::other(
+            "keys were evicted during the restore: stop the other clients, or raise the memory limit",
+        ));
+    }
+    if older_marker.is_none() {
+        client.ask(&["DEL", Restore::MARKER])?;
+    }
+    Ok(())
+}
+
+/// Executes requests with one check of the memory limit. Any error among their results is an error.
+fn send_transaction(client: &mut Client, requests: Vec<Vec<&[u8]>>) -> io::Result<()> {
+    if requests.is_empty() {
+        return Ok(());
+    }
+    client.ask(&["MULTI"])?;
+    for batch in requests.chunks(IN_FLIGHT_MAX) {
+        let mut bytes = Vec::new();
+        batch.iter().for_each(|request| encode(request, &mut bytes));
+        for reply in client.pipeline(&bytes, batch.len())? {
+            if let Reply::Error(text) = reply {
+                return Err(Error::other(text));
+            }
+        }
+    }
+    client.send(&[b"EXEC"])?;
+    client.skip_reply()
+}
+
+/// The node's count of evictions, once it has applied every acknowledged write.
+fn evicted_keys(client: &mut Client) -> io::Result<Option<String>> {
+    // Before cluster version 3 there is neither this command nor eviction.
+    let position = order(client, &["CLUSTER", "POSITION"]).ok();
+    let position = position.and_then(|text| text.parse::<u64>().ok());
+
+    let begin = Instant::now();
+    loop {
+        let mut info = info(client)?;
+        let applied = info.get("raft_applied_index").and_then(|text| text.parse().ok());
+        if applied >= position {
+            return Ok(info.remove("evicted_keys"));
+        }
+        if begin.elapsed() > PATIENCE {
+            return Err(Error::other("the node of --server lags behind its leader"));
+        }
+        std::thread::sleep(PAUSE);
+    }
 }

@@ -9,8 +9,8 @@ use redis_machine::{Command, Machine, Node, NodeConfig, find_command};
 use runtime::StoppedLog;
 use transport::{NodeId, Process, Recover, Stored};
 
+use super::backup::{report, write_machine};
 use crate::exit::{BadInput, Ending};
-use crate::say::say;
 
 type Record = <Node as Process>::Record;
 
@@ -27,11 +27,14 @@ pub(super) fn backup(data: &Path, before: Option<Index>, file: &Path) -> Result<
     let omitted = omitted.transpose().map_err(|error| here(&error))?;
     let last = before.map_or(log.last().index, |before| Index(before.0 - 1));
     let machine = replay(&node, last).map_err(|error| here(&error))?;
-    let len = super::backup::write_machine(&machine, file);
+    let len = write_machine(&machine, file);
     let len = len.map_err(|error| BadInput::at(file.display(), error))?;
-    say!("{}: {len} bytes, with all writes up to entry {}", file.display(), last.0);
+    report(
+        file,
+        &format!("{}: {len} bytes, with all writes up to entry {}", file.display(), last.0),
+    );
     if let Some(omitted) = omitted {
-        say!("It omits {omitted}. The data directory is unchanged.");
+        report(file, &format!("It omits {omitted}. The data directory is unchanged."));
     }
     Ok(Ending::Holds)
 }

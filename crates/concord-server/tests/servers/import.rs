@@ -269,7 +269,9 @@ fn a_lost_leader_is_waited_for_and_full_memory_stops_the_import() {
 
     repeat(&mut pair.source, 30, "call('SET', 'key' .. i, string.rep('x', 1e5))");
     pair.target.run("FLUSHALL; CONFIG SET maxmemory 1mb");
-    pair.import(&[]).expect(2, &["OOM", "run the same command again"]);
+    let text = pair.import(&[]).expect(2, &["OOM", "run the same command again"]);
+    let (before_writes, _) = text.split_once("copying").expect("the copy pass");
+    assert!(before_writes.contains("need a memory limit of about 600"), "{text}");
     pair.target.run("CONFIG SET maxmemory 0");
     pair.import(&[]).expect(0, &["31 keys"]);
 }

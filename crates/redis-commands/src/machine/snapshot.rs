@@ -35,6 +35,9 @@ use super::{Command, METERED, Machine, TYPES, number};
 use crate::{Calls, CallsBuilder};
 pub use digest::{Digest, DigestScan};
 
+/// The backup of a cluster that has exceeded its memory limit begins with a `PING` of this text and the limit in bytes.
+pub const LIMIT_NOTE: &str = "concord:maxmemory=";
+
 /// A copy-on-write snapshot of a [`Machine`], which yields the commands that rebuild it. The
 /// machine can apply further entries meanwhile.
 ///
@@ -79,6 +82,8 @@ pub struct Snapshot {
     can_cut: bool,
     /// The remaining pieces of a long command, the next one last.
     pieces: Vec<Calls>,
+    /// The memory limit, if the keys exceed it and a backup has not said so yet.
+    exceeded_limit_bytes: Option<usize>,
 }
 
 /// Where a bucket goes on: the first key that is not written whole, and how many elements of its value are written.
@@ -106,6 +111,7 @@ impl Machine {
     /// Takes a snapshot of the current state, without copying any key.
     #[must_use]
     pub fn snapshot(&self) -> Snapshot {
+        let limit_bytes = self.keys.settings.memory_in_force().bytes_max;
         Snapshot {
             buckets: self.keys.buckets(),
             next: 0,
@@ -129,6 +135,9 @@ impl Machine {
             libraries: self.keys.functions.all(),
             can_cut: self.keys.rules() >= METERED,
             pieces: Vec::new(),
+            exceeded_limit_bytes: (1..self.weight_bytes())
+                .contains(&limit_bytes)
+                .then_some(limit_bytes),
         }
     }
 
@@ -221,7 +230,8 @@ impl Snapshot {
     }
 
     /// Returns the next keys as RESP requests (`SET`, `RPUSH`, `PEXPIREAT` and so on) that recreate
-    /// them on any Redis server, or `None` at the end.
+    /// them on any Redis server, or `None` at the end. If the keys exceed the memory limit, the first
+    /// request is a `PING` that names the limit.
     ///
     /// ```
     /// # use redis_commands as redis_machine;
@@ -237,6 +247,12 @@ impl Snapshot {
     /// assert_eq!(snapshot.next_requests(), None);
     /// ```
     pub fn next_requests(&mut self) -> Option<Vec<u8>> {
+        if let Some(limit_bytes) = self.exceeded_limit_bytes.take() {
+            let mut out = Vec::new();
+            request(&[b"PING", format!("{LIMIT_NOTE}{limit_bytes}").as_bytes()], &mut out);
+            return Some(out);
+        }
+
         loop {
             let mut out = Vec::new();
             let command = self.next_whole()?;

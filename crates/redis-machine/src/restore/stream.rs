@@ -44,7 +44,7 @@ impl StreamScan {
 }
 
 /// Rewrites the requests of one key. Those of other types pass unchanged.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct StreamRestore {
     /// The orphans that have no placeholder yet.
     orphans: Orphans,

@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 
-use redis_machine::{RestoreScan, VALUE_BYTES_MAX};
+use redis_machine::{Restore, RestoreDryRun, RestoreScan, VALUE_BYTES_MAX};
 
 use super::store::Store;
 
@@ -147,4 +147,129 @@ fn values_larger_than_a_request_are_restored() {
         let expected = backup(&original);
         assert!(backup(&restored(&expected)) == expected, "{}", call[0].escape_ascii());
     }
+}
+
+const LIMIT_BYTES: usize = 200_000;
+
+fn words(request: &Request) -> Vec<&[u8]> {
+    request.iter().map(Vec::as_slice).collect()
+}
+
+/// Restores a backup as its dry run plans it. The error is the limit that the backup needs.
+fn restored_under(backup: &[Request], limit_bytes: usize, policy: &str) -> Result<Store, usize> {
+    let mut scan = RestoreScan::default();
+    backup.iter().for_each(|request| scan.read(&words(request)));
+    let mut restore = scan.finish(false);
+    let mut requests = Vec::<Request>::new();
+    let mut collect = |request: &[&[u8]]| {
+        requests.push(request.iter().map(|word| word.to_vec()).collect());
+        Ok::<(), Infallible>(())
+    };
+    backup.iter().try_for_each(|request| restore.read(&words(request), &mut collect)).unwrap();
+    restore.finish(&mut collect).unwrap();
+
+    let mut dry_run = RestoreDryRun::new(limit_bytes, b"marker");
+    requests.iter().for_each(|request| dry_run.read(&words(request)));
+    let plan = dry_run.finish().map_err(|error| error.needed_bytes)?;
+
+    let mut store = Store::new();
+    store.configure("maxmemory", &limit_bytes.to_string());
+    store.configure("maxmemory-policy", policy);
+    store.text(&["SET", Restore::MARKER, "marker"]);
+    for (position, request) in (0..).zip(&requests) {
+        // The server responds to `PING` itself.
+        if !plan.defers(position) && request[0] != b"PING" {
+            assert_ne!(store.call(&words(request))[0], b'-', "request {position}");
+        }
+    }
+
+    let mut transaction = redis_machine::CallsBuilder::default();
+    transaction.push([&b"EXEC"[..], plan.deferred().count().to_string().as_bytes()]);
+    plan.deferred().for_each(|request| transaction.push(request));
+    assert_eq!(store.apply(transaction.finish(2))[0], b'*');
+    assert_eq!(store.text(&["DEL", Restore::MARKER]), ":1\r\n");
+    Ok(store)
+}
+
+/// The requests of a backup that write keys.
+fn keys_of(store: &Store) -> Vec<Request> {
+    backup(store).into_iter().filter(|request| request[0] != b"PING").collect()
+}
+
+/// Repeats these commands, with a number for `#`, while the keys are within the limit.
+fn filled(lines: &[&str]) -> Store {
+    let mut store = Store::new();
+    store.configure("maxmemory", &LIMIT_BYTES.to_string());
+    let value = "v".repeat(300);
+    for number in 1.. {
+        for line in lines {
+            if store.machine.weight_bytes() > LIMIT_BYTES {
+                return store;
+            }
+            ask(&mut store, &line.replace('#', &number.to_string()).replace('$', &value));
+        }
+    }
+    unreachable!("the limit ends the loop")
+}
+
+#[test]
+fn the_backup_of_a_full_cluster_restores_whole_under_its_limit() {
+    for lines in [
+        &["SET key# $"][..],
+        &["RPUSH list $", "PEXPIREAT list 4102444800000"],
+        &["HSET hash# f $", "SADD set #", "ZADD sorted # #$", "SET key# $ PXAT 4102444800000"],
+        &["XADD s #-0 f $", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c# STREAMS s >"],
+        &[
+            "XADD s MAXLEN 5 #-0 f v",
+            "XGROUP CREATE s g 0",
+            "XREADGROUP GROUP g c STREAMS s >",
+            "SET key# $",
+        ],
+    ] {
+        let original = filled(lines);
+        for policy in ["noeviction", "allkeys-lru", "volatile-ttl"] {
+            // The backups of earlier releases do not name the limit.
+            for backup in [backup(&original), keys_of(&original)] {
+                let copy = restored_under(&backup, LIMIT_BYTES, policy).expect("it fits");
+                assert!(keys_of(&copy) == keys_of(&original), "{lines:?}, {policy}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_backup_restores_under_its_limit_after_one_script_has_far_exceeded_it() {
+    let mut original = Store::new();
+    original.configure("maxmemory", &LIMIT_BYTES.to_string());
+    original.eval("for i = 1, 300 do redis.call('SET', i, string.rep('v', 1000)) end");
+    assert!(original.machine.weight_bytes() > 3 * LIMIT_BYTES);
+
+    let copy = restored_under(&backup(&original), LIMIT_BYTES, "allkeys-lru").expect("it fits");
+    assert!(backup(&copy) == backup(&original));
+    assert!(restored_under(&backup(&original), LIMIT_BYTES - 1, "allkeys-lru").is_err());
+}
+
+#[test]
+fn a_backup_that_cannot_fit_names_a_limit_that_suffices() {
+    let original = filled(&["SET key# $", "RPUSH list# $"]);
+    for limit_bytes in [1, LIMIT_BYTES * 8 / 10] {
+        let rejected = restored_under(&backup(&original), limit_bytes, "allkeys-lru");
+        let needed_bytes = rejected.err().expect("it does not fit");
+        assert!(needed_bytes.abs_diff(original.machine.weight_bytes()) < 200, "{needed_bytes}");
+
+        let copy = restored_under(&backup(&original), needed_bytes, "allkeys-lru").unwrap();
+        assert!(backup(&copy) == keys_of(&original));
+    }
+}
+
+#[test]
+fn an_excess_that_no_transaction_can_hold_is_rejected() {
+    let value = vec![b'v'; VALUE_BYTES_MAX / 4];
+    let fits = |keys: u8| {
+        let mut dry_run = RestoreDryRun::new(1_000, b"marker");
+        dry_run.read(&[b"PING", b"concord:maxmemory=1000"]);
+        (0..keys).for_each(|key| dry_run.read(&[b"SET", &[key], &value]));
+        dry_run.finish().is_ok()
+    };
+    assert_eq!([fits(5), fits(6)], [true, false]);
 }

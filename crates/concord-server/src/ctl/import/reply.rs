@@ -98,6 +98,10 @@ impl Server {
         page.ok_or_else(|| self.error("SCAN: unexpected reply"))
     }
 
+    pub(super) fn memory_limit(&mut self) -> io::Result<Option<usize>> {
+        self.client.memory_limit()
+    }
+
     pub(super) fn time_ms(&mut self) -> io::Result<i64> {
         self.ask(&[b"TIME"])?.time_ms().ok_or_else(|| self.error("TIME: unexpected reply"))
     }

@@ -40,7 +40,7 @@ pub(super) struct Key<'a> {
     /// In Unix time.
     pub(super) deadline_ms: Option<i64>,
     /// An estimate of the value's size.
-    bytes: Option<u64>,
+    pub(super) bytes: Option<u64>,
     /// The first part, once it is prefetched.
     first: Option<Result<Page, Failure>>,
 }

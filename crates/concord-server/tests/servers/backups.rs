@@ -1,0 +1,185 @@
+//! `ctl backup` and `ctl restore`: files, pipes, memory limits and unfinished restores.
+
+use std::fs;
+use std::os::unix::fs::{FileTypeExt, PermissionsExt};
+use std::path::Path;
+use std::process::Command;
+
+use crate::harness::{Client, Node, Outcome, Reply, SERVER, Site, wait_for};
+
+/// A cluster of one node, at the newest cluster version.
+struct Store {
+    client: Client,
+    node: Node,
+    site: Site,
+}
+
+impl Store {
+    fn start(options: &[&str]) -> Self {
+        let site = Site::new();
+        let node = site.single(options);
+        node.wait("+OK", |node| node.ask("CONFIG SET script-max-steps 50000000"));
+        let client = wait_for("a node", || Client::connect(site.ports[0]));
+        Self { client, node, site }
+    }
+
+    /// Runs a shell script in the directory of the site. `ctl` is a function there.
+    fn shell(&self, script: &str) -> Outcome {
+        let port = self.site.ports[0];
+        let script =
+            format!("ctl() {{ '{SERVER}' ctl --server 127.0.0.1:{port} \"$@\"; }}\n{script}");
+        Outcome::of(Command::new("sh").args(["-ec", &script]).current_dir(self.site.path()))
+    }
+
+    /// Writes keys of 3,000 bytes until one is rejected, at most `count`.
+    fn fill(&mut self, count: u32) {
+        for number in 0..count {
+            let reply = self.client.call(&[b"SET", number.to_string().as_bytes(), &[b'v'; 3_000]]);
+            if matches!(reply.expect("a reply"), Reply::Error(_)) {
+                break;
+            }
+        }
+    }
+
+    fn keys(&mut self) -> String {
+        self.client.run("DBSIZE").text().to_owned()
+    }
+}
+
+fn mode(path: &Path) -> u32 {
+    fs::metadata(path).expect("a file").permissions().mode() & 0o777
+}
+
+#[test]
+fn backups_at_the_same_time_are_all_intact() {
+    let mut store = Store::start(&[]);
+    store.fill(300);
+    let script = "for name in shop.hourly shop.daily shop.daily; do ctl backup $name & jobs=\"$jobs $!\"; done
+        for job in $jobs; do wait $job; done
+        ctl verify shop.hourly; ctl verify shop.daily; ls";
+    let text = store.shell(script).expect(0, &["hourly: intact, 300", "daily: intact, 300"]);
+    assert!(!text.contains("partial"), "{text}");
+}
+
+#[test]
+fn a_backup_streams_to_standard_output_and_through_pipes() {
+    let mut store = Store::start(&[]);
+    store.fill(50);
+    for script in [
+        "ctl backup - | ctl verify -",
+        "ctl backup /dev/stdout | ctl verify /dev/stdin",
+        "ctl backup /dev/stdout > file; ctl verify file",
+        "mkfifo pipe; ctl backup pipe & ctl verify pipe; wait $!",
+    ] {
+        store.shell(script).expect(0, &["intact, 50 commands"]);
+    }
+    assert!(fs::metadata(store.site.path().join("pipe")).expect("a pipe").file_type().is_fifo());
+    store.shell("ctl backup - > /dev/full").expect(2, &["No space left"]);
+
+    store.client.run("FLUSHALL");
+    for script in
+        ["cat file | ctl restore /dev/stdin", "cat file | ctl restore -", "ctl restore pipe"]
+    {
+        store.shell(script).expect(2, &["not a regular file"]);
+        assert_eq!(store.keys(), "0");
+    }
+    store.shell("ctl restore - < file").expect(0, &["50 keys"]);
+}
+
+#[test]
+fn the_backup_of_a_full_cluster_restores_under_its_limit_also_when_repeated() {
+    let mut store = Store::start(&["--memory-max", "1M"]);
+    store.fill(1_000);
+    let restored = format!("full: {} keys", store.keys());
+    store.shell("ctl backup full").expect(0, &[]);
+
+    for policy in ["noeviction", "allkeys-lru"] {
+        store.client.run(&format!("FLUSHALL; CONFIG SET maxmemory-policy {policy}"));
+        store.shell("ctl restore full").expect(0, &[&restored]);
+
+        // This is the state of an attempt that was interrupted before its last request.
+        let backup = fs::read_to_string(store.site.path().join("full")).expect("a backup");
+        let end = backup.lines().next_back().expect("a trailer");
+        store.client.run("CONFIG SET maxmemory 0");
+        store.client.ask(&[b"SET", b"concord:restore", end.as_bytes()]);
+        store.client.run("CONFIG SET maxmemory 1mb");
+        store.shell("ctl restore full").expect(0, &[&restored]);
+    }
+    assert!(store.node.ask("INFO").contains("evicted_keys:0\r"));
+}
+
+#[test]
+fn a_backup_that_cannot_fit_is_rejected_before_the_first_write() {
+    let mut store = Store::start(&["--memory-max", "8M", "--memory-policy", "allkeys-lru"]);
+    store.fill(300);
+    store.shell("ctl backup large").expect(0, &[]);
+
+    store.client.run("FLUSHALL; CONFIG SET maxmemory 1mb");
+    let text = store.shell("ctl restore large").expect(2, &["needs a memory limit"]);
+    assert_eq!(store.keys(), "0");
+
+    let (_, advice) = text.split_once("or run ").expect("a command");
+    store.client.run(advice);
+    store.shell("ctl restore large").expect(0, &["300 keys"]);
+}
+
+#[test]
+fn a_restore_during_which_keys_are_evicted_fails_and_stays_marked() {
+    let mut store = Store::start(&["--memory-max", "1M", "--memory-policy", "allkeys-random"]);
+    store.fill(150);
+    store.shell("ctl backup file").expect(0, &[]);
+    let backup = fs::read_to_string(store.site.path().join("file")).expect("a backup");
+    let end = backup.lines().next_back().expect("a trailer");
+
+    // Another client has used the cluster since an attempt was interrupted.
+    store.client.run("FLUSHALL; SETRANGE foreign 300000 x");
+    store.client.ask(&[b"SET", b"concord:restore", end.as_bytes()]);
+    store.shell("ctl restore file").expect(2, &["were evicted", "incomplete"]);
+    assert_eq!(store.client.run("GET concord:restore").text(), end);
+}
+
+#[test]
+fn a_half_restored_cluster_is_not_backed_up() {
+    let mut store = Store::start(&[]);
+    store.client.run("SET key value");
+    store.shell("ctl backup file").expect(0, &[]);
+    store.client.run("SET concord:restore unfinished");
+    store.shell("ctl backup file").expect(2, &["a restore is running or was interrupted"]);
+
+    // The snapshot is checked too, which is all that a stopped node has.
+    store.shell("cp -R 1 copy; ctl backup --folder copy file").expect(2, &["was interrupted"]);
+    store.shell("ctl verify file").expect(0, &["intact, 1 commands"]);
+}
+
+#[test]
+fn a_backup_of_a_half_restored_cluster_restores_with_its_marker() {
+    let mut store = Store::start(&[]);
+    let commands = "*3\r\n$3\r\nSET\r\n$15\r\nconcord:restore\r\n$5\r\nolder\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n";
+    let end = format!("end of backup after {}", commands.len());
+    let backup = format!("{commands}*2\r\n$4\r\nECHO\r\n${}\r\n{end}\r\n", end.len());
+    fs::write(store.site.path().join("half"), backup).expect("a file");
+
+    store.shell("ctl verify half").expect(0, &["may lack keys"]);
+    store.shell("ctl restore half").expect(0, &["2 keys", "may lack keys"]);
+    assert_eq!(store.client.run("GET concord:restore").text(), "older");
+    store.shell("ctl status").expect(1, &["was interrupted"]);
+}
+
+#[test]
+fn new_data_and_backups_are_private_and_existing_ones_keep_their_modes() {
+    let store = Store::start(&[]);
+    store.shell("umask 022; ctl backup file").expect(0, &[]);
+    let data = store.site.data(1);
+    assert_eq!([mode(&data), mode(&store.site.path().join("file"))], [0o700, 0o600]);
+    for file in ["identity", "lock"] {
+        assert_eq!(mode(&data.join(file)), 0o600, "{file}");
+    }
+    store.shell("ls -l 1/*.log").expect(0, &["-rw-------"]);
+
+    store.shell("chmod 750 1; chmod 640 1/identity file; ctl backup file").expect(0, &[]);
+    let Store { node, site, .. } = store;
+    drop(node);
+    site.single(&[]).wait("+OK", |node| node.ask("SET key value"));
+    let paths = [data.clone(), data.join("identity"), site.path().join("file")];
+    assert_eq!(paths.map(|path| mode(&path)), [0o750, 0o640, 0o640]);
+}
