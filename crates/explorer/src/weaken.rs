@@ -24,7 +24,7 @@ pub struct Weakened<P: Explorable> {
 
 /// Model checks a cluster once with each of these injected bugs.
 ///
-/// A process marks an injection point next to a safety check with [`transport::weakness`]. First
+/// A process marks an injection point next to a safety check with `transport::weakness`. First
 /// use [`run`](Explorer::run) to confirm that the model holds without bugs. If a bug then causes no
 /// violation, it is harmless or the bounds are too small.
 ///

@@ -24,7 +24,8 @@ use crate::{Envelope, NodeId, ReceiveError, SendError, Transport};
 ///
 /// ```
 /// use core::num::NonZeroUsize;
-/// use transport::{ChannelEndpoint, Envelope, NodeId, ReceiveError, SendError, Transport};
+/// use transport::network::{ChannelEndpoint, Envelope, ReceiveError, SendError};
+/// use transport::{NodeId, Transport};
 ///
 /// let capacity = NonZeroUsize::MIN;
 /// let mut network = ChannelEndpoint::network([NodeId(1), NodeId(2)], capacity).into_iter();
@@ -106,7 +107,8 @@ impl<M> ChannelEndpoint<M> {
     ///
     /// ```
     /// use std::{num::NonZeroUsize, thread, time::Duration};
-    /// use transport::{ChannelEndpoint, NodeId, Transport};
+    /// use transport::network::ChannelEndpoint;
+    /// use transport::{NodeId, Transport};
     ///
     /// let mut endpoint = ChannelEndpoint::<u8>::network([NodeId(1)], NonZeroUsize::MIN).remove(0);
     /// let waker = endpoint.waker();

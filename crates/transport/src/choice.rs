@@ -22,7 +22,7 @@ impl<C: Choose + ?Sized> Choose for &mut C {
 /// A fixed sequence of choices for tests and transcripts. It returns 0 once it is exhausted.
 ///
 /// ```
-/// use transport::{Choose, Scripted};
+/// use transport::environment::{Choose, Scripted};
 /// let mut choices = Scripted::new([4, 9]);
 /// assert_eq!(choices.choose(10), 4);
 /// assert_eq!(choices.choose(5), 4); // 9 mod 5
@@ -59,7 +59,7 @@ impl Choose for Scripted {
 /// is below `n / 2^64`.
 ///
 /// ```
-/// use transport::{Choose, Seeded};
+/// use transport::environment::{Choose, Seeded};
 /// let mut dice = Seeded::new(7);
 /// let throws: Vec<u64> = (0..6).map(|_| 1 + dice.choose(6)).collect();
 /// assert_eq!(throws, [3, 1, 6, 4, 3, 2]);

@@ -12,7 +12,7 @@ use crate::NodeId;
 /// that has no membership.
 ///
 /// ```
-/// use transport::Standing;
+/// use transport::environment::Standing;
 /// assert!(!Standing::default().is_founded);
 /// ```
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
@@ -38,7 +38,8 @@ pub struct Standing {
 /// [`Process::founding`](crate::Process::founding).
 ///
 /// ```
-/// use transport::{Founding, NodeId};
+/// use transport::environment::Founding;
+/// use transport::NodeId;
 /// let founding = Founding::new(vec![NodeId(1)], vec![NodeId(1)], false);
 /// assert!(!founding.waits_for_all && Founding::default().waits_for_all);
 /// ```

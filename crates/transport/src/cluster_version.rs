@@ -16,7 +16,7 @@
 /// step. A simulator whose nodes all run the same build can ignore them.
 ///
 /// ```
-/// use transport::Rules;
+/// use transport::environment::Rules;
 /// let rules = Rules { stated: 2, begun: 1 };
 /// assert_eq!(rules.max(Rules { stated: 0, begun: 2 }), Rules { stated: 2, begun: 2 });
 /// ```

@@ -1,4 +1,7 @@
-//! Codecs: serialization with size limits.
+//! Serialization with size limits, for networks and disks.
+//!
+//! A [`Codec`], such as [`Bincode`], encodes a value. [`Framing`] adds a length and a checksum, and
+//! [`FrameReader`] splits a byte stream into frames.
 
 use alloc::format;
 use alloc::string::ToString;
@@ -9,7 +12,9 @@ use bincode::error::EncodeError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::{EncodingError, FrameError};
+use crate::EncodingError;
+pub use crate::error::FrameError;
+pub use crate::frame::{FrameReader, Framing};
 
 mod body;
 
@@ -19,12 +24,12 @@ mod body;
 /// proportional to the input size, regardless of the lengths that the input declares.
 ///
 /// ```
-/// use transport::{Bincode, Codec};
+/// use transport::codec::{Bincode, Codec};
 /// let mut bytes = Vec::new();
 /// Bincode.encode(&(7_u32, "seven"), &mut bytes, 100)?;
 /// assert_eq!(bytes, [7, 5, b's', b'e', b'v', b'e', b'n']);
 /// assert_eq!(Bincode.decode::<(u32, String)>(&bytes)?, (7, String::from("seven")));
-/// # Ok::<(), transport::FrameError>(())
+/// # Ok::<(), transport::codec::FrameError>(())
 /// ```
 pub trait Codec {
     /// Appends the encoding of `value` to `out`, whose memory the caller reuses.
@@ -64,7 +69,7 @@ pub trait Codec {
 /// them.
 ///
 /// ```
-/// use transport::{Bincode, Codec, FrameError};
+/// use transport::codec::{Bincode, Codec, FrameError};
 /// let claims_a_million_bytes = [252, 64, 66, 15, 0, b'x'];
 /// let error = Bincode.decode::<String>(&claims_a_million_bytes).unwrap_err();
 /// assert!(matches!(error, FrameError::Malformed { .. }));
@@ -84,7 +89,8 @@ impl Bincode {
     /// The error names the cause, and the serde attributes that typically lead to it.
     ///
     /// ```
-    /// use transport::{Bincode, EncodingError};
+    /// use transport::codec::Bincode;
+    /// use transport::environment::EncodingError;
     /// #[derive(serde::Deserialize, serde::Serialize)]
     /// struct Deposit {
     ///     #[serde(skip_serializing_if = "Option::is_none")]

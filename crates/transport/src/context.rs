@@ -17,7 +17,8 @@ use crate::{
 /// [`send_after`](Self::send_after) waits only for the records up to a given token.
 ///
 /// ```
-/// use transport::{Context, Effect, Effects, Input, NodeId, Process, Scripted, Time, Token};
+/// use transport::environment::Scripted;
+/// use transport::{Context, Effect, Effects, Input, NodeId, Process, Time, Token};
 ///
 /// struct Voter;
 /// impl Process for Voter {

@@ -14,7 +14,8 @@ use crate::{GateError, Stored, Token};
 /// An in-memory write-ahead log for one node, with simulated syncs, crashes and checkpoints.
 ///
 /// ```
-/// use transport::{Disk, Token};
+/// use transport::environment::Disk;
+/// use transport::Token;
 ///
 /// let mut disk = Disk::new();
 /// disk.append(Token(1), 'a', None)?;
@@ -26,7 +27,7 @@ use crate::{GateError, Stored, Token};
 /// disk.crash(1); // loses one of the two that are not durable
 /// let survivors: Vec<char> = disk.durable().iter().map(|stored| stored.record).collect();
 /// assert_eq!(survivors, ['a', 'b']);
-/// # Ok::<(), transport::GateError>(())
+/// # Ok::<(), transport::environment::GateError>(())
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Disk<R> {

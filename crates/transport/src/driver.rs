@@ -8,6 +8,7 @@
 //!
 //! | call | condition | result |
 //! |---|---|---|
+//! | [`pump`](Driver::pump), [`next_output`](Driver::next_output) | the transport has a [size limit](Transport::bytes_max), and no input was stepped | [fits](Driver::fit) the process to the limit |
 //! | the first input of any kind | | steps `Start` before it |
 //! | [`request`](Driver::request), [`receive`](Driver::receive) | [`has_room`](Driver::has_room) | steps the input |
 //! | | no room | returns the request; drops the message |
@@ -15,6 +16,7 @@
 //! | [`wake`](Driver::wake) | the deadline has passed | steps `Wake` |
 //! | any input | the deadline has passed, and [`INPUTS_PER_WAKE`](crate::INPUTS_PER_WAKE) inputs came in a row | steps `Wake` after it |
 //! | any step | the process reuses a token | the driver stops permanently, and returns only the error |
+//! | [`shut_down`](Driver::shut_down) | | completes the open requests, and consumes the driver |
 //!
 //! # Invariants
 //!
@@ -22,14 +24,15 @@
 //!   are durable.
 //! - The monotonic time that the process sees never decreases.
 //! - Effects that wait for the disk or for the caller are bounded, apart from those of wake-ups and
-//!   acknowledgements.
+//!   acknowledgements. So are warnings.
+//! - A process never runs over a transport whose size limit it does not know.
 //! - [`pump`](Driver::pump) blocks only while the caller has nothing to do.
 //!
 //! # The loop
 //!
 //! ```
 //! # #[cfg(feature = "std")] {
-//! # use transport::{Context, Input, Process, Recover, Stored};
+//! # use transport::{Context, Input, Process, Recover, Stored, Time};
 //! # struct Log;
 //! # impl Process for Log {
 //! #     type Message = (); type Request = u64; type Event = u64; type Record = u64;
@@ -42,9 +45,10 @@
 //! #     type Config = (); type Error = std::convert::Infallible;
 //! #     fn recover(_: &(), _: Vec<Stored<u64>>) -> Result<Self, Self::Error> { Ok(Self) }
 //! # }
-//! use std::{num::NonZeroUsize, sync::mpsc, thread, time::Instant};
-//! use transport::driver::{Driver, Output};
-//! use transport::{ChannelEndpoint, NodeId, Time};
+//! use std::{num::NonZeroUsize, sync::mpsc, thread};
+//! use transport::NodeId;
+//! use transport::driver::{Driver, Output, SystemClock};
+//! use transport::network::ChannelEndpoint;
 //!
 //! let mut endpoint = ChannelEndpoint::network([NodeId(1)], NonZeroUsize::MIN).remove(0);
 //! let (client, requests) = mpsc::sync_channel(64);
@@ -56,49 +60,63 @@
 //!
 //! // `Log` persists each request, and then reports it.
 //! let mut driver = Driver::<Log>::recover(NodeId(1), &(), vec![], 1)?;
-//! let origin = Instant::now();
-//! let clock = || Time::ZERO + origin.elapsed();
+//! let clock = SystemClock::new();
 //! let (mut file, mut events) = (Vec::new(), Vec::new());
 //! while events.is_empty() {
-//!     driver.pump(&mut endpoint, clock)?;
+//!     driver.pump(&mut endpoint, || clock.now())?;
 //!     while driver.has_room() && let Ok(request) = requests.try_recv() {
-//!         driver.request(request, clock())?;
+//!         driver.request(request, clock.now())?;
 //!     }
 //!     while let Some(output) = driver.next_output(&mut endpoint)? {
 //!         match output {
 //!             Output::Write { record, .. } => file.push(record),
-//!             Output::Sync(token) => driver.durable(token, clock())?, // after fsync
+//!             Output::Sync(token) => driver.durable(token, clock.now())?, // after fsync
 //!             Output::Event(event) => events.push(event),
 //!         }
 //!     }
+//!     while let Some(warning) = driver.next_warning() {
+//!         eprintln!("warning: {warning}");
+//!     }
 //! }
+//! events.extend(driver.shut_down(requests.try_iter().collect(), clock.now()).events);
 //! assert_eq!((file, events), (vec![7], vec![7]));
 //! # }
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! A loop whose network is not a [`Transport`] calls [`receive`](Driver::receive),
-//! [`wake`](Driver::wake) and [`next_effect`](Driver::next_effect) instead, and sleeps until
-//! [`deadline`](Driver::deadline).
+//! `crates/raft-core/examples/udp` runs this loop with a UDP socket and a log file, and restarts
+//! after a crash.
+//!
+//! A loop whose network is not a [`Transport`] calls [`fit`](Driver::fit) once, and then
+//! [`receive`](Driver::receive), [`wake`](Driver::wake) and [`next_effect`](Driver::next_effect). It
+//! sleeps until [`deadline`](Driver::deadline).
 
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::{fmt, mem};
 
 #[cfg(doc)]
 use crate::Transport;
 use crate::{
-    Context, Effect, EffectOf, Effects, Gate, GateError, Input, NodeId, Process, Recover, Seeded,
-    Stored, Time, Token, is_wake_due,
+    Context, Effect, EffectOf, Effects, Gate, Input, Limits, NodeId, Process, Recover, Seeded,
+    Stored, Time, Token, Warning, is_wake_due,
 };
 
+#[cfg(feature = "std")]
+mod clock;
+#[cfg(feature = "std")]
+pub use clock::SystemClock;
+
 mod parts;
-pub use parts::{Busy, DriverError, Now, Output, OutputOf};
+pub use parts::{Busy, DriverError, Now, Output, OutputOf, Shutdown};
 
 mod pump;
 
 /// How many effects may wait for the caller before the driver takes no more messages and requests.
 const READY_MAX: usize = 4_096;
+
+/// How many warnings may wait for the caller before the oldest are discarded.
+const WARNINGS_MAX: usize = 256;
 
 /// The event loop state of one node. The [module documentation](self) shows the loop.
 pub struct Driver<P: Process> {
@@ -119,12 +137,18 @@ pub struct Driver<P: Process> {
     /// Whether the caller may have held requests back since the last `pump`.
     was_full: bool,
     dropped: u64,
-    failure: Option<GateError>,
+    /// The size limit that the process was fitted to.
+    bytes_max: Option<usize>,
+    /// Oldest first.
+    warnings: Vec<Warning>,
+    /// The peers to which the latest send failed with an I/O error.
+    unreachable: BTreeSet<NodeId>,
+    failure: Option<DriverError>,
 }
 
 impl<P: Recover> Driver<P> {
     /// Rebuilds the process of `node` from its durable records; a new node has none. See
-    /// [`new`](Self::new) for `seed`.
+    /// [`Recover::recover`] for their order, and [`new`](Self::new) for `seed`.
     ///
     /// # Errors
     ///
@@ -141,8 +165,7 @@ impl<P: Recover> Driver<P> {
 }
 
 impl<P: Process> Driver<P> {
-    /// Drives a process that has not started, with the outbox that [`Recover::resume`] returned. If
-    /// messages or records have a size limit, call [`Process::fit`] first.
+    /// Drives a process that has not started, with the outbox that [`Recover::resume`] returned.
     ///
     /// `seed` determines the random choices of the process, such as election timeouts. It must
     /// differ between nodes and between restarts, so a server should take it from the operating
@@ -164,6 +187,9 @@ impl<P: Process> Driver<P> {
             is_started: false,
             was_full: false,
             dropped: 0,
+            bytes_max: None,
+            warnings: Vec::new(),
+            unreachable: BTreeSet::new(),
             failure: None,
         }
     }
@@ -174,6 +200,31 @@ impl<P: Process> Driver<P> {
     pub fn with_gate(mut self, configure: impl FnOnce(Gate<P>) -> Gate<P>) -> Self {
         self.gate = configure(self.gate);
         self
+    }
+
+    /// Adapts the process to a size limit for messages and records, before the first input.
+    ///
+    /// [`pump`](Self::pump) does this for the [limit of its transport](Transport::bytes_max). Call
+    /// it yourself if another input precedes the first `pump`, if the log has a lower limit, or to
+    /// let the process [measure](Limits::measured_by) values instead of estimating their size.
+    ///
+    /// # Errors
+    ///
+    /// [`DriverError::Limit`] if the process cannot keep the limit; the driver then stops
+    /// permanently. [`DriverError::LateLimit`] if the process has started, or was fitted before.
+    pub fn fit(&mut self, limits: Limits<P::Record>) -> Result<(), DriverError> {
+        self.check()?;
+        let bytes_max = limits.bytes_max();
+        if self.is_started || self.bytes_max.is_some() {
+            return Err(DriverError::LateLimit { bytes_max });
+        }
+
+        self.bytes_max = Some(bytes_max);
+        match self.process.fit(limits) {
+            Ok(()) => self.process.fit_messages(limits.inside(0)),
+            Err(error) => self.failure = Some(error.into()),
+        }
+        self.check()
     }
 
     /// Steps a request of the local client.
@@ -233,7 +284,7 @@ impl<P: Process> Driver<P> {
     ///
     /// # Errors
     ///
-    /// [`DriverError::Contract`], on this and every later call. Stop the node.
+    /// [`DriverError::Contract`] or [`DriverError::Limit`], on this and every later call. Stop the node.
     pub fn next_effect(&mut self) -> Result<Option<EffectOf<P>>, DriverError> {
         self.check()?;
         let effect = self.ready.pop_front();
@@ -241,6 +292,32 @@ impl<P: Process> Driver<P> {
             self.written_to = *token;
         }
         Ok(effect)
+    }
+
+    /// Returns the next problem for the operator: a [warning](Context::warn) of the process, or an
+    /// I/O error in sending to a peer (of the kind `send-failed`).
+    ///
+    /// Drain the warnings after the outputs, and log them. The driver keeps the latest 256.
+    pub fn next_warning(&mut self) -> Option<Warning> {
+        (!self.warnings.is_empty()).then(|| self.warnings.remove(0))
+    }
+
+    /// Stops the node, and lets the process [complete](Process::shut_down) its open requests and
+    /// those in `queued`, which the caller accepted but has not passed on.
+    ///
+    /// Nothing more is written or sent. An event whose record is not durable is discarded, as in a
+    /// crash. So drain the outputs and report the last fsync first, unless the disk has failed.
+    pub fn shut_down(mut self, queued: Vec<P::Request>, now: impl Into<Now>) -> Shutdown<P::Event> {
+        self.set_time(now.into());
+        self.call(|process, cx| process.shut_down(queued, cx));
+
+        let durable_to = self.gate.durable_to();
+        let effects = self.ready.into_iter().chain(self.effects.drain());
+        let events = effects.filter_map(|effect| match effect {
+            Effect::Emit { event, after } if after <= durable_to => Some(event),
+            _ => None,
+        });
+        Shutdown { events: events.collect(), warnings: self.warnings }
     }
 
     /// When to call [`wake`](Self::wake), on the monotonic clock; `None` if the process waits only
@@ -256,7 +333,7 @@ impl<P: Process> Driver<P> {
     /// Whether the driver accepts another request or message.
     ///
     /// It does not while the [gate](Gate::has_room) is full, while 4,096 effects wait for the
-    /// caller, or after [`DriverError::Contract`].
+    /// caller, or after the driver has stopped permanently.
     #[must_use]
     pub fn has_room(&self) -> bool {
         self.failure.is_none() && self.gate.has_room() && self.ready.len() < READY_MAX
@@ -283,10 +360,14 @@ impl<P: Process> Driver<P> {
     }
 
     fn advance(&mut self, now: Now) {
-        self.now = Now { monotonic: self.now.monotonic.max(now.monotonic), wall: now.wall };
+        self.set_time(now);
         if !mem::replace(&mut self.is_started, true) {
             self.step(Input::Start);
         }
+    }
+
+    fn set_time(&mut self, now: Now) {
+        self.now = Now { monotonic: self.now.monotonic.max(now.monotonic), wall: now.wall };
     }
 
     fn wake_if_due(&mut self, is_more: bool) {
@@ -300,9 +381,7 @@ impl<P: Process> Driver<P> {
         if self.failure.is_some() {
             return;
         }
-        let Now { monotonic, wall } = self.now;
-        let mut cx = Context::new(monotonic, wall, &mut self.choices, &mut self.effects);
-        self.process.step(input, &mut cx);
+        self.call(|process, cx| process.step(input, cx));
         let passed = self.effects.drain().try_for_each(|effect| {
             self.ready.extend(self.gate.pass(effect)?);
             Ok(())
@@ -311,8 +390,20 @@ impl<P: Process> Driver<P> {
         self.was_full |= !self.has_room();
     }
 
+    fn call(&mut self, call: impl FnOnce(&mut P, &mut Context<'_, P>)) {
+        let Now { monotonic, wall } = self.now;
+        let cx = Context::new(monotonic, wall, &mut self.choices, &mut self.effects);
+        call(&mut self.process, &mut cx.with_warnings(&mut self.warnings));
+        self.trim_warnings();
+    }
+
+    fn trim_warnings(&mut self) {
+        let excess = self.warnings.len().saturating_sub(WARNINGS_MAX);
+        self.warnings.drain(..excess);
+    }
+
     fn check(&self) -> Result<(), DriverError> {
-        self.failure.clone().map_or(Ok(()), |error| Err(error.into()))
+        self.failure.clone().map_or(Ok(()), Err)
     }
 
     const fn count_dropped(&mut self) {

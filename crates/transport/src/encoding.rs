@@ -8,7 +8,7 @@ use thiserror::Error;
 /// serde attributes need both.
 ///
 /// ```
-/// let error = transport::EncodingError::UnknownLength;
+/// let error = transport::environment::EncodingError::UnknownLength;
 /// assert!(error.to_string().contains("serde(flatten)"));
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Error, Hash, PartialEq)]

@@ -5,11 +5,13 @@ use core::time::Duration;
 use thiserror::Error;
 
 use crate::NodeId;
+use crate::network::IoError;
 
 /// A message with its sender and receiver.
 ///
 /// ```
-/// use transport::{Envelope, NodeId};
+/// use transport::network::Envelope;
+/// use transport::NodeId;
 /// let envelope = Envelope { source: NodeId(1), target: NodeId(2), message: "hello" };
 /// assert_eq!(envelope.target, NodeId(2));
 /// ```
@@ -40,8 +42,12 @@ pub struct Envelope<M> {
 ///
 /// # Example
 ///
+/// `crates/raft-core/examples/udp/socket.rs` implements the trait for a UDP socket. This function
+/// works with any transport:
+///
 /// ```
-/// use transport::{Envelope, NodeId, SendError, Transport};
+/// use transport::network::{Envelope, SendError};
+/// use transport::Transport;
 ///
 /// /// Sends the answer to the asker, or gives it back.
 /// fn answer<T: Transport<Message = u64>>(
@@ -59,6 +65,15 @@ pub trait Transport {
     /// The messages between the nodes.
     type Message;
 
+    /// The maximum encoded size of a message in bytes, without the transport's own headers. The
+    /// default is `None`, for no limit. The result must not change.
+    ///
+    /// A [`Driver`](crate::Driver) passes it to [`Process::fit`](crate::Process::fit), so that the
+    /// process splits its batches and rejects requests that are too large.
+    fn bytes_max(&self) -> Option<usize> {
+        None
+    }
+
     /// Sends an envelope without blocking.
     ///
     /// # Errors
@@ -74,6 +89,7 @@ pub trait Transport {
     /// # Errors
     ///
     /// [`ReceiveError::Disconnected`] once all envelopes have been received and no more can arrive.
+    /// [`ReceiveError::Io`] if a system call fails.
     fn try_receive(&mut self) -> Result<Option<Envelope<Self::Message>>, ReceiveError>;
 
     /// Waits up to `timeout` for the next envelope, and returns `None` if none arrives. A transport
@@ -82,7 +98,7 @@ pub trait Transport {
     /// # Errors
     ///
     /// [`ReceiveError::Disconnected`] once all envelopes have been received and no more can arrive.
-    /// A blocked call returns it immediately.
+    /// A blocked call returns it immediately. [`ReceiveError::Io`] if a system call fails.
     fn receive_timeout(
         &mut self,
         timeout: Duration,
@@ -92,7 +108,7 @@ pub trait Transport {
 /// A failed send. It contains the rejected value.
 ///
 /// ```
-/// use transport::SendError;
+/// use transport::network::SendError;
 /// let error = SendError::Full("hello");
 /// assert_eq!(error.to_string(), "the target's queue is full");
 /// assert_eq!(error.into_inner(), "hello");
@@ -112,6 +128,12 @@ pub enum SendError<T> {
     /// The envelope names another node as its source.
     #[error("the source is another node")]
     ForeignSource(T),
+    /// The message exceeds [`Transport::bytes_max`], so a retry would fail too.
+    #[error("the message is too large for the transport")]
+    TooLarge(T),
+    /// A system call failed. A later send may succeed.
+    #[error("{1}")]
+    Io(T, IoError),
 }
 
 impl<T> SendError<T> {
@@ -121,7 +143,9 @@ impl<T> SendError<T> {
             Self::Full(refused)
             | Self::UnknownTarget(refused)
             | Self::Disconnected(refused)
-            | Self::ForeignSource(refused) => refused,
+            | Self::ForeignSource(refused)
+            | Self::TooLarge(refused)
+            | Self::Io(refused, _) => refused,
         }
     }
 }
@@ -129,7 +153,7 @@ impl<T> SendError<T> {
 /// A failed receive.
 ///
 /// ```
-/// assert_eq!(transport::ReceiveError::Disconnected.to_string(), "every peer has disconnected");
+/// assert_eq!(transport::network::ReceiveError::Disconnected.to_string(), "every peer has disconnected");
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Error, PartialEq)]
 #[non_exhaustive]
@@ -137,4 +161,14 @@ pub enum ReceiveError {
     /// Every peer has disconnected, and all their envelopes have been received.
     #[error("every peer has disconnected")]
     Disconnected,
+    /// A system call failed.
+    #[error("cannot receive: {0}")]
+    Io(IoError),
+}
+
+#[cfg(feature = "std")]
+impl From<std::io::Error> for ReceiveError {
+    fn from(error: std::io::Error) -> Self {
+        Self::Io(error.into())
+    }
 }

@@ -7,7 +7,7 @@ use thiserror::Error;
 /// An error in encoding or decoding a frame. Lengths are in bytes.
 ///
 /// ```
-/// use transport::{Bincode, FrameError, Framing};
+/// use transport::codec::{Bincode, FrameError, Framing};
 /// let framing = Framing::new(Bincode, 1_024);
 /// let error = framing.decode::<u8>(&[0, 0]);
 /// assert_eq!(error, Err(FrameError::Truncated { needed: 9, have: 2 }));

@@ -36,7 +36,7 @@ pub use reader::FrameReader;
 /// `crates/runtime/docs/formats.md` specifies the format.
 ///
 /// ```
-/// use transport::{Bincode, Framing};
+/// use transport::codec::{Bincode, Framing};
 /// let framing = Framing::new(Bincode, 1_024);
 /// let mut bytes = Vec::new();
 /// framing.encode("hello", &mut bytes)?;
@@ -44,7 +44,7 @@ pub use reader::FrameReader;
 /// let (first, rest) = framing.decode_first::<String>(&bytes)?;
 /// assert_eq!(first, "hello");
 /// assert_eq!(framing.decode::<String>(rest)?, "world");
-/// # Ok::<(), transport::FrameError>(())
+/// # Ok::<(), transport::codec::FrameError>(())
 /// ```
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Framing<C> {

@@ -32,7 +32,8 @@ use crate::{Effect, EffectOf, Process, Token};
 /// #     fn step(&mut self, _: Input<Self>, _: &mut Context<'_, Self>) {}
 /// #     fn deadline(&self) -> Option<Time> { None }
 /// # }
-/// use transport::{Effect, Gate, NodeId, Token};
+/// use transport::environment::Gate;
+/// use transport::{Effect, NodeId, Token};
 ///
 /// let mut gate = Gate::<Voter>::new();
 /// let vote = Effect::Persist { token: Token(1), record: "voted for n2" };
@@ -42,7 +43,7 @@ use crate::{Effect, EffectOf, Process, Token};
 /// assert_eq!(gate.pass(reply.clone())?, None);
 /// assert_eq!(gate.waiting(), 1);
 /// assert!(gate.durable(Token(1)).eq([reply])); // send it
-/// # Ok::<(), transport::GateError>(())
+/// # Ok::<(), transport::environment::GateError>(())
 /// ```
 pub struct Gate<P: Process> {
     durable_to: Token,
@@ -118,7 +119,8 @@ impl<P: Process> Gate<P> {
     /// #     fn step(&mut self, _: Input<Self>, _: &mut Context<'_, Self>) {}
     /// #     fn deadline(&self) -> Option<Time> { None }
     /// # }
-    /// use transport::{Effect, Gate, Token};
+    /// use transport::environment::Gate;
+    /// use transport::{Effect, Token};
     /// let mut gate = Gate::<Logger>::new().with_bytes_max(100, |effect| match effect {
     ///     Effect::Persist { record, .. } => record.len(),
     ///     _ => 0,
@@ -127,7 +129,7 @@ impl<P: Process> Gate<P> {
     /// assert!(!gate.has_room(), "the disk has to catch up");
     /// gate.durable(Token(1)).for_each(drop);
     /// assert!(gate.has_room());
-    /// # Ok::<(), transport::GateError>(())
+    /// # Ok::<(), transport::environment::GateError>(())
     /// ```
     #[must_use]
     pub const fn with_bytes_max(

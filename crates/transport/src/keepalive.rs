@@ -89,7 +89,8 @@ impl Marks {
 /// #     fn step_limit(&self) -> Duration { Duration::from_secs(10) }
 /// # }
 /// use std::time::Duration;
-/// use transport::{Effects, Keepalives, NodeId, Scripted, Time, Token};
+/// use transport::environment::{Keepalives, Scripted};
+/// use transport::{Effects, NodeId, Time, Token};
 ///
 /// let (mut effects, mut choices) = (Effects::<Leader>::new(), Scripted::default());
 /// let cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut effects);

@@ -1,3 +1,9 @@
+//! [`Cluster`]: crate::cluster::Cluster
+//! [`Context`]: crate::Context
+//! [`Driver`]: crate::Driver
+//! [`Process`]: crate::Process
+//! [`Recover`]: crate::Recover
+//! [`Transport`]: crate::Transport
 //! [contract]: Process
 //! [environments]: crate::docs::environments
 //! [guarantees]: crate::docs::guarantees
@@ -16,26 +22,19 @@ extern crate std;
 mod bytes;
 pub use bytes::Bytes;
 
-mod choice;
-pub use choice::{Choose, Scripted, Seeded};
-
 #[cfg(feature = "std")]
 mod channel;
-#[cfg(feature = "std")]
-pub use channel::ChannelEndpoint;
+
+mod choice;
 
 pub mod cluster;
 
 mod cluster_identity;
-pub use cluster_identity::{Founding, Standing};
 
 mod cluster_version;
-pub use cluster_version::Rules;
 
 #[cfg(feature = "codec")]
-mod codec;
-#[cfg(feature = "codec")]
-pub use codec::{Bincode, Codec};
+pub mod codec;
 
 mod completion;
 pub use completion::{Ended, Ends};
@@ -44,12 +43,9 @@ mod context;
 pub use context::Context;
 
 mod describe;
-#[doc(hidden)]
-pub use describe::Describe as Words;
 pub use describe::{Describe, Summary};
 
 mod disk;
-pub use disk::Disk;
 
 #[cfg(any(doc, doctest))]
 pub mod docs;
@@ -58,43 +54,41 @@ pub mod driver;
 pub use driver::Driver;
 
 mod effect;
-pub use effect::{Effect, EffectOf, Effects};
+pub use effect::{Effect, Effects};
 
 mod encoding;
-pub use encoding::EncodingError;
 
 mod envelope;
-pub use envelope::{Envelope, ReceiveError, SendError, Transport};
+pub use envelope::Transport;
+
+pub mod environment;
 
 #[cfg(feature = "codec")]
 mod error;
-#[cfg(feature = "codec")]
-pub use error::FrameError;
 
 #[cfg(feature = "codec")]
 mod frame;
-#[cfg(feature = "codec")]
-pub use frame::{FrameReader, Framing};
 
 mod gate;
-pub use gate::{Gate, GateError};
 
 pub mod groups;
 
 mod id;
 pub use id::{NodeId, RequestId, Token};
 
+mod io_error;
+
 mod keepalive;
-pub use keepalive::Keepalives;
 
 mod limits;
 pub use limits::{LimitError, Limits};
 
+pub mod network;
+
 mod process;
-pub use process::{INPUTS_PER_WAKE, Input, Process, Recover, Stored, is_wake_due};
+pub use process::{Input, Process, Recover, Stored};
 
 mod step_monitor;
-pub use step_monitor::StepMonitor;
 
 #[cfg(feature = "std")]
 #[doc(hidden)]
@@ -107,6 +101,29 @@ mod warning;
 pub use warning::Warning;
 
 mod weakness;
+#[doc(hidden)]
 pub use weakness::weakness;
 #[cfg(feature = "weaken")]
+#[doc(hidden)]
 pub use weakness::with_weakness;
+
+#[cfg(feature = "serde")]
+#[doc(no_inline)]
+pub use serde;
+
+// The paths of earlier releases.
+#[cfg(feature = "codec")]
+#[doc(hidden)]
+pub use codec::{Bincode, Codec, FrameError, FrameReader, Framing};
+#[doc(hidden)]
+pub use describe::Describe as Words;
+#[doc(hidden)]
+pub use environment::{
+    Choose, Disk, EffectOf, EncodingError, Founding, Gate, GateError, INPUTS_PER_WAKE, Keepalives,
+    Rules, Scripted, Seeded, Standing, StepMonitor, is_wake_due,
+};
+#[cfg(feature = "std")]
+#[doc(hidden)]
+pub use network::ChannelEndpoint;
+#[doc(hidden)]
+pub use network::{Envelope, ReceiveError, SendError};

@@ -105,7 +105,8 @@ impl<R> Limits<R> {
     /// The record must not be stored or sent.
     ///
     /// ```
-    /// use transport::{EncodingError, Limits};
+    /// use transport::environment::EncodingError;
+    /// use transport::Limits;
     /// let limits = Limits::<u64>::new(100);
     /// assert_eq!(limits.verify(&7), Ok(()));
     /// assert!(limits.verified_by(|_| Err(EncodingError::Mismatch)).verify(&7).is_err());

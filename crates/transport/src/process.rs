@@ -68,7 +68,8 @@ pub const INPUTS_PER_WAKE: usize = 256;
 /// # Example
 ///
 /// ```
-/// use transport::{Context, Effects, Input, NodeId, Process, Scripted, Time};
+/// use transport::environment::Scripted;
+/// use transport::{Context, Effects, Input, NodeId, Process, Time};
 ///
 /// /// Answers every ping with a pong, and counts them.
 /// struct Ponger {
@@ -241,6 +242,7 @@ where
 
 /// A record in the write-ahead log, with its token.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Stored<R> {
     /// The token under which the record was persisted.
     pub token: Token,
@@ -257,9 +259,14 @@ pub trait Recover: Process {
 
     /// Rebuilds the process from `records`. Without records, it creates a new node.
     ///
-    /// `records` starts with the latest durable checkpoint, if there is one. The other records
-    /// follow in log order, from the checkpoint's `keep_from` on. The checkpoint is not repeated
-    /// among them.
+    /// Every environment of this workspace passes the latest durable checkpoint first, if there is
+    /// one. The other records follow in log order, from the checkpoint's `keep_from` on. The
+    /// checkpoint is not repeated among them. An implementation may rely on this order.
+    ///
+    /// Every protocol of this workspace also accepts *log order*: the records as they were written,
+    /// whether or not those before a checkpoint's `keep_from` were deleted. So your own event loop
+    /// can append to a file, and read it from the start. A wrapper accepts log order if its inner
+    /// process does. [`Disk`](crate::Disk) converts log order for any other process.
     ///
     /// # Errors
     ///
@@ -271,7 +278,7 @@ pub trait Recover: Process {
     ) -> Result<Self, Self::Error>;
 
     /// Like [`recover`](Self::recover), for an environment that reads the log as a stream. The
-    /// records are the same, in the same order.
+    /// latest checkpoint must come first: log order is not accepted here.
     ///
     /// The default collects them. Override it if the process can discard records as it reads them,
     /// so that it never holds the whole log. A wrapper forwards the call.
@@ -311,7 +318,8 @@ pub trait Recover: Process {
     /// #     type Config = (); type Error = Infallible;
     /// #     fn recover(_: &(), _: Vec<Stored<()>>) -> Result<Self, Infallible> { Ok(Self) }
     /// # }
-    /// use transport::{Gate, Recover, Stored, Token};
+    /// use transport::environment::Gate;
+    /// use transport::{Recover, Stored, Token};
     ///
     /// let records = vec![Stored { token: Token(9), record: () }];
     /// let (_process, effects) = Log::resume(&(), records)?;
@@ -337,7 +345,8 @@ pub trait Recover: Process {
 /// is pending.
 ///
 /// ```
-/// use transport::{INPUTS_PER_WAKE, Time, is_wake_due};
+/// use transport::environment::{INPUTS_PER_WAKE, is_wake_due};
+/// use transport::Time;
 /// let (now, past) = (Time::from_millis(5), Some(Time::ZERO));
 /// assert!(!is_wake_due(past, now, 1, true), "it gathers a batch");
 /// assert!(is_wake_due(past, now, 1, false));

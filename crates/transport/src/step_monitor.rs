@@ -16,7 +16,7 @@ use crate::Time;
 /// ```
 /// use std::time::Duration;
 /// struct Limit;
-/// impl transport::StepMonitor for Limit {
+/// impl transport::environment::StepMonitor for Limit {
 ///     fn step_limit(&self) -> Duration {
 ///         Duration::from_secs(10)
 ///     }

@@ -5,9 +5,10 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use transport::driver::{Busy, DriverError, Now, Output};
+use transport::network::IoError;
 use transport::{
-    Context, Driver, Effect, Envelope, INPUTS_PER_WAKE, Input, NodeId, Process, ReceiveError,
-    Recover, SendError, Stored, Time, Token, Transport,
+    Context, Driver, Effect, Envelope, INPUTS_PER_WAKE, Input, LimitError, Limits, NodeId, Process,
+    ReceiveError, Recover, SendError, Stored, Time, Token, Transport, Warning,
 };
 
 const NODE: NodeId = NodeId(1);
@@ -22,6 +23,7 @@ enum Request {
     Report(u64),
     Alarm(Time),
     ReuseToken,
+    Warn(u64),
 }
 
 /// Reports messages, and records every input.
@@ -57,6 +59,7 @@ impl Process for Probe {
             Input::Request(Request::ReuseToken) => {
                 cx.forward(Effect::Persist { token: cx.last_token(), record: 0 });
             }
+            Input::Request(Request::Warn(number)) => cx.warn(Warning::new("probe", number)),
             Input::Wake => self.alarm = None,
             Input::Start | Input::Durable(_) => {}
         }
@@ -64,6 +67,24 @@ impl Process for Probe {
 
     fn deadline(&self) -> Option<Time> {
         self.alarm
+    }
+
+    fn fit(&mut self, limits: Limits<u64>) -> Result<(), LimitError> {
+        let bytes_max = limits.bytes_max();
+        self.inputs.push(format!("fit({bytes_max})"));
+        if bytes_max < 8 { Err(LimitError { limit: "value", bytes: 8, bytes_max }) } else { Ok(()) }
+    }
+
+    fn fit_messages(&mut self, limits: Limits<u64>) {
+        self.inputs.push(format!("fit_messages({})", limits.bytes_max()));
+    }
+
+    /// Reports the number of queued requests, and tries what an environment must discard.
+    fn shut_down(&mut self, queued: Vec<Request>, cx: &mut Context<'_, Self>) {
+        cx.emit_early(queued.len() as u64);
+        cx.warn(Warning::new("probe", "stopping"));
+        cx.persist(99);
+        cx.emit(99);
     }
 }
 
@@ -84,12 +105,19 @@ struct Wire {
     waits: Vec<Duration>,
     rejection: Option<Rejection>,
     is_closed: bool,
+    bytes_max: Option<usize>,
+    /// Occurs once, when the inbox is empty.
+    failure: Option<IoError>,
 }
 
 type Rejection = fn(Envelope<u64>) -> SendError<Envelope<u64>>;
 
 impl Transport for Wire {
     type Message = u64;
+
+    fn bytes_max(&self) -> Option<usize> {
+        self.bytes_max
+    }
 
     fn send(&mut self, envelope: Envelope<u64>) -> Result<(), SendError<Envelope<u64>>> {
         if let Some(rejection) = self.rejection {
@@ -102,6 +130,7 @@ impl Transport for Wire {
     fn try_receive(&mut self) -> Result<Option<Envelope<u64>>, ReceiveError> {
         match self.inbox.pop_front() {
             None if self.is_closed => Err(ReceiveError::Disconnected),
+            None => self.failure.take().map_or(Ok(None), |error| Err(ReceiveError::Io(error))),
             envelope => Ok(envelope),
         }
     }
@@ -272,4 +301,132 @@ fn the_last_messages_are_handled_before_a_disconnection_is_reported() {
     driver.pump(&mut wire, || ZERO).unwrap();
     assert_eq!(outputs(&mut driver, &mut wire), [Output::Event(7)]);
     assert_eq!(driver.pump(&mut wire, || ZERO), Err(ReceiveError::Disconnected.into()));
+}
+
+fn warnings(driver: &mut Driver<Probe>) -> Vec<Warning> {
+    std::iter::from_fn(|| driver.next_warning()).collect()
+}
+
+/// Makes the process send one message, and returns the first output after that.
+fn send_one(
+    driver: &mut Driver<Probe>,
+    wire: &mut Wire,
+) -> Result<Option<Output<u64, u64>>, DriverError> {
+    driver.request(Request::Store(10), ZERO).unwrap();
+    let Some(Output::Sync(token)) = outputs(driver, wire).pop() else { panic!("a record") };
+    driver.durable(token, ZERO).unwrap();
+    driver.next_output(wire)
+}
+
+#[test]
+fn the_limit_of_the_transport_reaches_the_process_once_and_before_its_start() {
+    let (mut driver, mut wire) = node();
+    wire.bytes_max = Some(1_200);
+    for _ in 0..2 {
+        driver.pump(&mut wire, || ZERO).unwrap();
+        assert_eq!(outputs(&mut driver, &mut wire), []);
+    }
+    assert_eq!(driver.process().inputs, ["fit(1200)", "fit_messages(1200)", "Start"]);
+}
+
+#[test]
+fn an_explicit_limit_may_be_lower_than_that_of_the_transport_but_not_higher() {
+    let (mut driver, mut wire) = node();
+    driver.fit(Limits::new(500)).unwrap();
+    wire.bytes_max = Some(500);
+    assert_eq!(driver.next_output(&mut wire), Ok(None));
+    wire.bytes_max = Some(499);
+    assert_eq!(driver.next_output(&mut wire), Err(DriverError::LateLimit { bytes_max: 499 }));
+    assert_eq!(driver.process().inputs, ["fit(500)", "fit_messages(500)"]);
+}
+
+#[test]
+fn a_process_that_started_without_the_limit_does_not_use_the_transport() {
+    let (mut driver, mut wire) = node();
+    wire.bytes_max = Some(1_200);
+    driver.request(Request::Store(10), ZERO).unwrap();
+    let late = DriverError::LateLimit { bytes_max: 1_200 };
+    assert_eq!(driver.next_output(&mut wire), Err(late.clone()));
+    assert_eq!(driver.pump(&mut wire, || ZERO), Err(late));
+}
+
+#[test]
+fn a_process_that_cannot_keep_the_limit_never_starts() {
+    let (mut driver, mut wire) = node();
+    wire.bytes_max = Some(7);
+    let error = DriverError::Limit(LimitError { limit: "value", bytes: 8, bytes_max: 7 });
+    for _ in 0..2 {
+        assert_eq!(driver.pump(&mut wire, || ZERO), Err(error.clone()));
+    }
+    driver.wake(ZERO);
+    assert_eq!(driver.process().inputs, ["fit(7)"]);
+}
+
+#[test]
+fn a_message_that_is_too_large_is_an_error_and_no_output_is_lost() {
+    let (mut driver, mut wire) = node();
+    wire.rejection = Some(SendError::TooLarge);
+    assert_eq!(send_one(&mut driver, &mut wire), Err(DriverError::TooLarge { target: PEER }));
+    assert_eq!(outputs(&mut driver, &mut wire), [Output::Event(10)]);
+    assert_eq!(driver.dropped(), 1);
+}
+
+#[test]
+fn failing_sends_cause_one_warning_until_a_send_succeeds() {
+    let (mut driver, mut wire) = node();
+    let failing: Rejection = |envelope| SendError::Io(envelope, IoError::from_code(101));
+    let message = format!("cannot send to n2: {}", IoError::from_code(101));
+    for (rejection, count) in
+        [(Some(failing), 1), (Some(failing), 0), (None, 0), (Some(failing), 1)]
+    {
+        wire.rejection = rejection;
+        assert_eq!(send_one(&mut driver, &mut wire), Ok(Some(Output::Event(10))));
+        assert_eq!(warnings(&mut driver), vec![Warning::new("send-failed", &message); count]);
+    }
+    assert_eq!(driver.dropped(), 3);
+}
+
+#[test]
+fn an_io_error_behind_a_message_is_reported() {
+    let (mut driver, mut wire) = node();
+    let error = IoError::from_code(5);
+    wire.inbox.push_back(from_peer(7));
+    wire.failure = Some(error);
+    assert_eq!(driver.pump(&mut wire, || ZERO), Err(ReceiveError::Io(error).into()));
+    assert_eq!(outputs(&mut driver, &mut wire), [Output::Event(7)]);
+    assert_eq!(driver.pump(&mut wire, || ZERO), Ok(()));
+}
+
+#[test]
+fn the_latest_warnings_reach_the_caller_in_order() {
+    let (mut driver, _) = node();
+    (0..1_000).for_each(|number| driver.request(Request::Warn(number), ZERO).unwrap());
+    let latest: Vec<_> = (744..1_000).map(|number| Warning::new("probe", number)).collect();
+    assert_eq!(warnings(&mut driver), latest);
+}
+
+#[test]
+fn a_shutdown_delivers_only_events_whose_records_are_durable() {
+    let (mut driver, mut wire) = node();
+    driver.request(Request::Store(10), ZERO).unwrap();
+    driver.request(Request::Store(20), ZERO).unwrap();
+    outputs(&mut driver, &mut wire);
+    driver.durable(Token(1), ZERO).unwrap();
+
+    let shutdown = driver.shut_down(vec![Request::Store(30), Request::Store(40)], ZERO);
+    assert_eq!(shutdown.events, [10, 2]);
+    assert_eq!(shutdown.warnings, [Warning::new("probe", "stopping")]);
+}
+
+#[cfg(feature = "std")]
+#[test]
+fn the_system_clock_gives_a_process_the_wall_time_and_not_the_uptime() {
+    let wall = || ZERO + std::time::UNIX_EPOCH.elapsed().unwrap();
+    let hour = Duration::from_secs(3_600);
+    let (mut driver, _) = node();
+    driver.receive(PEER, 0, transport::driver::SystemClock::new().now());
+
+    let (monotonic, seen) = driver.process().clocks;
+    assert!(monotonic < ZERO + hour);
+    assert!(wall().since(seen) < hour && seen.since(wall()) < hour);
 }

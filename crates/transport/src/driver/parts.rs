@@ -1,25 +1,16 @@
 //! The arguments, outputs and errors of a driver.
 
+use alloc::vec::Vec;
+
 use thiserror::Error;
 
-use crate::{GateError, NodeId, Process, ReceiveError, Time, Token};
+use crate::{GateError, LimitError, NodeId, Process, ReceiveError, Time, Token, Warning};
 
-/// A reading of both clocks of a node.
+/// A reading of both clocks of a node. With the feature `std`, `SystemClock` takes one.
 ///
-/// A single [`Time`] converts into both. That is enough for a process that never reads the wall
-/// clock, such as Raft or Paxos. A process with a hybrid logical clock needs the real wall time.
-///
-/// ```
-/// use std::time::{Instant, UNIX_EPOCH};
-/// use transport::{Time, driver::Now};
-///
-/// let origin = Instant::now();
-/// let clock = || Now {
-///     monotonic: Time::ZERO + origin.elapsed(),
-///     wall: Time::ZERO + UNIX_EPOCH.elapsed().unwrap_or_default(),
-/// };
-/// assert!(clock().monotonic <= clock().monotonic);
-/// ```
+/// A single [`Time`] converts into both, which suits a virtual clock in a test. **Do not pass a
+/// node's uptime that way.** A last-writer-wins store orders writes by the wall clock, so the node
+/// that has run longest would overwrite newer writes.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub struct Now {
     /// The clock of deadlines, from any origin.
@@ -44,7 +35,8 @@ pub enum Output<E, R> {
         token: Token,
         /// The record.
         record: R,
-        /// For a checkpoint: once it is durable, records before this token may be deleted.
+        /// For a checkpoint: once it is durable, records before this token may be deleted. See
+        /// [`Recover::recover`](crate::Recover::recover) for how to pass the log at a restart.
         keep_from: Option<Token>,
     },
     /// Fsync the log, on this thread or another, then pass the token to
@@ -56,6 +48,17 @@ pub enum Output<E, R> {
 
 /// The outputs of the process `P`.
 pub type OutputOf<P> = Output<<P as Process>::Event, <P as Process>::Record>;
+
+/// What remains after [`Driver::shut_down`](super::Driver::shut_down).
+#[derive(Clone, Debug, Eq, PartialEq)]
+#[must_use = "clients wait for these events"]
+#[non_exhaustive]
+pub struct Shutdown<E> {
+    /// The events that the caller has not taken, followed by those that complete open requests.
+    pub events: Vec<E>,
+    /// The warnings that the caller has not taken.
+    pub warnings: Vec<Warning>,
+}
 
 /// A request that was rejected because the driver had no [room](super::Driver::has_room).
 #[derive(Clone, Debug, Eq, Error, PartialEq)]
@@ -69,7 +72,7 @@ pub enum DriverError {
     /// The process reused the token of a record.
     #[error(transparent)]
     Contract(#[from] GateError),
-    /// No input can arrive any more.
+    /// The transport cannot receive.
     #[error(transparent)]
     Receive(#[from] ReceiveError),
     /// The driver and its transport have different node IDs.
@@ -83,5 +86,25 @@ pub enum DriverError {
     NotWritten {
         /// The reported token.
         token: Token,
+    },
+    /// The process cannot keep the size limit.
+    #[error(transparent)]
+    Limit(#[from] LimitError),
+    /// The size limit came too late to reach the process. Call
+    /// [`Driver::fit`](super::Driver::fit) once, before the first input, with at most the limit of
+    /// the transport.
+    #[error("the process has started or was fitted without the limit of {bytes_max} bytes")]
+    LateLimit {
+        /// The limit.
+        bytes_max: usize,
+    },
+    /// The transport rejected a message as too large, and the message was dropped. Typically the
+    /// process underestimates the size of a value, or the transport does not state its limit.
+    ///
+    /// The driver can continue, but every retransmission will fail too.
+    #[error("a message to {target} is too large for the transport")]
+    TooLarge {
+        /// The receiver.
+        target: NodeId,
     },
 }

@@ -3,7 +3,10 @@
 use core::time::Duration;
 
 use super::{Driver, DriverError, Now, Output, OutputOf, READY_MAX};
-use crate::{Effect, Envelope, INPUTS_PER_WAKE, Process, SendError, Time, Transport};
+use crate::{
+    Effect, Envelope, INPUTS_PER_WAKE, Limits, NodeId, Process, ReceiveError, SendError, Time,
+    Transport, Warning,
+};
 
 /// The longest wait, so that no transport overflows its clock.
 const WAIT_MAX: Duration = Duration::from_secs(24 * 60 * 60);
@@ -19,13 +22,15 @@ impl<P: Process> Driver<P> {
     ///
     /// # Errors
     ///
-    /// [`DriverError::Receive`] when no input can arrive any more, and [`DriverError::Contract`].
+    /// [`DriverError::Receive`] when no input can arrive any more, or after an I/O error;
+    /// [`DriverError::Contract`]; and the errors of [`fit`](Self::fit).
     pub fn pump<N: Into<Now>>(
         &mut self,
         transport: &mut impl Transport<Message = P::Message>,
         mut clock: impl FnMut() -> N,
     ) -> Result<(), DriverError> {
         self.check()?;
+        self.fit_to(transport.bytes_max())?;
         let timeout = self.timeout(clock().into().monotonic);
         self.was_full = !self.has_room();
         let mut outcome = Ok(());
@@ -45,12 +50,11 @@ impl<P: Process> Driver<P> {
                 }
                 Ok(Some(_)) => self.count_dropped(),
                 Ok(None) => break,
+                // The caller first handles what the last messages caused; the next call reports the
+                // disconnection.
+                Err(ReceiveError::Disconnected) if taken > 0 => break,
                 Err(error) => {
-                    // The caller first handles what the last messages caused; the next call reports
-                    // the error.
-                    if taken == 0 {
-                        outcome = Err(error.into());
-                    }
+                    outcome = Err(error.into());
                     break;
                 }
             }
@@ -62,27 +66,26 @@ impl<P: Process> Driver<P> {
     /// Sends the released messages, and returns the next task for the caller. Call it until it
     /// returns `None`.
     ///
-    /// A message that the transport rejects is [dropped](Self::dropped), as a network may do.
+    /// A message that the transport rejects is [dropped](Self::dropped), as a network may do. An
+    /// I/O error also causes a [warning](Self::next_warning), once until a send to that peer succeeds.
+    ///
     /// [`Output::Sync`] comes after all other outputs, so one fsync covers a whole batch, and
     /// messages that need no record leave before it.
     ///
     /// # Errors
     ///
-    /// [`DriverError::ForeignTransport`] and [`DriverError::Contract`].
+    /// [`DriverError::TooLarge`], [`DriverError::ForeignTransport`], [`DriverError::Contract`], and
+    /// the errors of [`fit`](Self::fit).
     pub fn next_output(
         &mut self,
         transport: &mut impl Transport<Message = P::Message>,
     ) -> Result<Option<OutputOf<P>>, DriverError> {
+        self.fit_to(transport.bytes_max())?;
         while let Some(effect) = self.next_effect()? {
             let output = match effect {
                 Effect::Send { to, message, .. } => {
-                    match transport.send(Envelope { source: self.node, target: to, message }) {
-                        Ok(()) => {}
-                        Err(SendError::ForeignSource(_)) => {
-                            return Err(DriverError::ForeignTransport { node: self.node });
-                        }
-                        Err(_) => self.count_dropped(),
-                    }
+                    let sent = transport.send(Envelope { source: self.node, target: to, message });
+                    self.note_send(to, sent)?;
                     continue;
                 }
                 Effect::Emit { event, .. } => Output::Event(event),
@@ -98,6 +101,45 @@ impl<P: Process> Driver<P> {
         let is_unsynced = self.sync_to < self.written_to;
         self.sync_to = self.written_to;
         Ok(is_unsynced.then_some(Output::Sync(self.written_to)))
+    }
+
+    /// Ensures that the process keeps the size limit of a transport.
+    fn fit_to(&mut self, bytes_max: Option<usize>) -> Result<(), DriverError> {
+        match (bytes_max, self.bytes_max) {
+            (None, _) => Ok(()),
+            (Some(bytes_max), Some(fitted)) if fitted <= bytes_max => Ok(()),
+            (Some(bytes_max), _) => self.fit(Limits::new(bytes_max).chosen()),
+        }
+    }
+
+    fn note_send<T>(
+        &mut self,
+        target: NodeId,
+        sent: Result<(), SendError<T>>,
+    ) -> Result<(), DriverError> {
+        match sent {
+            Ok(()) => {
+                self.unreachable.remove(&target);
+            }
+            Err(SendError::ForeignSource(_)) => {
+                return Err(DriverError::ForeignTransport { node: self.node });
+            }
+            Err(SendError::TooLarge(_)) => {
+                self.count_dropped();
+                return Err(DriverError::TooLarge { target });
+            }
+            // A route or an interface may come back, so the node continues as in a partition.
+            Err(SendError::Io(_, error)) => {
+                self.count_dropped();
+                if self.unreachable.insert(target) {
+                    let message = format_args!("cannot send to {target}: {error}");
+                    self.warnings.push(Warning::new("send-failed", message));
+                    self.trim_warnings();
+                }
+            }
+            Err(_) => self.count_dropped(),
+        }
+        Ok(())
     }
 
     fn timeout(&self, now: Time) -> Duration {

@@ -18,7 +18,7 @@ use crate::FrameError;
 /// backpressure to a fast sender. Each byte is copied O(1) times.
 ///
 /// ```
-/// use transport::{Bincode, FrameError, Framing};
+/// use transport::codec::{Bincode, FrameError, Framing};
 ///
 /// let framing = Framing::new(Bincode, 1_024);
 /// let mut stream = Vec::new();
