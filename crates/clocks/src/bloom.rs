@@ -43,7 +43,8 @@ use crate::{Causality, ClockError, Dot, kernel};
 /// Causality Testing" (2020).
 ///
 /// ```
-/// use clocks::{BloomClock, BloomOrder, Dot};
+/// use clocks::specialized::{BloomClock, BloomOrder};
+/// use clocks::Dot;
 ///
 /// let mut alice = BloomClock::new(64, 3)?;
 /// let mut bob = alice.clone();
@@ -66,7 +67,7 @@ pub struct BloomClock {
 /// The result of comparing two Bloom clocks.
 ///
 /// ```
-/// use clocks::{BloomClock, BloomOrder};
+/// use clocks::specialized::{BloomClock, BloomOrder};
 ///
 /// let clock = BloomClock::new(8, 2)?;
 /// assert_eq!(clock.compare(&clock)?, BloomOrder::Indistinguishable);
@@ -105,7 +106,7 @@ impl BloomClock {
     /// counters and 1 to [`HASHES_MAX`](Self::HASHES_MAX) hashes; nothing is allocated.
     ///
     /// ```
-    /// use clocks::BloomClock;
+    /// use clocks::specialized::BloomClock;
     ///
     /// assert_eq!(BloomClock::new(4, 2)?.as_slice(), [0, 0, 0, 0]);
     /// assert!(BloomClock::new(0, 2).is_err());
@@ -124,7 +125,8 @@ impl BloomClock {
     /// [`ClockError::CounterExhausted`] if a counter would exceed 64 bits.
     ///
     /// ```
-    /// use clocks::{BloomClock, Dot};
+    /// use clocks::specialized::BloomClock;
+    /// use clocks::Dot;
     ///
     /// let mut clock = BloomClock::new(16, 3)?;
     /// clock.tick(&Dot::new(7_u64, 1).unwrap())?;
@@ -145,7 +147,8 @@ impl BloomClock {
     /// Those of [`merge`](Self::merge) and [`tick`](Self::tick); nothing is merged then.
     ///
     /// ```
-    /// use clocks::{BloomClock, Dot};
+    /// use clocks::specialized::BloomClock;
+    /// use clocks::Dot;
     ///
     /// let (mut alice, mut bob) = (BloomClock::new(16, 3)?, BloomClock::new(16, 3)?);
     /// alice.tick(&Dot::new(1_u64, 1).unwrap())?;
@@ -173,7 +176,8 @@ impl BloomClock {
     /// [`ClockError::BloomMismatch`] if the clocks differ in `m` or `k`.
     ///
     /// ```
-    /// use clocks::{BloomClock, Dot};
+    /// use clocks::specialized::BloomClock;
+    /// use clocks::Dot;
     ///
     /// let (mut alice, mut bob) = (BloomClock::new(16, 3)?, BloomClock::new(16, 3)?);
     /// alice.tick(&Dot::new(1_u64, 1).unwrap())?;
@@ -195,7 +199,8 @@ impl BloomClock {
     /// [`ClockError::BloomMismatch`] if the clocks differ in `m` or `k`.
     ///
     /// ```
-    /// use clocks::{BloomClock, BloomOrder, Dot};
+    /// use clocks::specialized::{BloomClock, BloomOrder};
+    /// use clocks::Dot;
     ///
     /// let before = BloomClock::new(16, 3)?;
     /// let mut after = before.clone();
@@ -220,7 +225,7 @@ impl BloomClock {
     /// [`ClockError::BloomMismatch`] if the clocks differ in `m` or `k`.
     ///
     /// ```
-    /// use clocks::BloomClock;
+    /// use clocks::specialized::BloomClock;
     ///
     /// let clock = BloomClock::new(16, 3)?;
     /// assert!(!clock.is_certainly_concurrent(&clock)?);
@@ -249,7 +254,8 @@ impl BloomClock {
     /// [`ClockError::BloomMismatch`] if the clocks differ in `m` or `k`.
     ///
     /// ```
-    /// use clocks::{BloomClock, Dot};
+    /// use clocks::specialized::BloomClock;
+    /// use clocks::Dot;
     ///
     /// let none = BloomClock::new(2, 1)?;
     /// let mut one = none.clone();
@@ -268,7 +274,8 @@ impl BloomClock {
     /// Whether the event may be in the causal past. There are no false negatives. O(k²).
     ///
     /// ```
-    /// use clocks::{BloomClock, Dot};
+    /// use clocks::specialized::BloomClock;
+    /// use clocks::Dot;
     ///
     /// let clock = BloomClock::new(16, 3)?;
     /// assert!(!clock.may_contain(&Dot::new(7_u64, 1).unwrap()));
@@ -283,7 +290,7 @@ impl BloomClock {
     /// The counters.
     ///
     /// ```
-    /// assert_eq!(clocks::BloomClock::new(2, 1)?.as_slice(), [0, 0]);
+    /// assert_eq!(clocks::specialized::BloomClock::new(2, 1)?.as_slice(), [0, 0]);
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     #[must_use]
@@ -294,7 +301,7 @@ impl BloomClock {
     /// The number of hash functions, `k`.
     ///
     /// ```
-    /// assert_eq!(clocks::BloomClock::new(2, 1)?.hashes(), 1);
+    /// assert_eq!(clocks::specialized::BloomClock::new(2, 1)?.hashes(), 1);
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     #[must_use]

@@ -81,7 +81,8 @@ use index::Index;
 /// The flush: Birman and Joseph, "Exploiting Virtual Synchrony in Distributed Systems" (1987).
 ///
 /// ```
-/// use clocks::{CausalBuffer, Receipt, Roster};
+/// use clocks::broadcast::{CausalBuffer, Receipt};
+/// use clocks::Roster;
 ///
 /// let roster = Roster::new(1, ["a", "b", "c"])?;
 /// let mut a = CausalBuffer::<&str>::new(roster.clock(), 0, 100)?;
@@ -103,7 +104,8 @@ use index::Index;
 /// Flushing the old epoch before a new member joins:
 ///
 /// ```
-/// use clocks::{CausalBuffer, Roster};
+/// use clocks::broadcast::CausalBuffer;
+/// use clocks::Roster;
 ///
 /// let roster = Roster::new(1, ["a", "b"])?;
 /// let mut a = CausalBuffer::new(roster.clock(), 0, 100)?;
@@ -153,7 +155,8 @@ impl<M> CausalBuffer<M> {
     /// [`ClockError::UnknownSlot`] if `own` is beyond the width.
     ///
     /// ```
-    /// use clocks::{CausalBuffer, Receipt, VectorClock};
+    /// use clocks::broadcast::{CausalBuffer, Receipt};
+    /// use clocks::VectorClock;
     ///
     /// let stored = VectorClock::from_counters(&[0, 7])?;
     /// let mut buffer = CausalBuffer::new(stored, 0, 100)?;
@@ -187,7 +190,8 @@ impl<M> CausalBuffer<M> {
     /// [`ClockError::CounterExhausted`] at [`u64::MAX`].
     ///
     /// ```
-    /// use clocks::{CausalBuffer, VectorClock};
+    /// use clocks::broadcast::CausalBuffer;
+    /// use clocks::VectorClock;
     ///
     /// let mut buffer = CausalBuffer::<&str>::new(VectorClock::new(2)?, 0, 100)?;
     /// assert_eq!(buffer.send()?.as_slice(), [1, 0]);
@@ -209,7 +213,8 @@ impl<M> CausalBuffer<M> {
     /// [`ClockError::BufferFull`], which names the message to fetch first. The message is returned.
     ///
     /// ```
-    /// use clocks::{CausalBuffer, ClockError, Dot, Receipt, VectorClock};
+    /// use clocks::broadcast::{CausalBuffer, Receipt};
+    /// use clocks::{ClockError, Dot, VectorClock};
     ///
     /// let mut buffer = CausalBuffer::new(VectorClock::new(2)?, 0, 1)?;
     /// let stamp = |counter| VectorClock::from_counters(&[0, counter]);
@@ -254,7 +259,8 @@ impl<M> CausalBuffer<M> {
     /// Delivers the next message in causal order, or returns `None` if none is ready. O(1).
     ///
     /// ```
-    /// use clocks::{CausalBuffer, VectorClock};
+    /// use clocks::broadcast::CausalBuffer;
+    /// use clocks::VectorClock;
     ///
     /// let mut buffer = CausalBuffer::new(VectorClock::new(2)?, 0, 100)?;
     /// buffer.receive(1, VectorClock::from_counters(&[0, 1])?, "hello")?;
@@ -279,7 +285,8 @@ impl<M> CausalBuffer<M> {
     /// permanently lost. Messages that depend on it keep waiting, and it may be received again.
     ///
     /// ```
-    /// use clocks::{CausalBuffer, Dot, VectorClock};
+    /// use clocks::broadcast::CausalBuffer;
+    /// use clocks::{Dot, VectorClock};
     ///
     /// let mut buffer = CausalBuffer::new(VectorClock::new(2)?, 0, 100)?;
     /// buffer.receive(1, VectorClock::from_counters(&[0, 9])?, "too late")?;
@@ -311,7 +318,8 @@ impl<M> CausalBuffer<M> {
     /// if `to` counts messages that this actor has not sent. The buffer is then unchanged.
     ///
     /// ```
-    /// use clocks::{CausalBuffer, VectorClock};
+    /// use clocks::broadcast::CausalBuffer;
+    /// use clocks::VectorClock;
     ///
     /// let mut buffer = CausalBuffer::new(VectorClock::new(2)?, 0, 100)?;
     /// buffer.receive(1, VectorClock::from_counters(&[0, 8])?, "covered")?;
@@ -348,7 +356,8 @@ impl<M> CausalBuffer<M> {
     /// Undeliverable messages may fill the buffer. To drop them:
     ///
     /// ```
-    /// use clocks::{CausalBuffer, ClockError, Receipt, VectorClock};
+    /// use clocks::broadcast::{CausalBuffer, Receipt};
+    /// use clocks::{ClockError, VectorClock};
     ///
     /// let stamp = VectorClock::from_counters;
     /// let mut buffer = CausalBuffer::new(VectorClock::new(3)?, 0, 2)?;
@@ -379,7 +388,8 @@ impl<M> CausalBuffer<M> {
     /// arbitrary order. O(held).
     ///
     /// ```
-    /// use clocks::{CausalBuffer, VectorClock};
+    /// use clocks::broadcast::CausalBuffer;
+    /// use clocks::VectorClock;
     ///
     /// let mut buffer = CausalBuffer::new(VectorClock::new(2)?, 0, 100)?;
     /// buffer.receive(1, VectorClock::from_counters(&[0, 3])?, "third")?;
@@ -399,7 +409,8 @@ impl<M> CausalBuffer<M> {
     /// held).
     ///
     /// ```
-    /// use clocks::{CausalBuffer, Dot, VectorClock};
+    /// use clocks::broadcast::CausalBuffer;
+    /// use clocks::{Dot, VectorClock};
     ///
     /// let mut buffer = CausalBuffer::new(VectorClock::new(2)?, 0, 100)?;
     /// buffer.receive(1, VectorClock::from_counters(&[0, 3])?, "third")?;
@@ -421,7 +432,8 @@ impl<M> CausalBuffer<M> {
     /// [Recovery](Self).
     ///
     /// ```
-    /// use clocks::{CausalBuffer, Dot, VectorClock};
+    /// use clocks::broadcast::CausalBuffer;
+    /// use clocks::{Dot, VectorClock};
     ///
     /// let mut buffer = CausalBuffer::new(VectorClock::new(3)?, 0, 100)?;
     /// buffer.receive(1, VectorClock::from_counters(&[0, 2, 0])?, "second")?;

@@ -16,7 +16,7 @@ use crate::text::{Form, Name};
 /// Never empty: `after` is below [`last`](Self::last).
 ///
 /// ```
-/// use clocks::Span;
+/// use clocks::delta::Span;
 ///
 /// let span = Span::new("a", 3, 5).expect("two events");
 /// assert_eq!((span.len(), span.last()), (2, 5));
@@ -36,7 +36,7 @@ impl<A> Span<A> {
     /// Creates the span `after + 1..=last` of `actor`, or returns `None` if it is empty.
     ///
     /// ```
-    /// use clocks::Span;
+    /// use clocks::delta::Span;
     ///
     /// assert!(Span::new("a", 3, 4).is_some());
     /// assert!(Span::new("a", 4, 4).is_none());
@@ -50,7 +50,7 @@ impl<A> Span<A> {
     /// The number of the last event before the span, 0 if it begins with the first.
     ///
     /// ```
-    /// assert_eq!(clocks::Span::new("a", 3, 5).unwrap().after(), 3);
+    /// assert_eq!(clocks::delta::Span::new("a", 3, 5).unwrap().after(), 3);
     /// ```
     #[must_use]
     pub const fn after(&self) -> u64 {
@@ -60,7 +60,7 @@ impl<A> Span<A> {
     /// The number of the last event of the span.
     ///
     /// ```
-    /// assert_eq!(clocks::Span::new("a", 3, 5).unwrap().last(), 5);
+    /// assert_eq!(clocks::delta::Span::new("a", 3, 5).unwrap().last(), 5);
     /// ```
     #[must_use]
     pub const fn last(&self) -> u64 {
@@ -70,7 +70,7 @@ impl<A> Span<A> {
     /// The number of events, at least 1.
     ///
     /// ```
-    /// assert_eq!(clocks::Span::new("a", 3, 5).unwrap().len(), 2);
+    /// assert_eq!(clocks::delta::Span::new("a", 3, 5).unwrap().len(), 2);
     /// ```
     #[must_use]
     #[expect(clippy::len_without_is_empty, reason = "a span is never empty")]
@@ -196,7 +196,8 @@ impl VectorDelta {
     /// The new events, in slot order, at most one span per slot.
     ///
     /// ```
-    /// use clocks::{Span, VectorClock};
+    /// use clocks::delta::Span;
+    /// use clocks::VectorClock;
     ///
     /// let delta = VectorClock::from_counters(&[0, 2])?.diff(&VectorClock::new(2)?)?;
     /// assert!(delta.spans().iter().copied().eq(Span::new(1, 0, 2)));
@@ -210,7 +211,7 @@ impl VectorDelta {
     /// Whether there is no new event.
     ///
     /// ```
-    /// assert!(clocks::VectorDelta::default().is_empty());
+    /// assert!(clocks::delta::VectorDelta::default().is_empty());
     /// ```
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -258,7 +259,8 @@ impl<A> Delta<A> {
     /// The new events, in actor order, at most one span per actor.
     ///
     /// ```
-    /// use clocks::{Span, VersionVector};
+    /// use clocks::delta::Span;
+    /// use clocks::VersionVector;
     ///
     /// let delta = VersionVector::from_pairs([("a", 2)])?.diff(&VersionVector::new());
     /// assert!(delta.spans().iter().copied().eq(Span::new("a", 0, 2)));
@@ -272,7 +274,7 @@ impl<A> Delta<A> {
     /// Whether there is no new event.
     ///
     /// ```
-    /// assert!(clocks::Delta::<u64>::default().is_empty());
+    /// assert!(clocks::delta::Delta::<u64>::default().is_empty());
     /// ```
     #[must_use]
     pub fn is_empty(&self) -> bool {

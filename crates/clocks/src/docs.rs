@@ -3,6 +3,7 @@
 #[doc = include_str!("../docs/guarantees.md")]
 pub mod guarantees {}
 
+#[doc = include_str!("../docs/scenario.rustdoc")]
 #[doc = include_str!("../docs/guide.md")]
 pub mod guide {}
 

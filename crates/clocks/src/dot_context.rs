@@ -34,7 +34,8 @@ use crate::{Causality, ClockError, Dot, DotSet, Span, VersionVector, kernel};
 /// Baquero, "Delta State Replicated Data Types" (2018), section 7.2, for the causal context.
 ///
 /// ```
-/// use clocks::{Dot, DotContext};
+/// use clocks::dots::DotContext;
+/// use clocks::Dot;
 ///
 /// let mut seen = DotContext::new();
 /// seen.insert(&Dot::new("a", 1).unwrap())?;
@@ -56,7 +57,7 @@ impl<A> DotContext<A> {
     /// Creates an empty context.
     ///
     /// ```
-    /// assert!(clocks::DotContext::<u64>::new().is_empty());
+    /// assert!(clocks::dots::DotContext::<u64>::new().is_empty());
     /// ```
     #[must_use]
     pub const fn new() -> Self {
@@ -66,7 +67,8 @@ impl<A> DotContext<A> {
     /// The events before the first gap of each actor.
     ///
     /// ```
-    /// use clocks::{Dot, DotContext};
+    /// use clocks::dots::DotContext;
+    /// use clocks::Dot;
     ///
     /// let mut seen = DotContext::new();
     /// seen.insert(&Dot::new("a", 2).unwrap())?;
@@ -81,7 +83,7 @@ impl<A> DotContext<A> {
     /// The events after the first gap of each actor.
     ///
     /// ```
-    /// assert!(clocks::DotContext::<u64>::new().beyond().is_empty());
+    /// assert!(clocks::dots::DotContext::<u64>::new().beyond().is_empty());
     /// ```
     #[must_use]
     pub const fn beyond(&self) -> &DotSet<A> {
@@ -91,7 +93,7 @@ impl<A> DotContext<A> {
     /// Whether no actor has a gap: every event up to its last known one is known. O(1).
     ///
     /// ```
-    /// assert!(clocks::DotContext::<u64>::new().is_gapless());
+    /// assert!(clocks::dots::DotContext::<u64>::new().is_gapless());
     /// ```
     #[must_use]
     pub const fn is_gapless(&self) -> bool {
@@ -101,7 +103,7 @@ impl<A> DotContext<A> {
     /// Whether it contains no event. O(1).
     ///
     /// ```
-    /// assert!(clocks::DotContext::<u64>::default().is_empty());
+    /// assert!(clocks::dots::DotContext::<u64>::default().is_empty());
     /// ```
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -118,7 +120,8 @@ impl<A: Ord + Clone> DotContext<A> {
     /// [`ClockError::CounterExhausted`] if the last known event is number [`u64::MAX`].
     ///
     /// ```
-    /// use clocks::{Dot, DotContext};
+    /// use clocks::dots::DotContext;
+    /// use clocks::Dot;
     ///
     /// let mut seen = DotContext::new();
     /// seen.insert(&Dot::new("a", 4).unwrap())?;
@@ -139,7 +142,7 @@ impl<A: Ord + Clone> DotContext<A> {
     /// The same as for [`next_dot`](Self::next_dot). The context is then unchanged.
     ///
     /// ```
-    /// let mut context = clocks::DotContext::new();
+    /// let mut context = clocks::dots::DotContext::new();
     /// assert_eq!(context.tick(&"a")?.number(), 1);
     /// assert_eq!(context.tick(&"a")?.number(), 2);
     /// # Ok::<(), clocks::ClockError>(())
@@ -159,7 +162,8 @@ impl<A: Ord + Clone> DotContext<A> {
     /// context is then unchanged.
     ///
     /// ```
-    /// use clocks::{Dot, DotContext};
+    /// use clocks::dots::DotContext;
+    /// use clocks::Dot;
     ///
     /// let mut seen = DotContext::new();
     /// let dot = Dot::new("a", u64::MAX).unwrap();
@@ -178,7 +182,8 @@ impl<A: Ord + Clone> DotContext<A> {
     /// The same as for [`insert`](Self::insert).
     ///
     /// ```
-    /// use clocks::{DotContext, Span};
+    /// use clocks::delta::Span;
+    /// use clocks::dots::DotContext;
     ///
     /// let mut seen = DotContext::new();
     /// seen.insert_span(&Span::new("a", 3, 9).unwrap())?;
@@ -193,7 +198,8 @@ impl<A: Ord + Clone> DotContext<A> {
     /// Whether the event is known.
     ///
     /// ```
-    /// use clocks::{Dot, DotContext};
+    /// use clocks::dots::DotContext;
+    /// use clocks::Dot;
     ///
     /// let mut seen = DotContext::new();
     /// seen.insert(&Dot::new("a", 3).unwrap())?;
@@ -213,7 +219,8 @@ impl<A: Ord + Clone> DotContext<A> {
     /// [`ClockError::TooManyRuns`]. The context is then unchanged.
     ///
     /// ```
-    /// use clocks::{DotContext, Span};
+    /// use clocks::delta::Span;
+    /// use clocks::dots::DotContext;
     ///
     /// let (mut a, mut b) = (DotContext::new(), DotContext::new());
     /// a.insert_span(&Span::new("x", 2, 4).unwrap())?;
@@ -242,7 +249,8 @@ impl<A: Ord + Clone> DotContext<A> {
     /// [`ClockError::TooManyRuns`]. The context is then unchanged.
     ///
     /// ```
-    /// use clocks::{DotContext, VersionVector};
+    /// use clocks::dots::DotContext;
+    /// use clocks::VersionVector;
     ///
     /// let left = DotContext::from(VersionVector::from_pairs([("a", 2)])?);
     /// let right = DotContext::from(VersionVector::from_pairs([("b", 1)])?);
@@ -269,7 +277,8 @@ impl<A: Ord + Clone> DotContext<A> {
     /// context is then unchanged.
     ///
     /// ```
-    /// use clocks::{DotContext, VersionVector};
+    /// use clocks::dots::DotContext;
+    /// use clocks::VersionVector;
     ///
     /// let mut context = DotContext::from(VersionVector::from_pairs([("a", 2), ("b", 1)])?);
     /// assert!(context.meet(&DotContext::from(VersionVector::from_pairs([("a", 1)])?))?);
@@ -297,7 +306,8 @@ impl<A: Ord + Clone> DotContext<A> {
     /// runs are allowed. Send the whole context instead.
     ///
     /// ```
-    /// use clocks::{DotContext, VersionVector};
+    /// use clocks::dots::DotContext;
+    /// use clocks::VersionVector;
     ///
     /// let context = DotContext::from(VersionVector::from_pairs([("a", 5)])?);
     /// let base = DotContext::from(VersionVector::from_pairs([("a", 3)])?);
@@ -327,7 +337,8 @@ impl<A: Ord + Clone> DotContext<A> {
     /// [`ClockError::TooManyRuns`]. The context is then unchanged.
     ///
     /// ```
-    /// use clocks::{DotContext, DotSet, Span};
+    /// use clocks::delta::Span;
+    /// use clocks::dots::{DotContext, DotSet};
     ///
     /// let mut seen = DotContext::new();
     /// assert!(seen.apply(&DotSet::from_spans(Span::new("a", 0, 3))?)?);
@@ -346,7 +357,8 @@ impl<A: Ord + Clone> DotContext<A> {
     /// Compares this context with `other`: `Before` if `other` knows all its events and more.
     ///
     /// ```
-    /// use clocks::{Causality, Dot, DotContext};
+    /// use clocks::dots::DotContext;
+    /// use clocks::{Causality, Dot};
     ///
     /// let (mut a, mut b) = (DotContext::new(), DotContext::new());
     /// a.insert(&Dot::new("x", 1).unwrap())?;
@@ -366,7 +378,7 @@ impl<A: Ord + Clone> DotContext<A> {
     /// Whether this context happened before `other`: the same as `self < other`.
     ///
     /// ```
-    /// let (a, mut b) = (clocks::DotContext::new(), clocks::DotContext::new());
+    /// let (a, mut b) = (clocks::dots::DotContext::new(), clocks::dots::DotContext::new());
     /// b.tick(&"x")?;
     /// assert!(a.happened_before(&b));
     /// # Ok::<(), clocks::ClockError>(())
@@ -379,7 +391,7 @@ impl<A: Ord + Clone> DotContext<A> {
     /// Whether the two contexts are concurrent: each contains an event that the other lacks.
     ///
     /// ```
-    /// let (mut a, mut b) = (clocks::DotContext::new(), clocks::DotContext::new());
+    /// let (mut a, mut b) = (clocks::dots::DotContext::new(), clocks::dots::DotContext::new());
     /// a.tick(&"x")?;
     /// b.tick(&"y")?;
     /// assert!(a.is_concurrent(&b));
@@ -393,7 +405,9 @@ impl<A: Ord + Clone> DotContext<A> {
     /// All its events as spans, sorted by actor, then by counter.
     ///
     /// ```
-    /// use clocks::{Dot, DotContext, Span};
+    /// use clocks::delta::Span;
+    /// use clocks::dots::DotContext;
+    /// use clocks::Dot;
     ///
     /// let mut seen = DotContext::new();
     /// seen.insert(&Dot::new("a", 1).unwrap())?;

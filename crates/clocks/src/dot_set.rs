@@ -30,7 +30,8 @@ pub(crate) use runs::{History, Run, align, combine, compare, insert, too_many};
 /// kept beside a vector; see [`DotContext`](crate::DotContext).
 ///
 /// ```
-/// use clocks::{Dot, DotSet};
+/// use clocks::dots::DotSet;
+/// use clocks::Dot;
 ///
 /// let mut seen = DotSet::new();
 /// for number in [1, 2, 5, 3] {
@@ -53,7 +54,7 @@ impl<A> DotSet<A> {
     /// Creates an empty set.
     ///
     /// ```
-    /// assert!(clocks::DotSet::<u64>::new().is_empty());
+    /// assert!(clocks::dots::DotSet::<u64>::new().is_empty());
     /// ```
     #[must_use]
     pub const fn new() -> Self {
@@ -63,7 +64,8 @@ impl<A> DotSet<A> {
     /// Its runs, sorted by actor, then by counter.
     ///
     /// ```
-    /// use clocks::{DotSet, Span};
+    /// use clocks::delta::Span;
+    /// use clocks::dots::DotSet;
     ///
     /// let set = DotSet::from_spans(Span::new("a", 3, 5))?;
     /// assert!(set.spans().eq(Span::new(&"a", 3, 5)));
@@ -76,7 +78,8 @@ impl<A> DotSet<A> {
     /// The number of its runs. O(1).
     ///
     /// ```
-    /// use clocks::{DotSet, Span};
+    /// use clocks::delta::Span;
+    /// use clocks::dots::DotSet;
     ///
     /// assert_eq!(DotSet::from_spans(Span::new("a", 3, 5))?.runs(), 1);
     /// # Ok::<(), clocks::ClockError>(())
@@ -89,7 +92,7 @@ impl<A> DotSet<A> {
     /// Whether it contains no event. O(1).
     ///
     /// ```
-    /// assert!(clocks::DotSet::<u64>::default().is_empty());
+    /// assert!(clocks::dots::DotSet::<u64>::default().is_empty());
     /// ```
     #[must_use]
     pub const fn is_empty(&self) -> bool {
@@ -124,7 +127,8 @@ impl<A: Ord + Clone> DotSet<A> {
     /// [`ClockError::TooManyRuns`].
     ///
     /// ```
-    /// use clocks::{DotSet, Span};
+    /// use clocks::delta::Span;
+    /// use clocks::dots::DotSet;
     ///
     /// let spans = [Span::new("a", 2, 4), Span::new("a", 0, 2), Span::new("b", 6, 7)];
     /// let set = DotSet::from_spans(spans.into_iter().flatten())?;
@@ -161,7 +165,8 @@ impl<A: Ord + Clone> DotSet<A> {
     /// set is then unchanged.
     ///
     /// ```
-    /// use clocks::{Dot, DotSet};
+    /// use clocks::dots::DotSet;
+    /// use clocks::Dot;
     ///
     /// let mut set = DotSet::new();
     /// let dot = Dot::new("a", u64::MAX).unwrap();
@@ -180,7 +185,8 @@ impl<A: Ord + Clone> DotSet<A> {
     /// The same as for [`insert`](Self::insert).
     ///
     /// ```
-    /// use clocks::{DotSet, Span};
+    /// use clocks::delta::Span;
+    /// use clocks::dots::DotSet;
     ///
     /// let mut set = DotSet::new();
     /// assert!(set.insert_span(&Span::new("a", 0, 1 << 40).unwrap())?);
@@ -194,7 +200,9 @@ impl<A: Ord + Clone> DotSet<A> {
     /// Whether the set contains the event.
     ///
     /// ```
-    /// use clocks::{Dot, DotSet, Span};
+    /// use clocks::delta::Span;
+    /// use clocks::dots::DotSet;
+    /// use clocks::Dot;
     ///
     /// let set = DotSet::from_spans(Span::new("a", 3, 5))?;
     /// assert!(set.contains(&Dot::new("a", 4).unwrap()));
@@ -215,7 +223,8 @@ impl<A: Ord + Clone> DotSet<A> {
     /// [`ClockError::TooManyRuns`]. The set is then unchanged.
     ///
     /// ```
-    /// use clocks::{DotSet, Span};
+    /// use clocks::delta::Span;
+    /// use clocks::dots::DotSet;
     ///
     /// let mut set = DotSet::from_spans(Span::new("a", 0, 2))?;
     /// assert!(set.merge(&DotSet::from_spans(Span::new("a", 2, 4))?)?);
@@ -237,7 +246,8 @@ impl<A: Ord + Clone> DotSet<A> {
     /// [`ClockError::TooManyRuns`]. The set is then unchanged.
     ///
     /// ```
-    /// use clocks::{DotSet, Span};
+    /// use clocks::delta::Span;
+    /// use clocks::dots::DotSet;
     ///
     /// let left = DotSet::from_spans(Span::new("a", 0, 2))?;
     /// let right = DotSet::from_spans(Span::new("b", 0, 2))?;
@@ -259,7 +269,8 @@ impl<A: Ord + Clone> DotSet<A> {
     /// is then unchanged.
     ///
     /// ```
-    /// use clocks::{DotSet, Span};
+    /// use clocks::delta::Span;
+    /// use clocks::dots::DotSet;
     ///
     /// let mut set = DotSet::from_spans(Span::new("a", 0, 9))?;
     /// assert!(set.meet(&DotSet::from_spans(Span::new("a", 4, 6))?)?);
@@ -280,7 +291,8 @@ impl<A: Ord + Clone> DotSet<A> {
     /// [`ClockError::TooManyRuns`]: gaps in `base` can split a run.
     ///
     /// ```
-    /// use clocks::{DotSet, Span};
+    /// use clocks::delta::Span;
+    /// use clocks::dots::DotSet;
     ///
     /// let set = DotSet::from_spans(Span::new("a", 0, 9))?;
     /// let delta = set.diff(&DotSet::from_spans(Span::new("a", 4, 6))?)?;
@@ -299,7 +311,8 @@ impl<A: Ord + Clone> DotSet<A> {
     /// [`ClockError::TooManyRuns`]. The set is then unchanged.
     ///
     /// ```
-    /// use clocks::{DotSet, Span};
+    /// use clocks::delta::Span;
+    /// use clocks::dots::DotSet;
     ///
     /// let new = DotSet::from_spans(Span::new("a", 0, 5))?;
     /// let mut old = DotSet::from_spans(Span::new("a", 0, 3))?;
@@ -316,7 +329,9 @@ impl<A: Ord + Clone> DotSet<A> {
     /// more.
     ///
     /// ```
-    /// use clocks::{Causality, DotSet, Span};
+    /// use clocks::delta::Span;
+    /// use clocks::dots::DotSet;
+    /// use clocks::Causality;
     ///
     /// let all = DotSet::from_spans(Span::new("a", 0, 9))?;
     /// let some = DotSet::from_spans(Span::new("a", 4, 6))?;
@@ -331,7 +346,8 @@ impl<A: Ord + Clone> DotSet<A> {
     /// Whether `other` has all events of this set and more: the same as `self < other`.
     ///
     /// ```
-    /// use clocks::{DotSet, Span};
+    /// use clocks::delta::Span;
+    /// use clocks::dots::DotSet;
     ///
     /// let some = DotSet::from_spans(Span::new("a", 4, 6))?;
     /// assert!(some.happened_before(&DotSet::from_spans(Span::new("a", 0, 9))?));
@@ -345,7 +361,8 @@ impl<A: Ord + Clone> DotSet<A> {
     /// Whether each set has an event that the other does not.
     ///
     /// ```
-    /// use clocks::{DotSet, Span};
+    /// use clocks::delta::Span;
+    /// use clocks::dots::DotSet;
     ///
     /// let late = DotSet::from_spans(Span::new("a", 4, 6))?;
     /// assert!(late.is_concurrent(&DotSet::from_spans(Span::new("a", 0, 5))?));

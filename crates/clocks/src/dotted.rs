@@ -36,7 +36,8 @@ use crate::{Causality, ClockError, Dot, Refused, VersionVector, kernel};
 /// Causality Tracking for Distributed Key-Value Stores" (2012).
 ///
 /// ```
-/// use clocks::{Causality, DottedVersionVector, VersionVector};
+/// use clocks::dots::DottedVersionVector;
+/// use clocks::{Causality, VersionVector};
 ///
 /// // Two clients write at one server; neither has read.
 /// let nothing = VersionVector::new();
@@ -66,7 +67,8 @@ impl<A: Ord + Clone> DottedVersionVector<A> {
     /// [`ClockError::DotInPast`] if `past` has the dot; both are returned.
     ///
     /// ```
-    /// use clocks::{ClockError, Dot, DottedVersionVector, VersionVector};
+    /// use clocks::dots::DottedVersionVector;
+    /// use clocks::{ClockError, Dot, VersionVector};
     ///
     /// let past = VersionVector::from_pairs([("a", 2)])?;
     /// assert!(DottedVersionVector::new(Dot::new("a", 4).unwrap(), past.clone()).is_ok());
@@ -101,7 +103,8 @@ impl<A: Ord + Clone> DottedVersionVector<A> {
     /// [`ClockError::CounterExhausted`].
     ///
     /// ```
-    /// use clocks::{DottedVersionVector, VersionVector};
+    /// use clocks::dots::DottedVersionVector;
+    /// use clocks::VersionVector;
     ///
     /// let known = VersionVector::from_pairs([("a", 3)])?;
     /// let seen = VersionVector::from_pairs([("a", 1), ("b", 5)])?;
@@ -134,7 +137,8 @@ impl<A: Ord + Clone> DottedVersionVector<A> {
     /// entries).
     ///
     /// ```
-    /// use clocks::{Dot, DottedVersionVector, VersionVector};
+    /// use clocks::dots::DottedVersionVector;
+    /// use clocks::{Dot, VersionVector};
     ///
     /// let past = VersionVector::from_pairs([("a", 1), ("b", 5)])?;
     /// let write = DottedVersionVector::new(Dot::new("a", 4).unwrap(), past)?;
@@ -157,7 +161,8 @@ impl<A: Ord + Clone> DottedVersionVector<A> {
     /// Whether the event is this one, or one of its past. O(log entries).
     ///
     /// ```
-    /// use clocks::{Dot, DottedVersionVector, VersionVector};
+    /// use clocks::dots::DottedVersionVector;
+    /// use clocks::{Dot, VersionVector};
     ///
     /// let past = VersionVector::from_pairs([("a", 2)])?;
     /// let write = DottedVersionVector::new(Dot::new("a", 4).unwrap(), past)?;
@@ -173,7 +178,8 @@ impl<A: Ord + Clone> DottedVersionVector<A> {
     /// Compares this event with `other`. O(log entries).
     ///
     /// ```
-    /// use clocks::{Causality, Dot, DottedVersionVector, VersionVector};
+    /// use clocks::dots::DottedVersionVector;
+    /// use clocks::{Causality, Dot, VersionVector};
     ///
     /// let first = DottedVersionVector::new(Dot::new("a", 1).unwrap(), VersionVector::new())?;
     /// let past = VersionVector::from_pairs([("a", 1)])?;
@@ -197,7 +203,8 @@ impl<A: Ord + Clone> DottedVersionVector<A> {
     /// Whether this event happened before `other`: the same as `self < other`.
     ///
     /// ```
-    /// use clocks::{Dot, DottedVersionVector, VersionVector};
+    /// use clocks::dots::DottedVersionVector;
+    /// use clocks::{Dot, VersionVector};
     ///
     /// let first = DottedVersionVector::new(Dot::new("a", 1).unwrap(), VersionVector::new())?;
     /// assert!(!first.happened_before(&first));
@@ -211,7 +218,8 @@ impl<A: Ord + Clone> DottedVersionVector<A> {
     /// Whether these are two events and neither happened before the other.
     ///
     /// ```
-    /// use clocks::{Dot, DottedVersionVector, VersionVector};
+    /// use clocks::dots::DottedVersionVector;
+    /// use clocks::{Dot, VersionVector};
     ///
     /// let first = DottedVersionVector::new(Dot::new("a", 1).unwrap(), VersionVector::new())?;
     /// let second = DottedVersionVector::new(Dot::new("a", 2).unwrap(), VersionVector::new())?;
@@ -228,7 +236,8 @@ impl<A> DottedVersionVector<A> {
     /// The event itself.
     ///
     /// ```
-    /// use clocks::{Dot, DottedVersionVector, VersionVector};
+    /// use clocks::dots::DottedVersionVector;
+    /// use clocks::{Dot, VersionVector};
     ///
     /// let first = DottedVersionVector::new(Dot::new("a", 1).unwrap(), VersionVector::new())?;
     /// assert_eq!(first.dot().to_string(), "a:1");
@@ -242,7 +251,8 @@ impl<A> DottedVersionVector<A> {
     /// The events that happened before it.
     ///
     /// ```
-    /// use clocks::{Dot, DottedVersionVector, VersionVector};
+    /// use clocks::dots::DottedVersionVector;
+    /// use clocks::{Dot, VersionVector};
     ///
     /// let first = DottedVersionVector::new(Dot::new("a", 1).unwrap(), VersionVector::new())?;
     /// assert!(first.past().is_empty());
@@ -256,7 +266,8 @@ impl<A> DottedVersionVector<A> {
     /// The dot and the past.
     ///
     /// ```
-    /// use clocks::{Dot, DottedVersionVector, VersionVector};
+    /// use clocks::dots::DottedVersionVector;
+    /// use clocks::{Dot, VersionVector};
     ///
     /// let first = DottedVersionVector::new(Dot::new("a", 1).unwrap(), VersionVector::new())?;
     /// assert_eq!(first.into_parts().0, Dot::new("a", 1).unwrap());

@@ -66,7 +66,7 @@ use crate::{Causality, ClockError, Defect, Dot, Refused, kernel};
 /// Gonçalves, "Dotted Version Vectors: Logical Clocks for Optimistic Replication" (2010).
 ///
 /// ```
-/// use clocks::{DvvSet, ReadContext};
+/// use clocks::dots::{DvvSet, ReadContext};
 ///
 /// let mut cart = DvvSet::new();
 /// // Two clients write, and neither has read.
@@ -97,7 +97,7 @@ impl<A, V> DvvSet<A, V> {
     /// Creates an empty set.
     ///
     /// ```
-    /// assert!(clocks::DvvSet::<u64, &str>::new().is_empty());
+    /// assert!(clocks::dots::DvvSet::<u64, &str>::new().is_empty());
     /// ```
     #[must_use]
     pub const fn new() -> Self {
@@ -108,7 +108,7 @@ impl<A, V> DvvSet<A, V> {
     /// that has the same siblings.
     ///
     /// ```
-    /// use clocks::{DvvSet, ReadContext};
+    /// use clocks::dots::{DvvSet, ReadContext};
     ///
     /// let mut set = DvvSet::new();
     /// set.update(&ReadContext::new(), &"b", 1)?;
@@ -124,7 +124,8 @@ impl<A, V> DvvSet<A, V> {
     /// The siblings with their dots, in the order of [`values`](Self::values).
     ///
     /// ```
-    /// use clocks::{Dot, DvvSet, ReadContext};
+    /// use clocks::dots::{DvvSet, ReadContext};
+    /// use clocks::Dot;
     ///
     /// let mut set = DvvSet::new();
     /// set.update(&ReadContext::new(), &"a", "milk")?;
@@ -138,7 +139,7 @@ impl<A, V> DvvSet<A, V> {
     /// Each server that accepted a write, with its latest known counter, in ascending order.
     ///
     /// ```
-    /// use clocks::{DvvSet, ReadContext};
+    /// use clocks::dots::{DvvSet, ReadContext};
     ///
     /// let mut set = DvvSet::new();
     /// set.update(&ReadContext::new(), &"a", "milk")?;
@@ -153,7 +154,7 @@ impl<A, V> DvvSet<A, V> {
     /// The number of siblings: 1 if there is no conflict. O(actors).
     ///
     /// ```
-    /// assert_eq!(clocks::DvvSet::<u64, &str>::new().len(), 0);
+    /// assert_eq!(clocks::dots::DvvSet::<u64, &str>::new().len(), 0);
     /// ```
     #[must_use]
     pub fn len(&self) -> usize {
@@ -163,7 +164,7 @@ impl<A, V> DvvSet<A, V> {
     /// Whether there is no value, because none was written or all were removed. O(actors).
     ///
     /// ```
-    /// assert!(clocks::DvvSet::<u64, &str>::new().is_empty());
+    /// assert!(clocks::dots::DvvSet::<u64, &str>::new().is_empty());
     /// ```
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -180,7 +181,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     /// The causal context for a reader to return with its next write. O(actors).
     ///
     /// ```
-    /// use clocks::{DvvSet, ReadContext};
+    /// use clocks::dots::{DvvSet, ReadContext};
     ///
     /// let mut set = DvvSet::new();
     /// let stale = set.context();
@@ -212,7 +213,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     /// - [`ClockError::TooManyActors`] or [`ClockError::TooManySiblings`] above the limits.
     ///
     /// ```
-    /// use clocks::{DvvSet, ReadContext};
+    /// use clocks::dots::{DvvSet, ReadContext};
     ///
     /// let mut set = DvvSet::new();
     /// set.update(&ReadContext::new(), &"server", "old")?;
@@ -254,7 +255,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     /// [`update`](Self::update).
     ///
     /// ```
-    /// use clocks::{DvvSet, ReadContext};
+    /// use clocks::dots::{DvvSet, ReadContext};
     ///
     /// let mut set = DvvSet::new();
     /// set.update(&ReadContext::new(), &"server", "seen")?;
@@ -281,7 +282,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     /// [`ClockError::CounterExhausted`], [`ClockError::TooManyActors`].
     ///
     /// ```
-    /// use clocks::{DvvSet, ReadContext};
+    /// use clocks::dots::{DvvSet, ReadContext};
     ///
     /// let mut set = DvvSet::new();
     /// set.update(&ReadContext::new(), &"server", 3)?;
@@ -307,7 +308,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     /// other siblings remain until a write replaces them.
     ///
     /// ```
-    /// use clocks::{DvvSet, ReadContext};
+    /// use clocks::dots::{DvvSet, ReadContext};
     ///
     /// let mut set = DvvSet::new();
     /// set.update(&ReadContext::new(), &"a", (1_200, "new"))?;
@@ -330,7 +331,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     /// [`ClockError::TooManyActors`] or [`ClockError::TooManySiblings`] above the limits.
     ///
     /// ```
-    /// use clocks::{DvvSet, ReadContext};
+    /// use clocks::dots::{DvvSet, ReadContext};
     ///
     /// let mut paris = DvvSet::new();
     /// paris.update(&ReadContext::new(), &"paris", "milk")?;
@@ -356,7 +357,8 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     /// removals.
     ///
     /// ```
-    /// use clocks::{Causality, DvvSet, ReadContext};
+    /// use clocks::dots::{DvvSet, ReadContext};
+    /// use clocks::Causality;
     ///
     /// let mut paris = DvvSet::new();
     /// let mut rome = paris.clone();
@@ -386,7 +388,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     /// O(actors).
     ///
     /// ```
-    /// use clocks::{DvvSet, ReadContext};
+    /// use clocks::dots::{DvvSet, ReadContext};
     ///
     /// let old = DvvSet::new();
     /// let mut new = old.clone();
@@ -402,7 +404,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     /// Whether each replica knows something that the other does not. O(actors).
     ///
     /// ```
-    /// use clocks::{DvvSet, ReadContext};
+    /// use clocks::dots::{DvvSet, ReadContext};
     ///
     /// let (mut paris, mut rome) = (DvvSet::new(), DvvSet::new());
     /// paris.update(&ReadContext::new(), &"paris", 1)?;
@@ -419,7 +421,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     /// other contexts until a merge has brought the writes. O(entries of the context · log actors).
     ///
     /// ```
-    /// use clocks::{DvvSet, ReadContext};
+    /// use clocks::dots::{DvvSet, ReadContext};
     ///
     /// let mut paris = DvvSet::new();
     /// let rome = paris.clone();
@@ -437,7 +439,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     /// Whether the write is known here, overwritten or not. O(log actors).
     ///
     /// ```
-    /// use clocks::{DvvSet, ReadContext};
+    /// use clocks::dots::{DvvSet, ReadContext};
     ///
     /// let mut set = DvvSet::new();
     /// let first = set.update(&ReadContext::new(), &"server", "old")?;
@@ -453,7 +455,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     /// The number of the last known write of the actor, 0 if there is none. O(log actors).
     ///
     /// ```
-    /// assert_eq!(clocks::DvvSet::<_, &str>::new().get(&"server"), 0);
+    /// assert_eq!(clocks::dots::DvvSet::<_, &str>::new().get(&"server"), 0);
     /// ```
     #[must_use]
     pub fn get(&self, actor: &A) -> u64 {

@@ -16,7 +16,8 @@ use crate::{Dot, HlcStamp};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ClockError {
-    /// The next time would overflow 64 bits, or 48 bits of milliseconds for a hybrid clock.
+    /// The next time would overflow 64 bits, or 48 bits of milliseconds for a hybrid clock. Also
+    /// a time that is out of range in a conversion between `HlcStamp` and `SystemTime`.
     TimeExhausted,
     /// An HLC timestamp is too far ahead of the local wall clock.
     TooFarAhead {

@@ -18,6 +18,8 @@
 mod atomic;
 mod drift;
 mod stamp;
+#[cfg(feature = "std")]
+mod system_time;
 
 #[cfg(target_has_atomic = "64")]
 pub use atomic::AtomicHlc;

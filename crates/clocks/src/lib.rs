@@ -1,18 +1,23 @@
+//! [`Hlc`]: crate::Hlc
+//! [`Lamport`]: crate::Lamport
+//! [`VectorClock`]: crate::VectorClock
+//! [`VersionVector`]: crate::VersionVector
+//! [`itc::Stamp`]: crate::itc::Stamp
 //! [guarantees]: crate::docs::guarantees
 //! [guide]: crate::docs::guide
 //! [membership]: crate::docs::membership
 //! [serialization]: crate::docs::serialization
 //!
-// Rustdoc copies no images, so the plot is embedded. The first definition of a link wins.
+// Rustdoc copies no images, so they are embedded. The first definition of a link wins.
 #![doc = concat!("[plot]: data:image/svg+xml;base64,", include_str!("../merge.svg.base64"), "\n")]
-#![doc = include_str!("../docs/scenario.rustdoc")]
+#![doc = concat!("[events]: data:image/svg+xml;base64,", include_str!("../docs/events.svg.base64"), "\n")]
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 extern crate alloc;
-// Used only for CPU feature detection.
+// Used only for CPU feature detection, and for conversions of `SystemTime`.
 #[cfg(any(feature = "std", test))]
 extern crate std;
 
@@ -47,14 +52,13 @@ pub mod itc;
 mod roster;
 pub use roster::{Roster, Succession};
 
+pub mod broadcast;
+
 mod stability;
-pub use stability::{Stability, StableCut};
 
 mod matrix;
-pub use matrix::MatrixClock;
 
 mod causal_buffer;
-pub use causal_buffer::{CausalBuffer, CausalMessage, Receipt};
 
 mod vector;
 pub use vector::VectorClock;
@@ -62,37 +66,32 @@ pub use vector::VectorClock;
 mod array;
 pub use array::ArrayClock;
 
-mod delta;
-pub use delta::{Delta, Span, VectorDelta};
+pub mod delta;
 
 mod version_vector;
 pub use version_vector::{NamedClock, VersionVector, VersionVectorIntoIter, VersionVectorIter};
 
 mod truncated;
-pub use truncated::{Truncated, TruncatedOrder};
+
+pub mod dots;
 
 mod dot_set;
-pub use dot_set::DotSet;
 
 mod dot_context;
-pub use dot_context::DotContext;
 
 mod refused;
 pub use refused::Refused;
 
 mod dotted;
-pub use dotted::DottedVersionVector;
 
 mod dvv_set;
-pub use dvv_set::{DvvSet, ReadContext};
+
+pub mod specialized;
 
 mod bloom;
-pub use bloom::{BloomClock, BloomOrder};
 
 #[cfg(feature = "tree-clock")]
 mod tree_clock;
-#[cfg(feature = "tree-clock")]
-pub use tree_clock::TreeClock;
 
 pub mod wire;
 
@@ -110,3 +109,16 @@ pub mod as_sortable_text;
 pub mod kernel;
 
 mod counters;
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use broadcast::{CausalBuffer, CausalMessage, Receipt, Stability, StableCut};
+#[doc(hidden)]
+pub use delta::{Delta, Span, VectorDelta};
+#[doc(hidden)]
+pub use dots::{DotContext, DotSet, DottedVersionVector, DvvSet, ReadContext};
+#[cfg(feature = "tree-clock")]
+#[doc(hidden)]
+pub use specialized::TreeClock;
+#[doc(hidden)]
+pub use specialized::{BloomClock, BloomOrder, MatrixClock, Truncated, TruncatedOrder};

@@ -30,7 +30,8 @@ use crate::{ClockError, Defect, Dot, Roster, VectorClock, stability};
 /// (1987).
 ///
 /// ```
-/// use clocks::{Dot, MatrixClock, Roster};
+/// use clocks::specialized::MatrixClock;
+/// use clocks::{Dot, Roster};
 ///
 /// let roster = Roster::new(1, ["a", "b"])?;
 /// let mut a = MatrixClock::of(&roster, &"a")?;
@@ -63,7 +64,8 @@ impl MatrixClock {
     /// [`SLOTS_MAX`](Self::SLOTS_MAX).
     ///
     /// ```
-    /// use clocks::{MatrixClock, Roster};
+    /// use clocks::specialized::MatrixClock;
+    /// use clocks::Roster;
     ///
     /// let roster = Roster::new(1, ["a", "b"])?;
     /// assert_eq!(MatrixClock::of(&roster, &"b")?.slot(), 1);
@@ -85,7 +87,8 @@ impl MatrixClock {
     /// [`ClockError::CounterExhausted`] at [`u64::MAX`]. The clock is then unchanged.
     ///
     /// ```
-    /// use clocks::{MatrixClock, Roster};
+    /// use clocks::specialized::MatrixClock;
+    /// use clocks::Roster;
     ///
     /// let mut clock = MatrixClock::of(&Roster::new(1, ["a", "b"])?, &"b")?;
     /// assert_eq!(clock.tick()?.to_string(), "1:1");
@@ -114,7 +117,8 @@ impl MatrixClock {
     /// unchanged.
     ///
     /// ```
-    /// use clocks::{MatrixClock, Roster};
+    /// use clocks::specialized::MatrixClock;
+    /// use clocks::Roster;
     ///
     /// let roster = Roster::new(1, ["a", "b"])?;
     /// let (mut a, mut b) = (MatrixClock::of(&roster, &"a")?, MatrixClock::of(&roster, &"b")?);
@@ -141,7 +145,8 @@ impl MatrixClock {
     /// [`ClockError::EpochMismatch`]; [`ClockError::WidthMismatch`]. The clock is then unchanged.
     ///
     /// ```
-    /// use clocks::{MatrixClock, Roster};
+    /// use clocks::specialized::MatrixClock;
+    /// use clocks::Roster;
     ///
     /// let roster = Roster::new(1, ["a", "b"])?;
     /// let (mut a, mut b) = (MatrixClock::of(&roster, &"a")?, MatrixClock::of(&roster, &"b")?);
@@ -166,7 +171,8 @@ impl MatrixClock {
     /// Whether the actor in `slot` is known to have seen the event. O(1).
     ///
     /// ```
-    /// use clocks::{Dot, MatrixClock, Roster};
+    /// use clocks::specialized::MatrixClock;
+    /// use clocks::{Dot, Roster};
     ///
     /// let mut clock = MatrixClock::of(&Roster::new(1, ["a", "b"])?, &"a")?;
     /// let dot = clock.tick()?;
@@ -185,7 +191,8 @@ impl MatrixClock {
     /// [`Stability::report_matrix`](crate::Stability::report_matrix).
     ///
     /// ```
-    /// use clocks::{MatrixClock, Roster};
+    /// use clocks::specialized::MatrixClock;
+    /// use clocks::Roster;
     ///
     /// let mut clock = MatrixClock::of(&Roster::new(1, ["a"])?, &"a")?;
     /// let dot = clock.tick()?;

@@ -168,7 +168,8 @@ impl<A: Ord> Roster<A> {
     /// reported to know all; [`ClockError::EpochExhausted`].
     ///
     /// ```
-    /// use clocks::{ClockError, Roster, Stability};
+    /// use clocks::broadcast::Stability;
+    /// use clocks::{ClockError, Roster};
     ///
     /// let roster = Roster::new(1, ["a", "b"])?;
     /// let (mut a, mut b) = (roster.clock(), roster.clock());
@@ -278,7 +279,8 @@ impl<A: Ord> Roster<A> {
     /// before does not have.
     ///
     /// ```
-    /// use clocks::{Roster, Stability};
+    /// use clocks::broadcast::Stability;
+    /// use clocks::Roster;
     ///
     /// let before = Roster::new(0, ["a", "b"])?;
     /// let (old, mut stability) = (before.clock(), Stability::new(before.clone())?);

@@ -33,7 +33,8 @@ use crate::{ClockError, Dot, MatrixClock, Roster, Succession, VectorClock};
 /// [`cut`](Self::cut) is O(slots²).
 ///
 /// ```
-/// use clocks::{Dot, Roster, Stability};
+/// use clocks::broadcast::Stability;
+/// use clocks::{Dot, Roster};
 ///
 /// let roster = Roster::new(1, ["a", "b"])?;
 /// let (mut a, mut b) = (roster.clock(), roster.clock());
@@ -64,7 +65,8 @@ impl<A: Ord> Stability<A> {
     /// [`ClockError::TooManySlots`] above [`SLOTS_MAX`](Self::SLOTS_MAX).
     ///
     /// ```
-    /// use clocks::{Roster, Stability};
+    /// use clocks::broadcast::Stability;
+    /// use clocks::Roster;
     ///
     /// let stability = Stability::new(Roster::new(1, ["a", "b"])?)?;
     /// assert_eq!(stability.cut().clock().as_slice(), [0, 0]);
@@ -91,7 +93,8 @@ impl<A: Ord> Stability<A> {
     /// if it has events of a member after that member left. Nothing is then recorded.
     ///
     /// ```
-    /// use clocks::{Roster, Stability};
+    /// use clocks::broadcast::Stability;
+    /// use clocks::Roster;
     ///
     /// let roster = Roster::new(1, ["a", "b"])?;
     /// let mut clock = roster.clock();
@@ -115,7 +118,9 @@ impl<A: Ord> Stability<A> {
     /// recorded.
     ///
     /// ```
-    /// use clocks::{MatrixClock, Roster, Stability};
+    /// use clocks::broadcast::Stability;
+    /// use clocks::specialized::MatrixClock;
+    /// use clocks::Roster;
     ///
     /// let roster = Roster::new(1, ["a", "b"])?;
     /// let (mut a, mut b) = (MatrixClock::of(&roster, &"a")?, MatrixClock::of(&roster, &"b")?);
@@ -158,7 +163,8 @@ impl<A: Ord> Stability<A> {
     /// if no member would remain. Nothing is then recorded.
     ///
     /// ```
-    /// use clocks::{ClockError, Roster, Stability};
+    /// use clocks::broadcast::Stability;
+    /// use clocks::{ClockError, Roster};
     ///
     /// let mut stability = Stability::new(Roster::new(1, ["a", "b"])?)?;
     /// assert_eq!(stability.leave(&"b", 7)?, true);
@@ -189,7 +195,8 @@ impl<A: Ord> Stability<A> {
     /// if it left with another count; those of [`Roster::carry_forward`].
     ///
     /// ```
-    /// use clocks::{Roster, Stability};
+    /// use clocks::broadcast::Stability;
+    /// use clocks::Roster;
     ///
     /// let roster = Roster::new(1, ["a", "b"])?;
     /// let mut stability = Stability::new(roster.clone())?;
@@ -239,7 +246,8 @@ impl<A> Stability<A> {
     /// The stable cut: the events that every remaining member has reported seeing. O(slots²).
     ///
     /// ```
-    /// use clocks::{Roster, Stability};
+    /// use clocks::broadcast::Stability;
+    /// use clocks::Roster;
     ///
     /// let roster = Roster::new(4, ["a", "b"])?;
     /// let stability = Stability::new(roster)?;
@@ -319,7 +327,8 @@ impl<A> Stability<A> {
 /// Space: 24 bytes per slot.
 ///
 /// ```
-/// use clocks::{Dot, Roster, Stability};
+/// use clocks::broadcast::Stability;
+/// use clocks::{Dot, Roster};
 ///
 /// let stability = Stability::new(Roster::new(1, ["a"])?)?;
 /// let cut = stability.cut();

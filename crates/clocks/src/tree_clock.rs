@@ -47,7 +47,7 @@ const NONE: u32 = u32::MAX;
 /// Orderings in Concurrent Executions" (2022).
 ///
 /// ```
-/// use clocks::TreeClock;
+/// use clocks::specialized::TreeClock;
 ///
 /// let mut a = TreeClock::new(3, 0)?;
 /// let mut b = TreeClock::new(3, 1)?;
@@ -91,7 +91,7 @@ impl TreeClock {
     /// [`ClockError::TooManySlots`] above [`VectorClock::SLOTS_MAX`]; [`ClockError::UnknownSlot`].
     ///
     /// ```
-    /// let clock = clocks::TreeClock::new(3, 2)?;
+    /// let clock = clocks::specialized::TreeClock::new(3, 2)?;
     /// assert_eq!((clock.slot(), clock.slots(), clock.get(2)), (2, 3, 0));
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
@@ -112,7 +112,8 @@ impl TreeClock {
     /// an actor that learned of those has counted the receipt.
     ///
     /// ```
-    /// use clocks::{TreeClock, VectorClock};
+    /// use clocks::specialized::TreeClock;
+    /// use clocks::VectorClock;
     ///
     /// let stored = VectorClock::from_counters(&[4, 2])?.with_epoch(7);
     /// let mut clock = TreeClock::from_vector(0, &stored)?;
@@ -157,7 +158,7 @@ impl TreeClock {
     /// [`ClockError::CounterExhausted`] at [`u64::MAX`]. The clock is then unchanged.
     ///
     /// ```
-    /// let mut clock = clocks::TreeClock::new(3, 2)?;
+    /// let mut clock = clocks::specialized::TreeClock::new(3, 2)?;
     /// assert_eq!(clock.tick()?.to_string(), "2:1");
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
@@ -178,7 +179,7 @@ impl TreeClock {
     /// The same as for [`tick`](Self::tick).
     ///
     /// ```
-    /// let mut clock = clocks::TreeClock::new(2, 1)?;
+    /// let mut clock = clocks::specialized::TreeClock::new(2, 1)?;
     /// assert_eq!(clock.send()?.to_vector().as_slice(), [0, 1]);
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
@@ -197,7 +198,7 @@ impl TreeClock {
     /// [`ClockError::CounterExhausted`]. The clock is then unchanged.
     ///
     /// ```
-    /// use clocks::TreeClock;
+    /// use clocks::specialized::TreeClock;
     ///
     /// let (mut a, mut b) = (TreeClock::new(2, 0)?, TreeClock::new(2, 1)?);
     /// b.receive(a.send()?)?;
@@ -231,7 +232,7 @@ impl TreeClock {
     /// O(slots) otherwise.
     ///
     /// ```
-    /// use clocks::TreeClock;
+    /// use clocks::specialized::TreeClock;
     ///
     /// let mut a = TreeClock::new(9, 0)?;
     /// let mut stamp = a.send()?.clone();
@@ -266,7 +267,8 @@ impl TreeClock {
     /// [`ClockError::EpochMismatch`]; [`ClockError::WidthMismatch`].
     ///
     /// ```
-    /// use clocks::{Causality, TreeClock};
+    /// use clocks::specialized::TreeClock;
+    /// use clocks::Causality;
     ///
     /// let (mut a, mut b) = (TreeClock::new(2, 0)?, TreeClock::new(2, 1)?);
     /// a.tick()?;
@@ -293,7 +295,7 @@ impl TreeClock {
     /// The same as for [`compare`](Self::compare).
     ///
     /// ```
-    /// use clocks::TreeClock;
+    /// use clocks::specialized::TreeClock;
     ///
     /// let (mut a, mut b) = (TreeClock::new(2, 0)?, TreeClock::new(2, 1)?);
     /// b.receive(a.send()?)?;
@@ -311,7 +313,7 @@ impl TreeClock {
     /// The same as for [`compare`](Self::compare).
     ///
     /// ```
-    /// use clocks::TreeClock;
+    /// use clocks::specialized::TreeClock;
     ///
     /// let (mut a, mut b) = (TreeClock::new(2, 0)?, TreeClock::new(2, 1)?);
     /// a.tick()?;
@@ -326,7 +328,7 @@ impl TreeClock {
     /// Whether this clock contains the event. O(1).
     ///
     /// ```
-    /// let mut clock = clocks::TreeClock::new(2, 1)?;
+    /// let mut clock = clocks::specialized::TreeClock::new(2, 1)?;
     /// let dot = clock.tick()?;
     /// assert!(clock.contains(dot));
     /// # Ok::<(), clocks::ClockError>(())
@@ -339,7 +341,7 @@ impl TreeClock {
     /// How many events of the actor in `slot` it knows: zero beyond the width. O(1).
     ///
     /// ```
-    /// let mut clock = clocks::TreeClock::new(2, 1)?;
+    /// let mut clock = clocks::specialized::TreeClock::new(2, 1)?;
     /// clock.tick()?;
     /// assert_eq!((clock.get(1), clock.get(9)), (1, 0));
     /// # Ok::<(), clocks::ClockError>(())
@@ -352,7 +354,8 @@ impl TreeClock {
     /// The same counters as a dense clock. O(slots).
     ///
     /// ```
-    /// use clocks::{TreeClock, VectorClock};
+    /// use clocks::specialized::TreeClock;
+    /// use clocks::VectorClock;
     ///
     /// let clock = VectorClock::from_counters(&[4, 2])?;
     /// assert_eq!(TreeClock::from_vector(0, &clock)?.to_vector(), clock);
@@ -368,7 +371,7 @@ impl TreeClock {
     /// [`copy_from`](Self::copy_from) visited.
     ///
     /// ```
-    /// use clocks::TreeClock;
+    /// use clocks::specialized::TreeClock;
     ///
     /// let (mut a, mut b) = (TreeClock::new(9, 0)?, TreeClock::new(9, 1)?);
     /// b.receive(a.send()?)?;
@@ -383,7 +386,7 @@ impl TreeClock {
     /// The slot of the actor to which this clock, or timestamp, belongs.
     ///
     /// ```
-    /// assert_eq!(clocks::TreeClock::new(3, 2)?.slot(), 2);
+    /// assert_eq!(clocks::specialized::TreeClock::new(3, 2)?.slot(), 2);
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     #[must_use]
@@ -394,7 +397,7 @@ impl TreeClock {
     /// The number of slots.
     ///
     /// ```
-    /// assert_eq!(clocks::TreeClock::new(3, 2)?.slots(), 3);
+    /// assert_eq!(clocks::specialized::TreeClock::new(3, 2)?.slots(), 3);
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     #[must_use]
@@ -405,7 +408,8 @@ impl TreeClock {
     /// The epoch of the clock.
     ///
     /// ```
-    /// use clocks::{TreeClock, VectorClock};
+    /// use clocks::specialized::TreeClock;
+    /// use clocks::VectorClock;
     ///
     /// let stored = VectorClock::new(2)?.with_epoch(7);
     /// assert_eq!(TreeClock::from_vector(0, &stored)?.epoch(), 7);

@@ -25,7 +25,8 @@ use crate::{Causality, Dot, VersionVector};
 /// [`Roster::retire`](crate::Roster::retire).
 ///
 /// ```
-/// use clocks::{Causality, TruncatedOrder, VersionVector};
+/// use clocks::specialized::TruncatedOrder;
+/// use clocks::{Causality, VersionVector};
 ///
 /// let stored = VersionVector::from_pairs([("a", 5), ("b", 1), ("c", 2)])?;
 /// let cut = stored.truncate(2);
@@ -61,7 +62,8 @@ pub struct Truncated<A> {
 /// The order of two vectors, as far as it is certain when at least one is truncated.
 ///
 /// ```
-/// use clocks::{TruncatedOrder, VersionVector};
+/// use clocks::specialized::TruncatedOrder;
+/// use clocks::VersionVector;
 ///
 /// let cut = VersionVector::from_pairs([("a", 1), ("b", 1)])?.truncate(1);
 /// let other = VersionVector::from_pairs([("a", 1), ("c", 1)])?;
@@ -84,7 +86,7 @@ impl TruncatedOrder {
     /// The result with the operands swapped.
     ///
     /// ```
-    /// use clocks::TruncatedOrder;
+    /// use clocks::specialized::TruncatedOrder;
     ///
     /// assert_eq!(TruncatedOrder::NotBefore.reverse(), TruncatedOrder::NotAfter);
     /// ```
@@ -192,7 +194,8 @@ impl<A: Ord + Clone> Truncated<A> {
     /// Compares the original with `other`, as far as that is certain. O(entries).
     ///
     /// ```
-    /// use clocks::{Causality, TruncatedOrder, VersionVector};
+    /// use clocks::specialized::TruncatedOrder;
+    /// use clocks::{Causality, VersionVector};
     ///
     /// let cut = VersionVector::from_pairs([("a", 2), ("b", 1)])?.truncate(1);
     /// let ahead = VersionVector::from_pairs([("a", 3)])?;
@@ -208,7 +211,8 @@ impl<A: Ord + Clone> Truncated<A> {
     /// Compares the original with that of `other`, as far as that is certain. O(entries).
     ///
     /// ```
-    /// use clocks::{TruncatedOrder, VersionVector};
+    /// use clocks::specialized::TruncatedOrder;
+    /// use clocks::VersionVector;
     ///
     /// let cut = VersionVector::from_pairs([("a", 2), ("b", 1)])?.truncate(1);
     /// assert_eq!(cut.compare_truncated(&cut), TruncatedOrder::Unknown);

@@ -5,7 +5,8 @@ use crate::{Dot, VectorClock};
 /// A broadcast message with its sender and its vector timestamp.
 ///
 /// ```
-/// use clocks::{CausalMessage, VectorClock};
+/// use clocks::broadcast::CausalMessage;
+/// use clocks::VectorClock;
 ///
 /// let stamp = VectorClock::from_counters(&[1, 0])?;
 /// let message = CausalMessage { from: 0, stamp, message: "hello" };

@@ -21,7 +21,7 @@ use crate::{ClockError, Dot, VersionVector};
 /// Use [`merge`](Self::merge) to combine the contexts of several reads.
 ///
 /// ```
-/// use clocks::{DvvSet, ReadContext};
+/// use clocks::dots::{DvvSet, ReadContext};
 ///
 /// let mut set = DvvSet::new();
 /// let nothing = ReadContext::new();
@@ -46,7 +46,7 @@ impl<A> ReadContext<A> {
     /// The context of a client that has read nothing: its write overwrites nothing.
     ///
     /// ```
-    /// assert!(clocks::ReadContext::<u64>::new().is_empty());
+    /// assert!(clocks::dots::ReadContext::<u64>::new().is_empty());
     /// ```
     #[must_use]
     pub const fn new() -> Self {
@@ -57,7 +57,7 @@ impl<A> ReadContext<A> {
     /// Each server with the number of its last seen write, in increasing order.
     ///
     /// ```
-    /// assert_eq!(clocks::ReadContext::<u64>::new().iter().len(), 0);
+    /// assert_eq!(clocks::dots::ReadContext::<u64>::new().iter().len(), 0);
     /// ```
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&A, u64)> + DoubleEndedIterator + '_ {
         self.vector.iter()
@@ -66,7 +66,7 @@ impl<A> ReadContext<A> {
     /// Whether nothing was seen.
     ///
     /// ```
-    /// assert!(clocks::ReadContext::<u64>::new().is_empty());
+    /// assert!(clocks::dots::ReadContext::<u64>::new().is_empty());
     /// ```
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -78,7 +78,7 @@ impl<A: Ord + Clone> ReadContext<A> {
     /// Adds the writes that another read has seen, and returns whether one was new.
     ///
     /// ```
-    /// use clocks::{DvvSet, ReadContext};
+    /// use clocks::dots::{DvvSet, ReadContext};
     ///
     /// let (mut paris, mut rome) = (DvvSet::new(), DvvSet::new());
     /// paris.update(&ReadContext::new(), &"paris", 1)?;
@@ -97,7 +97,8 @@ impl<A: Ord + Clone> ReadContext<A> {
     /// Whether the write was seen.
     ///
     /// ```
-    /// use clocks::{Dot, ReadContext};
+    /// use clocks::dots::ReadContext;
+    /// use clocks::Dot;
     ///
     /// assert!(!ReadContext::new().contains(&Dot::new("server", 1).unwrap()));
     /// ```
@@ -109,7 +110,7 @@ impl<A: Ord + Clone> ReadContext<A> {
     /// The number of the server's last write that was seen, 0 for none.
     ///
     /// ```
-    /// assert_eq!(clocks::ReadContext::new().get(&"server"), 0);
+    /// assert_eq!(clocks::dots::ReadContext::new().get(&"server"), 0);
     /// ```
     #[must_use]
     pub fn get(&self, actor: &A) -> u64 {

@@ -9,7 +9,8 @@ use crate::{ClockError, Defect, DotContext, DotSet, DottedVersionVector, Span};
 /// Parses the `Display` format: `actor:first-last`.
 ///
 /// ```
-/// use clocks::{ClockError, Defect, Span};
+/// use clocks::delta::Span;
+/// use clocks::{ClockError, Defect};
 ///
 /// let span: Span<String> = "a:4-5".parse()?;
 /// assert_eq!((span.after(), span.last()), (3, 5));
@@ -47,7 +48,7 @@ impl Part<'_> {
 /// [`ClockError::Malformed`]; [`ClockError::TooManyRuns`].
 ///
 /// ```
-/// use clocks::DotSet;
+/// use clocks::dots::DotSet;
 ///
 /// let set: DotSet<String> = "{b:1-1, a:3-4, a:1-3}".parse()?;
 /// assert_eq!(set.to_string(), "{a:1-4, b:1-1}");
@@ -68,7 +69,7 @@ impl<A: FromStr + Ord + Clone> FromStr for DotSet<A> {
 /// [`ClockError::Malformed`]; [`ClockError::TooManyRuns`].
 ///
 /// ```
-/// use clocks::DotContext;
+/// use clocks::dots::DotContext;
 ///
 /// let context: DotContext<String> = "{a:1-3, a:5-5}".parse()?;
 /// assert_eq!(context.vector().to_string(), "{a:3}");
@@ -92,7 +93,8 @@ impl<A: FromStr + Ord + Clone> FromStr for DotContext<A> {
 /// [`ClockError::Malformed`], [`ClockError::DuplicateActor`], and [`ClockError::DotInPast`].
 ///
 /// ```
-/// use clocks::{ClockError, DottedVersionVector};
+/// use clocks::dots::DottedVersionVector;
+/// use clocks::ClockError;
 ///
 /// let write: DottedVersionVector<String> = "(a:4, {a:2, b:1})".parse()?;
 /// assert_eq!(write.past().get("b"), 1);

@@ -402,3 +402,19 @@ fn the_serde_form_is_the_number() {
     let text = serde_json::to_string(&policy).unwrap();
     assert_eq!(serde_json::from_str::<DriftPolicy>(&text).unwrap(), policy);
 }
+
+#[cfg(feature = "std")]
+#[test]
+fn a_system_time_is_rounded_down_and_one_out_of_range_is_an_error() {
+    use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+    let millisecond = Duration::from_millis(1);
+    let almost_two = UNIX_EPOCH + Duration::from_micros(1_999);
+    assert_eq!(HlcStamp::try_from(almost_two), HlcStamp::new(1, 0));
+    assert_eq!(HlcStamp::try_from(UNIX_EPOCH), Ok(HlcStamp::MIN));
+    assert_eq!(HlcStamp::try_from(UNIX_EPOCH - millisecond), Err(ClockError::TimeExhausted));
+
+    let last = SystemTime::try_from(HlcStamp::MAX).unwrap();
+    assert_eq!(HlcStamp::try_from(last), HlcStamp::new(HlcStamp::PHYSICAL_MS_MAX, 0));
+    assert_eq!(HlcStamp::try_from(last + millisecond), Err(ClockError::TimeExhausted));
+}

@@ -1,4 +1,4 @@
-//! The plot of the README, which rustdoc embeds as a data URL.
+//! The pictures of the README, which rustdoc embeds as data URLs.
 
 fn base64(bytes: &[u8]) -> String {
     let digits: Vec<char> =
@@ -18,4 +18,31 @@ fn rustdoc_shows_the_plot_of_the_readme() {
     let svg = include_str!("../../merge.svg").replace("\r\n", "\n");
     let is_current = include_str!("../../merge.svg.base64").trim_end() == base64(svg.as_bytes());
     assert!(is_current, "in crates/clocks, run: base64 -w0 merge.svg > merge.svg.base64");
+}
+
+const DIAGRAM: &str = include_str!("../../docs/events.svg");
+
+#[test]
+fn rustdoc_shows_the_diagram_of_the_readme() {
+    let encoded = base64(DIAGRAM.replace("\r\n", "\n").as_bytes());
+    let is_current = include_str!("../../docs/events.svg.base64").trim_end() == encoded;
+    assert!(is_current, "in crates/clocks/docs, run: base64 -w0 events.svg > events.svg.base64");
+}
+
+/// The example is a doctest, so the diagram shows what the code computes.
+#[test]
+fn the_example_of_the_readme_asserts_every_vector_of_the_diagram() {
+    let labels = DIAGRAM.lines().filter_map(|line| line.strip_suffix("]</text>"));
+    let events: Vec<(&str, &str)> =
+        labels.filter_map(|label| label.rsplit_once('>')?.1.split_once(" [")).collect();
+    assert_eq!(events.len(), 6);
+
+    // The example has one assertion for the two events of each process.
+    for process in events.chunks(2) {
+        let [(first, earlier), (second, later)] = process else { unreachable!() };
+        let assertion = format!(
+            "assert_eq!([{first}.as_slice(), {second}.as_slice()], [[{earlier}], [{later}]]);"
+        );
+        assert!(include_str!("../../README.md").contains(&assertion), "{assertion}");
+    }
 }
