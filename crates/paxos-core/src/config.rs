@@ -3,10 +3,12 @@
 use core::time::Duration;
 
 use quorum::QuorumSystem;
-use transport::NodeId;
+use transport::{LimitError, Limits, NodeId};
 
 /// Upper bound on the overhead of a message or record: two ballots, tags and a length.
 const OVERHEAD_BYTES: usize = 64;
+
+const VALUE_BYTES_MAX: usize = (1 << 20) - OVERHEAD_BYTES;
 
 /// The validated configuration of one node.
 ///
@@ -19,7 +21,7 @@ const OVERHEAD_BYTES: usize = 64;
 /// | `ask_interval` | 1 s | To reduce idle traffic, or to let lagging nodes learn the decision sooner. |
 /// | `patience` | 10 s | Requests should time out sooner. |
 /// | `requests_max` | 1,024 | To limit the memory of pending requests. |
-/// | `value_bytes_max` | 1 MiB, less overhead | The codec has a different frame limit: see [`frame_bytes_max`](Config::frame_bytes_max). |
+/// | `value_bytes_max` | 1 MiB, less overhead | Values are larger. [`fit`](transport::Process::fit) lowers it to the limit of the environment. |
 /// | `records_max` | 64 | To trade the size of the log against the frequency of checkpoints. |
 /// | `replaces_lost_disk` | off | This node has lost its stable storage. |
 ///
@@ -105,7 +107,7 @@ impl Config {
             ask_interval_ns: 1_000_000_000,
             patience_ns: 10_000_000_000,
             requests_max: 1_024,
-            value_bytes_max: (1 << 20) - OVERHEAD_BYTES,
+            value_bytes_max: VALUE_BYTES_MAX,
             records_max: 64,
             replaces_lost_disk: false,
         })
@@ -175,7 +177,7 @@ impl Config {
         self
     }
 
-    /// The maximum size of a message in bytes of `transport::Bincode`, assuming that
+    /// The maximum size of a message in bytes of `transport::codec::Bincode`, assuming that
     /// [`Value::weight_bytes`](crate::Value) does not underestimate.
     ///
     /// The codec's frame limit must be at least this. An oversized message is never delivered, so
@@ -252,6 +254,19 @@ impl Config {
     #[must_use]
     pub const fn quorums(&self) -> &QuorumSystem<NodeId> {
         &self.quorums
+    }
+
+    /// Lowers the size limit of values to that of the environment.
+    pub(crate) fn fit<R>(&mut self, limits: &Limits<R>) -> Result<(), LimitError> {
+        let bytes_max = limits.bytes_max();
+        let room = bytes_max.saturating_sub(OVERHEAD_BYTES);
+        let are_both_chosen = limits.is_chosen() && self.value_bytes_max != VALUE_BYTES_MAX;
+        if room == 0 || are_both_chosen && self.value_bytes_max > room {
+            let bytes = self.frame_bytes_max();
+            return Err(LimitError { limit: "value_bytes_max", bytes, bytes_max });
+        }
+        self.value_bytes_max = self.value_bytes_max.min(room);
+        Ok(())
     }
 }
 

@@ -135,7 +135,7 @@ pub enum Refusal {
     /// Too many requests are pending.
     #[error("too many requests are pending")]
     Overloaded,
-    /// The value is larger than the configuration allows.
+    /// The value is larger than the configuration or the environment allows.
     #[error("a value of {bytes} bytes; the limit is {bytes_max}")]
     TooLarge {
         /// The size of the value.
@@ -158,4 +158,7 @@ pub enum Refusal {
     /// with [`Config::replaces_lost_disk`](crate::Config::replaces_lost_disk).
     #[error("this node has lost records: a peer reported one of its ballots that it does not know")]
     RecordsLost,
+    /// The node was shut down.
+    #[error("the node has stopped")]
+    Stopped,
 }

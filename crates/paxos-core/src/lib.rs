@@ -1,3 +1,8 @@
+//! [`Config`]: crate::Config
+//! [`Event`]: crate::Event
+//! [`Paxos`]: crate::Paxos
+//! [`Request`]: crate::Request
+//! [`Value`]: crate::Value
 //! [glossary]: crate::docs::glossary
 //! [guarantees]: crate::docs::guarantees
 //! [guide]: crate::docs::guide

@@ -36,26 +36,31 @@
 //! | `query` | quorum reads without a ballot |
 //! | `rejoining` | recovery from storage loss, and its detection |
 //! | `requests` | pending client requests |
+//! | `sizing` | the size limit of values |
 
 mod accepting;
 mod proposing;
 mod query;
 mod rejoining;
 mod requests;
+mod sizing;
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use transport::{Context, Input, NodeId, Process, Recover, Stored, Time, Token, weakness};
+use transport::{
+    Context, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time, Token, weakness,
+};
 
 use crate::record::Durable;
 use crate::{
     Acceptor, Ballot, Config, Event, Learner, Message, Proposal, Proposer, Record, RecoverError,
-    Request, Value,
+    Refusal, Request, Value,
 };
 use query::Question;
 use rejoining::RejoinState;
 use requests::Waiting;
+use sizing::Sizer;
 
 /// One node of a single-decree Paxos cluster: a sans-IO state machine that implements [`Process`].
 ///
@@ -107,6 +112,7 @@ pub struct Paxos<V> {
     begun: u64,
     /// Records since the last checkpoint.
     records: usize,
+    sizer: Sizer<V>,
     ignored: u64,
 }
 
@@ -308,6 +314,19 @@ impl<V: Value> Process for Paxos<V> {
         let due = others.fold(duty, Time::min);
         (due < Time::MAX).then_some(due)
     }
+
+    fn fit(&mut self, limits: Limits<Record<V>>) -> Result<(), LimitError> {
+        self.config.fit(&limits)?;
+        self.sizer = Sizer::new(limits);
+        Ok(())
+    }
+
+    fn shut_down(&mut self, queued: Vec<Request<V>>, cx: &mut Context<'_, Self>) {
+        self.give_up_all(Refusal::Stopped, cx);
+        for request in queued {
+            cx.emit_early(Event::Refused { request, refusal: Refusal::Stopped });
+        }
+    }
 }
 
 impl<V: Value> Paxos<V> {
@@ -482,8 +501,7 @@ impl<V: Value> Recover for Paxos<V> {
     type Error = RecoverError;
 
     fn recover(config: &Config, records: Vec<Stored<Record<V>>>) -> Result<Self, RecoverError> {
-        let count = records.len();
-        let Durable { acceptor, learner } = Durable::fold(config, records)?;
+        let Durable { acceptor, learner, records: count } = Durable::fold(config, records)?;
         let mut activity = Activity::Quiet { ask_due: Time::MAX };
         if config.replaces_lost_disk && count == 0 {
             let node = config.id();
@@ -508,6 +526,7 @@ impl<V: Value> Recover for Paxos<V> {
             attempts: 0,
             begun: 0,
             records: count,
+            sizer: Sizer::NONE,
             ignored: 0,
         })
     }

@@ -6,8 +6,11 @@
 //! |---|---|---|
 //! | `Promised` | ordinary | higher than every earlier promise |
 //! | `Accepted` | ordinary | at least the promise, and higher than every earlier accepted ballot |
-//! | `State` | checkpoint | the first record at recovery |
-//! | `Decided` | checkpoint | the only record at recovery |
+//! | `State` | checkpoint | its promise and accepted ballot are at least the earlier ones |
+//! | `Decided` | checkpoint | the last record |
+//!
+//! A checkpoint replaces all earlier records, so recovery gives the same state whether or not they
+//! were deleted.
 //!
 //! A node that has learned the decision responds to every request with it, and stops acting as an
 //! acceptor. `Decided` therefore replaces the promise and the accepted proposal.
@@ -91,8 +94,8 @@ pub enum RecoverError {
         /// The ballot.
         ballot: Ballot,
     },
-    /// A checkpoint follows other records.
-    #[error("record {place} is a checkpoint, which only the first can be")]
+    /// A checkpoint follows records that are newer than its state.
+    #[error("record {place} is a checkpoint that is older than the records before it")]
     LateCheckpoint {
         /// Its index; the first record has index 0.
         place: usize,
@@ -118,23 +121,25 @@ pub enum RecoverError {
 pub(crate) struct Durable<V> {
     pub(crate) acceptor: Acceptor<V>,
     pub(crate) learner: Learner<V>,
+    /// The number of records from the latest checkpoint on.
+    pub(crate) records: usize,
 }
 
 impl<V: Value> Durable<V> {
+    const fn new() -> Self {
+        Self { acceptor: Acceptor::new(), learner: Learner::new(), records: 0 }
+    }
+
     /// Replays the records, oldest first.
     pub(crate) fn fold(
         config: &Config,
         records: impl IntoIterator<Item = Stored<Record<V>>>,
     ) -> Result<Self, RecoverError> {
-        let mut state = Self { acceptor: Acceptor::new(), learner: Learner::new() };
+        let mut state = Self::new();
         let is_member = |node: NodeId| config.quorums().contains(&node);
         for (place, stored) in records.into_iter().enumerate() {
             if state.learner.decided().is_some() {
                 return Err(RecoverError::AfterDecision { place });
-            }
-            let is_checkpoint = matches!(stored.record, Record::State { .. } | Record::Decided(_));
-            if is_checkpoint && place > 0 {
-                return Err(RecoverError::LateCheckpoint { place });
             }
             if let Some(ballot) = stored.record.ballots().find(|ballot| !is_member(ballot.node)) {
                 return Err(RecoverError::Stranger { ballot });
@@ -142,9 +147,27 @@ impl<V: Value> Durable<V> {
             if let Some(ballot) = stored.record.ballots().find(|ballot| !ballot.is_in_range()) {
                 return Err(RecoverError::BeyondLastRound { ballot });
             }
+
+            if state.is_newer_than(&stored.record) {
+                return Err(RecoverError::LateCheckpoint { place });
+            }
+            if matches!(stored.record, Record::State { .. } | Record::Decided(_)) {
+                state = Self::new();
+            }
             state.apply(stored.record)?;
+            state.records += 1;
         }
         Ok(state)
+    }
+
+    /// Whether `record` is a checkpoint that would undo a promise or an acceptance.
+    fn is_newer_than(&self, record: &Record<V>) -> bool {
+        let Record::State { promised, accepted } = record else {
+            return false;
+        };
+        let ballot = |proposal: &Proposal<V>| proposal.ballot;
+        self.acceptor.promised() > Some(*promised)
+            || self.acceptor.accepted().map(ballot) > accepted.as_ref().map(ballot)
     }
 
     fn apply(&mut self, record: Record<V>) -> Result<(), RecoverError> {

@@ -192,6 +192,11 @@ const CHANGES: &[Change] = &[
     },
     Change {
         package: "paxos-core",
+        reason: "recovery accepts a checkpoint after the records that it replaces",
+        places: &["behaviour::recovery::records_that_no_node_writes_are_refused"],
+    },
+    Change {
+        package: "paxos-core",
         reason: "a node that learns of an unknown ballot of its own has lost records, and stops",
         places: &["behaviour::outcomes::learning_is_not_answered_by_a_ballot_that_began_before"],
     },

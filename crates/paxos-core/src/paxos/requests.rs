@@ -6,8 +6,8 @@
 //! | `Learn` | `Undecided`, when a later query or ballot finds a read quorum that has accepted nothing |
 //! | any, on a rejoining node | `Refused` immediately |
 //! | any, with the ID of a pending request | `Refused` immediately; the pending request continues |
-//! | `Learn`, or a proposal not yet sent to acceptors | `Refused` on timeout |
-//! | a proposal sent to acceptors | `Unknown` on timeout |
+//! | `Learn`, or a proposal not yet sent to acceptors | `Refused` on timeout or shutdown |
+//! | a proposal sent to acceptors | `Unknown` on timeout or shutdown |
 //!
 //! `Undecided` is linearizable. `query.rs` has the argument for a query. For a ballot, any chosen
 //! value was accepted by some member of the read quorum:
@@ -113,10 +113,8 @@ impl<V: Value> Paxos<V> {
         }
         match request {
             Request::Propose { id, value } => {
-                let (bytes, bytes_max) = (value.weight_bytes(), self.config.value_bytes_max);
-                if bytes > bytes_max {
+                if let Err(refusal) = self.sizer.check(&value, self.config.value_bytes_max) {
                     let request = Request::Propose { id, value };
-                    let refusal = Refusal::TooLarge { bytes, bytes_max };
                     return Err(Event::Refused { request, refusal });
                 }
                 let is_offered = false;

@@ -3,6 +3,7 @@
 mod allocations;
 mod asking;
 mod common;
+mod environment;
 mod hostile;
 mod invariants;
 mod laws;

@@ -56,6 +56,17 @@ fn a_recovered_decision_is_known() {
 }
 
 #[test]
+fn a_checkpoint_replaces_the_records_before_it_whether_or_not_they_were_deleted() {
+    let old = [promised(1, 1), accepted(1, 1, 7), state(2, 0, Some((1, 1, 7))), promised(3, 1)];
+    for new in [vec![state(4, 0, Some((4, 0, 8))), promised(5, 1)], vec![Record::Decided(7)]] {
+        let expected = recover(&new).unwrap();
+        for deleted in 0..old.len() {
+            assert_eq!(recover(&[&old[deleted..], &new].concat()).as_ref(), Ok(&expected));
+        }
+    }
+}
+
+#[test]
 fn records_that_no_node_writes_are_refused() {
     let went_back = |b, p| RecoverError::BallotWentBack { ballot: b, promised: p };
     let twice = RecoverError::AcceptedTwice { ballot: ballot(1, 1) };
@@ -71,8 +82,8 @@ fn records_that_no_node_writes_are_refused() {
         (vec![promised(1, 9)], stranger.clone()),
         (vec![accepted(1, 9, 7)], stranger.clone()),
         (vec![state(2, 0, Some((1, 9, 7)))], stranger),
-        (vec![promised(1, 1), state(1, 1, None)], RecoverError::LateCheckpoint { place: 1 }),
-        (vec![promised(1, 1), Record::Decided(7)], RecoverError::LateCheckpoint { place: 1 }),
+        (vec![promised(2, 0), state(1, 1, None)], RecoverError::LateCheckpoint { place: 1 }),
+        (vec![accepted(1, 1, 7), state(2, 0, None)], RecoverError::LateCheckpoint { place: 1 }),
         (vec![Record::Decided(7), promised(1, 1)], RecoverError::AfterDecision { place: 1 }),
     ] {
         assert_eq!(recover(&records).unwrap_err(), error, "{records:?}");

@@ -1,0 +1,57 @@
+//! The size limit of values.
+//!
+//! An acceptor reports its accepted value in every promise. If that message were too large, the
+//! acceptor could never join a quorum again. So the proposing node checks each value by its
+//! [weight](Value::weight_bytes), and also measures it if the environment can.
+
+use core::hash::{Hash, Hasher};
+
+use transport::{Limits, NodeId};
+
+use crate::{Ballot, Proposal, Record, Refusal, Value};
+
+/// How much larger than a `State` record a message can be: by a nonce and a tag.
+const MESSAGE_EXTRA_BYTES: usize = 16;
+
+/// Measures values. It belongs to the environment, so `Eq` and `Hash` ignore it.
+#[derive(Clone, Debug)]
+pub(super) struct Sizer<V>(Option<Limits<Record<V>>>);
+
+impl<V: Value> Sizer<V> {
+    pub(super) const NONE: Self = Self(None);
+
+    pub(super) const fn new(limits: Limits<Record<V>>) -> Self {
+        Self(Some(limits))
+    }
+
+    /// Checks that every record and message with this value keeps the limits.
+    pub(super) fn check(&self, value: &V, weight_bytes_max: usize) -> Result<(), Refusal> {
+        within(value.weight_bytes(), weight_bytes_max)?;
+        let Some(limits) = &self.0 else {
+            return Ok(());
+        };
+
+        let ballot = Ballot { round: Ballot::ROUND_MAX, node: NodeId(u32::MAX) };
+        let accepted = Some(Proposal { ballot, value: value.clone() });
+        let Some(bytes) = limits.measure(&Record::State { promised: ballot, accepted }) else {
+            return Ok(());
+        };
+        within(bytes.saturating_add(MESSAGE_EXTRA_BYTES), limits.bytes_max())
+    }
+}
+
+const fn within(bytes: usize, bytes_max: usize) -> Result<(), Refusal> {
+    if bytes > bytes_max { Err(Refusal::TooLarge { bytes, bytes_max }) } else { Ok(()) }
+}
+
+impl<V> PartialEq for Sizer<V> {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl<V> Eq for Sizer<V> {}
+
+impl<V> Hash for Sizer<V> {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}

@@ -1,0 +1,101 @@
+//! The calls of an environment besides steps: size limits and shutdown.
+
+use paxos_core::{Config, Event, Message, Paxos, Refusal, Request, Value};
+use transport::{Driver, Effect, LimitError, Limits, NodeId, Process, Recover, RequestId, Time};
+
+use crate::common::majority;
+
+const BYTES_MAX: usize = 1_000;
+
+fn config() -> Config {
+    Config::new(NodeId(0), majority(3)).unwrap()
+}
+
+fn node<V: Value>() -> Driver<Paxos<V>> {
+    Driver::recover(NodeId(0), &config(), vec![], 1).unwrap()
+}
+
+/// Proposes a value, and returns the reason if it is rejected at once.
+fn rejection<V: Value + std::fmt::Debug>(mut node: Driver<Paxos<V>>, value: V) -> Option<Refusal> {
+    node.request(Request::Propose { id: RequestId(1), value }, Time::ZERO).unwrap();
+    match node.next_effect().unwrap() {
+        Some(Effect::Emit { event: Event::Refused { refusal, .. }, .. }) => Some(refusal),
+        _ => None,
+    }
+}
+
+#[test]
+fn a_value_beyond_the_limit_of_the_environment_is_rejected() {
+    let propose = |bytes| {
+        let mut node = node();
+        node.fit(Limits::new(BYTES_MAX)).unwrap();
+        rejection(node, "x".repeat(bytes))
+    };
+    assert_eq!(propose(936), None);
+    assert_eq!(propose(937), Some(Refusal::TooLarge { bytes: 937, bytes_max: 936 }));
+}
+
+#[test]
+fn limits_conflict_only_if_both_are_explicit_or_nothing_fits() {
+    let fit = |config: Config, limits| {
+        let mut paxos = Paxos::<u64>::recover(&config, vec![]).unwrap();
+        paxos.fit(limits).map(|()| paxos.config().frame_bytes_max())
+    };
+    let limits = Limits::new(BYTES_MAX);
+    assert_eq!(fit(config(), limits.chosen()), Ok(BYTES_MAX));
+    assert_eq!(fit(config().value_bytes_max(5_000), limits), Ok(BYTES_MAX));
+    assert_eq!(fit(config().value_bytes_max(100), limits.chosen()), Ok(164));
+
+    let error = LimitError { limit: "value_bytes_max", bytes: 5_064, bytes_max: BYTES_MAX };
+    assert_eq!(fit(config().value_bytes_max(5_000), limits.chosen()), Err(error));
+    assert!(fit(config(), Limits::new(64)).is_err());
+}
+
+#[cfg(feature = "serde")]
+#[test]
+fn a_value_that_underestimates_its_size_is_measured() {
+    use ::serde::Serialize;
+    use transport::codec::{Bincode, Codec};
+
+    fn encoded_bytes<T: Serialize>(value: &T) -> usize {
+        let mut bytes = Vec::new();
+        Bincode.encode(value, &mut bytes, usize::MAX).unwrap();
+        bytes.len()
+    }
+
+    /// It has the default weight, which ignores the heap.
+    #[derive(Clone, Debug, Eq, PartialEq, Serialize)]
+    struct Text(String);
+    impl Value for Text {}
+
+    let is_accepted = |bytes: &usize| {
+        let mut node = node();
+        node.fit(Limits::new(BYTES_MAX).measured_by(encoded_bytes)).unwrap();
+        rejection(node, Text("x".repeat(*bytes))).is_none()
+    };
+    let largest = (900..1_100).rfind(is_accepted).unwrap();
+    assert!(largest >= 936, "measuring rejects no value whose weight is right");
+
+    let ballot = crate::common::ballot(paxos_core::Ballot::ROUND_MAX, u32::MAX);
+    let accepted = Some(paxos_core::Proposal { ballot, value: Text("x".repeat(largest)) });
+    let message = Message::State { number: u64::MAX, promised: Some(ballot), accepted };
+    assert!(encoded_bytes(&message) <= BYTES_MAX);
+}
+
+#[test]
+fn a_shutdown_completes_every_request_and_rejects_no_value_that_was_sent() {
+    let propose = |id| Request::Propose { id: RequestId(id), value: id };
+    let mut node = node::<u64>();
+    node.request(propose(1), Time::ZERO).unwrap();
+    node.request(propose(2), Time::ZERO).unwrap();
+
+    // With two promises, the node sends the first value to the acceptors.
+    let Ok(Some(Effect::Persist { token, .. })) = node.next_effect() else { panic!("a promise") };
+    node.durable(token, Time::ZERO).unwrap();
+    let ballot = node.process().ballot().unwrap();
+    node.receive(NodeId(1), Message::Promise { ballot, accepted: None }, Time::ZERO);
+
+    let rejected = |id| Event::Refused { request: propose(id), refusal: Refusal::Stopped };
+    let expected = [Event::Unknown { id: RequestId(1) }, rejected(2), rejected(3)];
+    assert_eq!(node.shut_down(vec![propose(3)], Time::ZERO).events, expected);
+}
