@@ -5,10 +5,11 @@
 use std::error::Error;
 use std::sync::mpsc::{self, Receiver, Sender, TryRecvError};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use raft_core::transport::driver::{Driver, Output};
-use raft_core::transport::{ChannelEndpoint, NodeId, RequestId, Time};
+use raft_core::transport::driver::{Driver, Output, SystemClock};
+use raft_core::transport::network::ChannelEndpoint;
+use raft_core::transport::{NodeId, RequestId};
 use raft_core::{Config, Event, Message, Raft, Request};
 
 type Failure = Box<dyn Error + Send + Sync>;
@@ -21,27 +22,29 @@ fn run(
     requests: Receiver<Request<String>>,
     events: Sender<(NodeId, Event<String>)>,
 ) -> Result<(), Failure> {
-    let (node, origin) = (endpoint.node(), Instant::now());
-    let clock = || Time::ZERO + origin.elapsed();
+    let node = endpoint.node();
+    let clock = SystemClock::new();
     let config = Config::new(node, NODES)?;
     let mut driver = Driver::<Raft<String>>::recover(node, &config, vec![], node.0.into())?;
     loop {
-        driver.pump(&mut endpoint, clock)?;
+        driver.pump(&mut endpoint, || clock.now())?;
         while driver.has_room() {
             match requests.try_recv() {
-                Ok(request) => driver.request(request, clock())?,
+                Ok(request) => driver.request(request, clock.now())?,
                 Err(TryRecvError::Empty) => break,
                 Err(TryRecvError::Disconnected) => return Ok(()),
             }
         }
         while let Some(output) = driver.next_output(&mut endpoint)? {
             match output {
-                // These nodes never restart. A server appends to a file here, and calls fsync
-                // below.
+                // These nodes never restart. The example `udp` has a log file.
                 Output::Write { .. } => {}
-                Output::Sync(token) => driver.durable(token, clock())?,
+                Output::Sync(token) => driver.durable(token, clock.now())?,
                 Output::Event(event) => events.send((node, event))?,
             }
+        }
+        while let Some(warning) = driver.next_warning() {
+            eprintln!("{node}: {warning}");
         }
     }
 }

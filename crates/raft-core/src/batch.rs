@@ -298,7 +298,7 @@ impl<T: Command> Batch<T> {
     }
 }
 
-/// The size of an integer in [`Bincode`](transport::Bincode).
+/// The size of an integer in [`Bincode`](transport::codec::Bincode).
 const fn integer_bytes(value: u64) -> usize {
     match value {
         0..=250 => 1,
@@ -418,7 +418,8 @@ impl<T: fmt::Debug> fmt::Debug for Batch<T> {
 /// does not allocate.
 ///
 /// ```
-/// use raft_core::{Batch, Entries, EntriesError, Index, Term};
+/// use raft_core::parts::{Entries, EntriesError};
+/// use raft_core::{Batch, Index, Term};
 /// let first = Batch::commands(Term(1), Index(1), [7_u64, 8]).unwrap();
 /// let blank = Batch::blank(Term(2), Index(3));
 /// let chain = Entries::new([first.clone(), blank.clone()]).unwrap();

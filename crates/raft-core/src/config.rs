@@ -439,7 +439,7 @@ impl Config {
     }
 
     /// The maximum size of a message or record under this configuration, in bytes of
-    /// `transport::Bincode`.
+    /// `transport::codec::Bincode`.
     ///
     /// The `runtime` crate passes its frame size to [`Process::fit`](transport::Process::fit), and
     /// the node lowers its limits to match. In another environment, call `fit` or allow frames of

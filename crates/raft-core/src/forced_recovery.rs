@@ -26,7 +26,8 @@ use crate::{Command, Config, Index, Members, Position, Record, RecoverError, Ter
 /// Committed entries may be lost. See [the procedure](crate::docs::quorum_loss).
 ///
 /// ```
-/// use raft_core::{Config, Members, Raft, Rescue, Role};
+/// use raft_core::forced_recovery::Rescue;
+/// use raft_core::{Config, Members, Raft, Role};
 /// use transport::cluster::Cluster;
 /// use transport::{NodeId, Recover};
 ///

@@ -1,3 +1,9 @@
+//! [`Command`]: crate::Command
+//! [`Config`]: crate::Config
+//! [`Event`]: crate::Event
+//! [`Raft`]: crate::Raft
+//! [`Request`]: crate::Request
+//! [event-loop]: crate::docs::event_loop
 //! [glossary]: crate::docs::glossary
 //! [guarantees]: crate::docs::guarantees
 //! [guide]: crate::docs::guide
@@ -15,7 +21,9 @@ extern crate alloc;
 extern crate std;
 
 mod batch;
-pub use batch::{Batch, Command, Entries, EntriesError};
+pub use batch::{Batch, Command};
+
+pub mod compaction;
 
 mod config;
 pub use config::{Config, ConfigError};
@@ -29,10 +37,8 @@ mod event;
 pub use event::{Event, Outcome, Refusal, Request};
 
 mod external;
-pub use external::{SnapshotReport, SnapshotTask, ViewId};
 
-mod forced_recovery;
-pub use forced_recovery::{Loss, Rescue};
+pub mod forced_recovery;
 
 /// The guide is in the `docs` module.
 #[doc(hidden)]
@@ -47,9 +53,11 @@ mod members;
 pub use members::Members;
 
 mod message;
-pub use message::{Message, SnapshotHead, Verdict};
+pub use message::Message;
 
 mod nodes;
+
+pub mod parts;
 
 mod position;
 pub use position::{Index, Position, Term};
@@ -58,19 +66,26 @@ mod raft;
 pub use raft::{Raft, Role};
 
 mod record;
-pub use record::{Checkpoint, Record, RecoverError};
+pub use record::{Record, RecoverError};
 
 mod removals;
 pub use removals::Removals;
 
 mod schedule;
-pub use schedule::{SnapshotSchedule, Turn};
 
 mod snapshot;
-pub use snapshot::Snapshot;
 
-mod status;
-pub use status::{Peer, PeerState, Status};
+pub mod status;
 
 #[doc(no_inline)]
 pub use {quorum::QuorumSystem, transport};
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use compaction::{Snapshot, SnapshotReport, SnapshotSchedule, SnapshotTask, Turn, ViewId};
+#[doc(hidden)]
+pub use forced_recovery::{Loss, Rescue};
+#[doc(hidden)]
+pub use parts::{Checkpoint, Entries, EntriesError, SnapshotHead, Verdict};
+#[doc(hidden)]
+pub use status::{Peer, PeerState, Status};

@@ -29,7 +29,8 @@ pub(crate) const CATCH_UP: u64 = u64::MAX;
 /// A message between two nodes. Clones share the entries.
 ///
 /// ```
-/// use raft_core::{Batch, Entries, Index, Message, Position, Term};
+/// use raft_core::parts::Entries;
+/// use raft_core::{Batch, Index, Message, Position, Term};
 /// let append = Message::Append {
 ///     term: Term(3),
 ///     previous: Position { term: Term(2), index: Index(7) },
@@ -187,7 +188,8 @@ pub struct SnapshotHead {
 /// The result of the AppendEntries consistency check.
 ///
 /// ```
-/// use raft_core::{Index, Position, Term, Verdict};
+/// use raft_core::parts::Verdict;
+/// use raft_core::{Index, Position, Term};
 /// // "I have no entry 9 of your term 5; my last one not newer than that is entry 6 of term 4."
 /// let verdict = Verdict::Conflict {
 ///     previous: Index(9),
@@ -238,7 +240,8 @@ impl<T> Message<T> {
     /// entries from a voter that rejected its pre-vote.
     ///
     /// ```
-    /// use raft_core::{Index, Message, Position, Term, Verdict};
+    /// use raft_core::parts::Verdict;
+    /// use raft_core::{Index, Message, Position, Term};
     /// let last = Position { term: Term(2), index: Index(7) };
     /// let verdict = Verdict::Conflict { previous: last.index, hint: last };
     /// let question = Message::<u64>::AppendReply { term: Term(3), round: u64::MAX, verdict };

@@ -96,7 +96,8 @@ use snapshots::{Arriving, Snapshots, Source};
 ///
 /// ```
 /// use raft_core::{Config, Raft, Role, Term};
-/// use transport::{Context, Effects, Input, NodeId, Process, Recover, Scripted, Time};
+/// use transport::environment::Scripted;
+/// use transport::{Context, Effects, Input, NodeId, Process, Recover, Time};
 ///
 /// let config = Config::new(NodeId(1), [NodeId(1)]).unwrap();
 /// let mut raft: Raft<u64> = Raft::recover(&config, vec![]).unwrap();

@@ -78,6 +78,19 @@ impl<T> Record<T> {
             Self::Ballot { .. } | Self::Members { .. } | Self::Checkpoint(_) => 0,
         }
     }
+
+    /// Moves the latest checkpoint to the front, which turns log order into the order that
+    /// [`recover_from`](transport::Recover::recover_from) needs. A wrapper calls it if its `recover`
+    /// delegates to `recover_from`.
+    pub fn checkpoint_first(mut records: Vec<Stored<Self>>) -> Vec<Stored<Self>> {
+        let indexed = records.iter().enumerate();
+        let checkpoints =
+            indexed.filter(|(_, stored)| matches!(stored.record, Self::Checkpoint(_)));
+        if let Some((latest, _)) = checkpoints.max_by_key(|(_, stored)| stored.token) {
+            records[..=latest].rotate_right(1);
+        }
+        records
+    }
 }
 
 /// [`Checkpoint::commands`] of an external snapshot. A release without such snapshots reports it as
@@ -186,6 +199,13 @@ pub enum RecoverError {
          and index are at least 1"
     )]
     BadImport,
+    /// [`recover_from`](transport::Recover::recover_from) met the latest checkpoint after other
+    /// records. Pass a log in that order to `recover`.
+    #[error("the checkpoint {token} is not the first record of the stream")]
+    LateCheckpoint {
+        /// The token of the checkpoint.
+        token: Token,
+    },
 }
 
 /// The durable state of a node.
@@ -204,29 +224,19 @@ pub(crate) struct Durable<T> {
 }
 
 impl<T: Command> Durable<T> {
-    /// Replays records, oldest first. An environment that deletes old records may put the latest
-    /// checkpoint first. Of the records older than the checkpoint, only those that it references
-    /// count.
+    /// Replays records in log order, or with the latest checkpoint first.
     pub(crate) fn fold(records: Vec<Stored<Record<T>>>) -> Result<Self, RecoverError> {
-        let checkpoints = records.iter().filter_map(checkpoint_in);
-        let closing = checkpoints.max_by_key(|&(token, _)| token);
-        Self::fold_from(closing, &mut records.into_iter())
+        Self::fold_stream(&mut Record::checkpoint_first(records).into_iter())
     }
 
-    /// Like [`fold`](Self::fold), for a stream that starts with its only checkpoint, if it has one.
-    /// Obsolete records are dropped as they are read.
+    /// Replays a stream that starts with its latest checkpoint, if it has one. Of the records older
+    /// than the checkpoint, only those that it references count; the others are dropped as they are
+    /// read.
     pub(crate) fn fold_stream(
         records: &mut dyn Iterator<Item = Stored<Record<T>>>,
     ) -> Result<Self, RecoverError> {
         let mut records = records.peekable();
         let closing = records.peek().and_then(checkpoint_in);
-        Self::fold_from(closing, &mut records)
-    }
-
-    fn fold_from(
-        closing: Option<(Token, Checkpoint)>,
-        records: &mut dyn Iterator<Item = Stored<Record<T>>>,
-    ) -> Result<Self, RecoverError> {
         let closing = closing.as_ref();
         let mut state = Self::after(closing.map(|(_, checkpoint)| checkpoint));
         for Stored { token, record } in records {
@@ -237,6 +247,10 @@ impl<T: Command> Durable<T> {
                     if position == checkpoint.position {
                         state.add_part(commands);
                     }
+                }
+                // The chunks of its snapshot have been dropped.
+                (Record::Checkpoint(_), _) if closing.is_none_or(|&(closed, _)| closed < token) => {
+                    return Err(RecoverError::LateCheckpoint { token });
                 }
                 // Chunks of an incomplete snapshot, and state that the latest checkpoint repeats.
                 (Record::Snapshot { .. }, None)

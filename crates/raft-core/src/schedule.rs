@@ -25,7 +25,8 @@ use crate::{Batch, Command, Event, Index, Request};
 /// call [`durable`](Self::durable).
 ///
 /// ```
-/// use raft_core::{Batch, Event, Index, SnapshotSchedule, Term, Turn};
+/// use raft_core::compaction::{SnapshotSchedule, Turn};
+/// use raft_core::{Batch, Event, Index, Term};
 /// use transport::Token;
 /// let mut schedule = SnapshotSchedule::new(2, 1_000);
 /// let batch = Batch::commands(Term(1), Index(1), [7_u64, 8]).unwrap();

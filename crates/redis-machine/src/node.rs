@@ -489,7 +489,7 @@ impl Recover for Node {
         config: &NodeConfig,
         records: Vec<Stored<Self::Record>>,
     ) -> Result<Self, RecoverError> {
-        Self::recover_from(config, &mut records.into_iter())
+        Self::recover_from(config, &mut raft_core::Record::checkpoint_first(records).into_iter())
     }
 
     fn recover_from(

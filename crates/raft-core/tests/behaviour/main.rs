@@ -19,3 +19,4 @@ mod snapshots;
 mod stored;
 mod transcripts;
 mod traps;
+mod udp;

@@ -179,3 +179,27 @@ fn a_recovered_node_waits_to_be_started() {
     assert_eq!(raft.deadline(), Some(transport::Time::MAX));
     assert_eq!(raft.leader(), None);
 }
+
+#[test]
+fn a_stream_with_a_late_checkpoint_is_rejected_and_a_list_is_accepted() {
+    let config = Config::new(NodeId(1), [NodeId(1)]).unwrap();
+    let position = raft_core::Position { term: Term(1), index: Index(5) };
+    let checkpoint = raft_core::Checkpoint {
+        position,
+        members: raft_core::Members::new(config.quorum_system().clone()).unwrap(),
+        commands: Index(1),
+        term: Term(2),
+        vote: Some(NodeId(1)),
+        log_from: Token(9),
+    };
+    let commands = Batch::commands(Term(1), Index(1), [7_u64]).unwrap();
+    let records = vec![
+        Stored { token: Token(7), record: Record::Snapshot { position, commands } },
+        Stored { token: Token(8), record: Record::Checkpoint(Box::new(checkpoint)) },
+    ];
+
+    let streamed = Raft::recover_from(&config, &mut records.clone().into_iter());
+    assert_eq!(streamed.unwrap_err(), RecoverError::LateCheckpoint { token: Token(8) });
+    let raft = Raft::recover(&config, records).unwrap();
+    assert_eq!((raft.term(), raft.vote(), raft.commit()), (Term(2), Some(NodeId(1)), Index(5)));
+}

@@ -132,7 +132,7 @@ impl<M: Machine + Clone, W: Wire<M>> Recover for Replica<M, W> {
         config: &Config<M>,
         records: Vec<Stored<Self::Record>>,
     ) -> Result<Self, RecoverError> {
-        Self::recover_from(config, &mut records.into_iter())
+        Self::recover_from(config, &mut Record::checkpoint_first(records).into_iter())
     }
 
     fn recover_from(

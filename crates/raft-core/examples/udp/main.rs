@@ -1,0 +1,94 @@
+//! Raft over UDP with a log file: a replicated list of lines that survives a crash of all nodes.
+//!
+//! `cargo run -p raft-core --features codec --example udp` starts three processes, kills them, and
+//! checks what they recover.
+//!
+//! To run a node yourself, create an empty log file, and add `-- ID LOG PORT...`. The ports are
+//! those of all members on 127.0.0.1, and `ID` is the index of this node among them:
+//!
+//! ```console
+//! $ touch n0.log
+//! $ cargo run -p raft-core --features codec --example udp -- 0 n0.log 7000 7001 7002
+//! ```
+//!
+//! The node proposes each line of its input, and prints the outcome and every committed line.
+
+mod demo;
+mod log;
+mod node;
+mod socket;
+
+use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::path::Path;
+use std::process::ExitCode;
+use std::sync::mpsc;
+use std::{env, io, thread};
+
+use raft_core::transport::{NodeId, RequestId};
+use raft_core::{Config, Event, Outcome, Raft, Request};
+
+use node::Failure;
+use socket::Socket;
+
+const USAGE: &str = "usage: udp [ID LOG PORT...], where ID is an index into the ports";
+
+fn main() -> ExitCode {
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    let outcome = match arguments.as_slice() {
+        [] => demo::run(),
+        [id, log, ports @ ..] => serve(id, Path::new(log), ports),
+        _ => Err(USAGE.into()),
+    };
+    if let Err(error) = outcome {
+        eprintln!("error: {error}");
+        return ExitCode::FAILURE;
+    }
+    ExitCode::SUCCESS
+}
+
+/// Runs one node until its input ends.
+fn serve(id: &str, log: &Path, ports: &[String]) -> Result<(), Failure> {
+    let id = NodeId(id.parse().map_err(|_| USAGE)?);
+    let mut members = BTreeMap::new();
+    for (index, port) in (0..).zip(ports) {
+        let port: u16 = port.parse().map_err(|_| format!("{port} is not a port"))?;
+        members.insert(NodeId(index), SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
+    }
+    let address = *members.get(&id).ok_or(USAGE)?;
+    let config = Config::new(id, members.keys().copied())?;
+    let bound = UdpSocket::bind(address).map_err(|error| format!("{address}: {error}"))?;
+    let socket = Socket::new(id, bound, members);
+
+    let (client, requests) = mpsc::sync_channel(64);
+    let waker = socket.waker()?;
+    thread::spawn(move || {
+        for (number, command) in (1..).zip(io::stdin().lines().map_while(Result::ok)) {
+            if client.send(Request::Propose { id: RequestId(number), command }).is_err() {
+                break;
+            }
+            waker.wake_by_ref();
+        }
+        drop(client);
+        waker.wake();
+    });
+
+    node::run::<Raft<String>>(&config, log, socket, &requests, print_event)
+}
+
+/// The state machine. After a restart, it receives all committed lines again.
+fn print_event(event: Event<String>) {
+    match event {
+        Event::Committed(batch) => {
+            batch.entries().iter().for_each(|line| println!("applied: {line}"));
+        }
+        Event::Proposed { outcome: Outcome::Committed { .. }, .. } => println!("ok"),
+        Event::Proposed { outcome: Outcome::Lost { .. }, .. } => println!("error: not committed"),
+        Event::Proposed { outcome: Outcome::Unknown { .. }, .. } => {
+            println!("error: the outcome is unknown");
+        }
+        Event::Refused { refusal, .. } => println!("error: {refusal}"),
+        Event::Leader { leader: Some(leader), .. } => println!("leader: {leader}"),
+        _ => {}
+    }
+}

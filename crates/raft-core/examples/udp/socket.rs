@@ -1,0 +1,146 @@
+//! A transport over UDP: one checksummed frame per datagram.
+//!
+//! UDP loses, duplicates and reorders datagrams, all of which a protocol tolerates. Nothing is
+//! encrypted, and a sender is known only by its address, so use it on a trusted network.
+
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
+use std::marker::PhantomData;
+use std::net::{SocketAddr, UdpSocket};
+use std::sync::Arc;
+use std::task::{Wake, Waker};
+use std::time::Duration;
+
+use raft_core::transport::codec::{Bincode, FrameError, Framing};
+use raft_core::transport::network::{Envelope, ReceiveError, SendError};
+use raft_core::transport::serde::Serialize;
+use raft_core::transport::serde::de::DeserializeOwned;
+use raft_core::transport::{NodeId, Transport};
+
+/// The size limit of a message. With its header, it fits into the 9,216 bytes that macOS allows in
+/// a datagram by default.
+pub(crate) const MESSAGE_BYTES_MAX: u32 = 8_192;
+
+const FRAMING: Framing<Bincode> = Framing::new(Bincode, MESSAGE_BYTES_MAX);
+
+/// One node's socket, for messages of the type `M`.
+pub(crate) struct Socket<M> {
+    node: NodeId,
+    socket: UdpSocket,
+    members: BTreeMap<NodeId, SocketAddr>,
+    outgoing: Vec<u8>,
+    incoming: Vec<u8>,
+    message: PhantomData<M>,
+}
+
+impl<M> Socket<M> {
+    /// Wraps the socket of `node`, which is bound to its address in `members`.
+    pub(crate) fn new(
+        node: NodeId,
+        socket: UdpSocket,
+        members: BTreeMap<NodeId, SocketAddr>,
+    ) -> Self {
+        // Larger than any datagram, so none is truncated.
+        let incoming = vec![0; 1 << 16];
+        Self { node, socket, members, outgoing: Vec::new(), incoming, message: PhantomData }
+    }
+
+    /// The node that owns the socket.
+    pub(crate) const fn node(&self) -> NodeId {
+        self.node
+    }
+
+    /// Returns a handle with which another thread ends the current or next wait for a message.
+    pub(crate) fn waker(&self) -> io::Result<Waker> {
+        let doorbell =
+            Doorbell { socket: self.socket.try_clone()?, own: self.socket.local_addr()? };
+        Ok(Arc::new(doorbell).into())
+    }
+}
+
+impl<M: DeserializeOwned> Socket<M> {
+    /// Takes one datagram. One that is no message of a member ends the wait, like a timeout.
+    fn receive(&mut self) -> Result<Option<Envelope<M>>, ReceiveError> {
+        let (length, sender) = match self.socket.recv_from(&mut self.incoming) {
+            Ok(received) => received,
+            Err(error) if is_harmless(&error) => return Ok(None),
+            Err(error) => return Err(error.into()),
+        };
+        let Some((&source, _)) = self.members.iter().find(|(_, address)| **address == sender)
+        else {
+            return Ok(None);
+        };
+        let message = FRAMING.decode(&self.incoming[..length]).ok();
+        Ok(message.map(|message| Envelope { source, target: self.node, message }))
+    }
+}
+
+impl<M: DeserializeOwned + Serialize> Transport for Socket<M> {
+    type Message = M;
+
+    /// The driver passes this on, so the protocol splits batches and rejects larger requests.
+    fn bytes_max(&self) -> Option<usize> {
+        Some(MESSAGE_BYTES_MAX as usize)
+    }
+
+    fn send(&mut self, envelope: Envelope<M>) -> Result<(), SendError<Envelope<M>>> {
+        if envelope.source != self.node {
+            return Err(SendError::ForeignSource(envelope));
+        }
+        let Some(&address) = self.members.get(&envelope.target) else {
+            return Err(SendError::UnknownTarget(envelope));
+        };
+
+        self.outgoing.clear();
+        match FRAMING.encode(&envelope.message, &mut self.outgoing) {
+            Ok(_) => {}
+            Err(FrameError::Oversized { .. }) => return Err(SendError::TooLarge(envelope)),
+            Err(_) => {
+                let error = io::Error::from(ErrorKind::InvalidData);
+                return Err(SendError::Io(envelope, error.into()));
+            }
+        }
+
+        let sent = self.socket.set_nonblocking(true);
+        match sent.and_then(|()| self.socket.send_to(&self.outgoing, address)) {
+            Ok(_) => Ok(()),
+            Err(error) if error.kind() == ErrorKind::WouldBlock => Err(SendError::Full(envelope)),
+            Err(error) => Err(SendError::Io(envelope, error.into())),
+        }
+    }
+
+    fn try_receive(&mut self) -> Result<Option<Envelope<M>>, ReceiveError> {
+        self.socket.set_nonblocking(true)?;
+        self.receive()
+    }
+
+    fn receive_timeout(&mut self, timeout: Duration) -> Result<Option<Envelope<M>>, ReceiveError> {
+        // A socket rejects a timeout of zero.
+        if timeout.is_zero() {
+            return self.try_receive();
+        }
+        self.socket.set_nonblocking(false)?;
+        self.socket.set_read_timeout(Some(timeout))?;
+        self.receive()
+    }
+}
+
+/// Whether a receive merely found nothing. Windows also reports there that an earlier datagram
+/// reached a closed port.
+fn is_harmless(error: &io::Error) -> bool {
+    use ErrorKind::{ConnectionReset, Interrupted, TimedOut, WouldBlock};
+    matches!(error.kind(), WouldBlock | TimedOut | Interrupted | ConnectionReset)
+}
+
+/// Wakes the node with an empty datagram to itself, so that its loop never polls.
+struct Doorbell {
+    socket: UdpSocket,
+    own: SocketAddr,
+}
+
+impl Wake for Doorbell {
+    fn wake(self: Arc<Self>) {
+        // If the receive buffer is full, the datagram is lost, but then the node is not waiting.
+        let _ = self.socket.send_to(&[], self.own);
+    }
+}

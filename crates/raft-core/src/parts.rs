@@ -1,0 +1,6 @@
+//! The parts of a [`Message`](crate::Message) and a [`Record`](crate::Record), for code that
+//! inspects them.
+
+pub use crate::batch::{Entries, EntriesError};
+pub use crate::message::{SnapshotHead, Verdict};
+pub use crate::record::Checkpoint;
