@@ -5,9 +5,10 @@
 use std::convert::Infallible;
 use std::error::Error;
 
+use snapshot::restore::CheckedRestore;
 use snapshot::transport::cluster::Cluster;
 use snapshot::transport::{Context, Input, NodeId, Process, Recover, RequestId, Stored, Time};
-use snapshot::{Restored, SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting};
+use snapshot::{SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting};
 
 /// A node that passes the last letter of its text to another node. It knows nothing of snapshots.
 #[derive(Clone, Debug)]
@@ -61,9 +62,11 @@ fn main() -> Result<(), Box<dyn Error>> {
         println!("recorded: {letter:?} in transit from {from} to {to}");
     }
 
-    // New nodes start from the recorded states, and receive the recorded messages.
-    let configs = snapshot.restore(nodes, |_, Text(text)| (text.clone(), vec![]))?;
-    let restored = Cluster::<Restored<Text>>::new(nodes, |node| configs[&node].clone()).start()?;
+    // New nodes start from the recorded states, and receive the recorded messages. This is the
+    // first restore of this cluster.
+    let configs = snapshot.restore_checked(1, nodes, |_, Text(text)| (text.clone(), vec![]))?;
+    let restored =
+        Cluster::<CheckedRestore<Text>>::new(nodes, |node| configs[&node].clone()).start()?;
     for node in nodes {
         println!("restored: {node} holds {:?}", restored.running(node)?.process().0);
     }

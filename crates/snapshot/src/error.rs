@@ -12,7 +12,7 @@ use transport::{NodeId, Token};
 /// process's error.
 ///
 /// ```
-/// use snapshot::TraceError;
+/// use snapshot::trace::TraceError;
 /// use transport::NodeId;
 /// let error: TraceError = TraceError::NotAMember { node: NodeId(7) };
 /// assert_eq!(error.to_string(), "n7 is not among the members");

@@ -1,7 +1,7 @@
 //! Reliable FIFO channels over an unreliable network, using sequence numbers, acknowledgements and
 //! retransmission.
 //!
-//! `fifo/session.rs` specifies a session. This module adapts it to the process contract:
+//! [`Fifo`] wraps a process, and keeps these rules:
 //!
 //! 1. *Messages keep their send order*, whichever records they wait for. The receiver restores the
 //!    order by sequence number.
@@ -61,7 +61,7 @@ use crate::incarnation::{
 /// ```
 /// use core::time::Duration;
 /// use snapshot::bank::{Bank, Transfer};
-/// use snapshot::{Fifo, FifoConfig};
+/// use snapshot::fifo::{Fifo, FifoConfig};
 /// use transport::cluster::Cluster;
 /// use transport::{NodeId, RequestId};
 ///
@@ -463,7 +463,18 @@ where
     }
 
     fn fit(&mut self, limits: Limits<Self::Record>) -> Result<(), LimitError> {
-        self.process.fit(limits.inside(WRAP_BYTES_MAX))
+        let limits = limits.inside(WRAP_BYTES_MAX);
+        self.message_bytes_max = self.message_bytes_max.min(limits.bytes_max());
+        self.process.fit(limits)
+    }
+
+    fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
+        cx.nested(&mut self.effects, |cx| self.process.shut_down(queued, cx));
+        for effect in self.effects.drain() {
+            if let Effect::Emit { event, after } = effect {
+                cx.emit_after(FifoEvent::Process(event), after);
+            }
+        }
     }
 
     fn rules(&self) -> Rules {

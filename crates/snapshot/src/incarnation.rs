@@ -1,5 +1,7 @@
 //! Incarnation numbers: each start of a node has one, which is durable before any peer sees it.
 
+use alloc::vec::Vec;
+
 use transport::{Stored, Token};
 
 /// The largest accepted incarnation, session, snapshot or event number: 2⁴⁸.
@@ -65,17 +67,21 @@ impl Incarnation {
         records: &[Stored<R>],
         number_of: impl Fn(&R) -> u64,
     ) -> Result<Self, Token> {
+        // A checkpoint may precede the older records that it keeps.
+        let mut numbers: Vec<(Token, u64)> =
+            records.iter().map(|stored| (stored.token, number_of(&stored.record))).collect();
+        numbers.sort_by_key(|&(token, _)| token);
+
         let mut incarnation = Self::first();
         let mut newest = 0;
-        for Stored { token, record } in records {
-            let told = number_of(record);
+        for (token, told) in numbers {
             // Incarnations are counted from 1, and they never decrease from one record to the next.
             if told == 0 || told < newest || told >= NUMBER_MAX {
-                return Err(*token);
+                return Err(token);
             }
             newest = told;
             incarnation.number = told.saturating_add(1);
-            incarnation.durable = *token;
+            incarnation.durable = token;
         }
         Ok(incarnation)
     }
@@ -98,6 +104,15 @@ impl Incarnation {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_checkpoint_may_precede_the_records_of_an_earlier_incarnation() {
+        let stored = |(token, record)| Stored { token: Token(token), record };
+        let after = |log: [(u64, u64); 2]| Incarnation::after(&log.map(stored), |&number| number);
+        let next = Incarnation { number: 3, token: None, durable: Token(9) };
+        assert_eq!(after([(9, 2), (4, 1)]), Ok(next));
+        assert_eq!(after([(4, 2), (9, 1)]), Err(Token(9)));
+    }
 
     #[test]
     fn drawn_incarnations_grow_and_are_counted() {

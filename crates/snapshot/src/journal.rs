@@ -5,8 +5,8 @@ use core::fmt;
 use core::mem;
 
 use transport::{
-    Context, Effect, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Rules, Stored,
-    Time,
+    Context, Effect, Effects, Founding, Input, LimitError, Limits, NodeId, Process, Recover, Rules,
+    Standing, Stored, Time,
 };
 
 use crate::Recorder;
@@ -20,7 +20,7 @@ use crate::Recorder;
 ///
 /// ```
 /// use snapshot::bank::{Bank, Transfer};
-/// use snapshot::{Direction, Journaled};
+/// use snapshot::verify::{Direction, Journaled};
 /// use transport::cluster::Cluster;
 /// use transport::{NodeId, RequestId};
 ///
@@ -40,7 +40,7 @@ pub struct Journaled<P: Process> {
 /// One message in a journal.
 ///
 /// ```
-/// use snapshot::{Direction, JournalEntry};
+/// use snapshot::verify::{Direction, JournalEntry};
 /// use transport::NodeId;
 /// let entry = JournalEntry { direction: Direction::Sent, peer: NodeId(2), message: 30_u64 };
 /// assert_eq!(entry.peer, NodeId(2));
@@ -58,7 +58,7 @@ pub struct JournalEntry<M> {
 /// Whether a message was sent or received.
 ///
 /// ```
-/// assert_ne!(snapshot::Direction::Sent, snapshot::Direction::Received);
+/// assert_ne!(snapshot::verify::Direction::Sent, snapshot::verify::Direction::Received);
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum Direction {
@@ -73,7 +73,8 @@ pub enum Direction {
 ///
 /// ```
 /// use snapshot::bank::Bank;
-/// use snapshot::{Cloned, Journaled, Paged, Recorder};
+/// use snapshot::verify::{Journaled, Paged};
+/// use snapshot::{Cloned, Recorder};
 /// let recorded = Paged::<Cloned>::record(&Journaled::new(Bank::new(100)));
 /// assert_eq!(recorded.entries, 0);
 /// ```
@@ -83,7 +84,7 @@ pub struct Paged<R>(core::marker::PhantomData<R>);
 /// A recorded state with the journal length at the time of recording.
 ///
 /// ```
-/// use snapshot::Page;
+/// use snapshot::verify::Page;
 /// assert_eq!(Page { entries: 3, state: 100_u64 }.entries, 3);
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -161,8 +162,27 @@ impl<P: Process<Message: Clone>> Process for Journaled<P> {
         self.process.fit(limits)
     }
 
+    fn fit_messages(&mut self, limits: Limits<Self::Message>) {
+        self.process.fit_messages(limits);
+    }
+
+    fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
+        cx.nested(&mut self.effects, |cx| self.process.shut_down(queued, cx));
+        for effect in self.effects.drain() {
+            cx.forward(effect);
+        }
+    }
+
     fn rules(&self) -> Rules {
         self.process.rules()
+    }
+
+    fn standing(&self) -> Standing {
+        self.process.standing()
+    }
+
+    fn founding(&self) -> Founding {
+        self.process.founding()
     }
 }
 

@@ -1,3 +1,8 @@
+//! [`CheckedRestore`]: crate::restore::CheckedRestore
+//! [`Fifo`]: crate::fifo::Fifo
+//! [`GlobalSnapshot`]: crate::GlobalSnapshot
+//! [`Snapshotting`]: crate::Snapshotting
+//! [`Traced`]: crate::trace::Traced
 //! [fifo]: crate::docs::fifo
 //! [guarantees]: crate::docs::guarantees
 //! [snapshots]: crate::docs::snapshots
@@ -26,13 +31,9 @@ mod describe;
 pub mod docs;
 
 mod error;
-pub use error::{RestoreError, SnapshotError, TraceError};
+pub use error::SnapshotError;
 
-mod fifo;
-pub use fifo::{
-    FRAME_BYTES, Fifo, FifoConfig, FifoCounts, FifoEvent, FifoRecord, Frame, FrameBody, SessionEnd,
-    Shallow, Weigh,
-};
+pub mod fifo;
 
 mod global;
 pub use global::{GlobalSnapshot, SnapshotId};
@@ -41,7 +42,6 @@ mod incarnation;
 pub use incarnation::NUMBER_MAX;
 
 mod journal;
-pub use journal::{Direction, JournalEntry, Journaled, Page, Paged};
 
 mod message;
 pub use message::{
@@ -50,12 +50,13 @@ pub use message::{
 };
 
 mod recorder;
-pub use recorder::{Clocked, Cloned, Recorder, Timed};
+pub use recorder::{Cloned, Recorder};
 
 mod recording;
 
+pub mod restore;
+
 mod restored;
-pub use restored::{Restored, RestoredConfig, RestoredRecord};
 
 mod snapshotting;
 pub use snapshotting::{SnapshotCounts, Snapshotting};
@@ -63,22 +64,34 @@ pub use snapshotting::{SnapshotCounts, Snapshotting};
 mod spares;
 
 mod stamp;
-pub use stamp::{Stamped, StampedRecord};
 
-mod trace;
-pub use trace::{TraceEvent, TraceKind};
+pub mod trace;
 
 mod traced;
-pub use traced::{Traced, TracedConfig};
 
 mod tracer;
 
-mod verify;
-#[doc(hidden)]
-pub use verify::InvariantViolation as Broken;
-pub use verify::{InvariantViolation, NodeCut, verify_channels, verify_cut};
+pub mod verify;
 
 mod waiting;
 
 #[doc(no_inline)]
 pub use {clocks, transport};
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use fifo::{
+    FRAME_BYTES, Fifo, FifoConfig, FifoCounts, FifoEvent, FifoRecord, Frame, FrameBody, SessionEnd,
+    Shallow, Weigh,
+};
+#[doc(hidden)]
+pub use restore::{RestoreError, Restored, RestoredConfig, RestoredRecord};
+#[doc(hidden)]
+pub use trace::{
+    Clocked, Stamped, StampedRecord, Timed, TraceError, TraceEvent, TraceKind, Traced, TracedConfig,
+};
+#[doc(hidden)]
+pub use verify::{
+    Direction, InvariantViolation, InvariantViolation as Broken, JournalEntry, Journaled, NodeCut,
+    Page, Paged, verify_channels, verify_cut,
+};

@@ -68,14 +68,15 @@ impl<P: Process + Clone> Recorder<P> for Cloned {
 /// [`verify_cut`](crate::verify_cut) needs that clock.
 ///
 /// ```
-/// use snapshot::{Clocked, Cloned, Recorder, Traced, TracedConfig, bank::Bank};
+/// use snapshot::trace::{Clocked, Traced, TracedConfig};
+/// use snapshot::{Cloned, Recorder, bank::Bank};
 /// use transport::NodeId;
 /// let config = TracedConfig::new(NodeId(0), [NodeId(0), NodeId(1)], ());
 /// let traced = Traced::new(Bank::new(100), &config)?;
 /// let recorded = Clocked::<Cloned>::record(&traced);
 /// assert_eq!(recorded.clock.as_slice(), [0, 0]);
 /// assert_eq!(recorded.state.balance(), 100);
-/// # Ok::<(), snapshot::TraceError>(())
+/// # Ok::<(), snapshot::trace::TraceError>(())
 /// ```
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub struct Clocked<R>(core::marker::PhantomData<R>);
@@ -92,7 +93,7 @@ impl<P: Process, R: Recorder<P>> Recorder<Traced<P>> for Clocked<R> {
 ///
 /// ```
 /// use clocks::VectorClock;
-/// use snapshot::Timed;
+/// use snapshot::trace::Timed;
 /// let timed = Timed { clock: VectorClock::new(2)?, state: 100_u64 };
 /// assert_eq!(timed.state, 100);
 /// # Ok::<(), clocks::ClockError>(())

@@ -21,17 +21,21 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use transport::{
-    Context, Effect, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Rules, Stored,
-    Time, Token,
+    Context, Effect, Effects, Founding, Input, LimitError, Limits, NodeId, Process, Recover, Rules,
+    Standing, Stored, Time, Token,
 };
 
 use crate::incarnation::WRAP_BYTES_MAX;
 
-/// A wrapper that starts a process from its part of a snapshot.
+/// A wrapper that starts a process from its part of a snapshot, on a disk that must be empty.
+///
+/// **Prefer [`CheckedRestore`](crate::restore::CheckedRestore).** On a disk with an earlier restore,
+/// this wrapper silently keeps the old state. It remains for the logs that it has written.
 ///
 /// ```
 /// use snapshot::bank::{Bank, Transfer};
-/// use snapshot::{Restored, SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting};
+/// use snapshot::restore::Restored;
+/// use snapshot::{SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting};
 /// use transport::cluster::Cluster;
 /// use transport::{NodeId, RequestId};
 ///
@@ -71,7 +75,8 @@ struct Start<R, M> {
 /// The part of a snapshot from which one node starts.
 ///
 /// ```
-/// use snapshot::{GlobalSnapshot, RestoredConfig, SnapshotId};
+/// use snapshot::restore::RestoredConfig;
+/// use snapshot::{GlobalSnapshot, SnapshotId};
 /// use transport::NodeId;
 /// let id = SnapshotId { initiator: NodeId(0), incarnation: 1, number: 1 };
 /// let channels = [((NodeId(0), NodeId(1)), vec![30])].into();
@@ -113,7 +118,7 @@ impl<C, R, M: Clone> RestoredConfig<C, R, M> {
 /// restore.
 ///
 /// ```
-/// use snapshot::RestoredRecord;
+/// use snapshot::restore::RestoredRecord;
 /// let begun = RestoredRecord::<u8> { is_complete: false, record: None };
 /// assert!(begun.record.is_none());
 /// ```
@@ -124,6 +129,12 @@ pub struct RestoredRecord<R> {
     pub is_complete: bool,
     /// The record of the inner process; `None` for a mark.
     pub record: Option<R>,
+}
+
+impl<R> RestoredRecord<R> {
+    const fn is_beginning(&self) -> bool {
+        !self.is_complete && self.record.is_none()
+    }
 }
 
 impl<P: Process> Restored<P> {
@@ -226,8 +237,27 @@ impl<P: Process> Process for Restored<P> {
         self.process.fit(limits.inside(WRAP_BYTES_MAX))
     }
 
+    fn fit_messages(&mut self, limits: Limits<Self::Message>) {
+        self.process.fit_messages(limits);
+    }
+
+    fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
+        cx.nested(&mut self.effects, |cx| self.process.shut_down(queued, cx));
+        for effect in self.effects.drain() {
+            cx.forward(lifted(effect, true, self.gate));
+        }
+    }
+
     fn rules(&self) -> Rules {
         self.process.rules()
+    }
+
+    fn standing(&self) -> Standing {
+        self.process.standing()
+    }
+
+    fn founding(&self) -> Founding {
+        self.process.founding()
     }
 }
 
@@ -240,8 +270,14 @@ where
 
     fn recover(
         config: &Self::Config,
-        records: Vec<Stored<Self::Record>>,
+        mut records: Vec<Stored<Self::Record>>,
     ) -> Result<Self, Self::Error> {
+        // The mark that begins a restore is a checkpoint. In log order, the records of an interrupted
+        // restore may still precede it.
+        let beginnings = records.iter().filter(|stored| stored.record.is_beginning());
+        let begun = beginnings.map(|stored| stored.token).max().unwrap_or_default();
+        records.retain(|stored| stored.token >= begun);
+
         let is_complete = records.iter().any(|stored| stored.record.is_complete);
         let (start, records) = if is_complete {
             let own = |Stored { token, record }: Stored<Self::Record>| {
@@ -250,7 +286,7 @@ where
             (None, records.into_iter().filter_map(own).collect())
         } else {
             // They are written behind the records of an earlier start and a mark.
-            let newest = records.last().map_or(Token::NONE, |stored| stored.token);
+            let newest = records.iter().map(|stored| stored.token).max().unwrap_or_default();
             let mut token = newest.next();
             let stored = |record: &P::Record| {
                 token = token.next();

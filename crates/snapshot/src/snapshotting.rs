@@ -557,6 +557,21 @@ where
         self.process.fit(limits.inside(WRAP_BYTES_MAX))
     }
 
+    /// Completes the requests of the inner process. An open `Take` gets no event, as in a crash.
+    fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
+        let inner = |request| match request {
+            SnapshotRequest::Process(request) => Some(request),
+            SnapshotRequest::Take { .. } => None,
+        };
+        let queued = queued.into_iter().filter_map(inner).collect();
+        cx.nested(&mut self.effects, |cx| self.process.shut_down(queued, cx));
+        for effect in self.effects.drain() {
+            if let Effect::Emit { event, after } = effect {
+                cx.emit_after(SnapshotEvent::Process(event), after);
+            }
+        }
+    }
+
     fn rules(&self) -> Rules {
         self.process.rules()
     }

@@ -6,7 +6,7 @@ use clocks::VectorClock;
 ///
 /// ```
 /// use clocks::VectorClock;
-/// use snapshot::Stamped;
+/// use snapshot::trace::Stamped;
 /// let clock = VectorClock::from_counters(&[2, 0])?;
 /// let stamped = Stamped { clock, message: "hello" };
 /// assert_eq!(stamped.clock.get(0), 2);
@@ -25,7 +25,7 @@ pub struct Stamped<M> {
 ///
 /// ```
 /// use clocks::VectorClock;
-/// use snapshot::StampedRecord;
+/// use snapshot::trace::StampedRecord;
 /// let clock = VectorClock::from_counters(&[2, 0])?;
 /// let reservation = StampedRecord::<u8> { clock, number_max: 1_000, record: None };
 /// assert!(reservation.record.is_none());

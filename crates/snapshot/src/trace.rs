@@ -1,10 +1,18 @@
-//! Traces: a bounded log of one node's steps with their vector timestamps.
+//! Happened-before tracing.
+//!
+//! [`Traced`] stamps the messages of a process with vector clocks, and keeps a bounded log of its
+//! steps as [`TraceEvent`]s. [`Clocked`] records the clock in a snapshot.
 
 use alloc::collections::VecDeque;
 use alloc::collections::vec_deque::Drain;
 
 use clocks::VectorClock;
 use transport::{NodeId, Token};
+
+pub use crate::error::TraceError;
+pub use crate::recorder::{Clocked, Timed};
+pub use crate::stamp::{Stamped, StampedRecord};
+pub use crate::traced::{Traced, TracedConfig};
 
 /// One step of one node.
 ///
@@ -13,7 +21,7 @@ use transport::{NodeId, Token};
 ///
 /// ```
 /// use clocks::VectorClock;
-/// use snapshot::{TraceEvent, TraceKind};
+/// use snapshot::trace::{TraceEvent, TraceKind};
 /// use transport::NodeId;
 /// let clock = VectorClock::from_counters(&[1, 0])?;
 /// let event = TraceEvent { node: NodeId(1), clock, kind: TraceKind::Start };
@@ -34,7 +42,7 @@ pub struct TraceEvent {
 /// The kind of input that caused a step.
 ///
 /// ```
-/// use snapshot::TraceKind;
+/// use snapshot::trace::TraceKind;
 /// use transport::NodeId;
 /// let kind = TraceKind::Receive { from: NodeId(2), number: 7 };
 /// assert_eq!(kind.to_string(), "receive n2#7");

@@ -6,7 +6,8 @@ use core::fmt;
 
 use clocks::VectorClock;
 use transport::{
-    Context, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Rules, Stored, Time,
+    Context, Effect, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Rules, Stored,
+    Time,
 };
 
 use crate::incarnation::WRAP_BYTES_MAX;
@@ -26,7 +27,7 @@ use crate::{Stamped, StampedRecord, TraceError, TraceEvent, TraceKind};
 ///
 /// ```
 /// use snapshot::bank::{Bank, Transfer};
-/// use snapshot::{Traced, TracedConfig};
+/// use snapshot::trace::{Traced, TracedConfig};
 /// use transport::cluster::Cluster;
 /// use transport::{NodeId, RequestId};
 ///
@@ -48,7 +49,7 @@ pub struct Traced<P: Process> {
 /// The configuration of the tracer, and that of the inner process.
 ///
 /// ```
-/// use snapshot::TracedConfig;
+/// use snapshot::trace::TracedConfig;
 /// use transport::NodeId;
 /// let config = TracedConfig { events_max: 1_000, ..TracedConfig::new(NodeId(1), [NodeId(1)], ()) };
 /// assert_eq!(config.members, [NodeId(1)]);
@@ -173,6 +174,15 @@ impl<P: Process> Process for Traced<P> {
 
     fn fit(&mut self, limits: Limits<Self::Record>) -> Result<(), LimitError> {
         self.process.fit(limits.inside(WRAP_BYTES_MAX + 10 * self.members().len()))
+    }
+
+    fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
+        cx.nested(&mut self.effects, |cx| self.process.shut_down(queued, cx));
+        for effect in self.effects.drain() {
+            if let Effect::Emit { event, after } = effect {
+                cx.emit_after(event, after);
+            }
+        }
     }
 
     fn rules(&self) -> Rules {

@@ -22,12 +22,12 @@ use clocks::VectorClock;
 use thiserror::Error;
 use transport::NodeId;
 
-use crate::{Direction, JournalEntry};
+pub use crate::journal::{Direction, JournalEntry, Journaled, Page, Paged};
 
 /// A violation of snapshot consistency, or missing evidence for it.
 ///
 /// ```
-/// use snapshot::InvariantViolation;
+/// use snapshot::verify::InvariantViolation;
 /// use transport::NodeId;
 /// let broken = InvariantViolation::Orphan { from: NodeId(0), to: NodeId(1), known: 5, recorded: 4 };
 /// assert_eq!(broken.rule(), "no-orphan");
@@ -146,7 +146,7 @@ impl InvariantViolation {
 ///
 /// ```
 /// use clocks::VectorClock;
-/// use snapshot::{InvariantViolation, verify_cut};
+/// use snapshot::verify::{InvariantViolation, verify_cut};
 /// use transport::NodeId;
 ///
 /// let members = [NodeId(0), NodeId(1)];
@@ -197,7 +197,7 @@ pub fn verify_cut(
 /// The message journal of one node, and the position of the cut in it.
 ///
 /// ```
-/// use snapshot::{Direction, JournalEntry, NodeCut};
+/// use snapshot::verify::{Direction, JournalEntry, NodeCut};
 /// use transport::NodeId;
 /// let sent = [JournalEntry { direction: Direction::Sent, peer: NodeId(1), message: 'a' }];
 /// let cut = NodeCut { journal: &sent, entries: 1 };
@@ -233,7 +233,7 @@ impl<M> NodeCut<'_, M> {
 /// on a channel.
 ///
 /// ```
-/// use snapshot::{InvariantViolation, Direction, JournalEntry, NodeCut, verify_channels};
+/// use snapshot::verify::{InvariantViolation, Direction, JournalEntry, NodeCut, verify_channels};
 /// use transport::NodeId;
 ///
 /// let (n0, n1) = (NodeId(0), NodeId(1));

@@ -6,10 +6,10 @@ use transport::NodeId;
 
 use crate::SnapshotError;
 
-/// The maximum overhead of a frame in bytes, when encoded with `transport::Bincode`.
+/// The maximum overhead of a frame in bytes, when encoded with `transport::codec::Bincode`.
 ///
 /// ```
-/// use snapshot::{FRAME_BYTES, FifoConfig};
+/// use snapshot::fifo::{FRAME_BYTES, FifoConfig};
 /// use transport::NodeId;
 /// let config = FifoConfig::new(NodeId(0), [0, 1].map(NodeId), ());
 /// assert_eq!(config.message_bytes_max + FRAME_BYTES, 1 << 20);
@@ -19,7 +19,7 @@ pub const FRAME_BYTES: usize = 64;
 /// The peers, window, queue limits and retransmission timeout of a [`Fifo`](crate::Fifo).
 ///
 /// ```
-/// use snapshot::FifoConfig;
+/// use snapshot::fifo::FifoConfig;
 /// use transport::NodeId;
 /// let config = FifoConfig { window: 8, ..FifoConfig::new(NodeId(1), (0..3).map(NodeId), ()) };
 /// assert_eq!(config.peers, [NodeId(0), NodeId(2)]);

@@ -5,7 +5,7 @@ use transport::{Ends, NodeId, RequestId};
 /// A message of the FIFO protocol.
 ///
 /// ```
-/// use snapshot::{Frame, FrameBody};
+/// use snapshot::fifo::{Frame, FrameBody};
 /// let frame = Frame::<u8> { incarnation: 1, peer_incarnation: 0, body: FrameBody::Hello };
 /// assert_eq!(frame.peer_incarnation, 0); // not yet known
 /// ```
@@ -24,7 +24,7 @@ pub struct Frame<M> {
 /// The content of a frame.
 ///
 /// ```
-/// use snapshot::FrameBody;
+/// use snapshot::fifo::FrameBody;
 /// let body = FrameBody::Message { session: 1, sequence: 1, message: "hello" };
 /// assert!(matches!(body, FrameBody::Message { sequence: 1, .. }));
 /// ```
@@ -57,7 +57,7 @@ pub enum FrameBody<M> {
 /// A log record of the FIFO wrapper: the incarnation and an optional inner record.
 ///
 /// ```
-/// use snapshot::FifoRecord;
+/// use snapshot::fifo::FifoRecord;
 /// let born = FifoRecord::<u8> { incarnation: 1, record: None };
 /// assert!(born.record.is_none());
 /// ```
@@ -73,7 +73,7 @@ pub struct FifoRecord<R> {
 /// An event of the inner process, or a change in the state of a link.
 ///
 /// ```
-/// use snapshot::{FifoEvent, SessionEnd};
+/// use snapshot::fifo::{FifoEvent, SessionEnd};
 /// use transport::NodeId;
 /// let event = FifoEvent::<()>::SessionEnded {
 ///     peer: NodeId(1),
@@ -125,7 +125,7 @@ impl<E: Ends> Ends for FifoEvent<E> {
 /// The reason why a session ended.
 ///
 /// ```
-/// assert_ne!(snapshot::SessionEnd::Full, snapshot::SessionEnd::PeerRestarted);
+/// assert_ne!(snapshot::fifo::SessionEnd::Full, snapshot::fifo::SessionEnd::PeerRestarted);
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
@@ -151,7 +151,7 @@ pub enum SessionEnd {
 /// Counters of dropped and retransmitted messages since the process was created.
 ///
 /// ```
-/// use snapshot::FifoCounts;
+/// use snapshot::fifo::FifoCounts;
 /// assert_eq!(FifoCounts::default().frames_repeated, 0);
 /// ```
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]

@@ -4,7 +4,7 @@
 /// [`Recorder`](crate::Recorder), it is implemented on a separate type.
 ///
 /// ```
-/// use snapshot::Weigh;
+/// use snapshot::fifo::Weigh;
 ///
 /// /// The length of a text, and of its length.
 /// struct Encoded;
@@ -26,7 +26,7 @@ pub trait Weigh<M> {
 /// only for fixed-size messages.
 ///
 /// ```
-/// use snapshot::{Shallow, Weigh};
+/// use snapshot::fifo::{Shallow, Weigh};
 /// assert_eq!(Shallow::weight_bytes(&7_u64), 8);
 /// ```
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]

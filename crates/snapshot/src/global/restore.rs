@@ -9,10 +9,37 @@ use core::mem;
 
 use transport::NodeId;
 
+use crate::restore::{CheckedConfig, RestoreId};
 use crate::{GlobalSnapshot, RestoreError, RestoredConfig};
 
 impl<S, M> GlobalSnapshot<S, M> {
+    /// Returns the configuration of a [`CheckedRestore`](crate::restore::CheckedRestore) process
+    /// for each of `members`. The other arguments are those of [`restore`](Self::restore).
+    ///
+    /// Give each restore of a cluster a new `generation`, such as a count or the date, and use the
+    /// same one on all nodes and at every restart. The snapshot's ID alone cannot tell restores
+    /// apart: one snapshot may be restored twice, and a restored cluster numbers its own snapshots
+    /// from the beginning again.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`restore`](Self::restore).
+    pub fn restore_checked<C, R>(
+        &self,
+        generation: u64,
+        members: impl IntoIterator<Item = NodeId>,
+        convert: impl FnMut(NodeId, &S) -> (C, Vec<R>),
+    ) -> Result<BTreeMap<NodeId, CheckedConfig<C, R, M>>, RestoreError>
+    where
+        M: Clone,
+    {
+        let id = RestoreId { snapshot: self.id, generation };
+        let parts = self.restore(members, convert)?.into_iter();
+        Ok(parts.map(|(node, part)| (node, CheckedConfig { id, part })).collect())
+    }
+
     /// Returns the configuration of a [`Restored`](crate::Restored) process for each of `members`.
+    /// Prefer [`restore_checked`](Self::restore_checked), whose nodes reject a used disk.
     ///
     /// `convert` turns the recorded state of a node into what its process recovers from: a
     /// configuration and records.
@@ -39,7 +66,7 @@ impl<S, M> GlobalSnapshot<S, M> {
     /// snapshot.rename(b, c)?;
     /// let configs = snapshot.restore([a, c], convert)?;
     /// assert_eq!((configs[&c].process, &configs[&c].messages[..]), (20, &[(a, 10)][..]));
-    /// # Ok::<(), snapshot::RestoreError>(())
+    /// # Ok::<(), snapshot::restore::RestoreError>(())
     /// ```
     pub fn restore<C, R>(
         &self,

@@ -2,10 +2,12 @@
 
 use std::convert::Infallible;
 
+use snapshot::restore::{CheckedError, CheckedRestore, RestoredRecord};
 use snapshot::{
-    GlobalSnapshot, Restored, RestoredConfig, SnapshotConfig, SnapshotEvent, SnapshotRequest,
-    Snapshotting,
+    GlobalSnapshot, Restored, RestoredConfig, SnapshotConfig, SnapshotEvent, SnapshotId,
+    SnapshotRequest, Snapshotting,
 };
+use transport::cluster::Cluster;
 use transport::{
     Choose, Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Seeded, Stored,
     Time, Token,
@@ -170,4 +172,73 @@ fn nothing_leaves_before_the_start_is_complete_and_durable() {
         _ => None,
     });
     assert_eq!(sent.collect::<Vec<_>>(), [Token(4); NODES as usize]);
+}
+
+#[test]
+fn a_second_restore_on_a_used_disk_is_rejected() {
+    let nodes @ [a, b] = [0, 1].map(NodeId);
+    let plan = |generation, number| {
+        let snapshot = GlobalSnapshot {
+            id: SnapshotId { initiator: a, incarnation: 1, number },
+            states: [(a, 70), (b, 100)].into(),
+            channels: [((a, b), vec![Message::Money(30)])].into(),
+        };
+        let convert = |_, &balance: &u64| (0, vec![(balance, false)]);
+        snapshot.restore_checked(generation, nodes, convert).unwrap()
+    };
+    let first = plan(1, 1);
+    let cluster = Cluster::<CheckedRestore<Vault>>::new(nodes, |node| first[&node].clone());
+    let mut cluster = cluster.start().unwrap();
+    cluster.request(b, Some((a, 5))).unwrap();
+    cluster.settle().unwrap();
+    let disk = cluster.nodes()[&b].disk().durable().to_vec();
+
+    // Any record suffices: a crash may have kept only the first, or a checkpoint only the last.
+    for second in [plan(1, 2), plan(2, 1)] {
+        for records in disk.chunks(1).chain([disk.as_slice()]) {
+            let error =
+                CheckedRestore::<Vault>::recover(&second[&b], records.to_vec()).unwrap_err();
+            assert_eq!(
+                error,
+                CheckedError::UsedDisk { found: first[&b].id, expected: second[&b].id }
+            );
+        }
+    }
+    let restarted = CheckedRestore::<Vault>::recover(&first[&b], disk).unwrap();
+    assert_eq!(restarted.process().balance, 125);
+}
+
+#[test]
+fn the_records_of_an_interrupted_restore_do_not_count_in_log_order() {
+    /// Its state is the number of its records.
+    struct Count(usize);
+
+    impl Process for Count {
+        type Message = ();
+        type Request = ();
+        type Event = ();
+        type Record = ();
+
+        fn step(&mut self, _: Input<Self>, _: &mut Context<'_, Self>) {}
+
+        fn deadline(&self) -> Option<Time> {
+            None
+        }
+    }
+
+    impl Recover for Count {
+        type Config = ();
+        type Error = Infallible;
+
+        fn recover((): &(), records: Vec<Stored<()>>) -> Result<Self, Infallible> {
+            Ok(Self(records.len()))
+        }
+    }
+
+    let [begun, record, complete] = [(false, None), (false, Some(())), (true, None)]
+        .map(|(is_complete, record)| RestoredRecord { is_complete, record });
+    let log = [begun.clone(), record.clone(), begun, record, complete];
+    let log = (1..).zip(log).map(|(token, record)| Stored { token: Token(token), record });
+    let config = RestoredConfig { process: (), records: vec![()], messages: vec![] };
+    assert_eq!(Restored::<Count>::recover(&config, log.collect()).unwrap().process().0, 1);
 }

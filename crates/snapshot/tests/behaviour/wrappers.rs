@@ -1,11 +1,13 @@
 //! The wrappers forward the environment's calls to the inner process, and return its results.
 
+use snapshot::restore::{CheckedConfig, CheckedRestore, RestoreId};
 use snapshot::{
-    Fifo, FifoConfig, Journaled, Restored, RestoredConfig, SnapshotConfig, Snapshotting, Traced,
-    TracedConfig,
+    Fifo, FifoConfig, Journaled, Restored, RestoredConfig, SnapshotConfig, SnapshotId,
+    Snapshotting, Traced, TracedConfig,
 };
 use transport::{
-    Context, Input, LimitError, Limits, NodeId, Process, Recover, Rules, Stored, Time,
+    Context, Driver, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Rules, Stored,
+    Time,
 };
 
 /// Allows messages of 1,000 bytes, and says with its rules how many it was told of.
@@ -32,6 +34,10 @@ impl Process for Careful {
         if bytes_max < 1_000 { Err(error) } else { Ok(()) }
     }
 
+    fn shut_down(&mut self, queued: Vec<u8>, cx: &mut Context<'_, Self>) {
+        cx.emit_early(queued.len() as u8);
+    }
+
     fn rules(&self) -> Rules {
         Rules { stated: self.0 as u32, begun: 6 }
     }
@@ -53,6 +59,8 @@ fn passes_on<P: Process>(mut process: P) {
     assert_eq!(begun, 6);
     assert!((1_800..=2_000).contains(&stated), "{stated} bytes are left for the process inside");
     assert_eq!(process.fit(Limits::new(999)).unwrap_err().limit, "message");
+    let driver = Driver::new(NodeId(1), process, Effects::new(), 1);
+    assert_eq!(driver.shut_down(vec![], Time::ZERO).events.len(), 1);
 }
 
 #[test]
@@ -67,4 +75,7 @@ fn every_wrapper_passes_limits_and_rules_on() {
     passes_on(Fifo::<Careful>::recover(&fifo, vec![]).unwrap());
     let restored = RestoredConfig { process: (), records: vec![], messages: vec![] };
     passes_on(Restored::<Careful>::recover(&restored, vec![]).unwrap());
+    let snapshot = SnapshotId { initiator: NodeId(1), incarnation: 1, number: 1 };
+    let checked = CheckedConfig { id: RestoreId { snapshot, generation: 1 }, part: restored };
+    passes_on(CheckedRestore::<Careful>::recover(&checked, vec![]).unwrap());
 }
