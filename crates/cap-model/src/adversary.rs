@@ -123,7 +123,8 @@ pub struct Case<M: Model> {
 /// The verdict on an update and a subsequent observation.
 ///
 /// ```
-/// use cap_model::{CapError, Finding};
+/// use cap_model::evidence::Finding;
+/// use cap_model::CapError;
 /// use cap_model::objects::Register;
 /// let finding: Finding<Register> = Finding::Inconclusive(CapError::NoNodes);
 /// assert!(finding.witness().is_none() && !finding.is_clear());
@@ -169,7 +170,7 @@ pub struct Control<M: Model> {
 /// The reason why the theorem does not apply.
 ///
 /// ```
-/// assert_eq!(cap_model::ControlKind::NoPartition.to_string(), "no partition");
+/// assert_eq!(cap_model::evidence::ControlKind::NoPartition.to_string(), "no partition");
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum ControlKind {

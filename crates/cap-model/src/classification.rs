@@ -15,7 +15,8 @@ use crate::{Settings, Shape, Side};
 /// means within the horizon. It is not the fraction of requests served within a deadline.
 ///
 /// ```
-/// use cap_model::{Availability, Side};
+/// use cap_model::measure::Availability;
+/// use cap_model::Side;
 /// use transport::NodeId;
 /// let only = Availability::LeaderBound(NodeId(2));
 /// assert_eq!(only.to_string(), "leader-bound n2");
@@ -104,7 +105,8 @@ impl fmt::Display for Availability {
 /// The latency of a response, and the number of link delays in it.
 ///
 /// ```
-/// use cap_model::{Latency, Settings};
+/// use cap_model::measure::Latency;
+/// use cap_model::Settings;
 /// let settings = Settings { link_delay_ns: 1_000_003, ..Settings::default() };
 /// assert_eq!(Latency::new(0, &settings).to_string(), "local");
 /// assert_eq!(Latency::new(2_000_006, &settings).to_string(), "2 delays");
@@ -146,7 +148,7 @@ impl fmt::Display for Latency {
 /// The consistency of observations with updates that had returned before.
 ///
 /// ```
-/// use cap_model::Consistency;
+/// use cap_model::measure::Consistency;
 /// assert!(Consistency::Linearizable < Consistency::Lagging);
 /// assert!(Consistency::Lagging < Consistency::Stale);
 /// ```

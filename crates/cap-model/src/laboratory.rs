@@ -70,7 +70,8 @@ pub struct Laboratory<'s, S: Subject> {
 /// A final response to a client.
 ///
 /// ```
-/// use cap_model::{Answer, Heard};
+/// use cap_model::subject::Heard;
+/// use cap_model::Answer;
 /// use transport::{NodeId, RequestId, Time};
 /// let answer = Answer { id: RequestId(1), node: NodeId(0), at: Time::ZERO, heard: Heard::Answered(7) };
 /// assert_eq!(answer.heard.output(), Some(&7));

@@ -1,3 +1,8 @@
+//! [`Adversary`]: crate::Adversary
+//! [`Shape`]: crate::Shape
+//! [`Subject`]: crate::Subject
+//! [`Witness`]: crate::Witness
+//! [`pacelc::classify`]: crate::pacelc::classify
 //! [guarantees]: crate::docs::guarantees
 //! [partitions]: crate::docs::partitions
 //! [testing]: crate::docs::testing
@@ -12,10 +17,9 @@ extern crate alloc;
 extern crate std;
 
 mod adversary;
-pub use adversary::{Adversary, Case, Control, ControlKind, Finding, Refutation, refute};
+pub use adversary::{Adversary, refute};
 
 mod classification;
-pub use classification::{Availability, Consistency, Latency};
 
 mod client;
 
@@ -25,14 +29,15 @@ pub mod docs;
 mod error;
 pub use error::CapError;
 
+pub mod evidence;
+
 mod forecast;
 pub use forecast::{Forecast, forecast};
 
 mod laboratory;
 pub use laboratory::{Answer, Laboratory};
 
-mod measure;
-pub use measure::{Cell, Measurement, Pair, Trial};
+pub mod measure;
 
 pub mod pacelc;
 
@@ -62,11 +67,22 @@ pub use staleness;
 #[doc(no_inline)]
 pub use strategy::{self, search};
 
-mod subject;
-pub use subject::{Ask, EventOf, Heard, InputOf, KeyOf, Operation, OutputOf, RequestOf, Subject};
+pub mod subject;
+#[doc(inline)]
+pub use subject::{Operation, Subject};
 
 #[doc(no_inline)]
 pub use transport;
 
 mod witness;
-pub use witness::{Answered, Asked, Outcome, Splice, Unanswered, Witness};
+pub use witness::Witness;
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use evidence::{
+    Answered, Asked, Case, Control, ControlKind, Finding, Outcome, Refutation, Splice, Unanswered,
+};
+#[doc(hidden)]
+pub use measure::{Availability, Cell, Consistency, Latency, Measurement, Pair, Trial};
+#[doc(hidden)]
+pub use subject::{Ask, EventOf, Heard, InputOf, KeyOf, OutputOf, RequestOf};

@@ -24,9 +24,11 @@ use transport::NodeId;
 
 use crate::client::Client;
 use crate::{
-    Adversary, Answered, Availability, CapError, Consistency, Finding, Laboratory, Latency,
-    Operation, OutputOf, Settings, Shape, Side, Splice, Subject, Unanswered, Witness,
+    Adversary, Answered, CapError, Finding, Laboratory, Operation, OutputOf, Settings, Shape, Side,
+    Splice, Subject, Unanswered, Witness,
 };
+
+pub use crate::classification::{Availability, Consistency, Latency};
 
 /// The extra delay of a late message, in link delays. It is too short to trigger failure detection.
 const LATE_DELAYS: u64 = 10;
@@ -34,7 +36,8 @@ const LATE_DELAYS: u64 = 10;
 /// The measured behaviour of a subject under one partition shape.
 ///
 /// ```
-/// use cap_model::{Adversary, Availability, Operation, Settings, Shape, Side, sample::SampleStore};
+/// use cap_model::measure::Availability;
+/// use cap_model::{Adversary, Operation, Settings, Shape, Side, sample::SampleStore};
 /// use transport::NodeId;
 /// let subject = SampleStore::majority(3)?;
 /// let adversary = Adversary::new(&subject, &Settings::default())?;

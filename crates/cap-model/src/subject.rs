@@ -218,7 +218,7 @@ pub struct Ask<'a, E> {
 /// The final result of a request.
 ///
 /// ```
-/// use cap_model::Heard;
+/// use cap_model::subject::Heard;
 /// let heard: Heard<u64> = Heard::Refused("not the leader".into());
 /// assert!(heard.output().is_none());
 /// ```

@@ -69,7 +69,7 @@ pub struct Unanswered {
 /// The requests that a client sent to one node without success.
 ///
 /// ```
-/// use cap_model::{Asked, Outcome};
+/// use cap_model::evidence::{Asked, Outcome};
 /// use transport::NodeId;
 /// let asked = Asked { node: NodeId(1), times: 3, outcome: Outcome::Refused("not the leader".into()) };
 /// assert_eq!(asked.to_string(), "n1 (asked 3 times) rejected it: not the leader");
@@ -87,7 +87,7 @@ pub struct Asked {
 /// The outcome of a request that was not answered.
 ///
 /// ```
-/// assert_eq!(cap_model::Outcome::Silent.to_string(), "was silent");
+/// assert_eq!(cap_model::evidence::Outcome::Silent.to_string(), "was silent");
 /// ```
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Outcome {

@@ -19,7 +19,8 @@ use crate::{Availability, Operation, Shape, ShapeKind, Side};
 ///
 /// ```
 /// use cap_model::partition::{Leadership, Protocol, rows};
-/// use cap_model::{Availability, Operation, Shape, Side};
+/// use cap_model::measure::Availability;
+/// use cap_model::{Operation, Shape, Side};
 /// use quorum::QuorumSystem;
 /// use transport::NodeId;
 /// let quorums = QuorumSystem::majority((0..5).map(NodeId))?;
