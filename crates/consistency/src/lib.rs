@@ -1,3 +1,10 @@
+//! [`History`]: crate::History
+//! [`Model`]: crate::Model
+//! [`Verdict`]: crate::Verdict
+//! [`check_all`]: crate::check_all
+//! [`check_linearizable`]: crate::check_linearizable
+//! [`CrdtStore`]: crate::eventual::typed::CrdtStore
+//! [`crdt`]: crate::crdt
 //! [checking]: crate::docs::checking
 //! [history-formats]: crate::docs::history_formats
 //! [definitions]: crate::definitions
@@ -14,62 +21,94 @@ extern crate alloc;
 extern crate std;
 
 #[doc(inline)]
-pub use consistency_history::{
-    Annotations, Anomaly, Bank, BankInput, BankOutput, CasRegister, Completion, Consistency,
-    Contents, Counter, CounterCall, CounterInput, CounterOutput, Edge, Error, Event, EventKind,
-    FaultEvent, FifoQueue, Format, Function, Held, History, InUse, Judgement, KeyPlace, KeyValue,
-    KvInput, KvOutput, Limits, Linearization, Lines, Model, Moment, MultiInput, MultiOutput,
-    MultiRegister, MultiStep, Mutex, MutexCall, MutexInput, Nondeterministic,
-    NondeterministicModel, NotCheckable, Notation, Operation, OperationId, Operations,
-    OperationsBuilder, Outcomes, OwnedMutex, PoolCall, PoolInput, PoolOutput, PriorityQueue,
-    ProcessId, Reader, Reason, Recorded, RecordedReader, Recorder, Refused, Register, RegisterCall,
-    RegisterInput, RegisterOutput, Role, Rule, Set, SetCall, SetInput, SetOutput, Shape, Stack,
-    Tally, UniqueIds, UnknownReason, UnorderedQueue, Value, Verdict, Violation, Whole, WholeState,
-    generate, parse, parse_recorded, write_json_lines, write_transactions,
-};
+pub use consistency_history::{Error, Format, History, Limits, Model, Value, Verdict, parse};
 use consistency_history::{indexed, intern, order, source, value};
 
 #[doc(inline)]
-pub use consistency_linearizable::{
-    Checked, Keys, Method, Online, Standing, check_linearizable, check_linearizable_by_search,
-    check_linearizable_in_full, check_sequential, replay, replay_sequential, split_by_key,
-};
+pub use consistency_linearizable::{check_linearizable, check_sequential};
 
+#[cfg(feature = "stores")]
 #[doc(inline)]
-pub use diagram::{page, space_time};
+pub use stores::{crdt, eventual, partial, registers, strong};
 
 #[cfg(feature = "stores")]
 #[doc(no_inline)]
-pub use stores::{QuorumSystem, crdt, eventual, partial, registers, strong};
+pub use stores::{QuorumSystem, clocks, transport};
+
+pub mod causal;
+
+pub mod classification;
+
+mod convergence;
+
+pub mod definitions;
 
 #[cfg(any(doc, doctest))]
 pub mod docs;
 
-pub mod definitions;
+pub mod history;
+
+pub mod linearizable;
+
+mod map;
+pub use map::check_all;
+
+pub mod model;
+
+mod object;
+
+pub mod properties;
+
+pub mod report;
+
+mod staleness;
 
 pub mod transactions;
 
-pub mod causal;
-
-mod staleness;
-pub use staleness::{STALENESS_STEPS_MAX, StaleEvidence, Staleness, staleness, verify_staleness};
+pub mod verdict;
 
 mod visibility;
-pub use visibility::{Element, ElementFate, Visibility, visibility, visibility_with_final_reads};
 
 mod workload;
-pub use workload::{Fault, Faults, Workload};
 
-mod convergence;
-pub use convergence::{Converged, ConvergedKey, FinalAnswer, convergence, final_answers};
-
-mod map;
-pub use map::{
-    MapRow, ModelMap, PROBE_QUESTIONS, Proof, Source, Timeout, check_all, check_all_beside,
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use classification::{
+    MapRow, ModelMap, PROBE_QUESTIONS, Proof, Source, Timeout, check_all_beside,
     check_all_of_object, check_all_transactions, check_all_transactions_within, check_all_within,
 };
-
-mod object;
-pub use object::{HistoryKeys, Object, ObjectInput, ObjectOutput, ObjectState};
-
-pub mod report;
+#[doc(hidden)]
+pub use history::{
+    Annotations, Completion, Event, EventKind, FaultEvent, Function, HistoryKeys, KeyPlace, Lines,
+    Moment, Operation, OperationId, Operations, OperationsBuilder, Outcomes, ProcessId, Reader,
+    Recorded, RecordedReader, Recorder, Refused, generate, parse_recorded, write_json_lines,
+    write_transactions,
+};
+#[doc(hidden)]
+pub use linearizable::{
+    Checked, Keys, Method, Online, Standing, check_linearizable_by_search,
+    check_linearizable_in_full, replay, replay_sequential, split_by_key,
+};
+#[doc(hidden)]
+pub use model::{
+    Bank, BankInput, BankOutput, CasRegister, Contents, Counter, CounterCall, CounterInput,
+    CounterOutput, FifoQueue, Held, InUse, KeyValue, KvInput, KvOutput, MultiInput, MultiOutput,
+    MultiRegister, MultiStep, Mutex, MutexCall, MutexInput, Nondeterministic,
+    NondeterministicModel, Notation, Object, ObjectInput, ObjectOutput, ObjectState, OwnedMutex,
+    PoolCall, PoolInput, PoolOutput, PriorityQueue, Register, RegisterCall, RegisterInput,
+    RegisterOutput, Role, Set, SetCall, SetInput, SetOutput, Shape, Stack, Tally, UniqueIds,
+    UnorderedQueue, Whole, WholeState,
+};
+#[doc(hidden)]
+pub use properties::{
+    Converged, ConvergedKey, Element, ElementFate, Fault, Faults, FinalAnswer, STALENESS_STEPS_MAX,
+    StaleEvidence, Staleness, Visibility, Workload, convergence, final_answers, staleness,
+    verify_staleness, visibility, visibility_with_final_reads,
+};
+#[doc(hidden)]
+pub use report::{page, space_time};
+#[doc(hidden)]
+pub use verdict::{
+    Anomaly, Consistency, Edge, Judgement, Linearization, NotCheckable, Reason, Rule,
+    UnknownReason, Violation,
+};

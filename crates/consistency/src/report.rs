@@ -28,7 +28,7 @@ use alloc::{format, string::String, vec::Vec};
 use core::fmt::Write as _;
 
 #[doc(inline)]
-pub use ::diagram::Finding;
+pub use ::diagram::{Finding, page, space_time};
 pub use object::describe;
 
 use crate::{Annotations, Anomaly, Consistency, OperationId};

@@ -1,0 +1,20 @@
+//! Checkers of eventually consistent systems, and of workloads with their own invariants.
+//!
+//! | property | checker |
+//! |---|---|
+//! | reads are at most k versions old | [`staleness`] |
+//! | all replicas end with the same values | [`convergence`] |
+//! | no element of a set is lost | [`visibility`] |
+//! | the invariants of a Maelstrom or Jepsen workload | [`Workload`] |
+
+pub use crate::convergence::{Converged, ConvergedKey, FinalAnswer, convergence, final_answers};
+
+pub use crate::staleness::{
+    STALENESS_STEPS_MAX, StaleEvidence, Staleness, staleness, verify_staleness,
+};
+
+pub use crate::visibility::{
+    Element, ElementFate, Visibility, visibility, visibility_with_final_reads,
+};
+
+pub use crate::workload::{Fault, Faults, Workload};
