@@ -120,4 +120,17 @@ mod formats {
         assert_eq!(frame[9..], [0, 1, 7, 3, 0, 70, 1, 100, 2, 100, 2, 0, 2, 2, 10, 20, 2, 1, 0]);
         assert_eq!(framing.decode(&frame), Ok(banks()));
     }
+
+    #[test]
+    fn the_bytes_of_a_checked_record_never_change() {
+        use snapshot::restore::{CheckedRecord, RestoreId, RestoredRecord};
+        use transport::codec::Codec;
+
+        let snapshot = SnapshotId { initiator: NodeId(2), incarnation: 3, number: 4 };
+        let record = CheckedRecord {
+            id: RestoreId { snapshot, generation: 5 },
+            record: RestoredRecord { is_complete: true, record: Some(70_u64) },
+        };
+        assert_eq!(Bincode.decode(&[2, 3, 4, 5, 1, 1, 70]), Ok(record));
+    }
 }
