@@ -3,7 +3,7 @@
 //! It is for voters that are permanently lost, not for unreachable ones. The survivors cannot know
 //! what the lost voters committed, so the operator must accept the possible loss:
 //!
-//! 1. Stop all survivors, and choose the one with the greatest last [`Position`](crate::Position).
+//! 1. Stop all survivors, and choose the one with the greatest last [`Position`].
 //! 2. Read its records with [`Rescue::plan`], and show [`loss`](Rescue::loss) to the operator.
 //! 3. Append the records of [`accept_loss`](Rescue::accept_loss) to its write-ahead log, and start
 //!    it.

@@ -18,7 +18,7 @@ pub use crate::frame::{FrameReader, Framing};
 
 mod body;
 
-/// Serializes and deserializes the frame bodies of a [`Framing`](crate::Framing).
+/// Serializes and deserializes the frame bodies of a [`Framing`].
 ///
 /// A codec must tolerate untrusted input: decoding never panics, and its allocations are
 /// proportional to the input size, regardless of the lengths that the input declares.
