@@ -1,0 +1,105 @@
+//! A shopping cart that a phone and a laptop edit offline, and sync with JSON messages.
+//!
+//! `cargo run -p crdt --features serde --example shopping_cart`
+
+use std::error::Error;
+
+use crdt::{Counter, Diff, MvRegister, OrMap, TryMerge};
+
+type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
+
+/// The actor. A real device draws a random ID whenever it starts without its saved cart.
+type DeviceId = u32;
+type Items = OrMap<String, Counter<DeviceId>>;
+type Note = MvRegister<String, DeviceId>;
+
+/// A tuple of CRDTs is a CRDT. A delta is a small cart.
+type Cart = (Items, Note);
+
+struct Device {
+    id: DeviceId,
+    name: &'static str,
+    cart: Cart,
+}
+
+impl Device {
+    fn new(id: DeviceId, name: &'static str) -> Self {
+        Self { id, name, cart: Cart::default() }
+    }
+
+    fn add(&mut self, item: &str, amount: i64) -> Result<Cart> {
+        let delta =
+            self.cart.0.update(&self.id, item.to_owned(), |quantity| quantity.add(amount))?;
+        Ok((delta, Note::new()))
+    }
+
+    fn remove(&mut self, item: &str) -> Result<Cart> {
+        Ok((self.cart.0.remove(&self.id, item)?, Note::new()))
+    }
+
+    fn write_note(&mut self, text: &str) -> Result<Cart> {
+        Ok((Items::new(), self.cart.1.set_with_delta(&self.id, text.to_owned())?))
+    }
+
+    /// Merges a delta that has crossed the network.
+    fn receive(&mut self, delta: &Cart) -> Result {
+        let message = serde_json::to_string(delta)?;
+        println!("  {} receives {} bytes", self.name, message.len());
+        self.cart.try_merge(&serde_json::from_str(&message)?)?;
+        Ok(())
+    }
+
+    /// Asks a peer for everything that this device lacks.
+    fn pull(&mut self, peer: &Self) -> Result {
+        let request = serde_json::to_string(&self.cart.summary())?;
+        match peer.cart.diff(&serde_json::from_str(&request)?) {
+            Some(delta) => self.receive(&delta),
+            None => Ok(()),
+        }
+    }
+
+    fn show(&self) {
+        let (items, note) = &self.cart;
+        println!("  {:<6} {items}, note {note}", self.name);
+    }
+}
+
+fn main() -> Result {
+    let mut phone = Device::new(1, "phone");
+    let mut laptop = Device::new(2, "laptop");
+
+    println!("Online, each change is sent at once:");
+    laptop.receive(&phone.add("milk", 2)?)?;
+    phone.receive(&laptop.add("bread", 1)?)?;
+    phone.show();
+
+    println!("Offline, the laptop removes the milk, and the phone adds one more:");
+    laptop.remove("milk")?;
+    laptop.write_note("leave it at the door")?;
+    phone.add("milk", 1)?;
+    phone.write_note("ring twice")?;
+    phone.show();
+    laptop.show();
+
+    println!("After a sync, only the milk that the laptop had seen is gone. The notes conflict:");
+    phone.pull(&laptop)?;
+    laptop.pull(&phone)?;
+    laptop.show();
+    assert_eq!(phone.cart, laptop.cart);
+    assert_eq!(laptop.cart.0.to_string(), "{bread: 1, milk: 1}");
+
+    println!("The laptop settles the note and checks out. Eggs arrive during the payment:");
+    laptop.write_note("ring twice")?;
+    let paid = laptop.cart.0.context();
+    laptop.receive(&phone.add("eggs", 6)?)?;
+    laptop.cart.0.clear_observed(&laptop.id, &paid)?;
+    phone.pull(&laptop)?;
+
+    // The phone now knows that its milk was removed, so the marker of that removal can go.
+    phone.cart.0.compact(&phone.id);
+    laptop.pull(&phone)?;
+    laptop.show();
+    assert_eq!(phone.cart, laptop.cart);
+    assert_eq!(laptop.cart.0.to_string(), "{eggs: 6}");
+    Ok(())
+}

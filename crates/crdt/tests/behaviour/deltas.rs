@@ -1,0 +1,107 @@
+//! Deltas of large and of composed states.
+
+use std::collections::BTreeMap;
+
+use crdt::clocks::DotSet;
+use crdt::{Counter, DeltaSet, Diff, Merge, MvRegister, OrSet};
+
+#[test]
+fn a_diff_has_only_what_the_peer_lacks() {
+    let mut here = DeltaSet::new();
+    for element in 0..100 {
+        here.insert(&'a', element).unwrap();
+        here.remove(&(element / 3 * 2));
+    }
+    let there = here.clone();
+
+    let mut lost = here.remove(&99);
+    lost.merge(&here.insert(&'a', 100).unwrap());
+    lost.merge(&here.insert(&'a', 1).unwrap());
+    assert_eq!(here.diff(&there.summary()), Some(lost));
+}
+
+#[test]
+fn a_small_delta_changes_a_large_set_like_the_whole_state() {
+    let mut here = DeltaSet::new();
+    for element in 0..100 {
+        here.insert(&'a', element).unwrap();
+    }
+    let mut there = here.clone();
+
+    // The inserts are found by their keys, and the removal is not.
+    let mut mixed = here.insert(&'b', 5).unwrap();
+    mixed.merge(&here.remove(&6));
+    for delta in [mixed, here.insert(&'b', 7).unwrap(), here.insert(&'b', 100).unwrap()] {
+        assert!(there.merge(&delta));
+        assert!(!there.merge(&delta));
+    }
+    assert_eq!(here, there);
+}
+
+#[test]
+fn an_insert_that_arrives_after_its_removal_still_cancels_the_one_before() {
+    let mut here = DeltaSet::new();
+    for element in 0..100 {
+        here.insert(&'a', element).unwrap();
+    }
+    let mut there = here.clone();
+
+    let inserted = here.insert(&'a', 5).unwrap();
+    there.merge(&here.remove(&5));
+    there.merge(&inserted);
+    assert_eq!(here, there);
+}
+
+#[test]
+fn the_number_of_gaps_is_not_limited() {
+    let gaps = DotSet::<char>::RUNS_MAX + 1;
+    let (mut here, mut there) = (DeltaSet::new(), DeltaSet::new());
+    for element in 0..2 * gaps {
+        let delta = here.insert(&'a', element).unwrap();
+        if element % 2 == 1 {
+            there.merge(&delta);
+        }
+    }
+    assert_eq!(there.context().size(), gaps);
+
+    let delta = here.diff(&there.summary()).unwrap();
+    assert_eq!(delta.len(), gaps);
+    there.merge(&delta);
+    assert!(here == there && there.context().size() == 1);
+}
+
+#[test]
+fn tuples_and_btree_maps_send_only_the_parts_that_differ() {
+    type Pages = BTreeMap<u8, (Counter<char>, MvRegister<u8, char>)>;
+    let mut here = Pages::new();
+    for page in [1, 2] {
+        here.entry(page).or_default().1.set(&'a', page).unwrap();
+    }
+    let mut there = here.clone();
+    assert_eq!(here.diff(&there.summary()), None);
+
+    for page in [2, 3] {
+        here.entry(page).or_default().0.add(&'a', 1).unwrap();
+    }
+    let delta = here.diff(&there.summary()).unwrap();
+    assert!(delta.keys().eq(&[2, 3]));
+    assert_eq!(delta[&2].1, MvRegister::new());
+    Merge::merge(&mut there, &delta);
+    assert_eq!(here, there);
+}
+
+#[test]
+fn sets_that_convert_independently_keep_their_history() {
+    let mut here = OrSet::new();
+    here.insert(&'a', "milk").unwrap();
+    here.insert(&'a', "eggs").unwrap();
+    let mut there = here.clone();
+    here.remove("milk");
+    there.insert(&'b', "tea").unwrap();
+
+    let mut converted = DeltaSet::from(here.clone());
+    converted.merge(&there.clone().into());
+    here.merge(&there);
+    assert_eq!(converted, here.into());
+    assert_eq!(converted.to_string(), "{eggs, tea}");
+}

@@ -1,0 +1,154 @@
+//! The serialized forms: their sizes, their stability, and the rejection of invalid ones.
+
+use std::fmt::Debug;
+
+use crdt::{
+    Actor, Counter, DeltaSet, Diff, HlcStamp, LwwRegister, Merge, MvRegister, OrMap, OrSet,
+    ReadContext, Summary,
+};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::model::{Subject, World};
+
+fn bincode(value: &impl Serialize) -> Vec<u8> {
+    bincode::serde::encode_to_vec(value, bincode::config::standard()).unwrap()
+}
+
+fn json(value: &impl Serialize) -> String {
+    serde_json::to_string(value).unwrap()
+}
+
+fn round_trip<T: Debug + DeserializeOwned + PartialEq + Serialize>(value: &T) {
+    assert_eq!(serde_json::from_str::<T>(&json(value)).unwrap(), *value);
+    let decoded = bincode::serde::decode_from_slice(&bincode(value), bincode::config::standard());
+    assert_eq!(decoded.map(|(decoded, _): (T, _)| decoded).unwrap(), *value);
+}
+
+fn assert_form<T: Debug + DeserializeOwned + PartialEq + Serialize>(value: &T, form: &str) {
+    assert_eq!(json(value), form);
+    round_trip(value);
+}
+
+fn assert_rejected<T: Debug + DeserializeOwned>(form: &str, reason: &str) {
+    let error = serde_json::from_str::<T>(form).unwrap_err().to_string();
+    assert!(error.contains(reason), "{form}: {error}");
+}
+
+#[test]
+fn states_deltas_summaries_and_contexts_round_trip() {
+    fn check<T>()
+    where
+        T: Subject<Summary: Debug + DeserializeOwned + PartialEq + Serialize>,
+        T: DeserializeOwned + Serialize,
+    {
+        for world in (0..10).map(World::<T>::run) {
+            for value in world.deltas.iter().chain([world.state(), &T::default()]) {
+                round_trip(value);
+                round_trip(&value.summary());
+                round_trip(&value.context());
+            }
+        }
+    }
+    check::<Counter<u8>>();
+    check::<OrSet<u8, u8>>();
+    check::<DeltaSet<u8, u8>>();
+    check::<MvRegister<i64, u8>>();
+    check::<LwwRegister<i64, u8>>();
+    check::<OrMap<u8, OrMap<u8, Counter<u8>>>>();
+    check::<OrMap<u8, LwwRegister<i64, u8>>>();
+}
+
+/// Users keep these forms on disk. The tests of `stores` have those of the other types.
+#[test]
+fn the_forms_of_sets_and_maps_are_stable() {
+    let mut set = DeltaSet::new();
+    set.insert(&'a', 7).unwrap();
+    set.insert(&'a', 7).unwrap();
+    assert_form(&set, r#"[[["a",[[1,2]]]],[[7,[["a",2,null]]]]]"#);
+    assert_form(&set.summary(), r#"[[["a",[[1,2]]]],[["a",[[1,1]]]]]"#);
+
+    let mut titles = OrMap::<u8, LwwRegister<u8, char>>::new();
+    titles.update(&'a', 7, |title| title.set_at(8, HlcStamp::from_u64(9))).unwrap();
+    assert_form(&titles, r#"[[["a",[[1,1]]]],[[7,[["a",1,[9,8]]]]]]"#);
+
+    let mut cart = OrMap::<u8, Counter<u8>>::new();
+    cart.update(&1, 7, |quantity| quantity.add(5)).unwrap();
+    let sum = r#"{"last":1,"total":5}"#;
+    let series = r#"{"actor":1,"counter":1}"#;
+    assert_form(&cart, r#"[[[1,[[1,1]]]],[[7,[[1,1,{"Added":{"first":1,"total":5}}]]]]]"#);
+    assert_eq!(bincode(&cart), [1, 1, 1, 1, 1, 1, 7, 1, 1, 1, 0, 1, 10]);
+    assert_form(&cart.context(), &format!("[[[1,[[1,1]]]],[[{series},{sum}]]]"));
+
+    cart.remove(&2, &7).unwrap();
+    let marker = format!(r#"{{"Removed":{{"series":{series},"sum":{sum}}}}}"#);
+    assert_form(&cart, &format!("[[[1,[[1,1]]],[2,[[1,1]]]],[[7,[[2,1,{marker}]]]]]"));
+}
+
+#[test]
+fn one_change_to_a_set_of_1000_sends_under_100_bytes() {
+    let actors = ["phone", "laptop", "tablet"].map(|name| Actor::new(name, 1));
+    let mut set = DeltaSet::new();
+    for (number, actor) in (0..1_500).zip(actors.iter().cycle()) {
+        set.insert(actor, format!("item-{number:05}")).unwrap();
+    }
+    for number in (0..500).map(|half| 2 * half) {
+        set.remove(&format!("item-{number:05}"));
+    }
+    assert!(set.len() == 1_000 && bincode(&set).len() > 10_000);
+
+    let before = set.summary();
+    let inserted = set.insert(&actors[0], "item-99999".to_owned()).unwrap();
+    let computed = set.diff(&before).unwrap();
+    for delta in [inserted, computed, set.remove("item-00001"), set.clear()] {
+        assert!(bincode(&delta).len() < 100, "{delta:?}");
+    }
+}
+
+#[test]
+fn a_counter_in_a_map_does_not_grow_with_its_additions() {
+    let mut views = OrMap::<u8, Counter<u8>>::new();
+    for _ in 0..10_000 {
+        views.update(&1, 7, |count| count.add(1)).unwrap();
+    }
+    assert_eq!(views.to_string(), "{7: 10000}");
+    assert!(bincode(&views).len() < 25);
+}
+
+#[test]
+fn removed_keys_leave_one_range_per_actor() {
+    let (mut here, mut there) = (OrMap::<u16, OrMap<u8, Counter<u8>>>::new(), OrMap::new());
+    for key in 0..1_000 {
+        there.merge(&here.update(&1, key, |inner| inner.update(0, |it| it.add(1))).unwrap());
+        here.merge(&there.remove(&2, &key).unwrap());
+        there.merge(&here.compact(&1));
+    }
+    assert_eq!(json(&there), "[[[1,[[1,1000]]],[2,[[1,1000]]]],[]]");
+}
+
+#[test]
+fn forms_that_break_an_invariant_are_rejected() {
+    for (seen, reason) in [
+        ("[[2,[[1,1]]],[1,[[1,1]]]]", "actors are not in ascending order"),
+        ("[[1,[]]]", "no run"),
+        ("[[1,[[0,1]]]]", "nonzero"),
+        ("[[1,[[2,1]]]]", "a run has no dot"),
+        ("[[1,[[1,2],[3,4]]]]", "touch"),
+    ] {
+        assert_rejected::<DeltaSet<u8, u8>>(&format!("[{seen},[]]"), reason);
+    }
+    for (store, reason) in [
+        ("[[7,[]]]", "no dot"),
+        ("[[7,[[1,3,null]]]]", "not seen"),
+        ("[[7,[[1,2,null],[1,1,null]]]]", "dots are not in ascending order"),
+        ("[[8,[[1,1,null]]],[7,[[1,2,null]]]]", "keys are not in ascending order"),
+        ("[[7,[[1,1,null]]],[8,[[1,1,null]]]]", "occurs twice"),
+    ] {
+        assert_rejected::<DeltaSet<u8, u8>>(&format!("[[[1,[[1,2]]]],{store}]"), reason);
+    }
+    assert_rejected::<OrMap<u8, DeltaSet<u8, u8>>>("[[],[[7,[]]]]", "empty value");
+    assert_rejected::<Summary<u8>>("[[],[[1,[[1,1]]]]]", "not seen");
+
+    let sum = r#"[{"actor":1,"counter":1},{"last":1,"total":5}]"#;
+    assert_rejected::<ReadContext<u8>>(&format!("[[],[{sum},{sum}]]"), "ascending");
+}
