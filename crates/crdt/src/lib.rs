@@ -1,5 +1,6 @@
 //! [OrMap]: crate::OrMap
 //! [DeltaSet]: crate::DeltaSet
+//! [OrSet]: crate::OrSet
 //! [Counter]: crate::Counter
 //! [MvRegister]: crate::MvRegister
 //! [LwwRegister]: crate::LwwRegister

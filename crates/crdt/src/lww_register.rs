@@ -111,7 +111,15 @@ impl<T, A: Ord + Clone> LwwRegister<T, A> {
     }
 
     fn loses_to(&self, stamp: HlcStamp, actor: &A) -> bool {
-        self.last.as_ref().is_none_or(|ours| (ours.stamp, &ours.actor) < (stamp, actor))
+        self.last.as_ref().is_none_or(|ours| ours.loses_to(stamp, actor))
+    }
+}
+
+impl<T, A: Ord> Write<T, A> {
+    #[inline]
+    fn loses_to(&self, stamp: HlcStamp, actor: &A) -> bool {
+        // A comparison of pairs would first compute an `Ordering`, which takes longer.
+        if self.stamp == stamp { self.actor < *actor } else { self.stamp.as_u64() < stamp.as_u64() }
     }
 }
 
@@ -133,12 +141,17 @@ pub(crate) fn stamp_after(
 
 /// O(1). The value is cloned only if it wins.
 impl<T: Clone, A: Ord + Clone> Merge for LwwRegister<T, A> {
+    #[inline]
     fn merge(&mut self, other: &Self) -> bool {
-        let wins = other.last.as_ref().is_some_and(|it| self.loses_to(it.stamp, &it.actor));
-        if wins {
-            self.last.clone_from(&other.last);
+        let Some(theirs) = &other.last else {
+            return false;
+        };
+        match &mut self.last {
+            Some(ours) if !ours.loses_to(theirs.stamp, &theirs.actor) => return false,
+            Some(ours) => *ours = theirs.clone(),
+            None => self.last = Some(theirs.clone()),
         }
-        wins
+        true
     }
 }
 
