@@ -1,4 +1,4 @@
-//! The `crdt` benchmark binary: CRDT merges in `stores`, compared with the `crdts` crate.
+//! The `crdt` benchmark binary: merges and delta sizes of `crdt`, compared with the `crdts` crate.
 //!
 //! Both libraries run the same updates: a common history, then two replicas that diverge. One replica is merged into a
 //! fresh copy of the other. The time of the copy is measured alone and subtracted.
@@ -9,10 +9,11 @@ use std::process::ExitCode;
 use benches::clocks::{Contender, Effort, Random, Row, Timed, time_anew};
 use benches::{Error, Options, ended, print_json, print_line};
 use clap::Parser;
-use crdts::{CmRDT, CvRDT, LWWReg, MVReg, Orswot, PNCounter};
-use stores::crdt::{Counter, HlcStamp, LwwRegister, Merge, MvRegister, OrSet};
+use crdt::{Counter, DeltaSet, Diff, HlcStamp, LwwRegister, Merge, MvRegister, OrMap, OrSet};
+use crdts::{CmRDT, CvRDT, LWWReg, MVReg, Map, Orswot, PNCounter};
+use serde::Serialize;
 
-/// Benchmarks CRDT merges against the crdts crate
+/// Benchmarks CRDT merges and deltas against the crdts crate
 #[derive(Parser)]
 struct Command {
     #[command(flatten)]
@@ -29,7 +30,10 @@ fn main() -> ExitCode {
 fn run(options: Options) -> Result<(), Error> {
     type Contenders = fn(Load) -> Vec<Contender>;
     let counter: Contenders = contenders::<Counter<u64>, PNCounter<u64>>;
-    let set: Contenders = contenders::<OrSet<u64, u64>, Orswot<u64, u64>>;
+    let set: Contenders = contenders::<DeltaSet<u64, u64>, Orswot<u64, u64>>;
+    let or_set: Contenders = contenders::<OrSet<u64, u64>, Orswot<u64, u64>>;
+    let counters: Contenders = contenders::<Counters, PeerCounters>;
+    let sets: Contenders = contenders::<Sets, PeerSets>;
     let last: Contenders = contenders::<LwwRegister<u64, u64>, LWWReg<u64, (u64, u64)>>;
     let multi: Contenders = contenders::<MvRegister<u64, u64>, MVReg<u64, u64>>;
     let load = |actors, common, diverging| Load { actors, common, diverging };
@@ -41,6 +45,12 @@ fn run(options: Options) -> Result<(), Error> {
         ("set, 2,000 + 100 updates", set, load(3, 2_000, 100)),
         ("set, 2,000 + 0 updates", set, load(3, 2_000, 0)),
         ("set, 0 + 1,000 updates", set, load(3, 0, 1_000)),
+        ("OrSet, 2,000 + 100 updates", or_set, load(3, 2_000, 100)),
+        ("OrSet, 0 + 1,000 updates", or_set, load(3, 0, 1_000)),
+        ("map of counters, 20 + 2", counters, load(3, 20, 2)),
+        ("map of counters, 2,000 + 100", counters, load(3, 2_000, 100)),
+        ("map of counters, 0 + 1,000", counters, load(3, 0, 1_000)),
+        ("map of sets, 2,000 + 100", sets, load(3, 2_000, 100)),
         ("last-writer-wins register", last, load(3, 3, 1)),
         ("multi-value, 3 actors", multi, load(3, 30, 1)),
         ("multi-value, 16 actors", multi, load(16, 160, 8)),
@@ -52,19 +62,23 @@ fn run(options: Options) -> Result<(), Error> {
         let timed = time_anew(case, || contenders(load), Effort::of(options))?;
         print_case(case, load, &timed, options.json)?;
     }
-    Ok(())
+
+    if !options.json {
+        print_line(SIZES_HEADING)?;
+    }
+    sizes().iter().try_for_each(|sizes| sizes.print(options.json))
 }
 
 const HEADING: &str = "\
 CRDT merge: CPU time per merge. speedup: the time of crdts 7.3.2 / ours.
 crdts merges by value: `owned` leaves out the clone and the drop of the argument.
 
-                              stores      crdts, cloned       crdts, owned
-                                  ns         ns speedup         ns speedup";
+                                  crdt      crdts, cloned       crdts, owned
+                                      ns         ns speedup         ns speedup";
 
 fn print_case(case: &str, load: Load, timed: &[Timed], is_json: bool) -> Result<(), Error> {
     let (ours, peers) = timed.split_first().ok_or(Error::NoSamples)?;
-    let mut line = format!("{case:<26}{:>10.1}", ours.median());
+    let mut line = format!("{case:<30}{:>10.1}", ours.median());
     for peer in peers {
         let row = Row { bench: "crdt", ..Row::new(case, load.actors as usize, ours, Some(peer)) };
         line += &format!("{:>11.1}{:>7.2}x", peer.median(), row.ratio.unwrap_or(f64::NAN));
@@ -111,7 +125,7 @@ struct Update {
     actor: u64,
     time: u64,
     value: u64,
-    /// Decrements a counter, and removes from a set.
+    /// Decrements a counter, and removes from a set or a map.
     is_removal: bool,
 }
 
@@ -119,14 +133,15 @@ struct Update {
 trait Replica: Clone + Default + 'static {
     fn update(&mut self, update: Update);
 
-    /// The value, in any order.
+    /// The value, in any order. Of a map only the keys: in `crdts`, an update that is concurrent
+    /// with a removal can bring back the removed part of a value.
     fn values(&self) -> Vec<u64>;
 }
 
 fn contenders<Ours: Replica + Merge, Theirs: Replica + CvRDT>(load: Load) -> Vec<Contender> {
     vec![
-        contender("stores", load, false, |own: &mut Ours, other, _| {
-            black_box(own.merge(other));
+        contender("crdt", load, false, |own: &mut Ours, other, _| {
+            own.merge(other);
         }),
         contender("crdts 7.3.2, cloned", load, false, |own: &mut Theirs, other, _| {
             own.merge(other.clone());
@@ -218,6 +233,20 @@ impl Replica for OrSet<u64, u64> {
     }
 }
 
+impl Replica for DeltaSet<u64, u64> {
+    fn update(&mut self, Update { actor, value, is_removal, .. }: Update) {
+        if is_removal {
+            self.remove(&value);
+        } else {
+            self.insert(&actor, value).expect(NO_OVERFLOW);
+        }
+    }
+
+    fn values(&self) -> Vec<u64> {
+        self.iter().copied().collect()
+    }
+}
+
 impl Replica for Orswot<u64, u64> {
     fn update(&mut self, Update { actor, value, is_removal, .. }: Update) {
         self.apply(if is_removal {
@@ -270,4 +299,169 @@ impl Replica for MVReg<u64, u64> {
     fn values(&self) -> Vec<u64> {
         self.read().val
     }
+}
+
+type Counters = OrMap<u64, Counter<u64>>;
+type PeerCounters = Map<u64, PNCounter<u64>, u64>;
+type Sets = OrMap<u64, DeltaSet<u64, u64>>;
+type PeerSets = Map<u64, Orswot<u64, u64>, u64>;
+
+/// In a map of sets, this many values belong to one key.
+const VALUES_PER_SET: u64 = 8;
+
+impl Replica for Counters {
+    fn update(&mut self, Update { actor, value, is_removal, .. }: Update) {
+        if is_removal {
+            self.remove(&actor, &value).expect(NO_OVERFLOW);
+        } else {
+            Self::update(self, &actor, value, |counter| counter.add(1)).expect(NO_OVERFLOW);
+        }
+    }
+
+    fn values(&self) -> Vec<u64> {
+        self.keys().copied().collect()
+    }
+}
+
+impl Replica for PeerCounters {
+    fn update(&mut self, Update { actor, value, is_removal, .. }: Update) {
+        self.apply(if is_removal {
+            self.rm(value, self.get(&value).derive_rm_ctx())
+        } else {
+            let context = self.read_ctx().derive_add_ctx(actor);
+            Self::update(self, value, context, |counter, _| counter.inc(actor))
+        });
+    }
+
+    fn values(&self) -> Vec<u64> {
+        self.keys().map(|key| *key.val).collect()
+    }
+}
+
+impl Replica for Sets {
+    fn update(&mut self, Update { actor, value, is_removal, .. }: Update) {
+        let key = value / VALUES_PER_SET;
+        if is_removal {
+            self.remove(&actor, &key).expect(NO_OVERFLOW);
+        } else {
+            Self::update(self, &actor, key, |set| set.insert(value)).expect(NO_OVERFLOW);
+        }
+    }
+
+    fn values(&self) -> Vec<u64> {
+        self.keys().copied().collect()
+    }
+}
+
+impl Replica for PeerSets {
+    fn update(&mut self, Update { actor, value, is_removal, .. }: Update) {
+        let key = value / VALUES_PER_SET;
+        self.apply(if is_removal {
+            self.rm(key, self.get(&key).derive_rm_ctx())
+        } else {
+            let context = self.read_ctx().derive_add_ctx(actor);
+            Self::update(self, key, context, |set, context| set.add(value, context))
+        });
+    }
+
+    fn values(&self) -> Vec<u64> {
+        self.keys().map(|key| *key.val).collect()
+    }
+}
+
+const SIZES_HEADING: &str = "
+Bytes in bincode of one change to 1,000 elements or keys. crdts has no deltas: it sends its
+state, or an operation that must arrive in order and cannot be recomputed after a loss.
+
+                                 delta  summary  crdts, state  crdts, operation";
+
+const ELEMENTS: u64 = 1_000;
+
+/// What each library sends for one change.
+struct Sizes {
+    case: &'static str,
+    delta: usize,
+    /// The request of a peer that has lost the delta.
+    summary: usize,
+    peer_state: usize,
+    peer_operation: usize,
+}
+
+impl Sizes {
+    /// Makes one change to both libraries' replicas of 1,000 elements, which three actors wrote.
+    fn of<Ours, Theirs>(
+        case: &'static str,
+        ours: impl FnOnce(&mut Ours) -> Ours,
+        theirs: impl FnOnce(&Theirs) -> Theirs::Op,
+    ) -> Self
+    where
+        Ours: Replica + Diff<Summary: Serialize> + Serialize,
+        Theirs: Replica + CmRDT<Op: Serialize> + Serialize,
+    {
+        let mut own = Ours::default();
+        let mut peer = Theirs::default();
+        for value in 0..ELEMENTS {
+            let update = Update { actor: value % 3, time: value, value, is_removal: false };
+            own.update(update);
+            peer.update(update);
+        }
+
+        let summary = bytes(&own.summary());
+        let operation = theirs(&peer);
+        let peer_operation = bytes(&operation);
+        peer.apply(operation);
+        let delta = bytes(&ours(&mut own));
+        Self { case, delta, summary, peer_state: bytes(&peer), peer_operation }
+    }
+
+    fn print(&self, is_json: bool) -> Result<(), Error> {
+        let Self { case, delta, summary, peer_state, peer_operation } = *self;
+        if !is_json {
+            let peer = format!("{peer_state:>14}{peer_operation:>18}");
+            return print_line(&format!("{case:<30}{delta:>8}{summary:>9}{peer}"));
+        }
+        for peer in [("crdts 7.3.2, state", peer_state), ("crdts 7.3.2, operation", peer_operation)]
+        {
+            let row = Row::bytes(case, ELEMENTS as usize, delta, Some(peer));
+            print_json(&Row { bench: "crdt", ..row })?;
+        }
+        Ok(())
+    }
+}
+
+fn sizes() -> [Sizes; 4] {
+    // Actor 0 changes an element of actor 1, so that the removal of a counter needs a marker.
+    let (actor, old) = (0, 997);
+    [
+        Sizes::of(
+            "set, insert",
+            |set: &mut DeltaSet<_, _>| set.insert(&actor, ELEMENTS).expect(NO_OVERFLOW),
+            |set: &Orswot<_, _>| set.add(ELEMENTS, set.read_ctx().derive_add_ctx(actor)),
+        ),
+        Sizes::of(
+            "set, remove",
+            |set: &mut DeltaSet<_, _>| set.remove(&old),
+            |set: &Orswot<_, _>| set.rm(old, set.contains(&old).derive_rm_ctx()),
+        ),
+        Sizes::of(
+            "map of counters, add",
+            |map: &mut Counters| {
+                Counters::update(map, &actor, old, |counter| counter.add(1)).expect(NO_OVERFLOW)
+            },
+            |map: &PeerCounters| {
+                let context = map.read_ctx().derive_add_ctx(actor);
+                PeerCounters::update(map, old, context, |counter, _| counter.inc(actor))
+            },
+        ),
+        Sizes::of(
+            "map of counters, remove",
+            |map: &mut Counters| map.remove(&actor, &old).expect(NO_OVERFLOW),
+            |map: &PeerCounters| map.rm(old, map.get(&old).derive_rm_ctx()),
+        ),
+    ]
+}
+
+fn bytes(value: &impl Serialize) -> usize {
+    let encoded = bincode::serde::encode_to_vec(value, bincode::config::standard());
+    encoded.expect("bincode encodes integers and collections").len()
 }
