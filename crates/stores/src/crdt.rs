@@ -1,7 +1,7 @@
 //! Conflict-free replicated data types (CRDTs): values that replicas update independently and merge
 //! without coordination.
 //!
-//! The types are those of the crate [`crdt`](::crdt), which documents them and needs no store. Here their
+//! The types are those of the crate [`crdt`], which documents them and needs no store. Here their
 //! actor defaults to [`ActorId`], and [`Crdt`] turns their updates into values. To have them stored
 //! and replicated, use `eventual::typed::CrdtStore`.
 //!
