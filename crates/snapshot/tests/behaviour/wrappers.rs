@@ -1,5 +1,6 @@
 //! The wrappers forward the environment's calls to the inner process, and return its results.
 
+use snapshot::fifo::{FRAME_BYTES, FifoEvent, SessionEnd};
 use snapshot::restore::{CheckedConfig, CheckedRestore, RestoreId};
 use snapshot::{
     Fifo, FifoConfig, Journaled, Restored, RestoredConfig, SnapshotConfig, SnapshotId,
@@ -78,4 +79,40 @@ fn every_wrapper_passes_limits_and_rules_on() {
     let snapshot = SnapshotId { initiator: NodeId(1), incarnation: 1, number: 1 };
     let checked = CheckedConfig { id: RestoreId { snapshot, generation: 1 }, part: restored };
     passes_on(CheckedRestore::<Careful>::recover(&checked, vec![]).unwrap());
+}
+
+#[test]
+fn a_fifo_link_rejects_a_message_beyond_the_limit_of_the_environment() {
+    /// Sends 2,000 bytes when it starts.
+    struct Sender;
+
+    impl Process for Sender {
+        type Message = [u8; 2_000];
+        type Request = ();
+        type Event = ();
+        type Record = ();
+
+        fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
+            if let Input::Start = input {
+                cx.send(NodeId(2), [0; 2_000]);
+            }
+        }
+
+        fn deadline(&self) -> Option<Time> {
+            None
+        }
+    }
+
+    let events = |bytes_max| {
+        let config = FifoConfig::new(NodeId(1), [NodeId(1), NodeId(2)], ());
+        let fifo = Fifo::new(Sender, &config).unwrap();
+        let mut driver = Driver::new(NodeId(1), fifo, Effects::new(), 1);
+        driver.fit(Limits::new(bytes_max)).unwrap();
+        driver.wake(Time::ZERO);
+        driver.shut_down(vec![], Time::ZERO).events
+    };
+    assert_eq!(events(2_000 + FRAME_BYTES), []);
+    let end = SessionEnd::TooLarge;
+    let rejected = FifoEvent::SessionEnded { peer: NodeId(2), end, messages_dropped: 1 };
+    assert_eq!(events(1_999 + FRAME_BYTES), [rejected]);
 }
