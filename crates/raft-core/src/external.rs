@@ -12,8 +12,8 @@ pub struct ViewId(pub u64);
 /// Work for an application with [external snapshots](crate::docs::external_snapshots), from
 /// [`Raft::next_snapshot_task`](crate::Raft::next_snapshot_task).
 ///
-/// Execute the tasks in order, after the events that the node emitted before them. They may run on
-/// another thread. If one fails, stop the node.
+/// Execute the tasks in order. Before an `Install`, apply or drop the entries that the node has
+/// delivered. The tasks may run on another thread. If one fails, stop the node.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub enum SnapshotTask<T> {
     /// Read the next commands of a view, and answer with [`SnapshotReport::Read`]. A view is read

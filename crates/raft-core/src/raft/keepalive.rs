@@ -57,6 +57,14 @@ impl<T> Raft<T> {
 }
 
 impl<T: Command> Raft<T> {
+    /// Whether this node leads, and the follower `peer` is in a long step: its latest response is
+    /// a keepalive, and is no older than an election timeout at `now`.
+    #[must_use]
+    pub fn is_peer_busy(&self, peer: NodeId, now: Time) -> bool {
+        self.progress_of(peer)
+            .is_some_and(|it| it.busy_heard == Some(it.heard) && self.is_alive(it, now))
+    }
+
     /// Replaces the keepalives after a change of term or leader.
     #[cold]
     pub(super) fn renew_keepalives(&mut self, cx: &mut Context<'_, Self>) {

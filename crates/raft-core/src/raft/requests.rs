@@ -88,6 +88,14 @@ impl<T> Waiting<T> {
     }
 }
 
+impl<T> Raft<T> {
+    /// Whether this leader has accepted proposals that are not in its [log](Self::log) yet.
+    #[must_use]
+    pub const fn has_buffered_proposals(&self) -> bool {
+        !self.waiting.buffer.is_empty()
+    }
+}
+
 impl<T: Command> Raft<T> {
     /// Whether the node needs an immediate wake-up.
     pub(super) fn wants_flush(&self) -> bool {

@@ -7,7 +7,7 @@
 //! | a responsive peer needs compacted entries | opens a view |
 //! | the window has room | asks the application for more, and sends it |
 //! | leader: a probe shows a loss, as in `install`; catch-up: the peer asks again | resends the unacknowledged parts |
-//! | the peer has no parts, though it acknowledged some before the probe | opens a new view: the peer has restarted |
+//! | the peer has fewer parts than it acknowledged before the probe | opens a new view: the peer has restarted |
 //! | the peer has the state, is removed or stays silent; the leader steps down | closes the view |
 //! | the log since the view exceeds `transfer_log_bytes_max` | closes the view, and warns |
 //!
@@ -59,7 +59,8 @@ pub(super) struct View<T> {
     moved: Time,
 }
 
-/// The round of a probe, and the numbers of parts before it.
+/// The round of a probe, and the numbers of parts before it. In catch-up, the part that is resent
+/// when the peer asks again serves as the probe.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 struct Probe {
     round: u64,
@@ -100,7 +101,7 @@ impl<T: Command> Raft<T> {
     }
 
     /// The leader's progress of a peer.
-    fn progress_of(&self, peer: NodeId) -> Option<&Progress> {
+    pub(super) fn progress_of(&self, peer: NodeId) -> Option<&Progress> {
         match &self.role {
             RoleState::Leader(it) => it.peers.get(self.members.roster().slot(peer)?),
             _ => None,
@@ -142,6 +143,12 @@ impl<T: Command> Raft<T> {
         };
         if let Some(view) = self.external.views.get_mut(at) {
             view.sent = view.acknowledged;
+            // With fewer parts, any loss shows as a response without parts.
+            view.probe = (view.acknowledged > 1).then_some(Probe {
+                round: CATCH_UP,
+                acknowledged: view.acknowledged,
+                sent: view.sent,
+            });
             // A peer that asks after the last part has restarted during its installation. Its
             // response to a probe tells whether it needs a new view.
             let envelope = (self.log.last().term, CATCH_UP);
@@ -368,15 +375,16 @@ impl<T: Command> Raft<T> {
             return;
         }
         let probe = view.probe.take_if(|probe| round >= probe.round);
-        // Another response without parts may be a delayed one, from before the first part arrived.
-        let had_parts = match view.term {
-            Some(_) => probe.is_some_and(|probe| probe.acknowledged > 0),
-            None => view.acknowledged > 0,
-        };
-        if held.parts == 0 && had_parts {
+
+        // A restarted peer may hold delayed copies of the first parts. Only the response to a probe
+        // proves that it has lost the others: any other one may itself be delayed.
+        let has_fewer = probe.is_some_and(|probe| held.parts < probe.acknowledged);
+        let is_empty_in_catch_up = view.term.is_none() && held.parts == 0 && view.acknowledged > 0;
+        if has_fewer || is_empty_in_catch_up {
             let term = view.term;
             return self.open_view(peer, term, cx);
         }
+
         while view.acknowledged < held.parts
             && let Some(part) = view.parts.pop_front()
         {

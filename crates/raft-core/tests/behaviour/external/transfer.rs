@@ -1,6 +1,7 @@
 //! Sending: views, flow control, retransmission, and the log that a transfer needs.
 
 use raft_core::{Index, PeerState, Position, Record, SnapshotReport, SnapshotTask, Term};
+use transport::Input;
 
 use super::*;
 
@@ -59,7 +60,7 @@ fn lost_and_repeated_parts_need_no_second_view() {
     net.begin_transfer();
     net.ask(THREE, Ask::Pause(false));
     for reply in net.take(THREE, ONE) {
-        net.step(ONE, transport::Input::Message { from: THREE, message: reply }).unwrap();
+        net.step(ONE, Input::Message { from: THREE, message: reply }).unwrap();
     }
     let parts = net.take_parts();
     assert_eq!(parts.len(), 4);
@@ -100,6 +101,69 @@ fn parts_of_two_views_of_one_state_are_never_mixed() {
     net.ask(THREE, Ask::Work);
     net.hear(THREE, ONE, fifth).unwrap();
     net.converge();
+}
+
+#[test]
+fn a_transfer_starts_over_if_its_restarted_receiver_gets_delayed_first_parts() {
+    for delayed in 1..=4 {
+        let mut net = Net::lagging();
+        let parts = intercept_first_parts(&mut net, 4);
+        net.work(THREE, 6);
+        restart_receiver(&mut net, &parts[..delayed]);
+
+        net.converge();
+        assert_eq!((net.node(ONE).opened, net.node(THREE).installed), (2, 1));
+    }
+}
+
+#[test]
+fn catch_up_starts_over_if_its_restarted_receiver_gets_a_delayed_first_part() {
+    let mut net = Net::lagging_with(ROWS, patient);
+    net.crash(TWO, 0).unwrap();
+    net.crash(ONE, 0).unwrap();
+    // The view never expires, so only the response of the receiver can replace it.
+    net.configure(ONE, patient(ONE).transfer_patience(Duration::MAX)).unwrap();
+    net.restart(ONE).unwrap();
+    let [first] = <[_; 1]>::try_from(intercept_first_parts(&mut net, 1)).unwrap();
+    net.work(THREE, 4);
+
+    // The copy arrives when the restarted node asks for catch-up, in place of the fifth part.
+    restart_receiver(&mut net, &[]);
+    wait_for_parts(&mut net, 1);
+    net.hear(THREE, ONE, first).unwrap();
+    assert_eq!(net.node(THREE).staged, [1, 2]);
+
+    net.until(|net| net.node(THREE).raft.role() == Role::Leader);
+    assert_eq!((net.node(ONE).opened, net.node(THREE).installed), (2, 1));
+}
+
+/// Heals the cluster, and returns copies of the first parts that the paused node 3 gets.
+fn intercept_first_parts(net: &mut Net, count: usize) -> Vec<Message<u64>> {
+    net.ask(THREE, Ask::Pause(true));
+    net.heal();
+    let parts = wait_for_parts(net, count);
+    for part in &parts {
+        net.step(THREE, Input::Message { from: ONE, message: part.clone() }).unwrap();
+    }
+    parts
+}
+
+/// Runs the cluster until so many parts are in flight, and takes them off the network.
+fn wait_for_parts(net: &mut Net, count: usize) -> Vec<Message<u64>> {
+    let is_part = |message: &_| matches!(message, Message::InstallSnapshot { .. });
+    net.run_until(|net| net.wire.iter().filter(|it| is_part(&it.message)).count() >= count)
+        .unwrap();
+    net.take_parts()
+}
+
+fn restart_receiver(net: &mut Net, delayed: &[Message<u64>]) {
+    net.crash(THREE, usize::MAX).unwrap();
+    net.restart(THREE).unwrap();
+    net.ask(THREE, Ask::Pause(false));
+    for part in delayed {
+        net.hear(THREE, ONE, part.clone()).unwrap();
+    }
+    assert_eq!(net.node(THREE).staged.len(), 2 * delayed.len());
 }
 
 #[test]
