@@ -7,15 +7,17 @@ use core::time::Duration;
 /// | setting | default | meaning |
 /// |---|---|---|
 /// | `patience` | 4 s | the timeout of a [`Routed`](crate::Routed) request, excluding long steps |
+/// | `resend_interval` | none | when a forwarded request that is safe to repeat is sent again |
 /// | `requests_max` | 65,536 | the most open requests of a [`Routed`](crate::Routed) node, and the most blocked ones |
 /// | `wait_for_initial_members` | no | whether the first start of a cluster needs all members instead of a majority |
 /// | `reject_state_without_log` | only with a [`Database`](crate::Database) | whether a persistent state beside an empty log keeps the node out of the cluster |
-/// | `snapshots` | 65,536 entries, 16 MiB | how much the log grows before a snapshot replaces it |
+/// | `snapshots` | 65,536 entries, 16 MiB | how much the log grows before a snapshot replaces it, and how far the machine may lag behind it |
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Config<M> {
     pub(crate) raft: raft_core::Config,
     pub(crate) machine: M,
     pub(crate) patience: Duration,
+    pub(crate) resend_interval: Option<Duration>,
     pub(crate) requests_max: usize,
     pub(crate) snapshots: (u64, usize),
     pub(crate) waits_for_initial_members: bool,
@@ -30,6 +32,7 @@ impl<M> Config<M> {
             raft,
             machine,
             patience: Duration::from_secs(4),
+            resend_interval: None,
             requests_max: 65_536,
             snapshots: (65_536, 16 << 20),
             waits_for_initial_members: false,
@@ -50,6 +53,7 @@ impl<M> Config<M> {
             raft: self.raft,
             machine,
             patience: self.patience,
+            resend_interval: self.resend_interval,
             requests_max: self.requests_max,
             snapshots: self.snapshots,
             waits_for_initial_members: self.waits_for_initial_members,
@@ -63,6 +67,15 @@ impl<M> Config<M> {
     #[must_use]
     pub const fn patience(mut self, patience: Duration) -> Self {
         self.patience = patience;
+        self
+    }
+
+    /// Sends a forwarded request again at this interval while it has no response, if it is
+    /// [safe to repeat](crate::Machine::is_read). The reply to any copy completes it. Without this
+    /// setting, a request whose message is lost waits for a leader change or its timeout.
+    #[must_use]
+    pub const fn resend_interval(mut self, interval: Duration) -> Self {
+        self.resend_interval = Some(interval);
         self
     }
 
@@ -100,6 +113,9 @@ impl<M> Config<M> {
     /// Sets the number of log entries, or of their bytes, after which a snapshot is due. A snapshot
     /// also waits until the log has grown by the size of the last one, so that snapshots cost no
     /// more than the log.
+    ///
+    /// A node with more than this left to apply takes no further entries or requests, until it has
+    /// caught up.
     #[must_use]
     pub const fn snapshots(mut self, entries: u64, bytes: usize) -> Self {
         self.snapshots = (entries, bytes);

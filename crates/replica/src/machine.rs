@@ -147,11 +147,15 @@ pub trait Machine: Sized {
     ///
     /// A lease never expires early, as long as monotonic clocks run at the right rate. It expires late by at most:
     ///
-    /// - the time without a leader, and
+    /// - the time without a leader,
+    /// - the time for which log time has paused, and
     /// - for each new leader, the delay with which it applied the last command: a heartbeat interval for a follower that kept
     ///   up, and the age of that command for a node that has restarted or caught up since.
     ///
-    /// To bound that age, let [`due`](Self::due) ask for a command every few seconds while leases run.
+    /// Log time pauses while requests wait behind long steps, so that the wait does not use up the leases that they take: see
+    /// the [guide](crate::docs::guide#timers-and-leases). It never makes up a pause.
+    ///
+    /// To bound the age of the last command, let [`due`](Self::due) ask for a command every few seconds while leases run.
     fn time(&self) -> Option<Time> {
         None
     }

@@ -3,7 +3,7 @@
 //! | a request is | until | then |
 //! |---|---|---|
 //! | parked | a leader is known; a [`Replica`] asks its own Raft at once | planned if this node leads, else forwarded |
-//! | held by a leader | it knows the log's cluster version and clocks, and checks its open requests | planned, by ticket: for [`Routed`], the order of arrival |
+//! | held by a leader | it knows the log's cluster version and clocks, its machine keeps up, and it checks its open requests | planned, by ticket: for [`Routed`], the order of arrival |
 //! | planned | the machine returns a [`Plan`] | as below, or answered |
 //! | reading | Raft confirms that the state is up to date | the machine reads |
 //! | writing | its command is committed and applied | answered by the machine, or waiting |
@@ -11,15 +11,18 @@
 //! | waiting | a command changes the state | planned again |
 //! | waiting | the node loses the leadership | rejected |
 //!
-//! `routes` has the stages of a forwarded request, `apply` the handling of slow commands, and
-//! `storage` a state on disk. The replica stores no records besides Raft's.
+//! `routes` has the stages of a forwarded request, `apply` the handling of slow commands,
+//! `throttle` the bound of their backlog, and `storage` a state on disk. The replica stores no
+//! records besides Raft's.
 
 mod apply;
 mod clock;
 mod identity;
+mod pause;
 mod recovery;
 mod shutdown;
 mod storage;
+mod throttle;
 mod wall_clock;
 
 use alloc::boxed::Box;
@@ -35,13 +38,15 @@ use transport::{
 };
 
 use crate::message::{Fate, MessageOf, Origin, Wire};
-use crate::routes::Routes;
+use crate::routes::{Resend, Routes, Timeouts};
 use crate::rules::Agreement;
 use crate::unhashed::Unhashed;
 use crate::{Event, EventOf, Machine, Message, Plan, Refusal, Request};
 use identity::Identity;
+use pause::Pauses;
 use recovery::LogGuard;
 use storage::Storage;
+use throttle::LagMax;
 use wall_clock::WallClocks;
 
 /// The request IDs that the replica reserves for itself.
@@ -85,6 +90,9 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     results: Vec<(Index, Option<M::Reply>)>,
     /// Events of Raft that wait for a later step, because an earlier one has taken long.
     backlog: VecDeque<(raft_core::Event<M::Command>, Token)>,
+    /// The last entry that the machine's state contains.
+    reached: Index,
+    lag_max: LagMax,
     /// The end of the log at the start.
     recovered_to: Unhashed<Index>,
     pub(crate) routes: Routes,
@@ -100,6 +108,7 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     alarm_from: Time,
     /// The log time, if the machine uses it, and the monotonic time at that moment.
     clock: Option<(Time, Time)>,
+    pauses: Pauses,
     /// Only while this node leads a machine with a wall clock.
     wall_clocks: Option<WallClocks>,
     /// The voters that are known to run a release with clock probes.
@@ -125,6 +134,8 @@ pub(crate) struct Open<Q, R> {
     pub(crate) due: Option<Time>,
     /// [`Replica::stalled`] when the request came. Its growth postpones `due`.
     pub(crate) stalled: Duration,
+    /// Only for a request that is sent again while its response is missing.
+    pub(crate) resend: Option<Resend>,
 }
 
 type OpenOf<M> = Open<<M as Machine>::Request, <M as Machine>::Reply>;
@@ -203,6 +214,14 @@ impl<M: Machine, W> Replica<M, W> {
         self.raft.peer_busy_time().saturating_add(cx.busy_time())
     }
 
+    /// Replaces [`Config::patience`](crate::Config::patience) and
+    /// [`Config::resend_interval`](crate::Config::resend_interval) for the requests that this node's
+    /// clients submit from now on. A wrapping process can so give each request its own deadline.
+    /// Requests that other nodes forward keep the configured patience.
+    pub const fn set_timeouts(&mut self, patience: Duration, resend_interval: Option<Duration>) {
+        self.routes.client_timeouts = Timeouts { patience, resend_interval };
+    }
+
     /// Whether this node is the leader.
     #[must_use]
     pub fn leads(&self) -> bool {
@@ -226,6 +245,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         if let Some(storage) = &mut self.storage {
             storage.is_in_step = true;
         }
+        self.pause_clock(cx);
         match input {
             Input::Start => {
                 self.log_guard.warn_if_lost(cx);
@@ -298,7 +318,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     fn on_request<P: Around<M>>(&mut self, request: Request<M::Request>, cx: &mut Context<'_, P>) {
         let Request { id, ask } = request;
         let (is_routed, len) = (P::Message::IS_ROUTED, self.open.len());
-        let refusal = if is_routed && len >= self.routes.requests_max {
+        // Without routing, Raft bounds the requests that it is given.
+        let is_bounded_here = is_routed || self.routes.has_held_requests;
+        let refusal = if is_bounded_here && len >= self.routes.requests_max {
             Refusal::Raft(raft_core::Refusal::Overloaded)
         } else if !is_routed && (id >= ALARM || self.open.contains_key(&id.0)) {
             Refusal::RepeatedId
@@ -319,15 +341,12 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         cx: &mut Context<'_, P>,
     ) {
         let ticket = ticket.unwrap_or_else(|| self.routes.next_ticket());
-        // Another node answers before the one that asks it gives up.
-        let patience = match origin {
-            Origin::Peer(..) => self.routes.patience / 8 * 7,
-            Origin::Client(_) | Origin::Own => self.routes.patience,
-        };
+        let Timeouts { patience, resend_interval } = self.routes.timeouts_of(origin);
+        let resend = resend_interval.filter(|_| M::is_read(&ask)).map(Resend::new);
         let due = P::Message::IS_ROUTED.then(|| cx.now() + patience);
         self.routes.look_by(due);
         let stalled = if due.is_some() { self.stalled(cx) } else { Duration::ZERO };
-        self.open.insert(ticket, Open { origin, ask, stage: Stage::Parked, due, stalled });
+        self.open.insert(ticket, Open { origin, ask, stage: Stage::Parked, due, stalled, resend });
         self.route(ticket, cx);
     }
 
@@ -335,7 +354,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     pub(crate) fn plan<P: Around<M>>(&mut self, ticket: u64, cx: &mut Context<'_, P>) {
         let (id, leads, now) = (RequestId(ticket), self.leads(), self.time(cx));
         let is_queued = self.routes.has_held_requests;
-        if leads && (is_queued || self.is_behind() || self.doubts_wall_clock(now, cx)) {
+        let must_wait = || self.is_behind() || self.is_lagging() || self.doubts_wall_clock(now, cx);
+        if leads && (is_queued || must_wait()) {
             self.routes.has_held_requests = true;
             return self.routes.look_by(Some(cx.now() + ALARM_PAUSE));
         }
@@ -368,6 +388,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         };
         self.planned += 1;
         open.stage = stage;
+        if leads && matches!(request, raft_core::Request::Propose { .. }) {
+            self.note_stamp(now, cx);
+        }
         self.step_raft(Input::Request(request), cx);
     }
 
@@ -425,12 +448,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Steps the Raft node, and carries out its effects.
     pub(crate) fn step_raft<P: Around<M>>(
         &mut self,
-        mut input: Input<Raft<M::Command>>,
+        input: Input<Raft<M::Command>>,
         cx: &mut Context<'_, P>,
     ) {
-        if let (Some(storage), Input::Message { message, .. }) = (&self.storage, &mut input) {
-            storage.throttle(message);
-        }
         let mut effects = mem::take(&mut self.effects);
         cx.nested(&mut effects, |cx| self.raft.step(input, cx));
         self.carry_out(effects, cx);
@@ -489,7 +509,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         cx: &mut Context<'_, P>,
     ) {
         let (id, fate) = match event {
-            raft_core::Event::Committed(batch) => return self.apply(&batch, cx),
+            raft_core::Event::Committed(batch) => return self.apply(batch, cx),
             raft_core::Event::Restore { position, commands, is_first, is_last } => {
                 self.load(position.index, &commands, is_first, is_last);
                 return self.reset_clock(cx);
@@ -566,10 +586,14 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Writes the next part of a snapshot, if it is time for one.
     fn take_snapshot<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
         let turn = self.snapshots.turn(self.machine.keys_len().unwrap_or(self.snapshot_len));
-        if turn == Turn::Rest || !self.backlog.is_empty() {
+        if turn == Turn::Rest {
             return;
         }
-        let applied = self.machine.applied().unwrap_or(self.raft.applied());
+        let applied = self.machine.applied().unwrap_or(self.reached);
+        // The machine is loading a snapshot.
+        if self.reached < self.snapshot_index() {
+            return;
+        }
         // After a restart, a machine with a disk of its own waits for the log.
         if applied > self.raft.applied() {
             return;

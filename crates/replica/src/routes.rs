@@ -6,6 +6,7 @@
 //! | forwarded (`Away`) | the leader responds | the same |
 //! | forwarded | the reply is too long for a link, or does not decode | a read is served here; a write ends as unknown |
 //! | a forwarded read | the leader changes | parked again |
+//! | a forwarded read | its resend interval passes | forwarded again; the reply to any copy counts |
 //! | a forwarded write | another node has led for a second | unknown |
 //! | in any stage | it times out | rejected; unknown for a write that is in the log or forwarded |
 //!
@@ -37,7 +38,9 @@ const ORPHAN: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(crate) struct Routes {
-    pub(crate) patience: Duration,
+    /// The configured timeouts, and those for the next request of a client.
+    pub(crate) timeouts: Timeouts,
+    pub(crate) client_timeouts: Timeouts,
     pub(crate) requests_max: usize,
     /// Whether a follower serves reads from its own state.
     pub(crate) reads_locally: bool,
@@ -53,7 +56,43 @@ pub(crate) struct Routes {
     pub(crate) taken: Taken,
 }
 
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+pub(crate) struct Timeouts {
+    pub(crate) patience: Duration,
+    pub(crate) resend_interval: Option<Duration>,
+}
+
+/// The timer that repeats a forwarded request. It does not run during long steps.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(crate) struct Resend {
+    interval: Duration,
+    /// When the latest copy was sent, and [`Replica::stalled`] at that time.
+    sent: Time,
+    stalled: Duration,
+}
+
+impl Resend {
+    pub(crate) fn new(interval: Duration) -> Self {
+        Self { interval: interval.max(PAUSE), sent: Time::ZERO, stalled: Duration::ZERO }
+    }
+
+    fn due(self, stalled: Duration) -> Time {
+        self.sent + self.interval + stalled.saturating_sub(self.stalled)
+    }
+}
+
 impl Routes {
+    pub(crate) fn timeouts_of(&self, origin: Origin) -> Timeouts {
+        match origin {
+            Origin::Client(_) => self.client_timeouts,
+            Origin::Own => self.timeouts,
+            // This node answers before the one that asks it gives up.
+            Origin::Peer(..) => {
+                Timeouts { patience: self.timeouts.patience / 8 * 7, resend_interval: None }
+            }
+        }
+    }
+
     /// The next ticket: this node's increasing ID for a request.
     pub(crate) const fn next_ticket(&mut self) -> u64 {
         self.tickets += 1;
@@ -74,8 +113,11 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     ) {
         match message {
             Message::Raft(message) => {
-                if !self.hear_probe(from, &message, cx) {
+                if !self.hear_probe(from, &message, cx)
+                    && let Some(message) = self.throttle(message)
+                {
                     self.step_raft(Input::Message { from, message }, cx);
+                    self.note_heard(from, cx.now());
                 }
             }
             Message::Forward(Forward { attempt, ask }) => {
@@ -93,11 +135,15 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 self.send(from, Message::Answer(Answer { attempt, outcome }), Token::NONE, cx);
             }
             Message::Answer(Answer { attempt, outcome }) => {
-                // An answer to an earlier attempt says nothing about the present one.
+                // An answer to an earlier attempt says nothing about the present one. But if the
+                // request is safe to repeat, its reply is as good as that of any other copy.
                 let Attempt { term, life, number, ticket } = attempt;
                 let open = self.open.get(&ticket);
                 let is_present = |open: &Open<_, _>| matches!(open.stage, Stage::Away(t, n) if (t, n) == (term, number));
-                if life == self.routes.sent.life && open.is_some_and(is_present) {
+                let is_late_reply = matches!(outcome, Fate::Done(_))
+                    && open.is_some_and(|open| open.resend.is_some());
+                let counts = open.is_some_and(is_present) || is_late_reply;
+                if life == self.routes.sent.life && counts {
                     if matches!(outcome, Fate::ReadLocally) {
                         return self.join_read_round(ticket, cx);
                     }
@@ -124,6 +170,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let (ask, term) = (open.ask.clone(), self.raft.term().0);
         let attempt = self.routes.sent.attempt(leader, term, ticket);
         let forward = Message::Forward(Forward { attempt, ask });
+        let stalled = self.stalled(cx);
         if let Err(refusal) = self.send_checked(leader, forward, Token::NONE, cx) {
             self.ended(
                 ticket,
@@ -133,6 +180,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             );
         } else if let Some(open) = self.open.get_mut(&ticket) {
             open.stage = Stage::Away(term, attempt.number);
+            open.resend = open.resend.map(|resend| Resend { sent: cx.now(), stalled, ..resend });
+            self.routes.look_by(open.resend.map(|resend| resend.due(stalled)));
         }
     }
 
@@ -208,6 +257,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         };
         let event = match (origin, fate) {
             (Origin::Peer(node, attempt), fate) => {
+                if !was_read && matches!(fate, Fate::Done(_)) {
+                    self.note_reply(node, cx.now());
+                }
                 let outcome = match fate {
                     Fate::Done(reply) => Fate::Done(self.machine().pass_on(&ask, reply)),
                     Fate::Refused(..) if may_repeat => Fate::NotTaken,
@@ -236,6 +288,10 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let due = |open: &Open<_, _>| {
             open.due.map(|due| due + stalled.saturating_sub(open.stalled).min(allowance))
         };
+        let resend_due = |open: &Open<_, _>| {
+            let resend = open.resend.filter(|_| matches!(open.stage, Stage::Away(..)));
+            resend.map(|resend| resend.due(stalled))
+        };
         for ticket in self.open.keys().copied().collect::<Vec<_>>() {
             let (leads, leader) = (self.leads(), self.raft.leader());
             let Some(open) = self.open.get_mut(&ticket) else {
@@ -243,7 +299,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             };
             let (is_read, is_late) =
                 (M::is_read(&open.ask), due(open).is_some_and(|due| due <= now));
-            if is_read && matches!(open.stage, Stage::Away(at, _) if at < term) {
+            let is_overdue = resend_due(open).is_some_and(|due| due <= now);
+            if is_overdue || is_read && matches!(open.stage, Stage::Away(at, _) if at < term) {
                 open.stage = Stage::Parked;
             }
             let fate = match open.stage {
@@ -268,7 +325,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             };
             self.ended(ticket, fate, Token::NONE, cx);
         }
-        let next = self.open.values().filter_map(due).min();
+        let next =
+            self.open.values().flat_map(|open| [due(open), resend_due(open)]).flatten().min();
         self.routes.look_by(next.map(|due| due.max(now + PAUSE)));
     }
 }

@@ -5,14 +5,15 @@
 //!
 //! # Invariants
 //!
-//! - The machine sees commands, snapshots and reads in the order of Raft's events.
+//! - The machine sees commands, snapshots and reads in the order of Raft's events. A peer's snapshot replaces the commands
+//!   that still wait.
 //! - A command's request is answered in the step that applies it.
-//! - The machine's state is that of [`Raft::applied`](raft_core::Raft::applied) whenever the backlog is empty. Only then is a
-//!   snapshot taken.
+//! - Between steps, the machine's state is that of the entry `reached`, unless it is loading a snapshot. A snapshot is taken at
+//!   that index, however long the backlog is.
 
 use core::mem;
 
-use raft_core::{Batch, Entries, Event, Index, Outcome, Position};
+use raft_core::{Batch, Entries, Event, Index, Outcome, Position, Refusal, Request};
 use transport::{Context, Time, Token};
 
 use super::{Around, LogGuard, ROUND, Replica};
@@ -28,9 +29,18 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         after: Token,
         cx: &mut Context<'_, P>,
     ) {
-        self.snapshots.hear(&event, after);
+        // Entries count towards the next snapshot when they are applied.
+        if !matches!(event, Event::Committed(_)) {
+            self.snapshots.hear(&event, after);
+        }
+        if matches!(event, Event::Restore { is_first: true, .. }) {
+            self.skip_waiting_entries();
+        }
+
         let waits = match event {
-            Event::Leader { .. } => false,
+            Event::Leader { .. } | Event::Snapshotted { .. } => false,
+            // Later, this would abandon the next snapshot instead.
+            Event::Refused { request: Request::Snapshot { .. }, .. } => false,
             _ if !self.backlog.is_empty() => true,
             Event::Committed(_) | Event::Restore { .. } | Event::Readable { .. } => {
                 self.log_guard == LogGuard::AwaitsRecord || cx.should_yield()
@@ -38,16 +48,24 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             _ => false,
         };
         if waits {
-            self.count_backlog(&event, true);
             self.backlog.push_back((event, after));
         } else {
             self.on_raft_event(event, after, cx);
         }
     }
 
-    fn count_backlog(&mut self, event: &Event<M::Command>, enters: bool) {
-        if let Some(storage) = &mut self.storage {
-            storage.count(event, enters);
+    /// Drops the entries of the backlog, because a peer's snapshot contains them. Applying them first could take hours, for
+    /// which the peer would have to keep its log. Their requests end as unknown.
+    #[cold]
+    pub(super) fn skip_waiting_entries(&mut self) {
+        self.backlog.retain(|(event, _)| !matches!(event, Event::Committed(_)));
+
+        // A read among them would miss those entries.
+        let (leader, refusal) = (self.raft.leader(), Refusal::Overloaded);
+        for (event, _) in &mut self.backlog {
+            if let Event::Readable { id, .. } = *event {
+                *event = Event::Refused { request: Request::Read { id }, leader, refusal };
+            }
         }
     }
 
@@ -61,7 +79,6 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     #[cold]
     pub(super) fn work_off<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
         while let Some((event, after)) = self.backlog.pop_front() {
-            self.count_backlog(&event, false);
             self.on_raft_event(event, after, cx);
             if cx.should_yield() {
                 break;
@@ -97,9 +114,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         self.backlog = backlog;
     }
 
-    pub(super) fn apply<P: Around<M>>(&mut self, batch: &Batch<M::Command>, cx: &Context<'_, P>) {
+    pub(super) fn apply<P: Around<M>>(&mut self, batch: Batch<M::Command>, cx: &Context<'_, P>) {
         if self.has_new_rules() {
-            self.hear_rules(batch);
+            self.hear_rules(&batch);
         }
         self.applied_term = batch.term();
         if batch.entries().is_empty() {
@@ -124,20 +141,25 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
         cx.applying(None, false);
         self.machine.reached(index);
+        self.reached = index;
         if let Some(storage) = &mut self.storage {
             storage.applied = Position { term: batch.term(), index };
         }
         if index == batch.last() {
-            return self.follow_clock(batch, cx);
+            return self.note_applied(batch, cx);
         }
         if let Some(applied) = batch.slice(batch.first(), index) {
-            self.follow_clock(&applied, cx);
+            self.note_applied(applied, cx);
         }
         if let Some(rest) = batch.slice(index.next(), batch.last()) {
             let rest = Event::Committed(rest);
-            self.count_backlog(&rest, true);
             self.backlog.push_front((rest, Token::NONE));
         }
+    }
+
+    fn note_applied<P: Around<M>>(&mut self, batch: Batch<M::Command>, cx: &Context<'_, P>) {
+        self.follow_clock(&batch, cx);
+        self.snapshots.hear(&Event::Committed(batch), Token::NONE);
     }
 
     /// Serves the reads of a confirmed round.
@@ -193,6 +215,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
         if is_last {
             self.machine.loaded(index);
+            self.reached = index;
         }
     }
 }

@@ -9,7 +9,8 @@
 //! | other commands, or a snapshot | restarts from the machine's time | their leader's clock may be behind this one, for example after a restart |
 //! | a blank entry, or statements about cluster versions | continues | they begin no lease. Each leader writes some, so going back would prolong a lease at every leader change |
 //!
-//! A new leader stamps nothing before it has applied all earlier entries.
+//! A new leader stamps nothing before it has applied all earlier entries. `pause` stops the clock
+//! while requests wait behind long steps.
 
 use raft_core::Batch;
 use transport::{Context, Input, Process, Time};
@@ -41,9 +42,13 @@ impl<M: Machine, W> Replica<M, W> {
             return;
         }
         self.alarm_from = cx.now() + ALARM_PAUSE;
+
+        // The log time may have paused since the alarm was set.
         let now = self.time(cx);
-        let command = self.correction(now, cx).or_else(|| self.machine.alarm(now));
-        if let Some(command) = command {
+        let is_due = || self.clock.is_none() || self.machine.due().is_some_and(|due| due <= now);
+        let alarm = || if is_due() { self.machine.alarm(now) } else { None };
+        if let Some(command) = self.correction(now, cx).or_else(alarm) {
+            self.note_stamp(now, cx);
             let propose = raft_core::Request::Propose { id: ALARM, command };
             self.step_raft(Input::Request(propose), cx);
         }

@@ -16,9 +16,9 @@ use alloc::vec::Vec;
 use raft_core::{Index, Raft, Record, RecoverError, SnapshotSchedule, Term};
 use transport::{Context, Effects, Process, Recover, Stored, Time, Token, Warning};
 
-use super::{Identity, Replica, Storage, Waiting};
+use super::{Identity, LagMax, Pauses, Replica, Storage, Waiting};
 use crate::message::Wire;
-use crate::routes::Routes;
+use crate::routes::{Routes, Timeouts};
 use crate::rules::Agreement;
 use crate::unhashed::Unhashed;
 use crate::{Config, Machine};
@@ -88,12 +88,14 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         if position.is_some() && applied > compacted {
             snapshots.request();
         }
+        let timeouts =
+            Timeouts { patience: config.patience, resend_interval: config.resend_interval };
         Ok(Self {
             identity: Unhashed(Identity::recovered(&raft, config.waits_for_initial_members)),
             recovered_to: Unhashed(raft.log().last().index),
             raft,
             machine: config.machine,
-            storage: position.map(|position| Box::new(Storage::new(position, config.snapshots))),
+            storage: position.map(|position| Box::new(Storage::new(position))),
             log_guard,
             effects: Effects::new(),
             open: BTreeMap::new(),
@@ -102,8 +104,11 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             has_changed: false,
             results: Vec::new(),
             backlog: VecDeque::new(),
+            reached: applied,
+            lag_max: LagMax { entries: config.snapshots.0, bytes: config.snapshots.1 },
             routes: Routes {
-                patience: config.patience,
+                timeouts,
+                client_timeouts: timeouts,
                 requests_max: config.requests_max,
                 reads_locally: config.raft.has_follower_reads(),
                 ..Routes::default()
@@ -115,6 +120,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             wake_at: None,
             alarm_from: Time::ZERO,
             clock: None,
+            pauses: Pauses::default(),
             wall_clocks: None,
             answers_probes: BTreeSet::new(),
             applied_term: Term(0),

@@ -13,16 +13,13 @@
 //!
 //! - Between steps, the database has committed everything that the machine has applied.
 //! - The log is compacted only up to a durable commit.
-//! - Raft's tasks wait for the backlog, so an installation follows all earlier entries.
-//! - A follower takes no entries while its backlog exceeds the snapshot interval. So a slow
-//!   database makes it lag behind the leader, and does not fill its memory.
+//! - No task waits for the backlog. A view has its own position, the staging area is separate from
+//!   the state, and an installation drops the entries that it replaces.
 
 use alloc::vec::Vec;
 use core::mem;
 
-use raft_core::{
-    Command, Entries, Event, Index, Message, Position, SnapshotReport, SnapshotTask, Turn, ViewId,
-};
+use raft_core::{Index, Position, SnapshotReport, SnapshotTask, Turn, ViewId};
 use transport::{Context, Input};
 
 use super::{Around, Replica};
@@ -40,9 +37,6 @@ pub(super) struct Storage {
     /// Whether a step has begun and not ended. After a panic or an error, the open transaction may
     /// hold half a command.
     pub(super) is_in_step: bool,
-    /// The entries and their bytes in the backlog, and the limits of both.
-    backlog: (u64, usize),
-    backlog_max: (u64, usize),
     views: Vec<(ViewId, Position)>,
     pub(super) installs: u64,
     /// Whether a long step has left tasks of Raft for the next one.
@@ -53,29 +47,9 @@ pub(super) struct Storage {
 type Served<T> = Result<T, DatabaseFailed>;
 
 impl Storage {
-    pub(super) fn new(position: Position, backlog_max: (u64, usize)) -> Self {
+    pub(super) fn new(position: Position) -> Self {
         let needs_sync = position.index > Index(0);
-        Self { applied: position, committed: position, needs_sync, backlog_max, ..Self::default() }
-    }
-
-    /// Counts an event that enters the backlog, or leaves it.
-    pub(super) fn count<C: Command>(&mut self, event: &Event<C>, enters: bool) {
-        if let Event::Committed(batch) = event {
-            let ((entries, bytes), len) = (self.backlog, batch.len() as u64);
-            self.backlog = if enters {
-                (entries + len, bytes.saturating_add(batch.weight_bytes()))
-            } else {
-                (entries.saturating_sub(len), bytes.saturating_sub(batch.weight_bytes()))
-            };
-        }
-    }
-
-    /// Turns an append into a heartbeat while the backlog is full. The leader sends it again.
-    pub(super) fn throttle<C>(&self, message: &mut Message<C>) {
-        let is_full = self.backlog.0 > self.backlog_max.0 || self.backlog.1 > self.backlog_max.1;
-        if is_full && let Message::Append { entries, .. } = message {
-            *entries = Entries::none();
-        }
+        Self { applied: position, committed: position, needs_sync, ..Self::default() }
     }
 
     fn commit<C>(&mut self, database: &mut dyn Database<C>, is_durable: bool) -> Served<()> {
@@ -154,7 +128,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     pub(super) fn serve_database<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) -> Served<()> {
         self.compact(cx)?;
         while let (Some(storage), Some(database)) = (&mut self.storage, self.machine.database()) {
-            let is_free = self.backlog.is_empty() && !self.log_guard.holds_tasks(cx);
+            let is_free = !self.log_guard.holds_tasks(cx);
             let task = if is_free { self.raft.next_snapshot_task(cx.now()) } else { None };
             storage.has_tasks = task.is_some();
             let Some(task) = task else {
@@ -162,6 +136,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             };
             if let Some(report) = storage.execute(task, database)? {
                 if matches!(report, SnapshotReport::Installed) {
+                    self.reached = storage.applied.index;
+                    self.skip_waiting_entries();
                     self.has_changed = true;
                     self.reset_clock(cx);
                 }
@@ -181,10 +157,10 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
     /// Makes the state durable and lets Raft compact the log, if it is time for that.
     fn compact<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) -> Served<()> {
+        let compacted = self.snapshot_index();
         let (Some(storage), Some(database)) = (&mut self.storage, self.machine.database()) else {
             return Ok(());
         };
-        let compacted = self.raft.snapshot().map_or(Index(0), |it| it.position().index);
         let index = storage.applied.index;
         // After a restart, the database can be ahead of the entries that are known to be committed.
         let is_possible = compacted < index && index <= self.raft.applied();

@@ -108,14 +108,14 @@ impl<M: Machine, W> Replica<M, W> {
     }
 
     /// Whether requests must wait, because the log's wall clock is or may be wrong. They wait for a small correction only at a
-    /// single voter, where it takes no round trip.
+    /// single voter, where it takes no round trip, and after a long step, which may have paused the log time.
     pub(super) fn doubts_wall_clock<P: Process>(&self, now: Time, cx: &Context<'_, P>) -> bool {
         let verdict = self.wall_clocks(cx).and_then(|clocks| clocks.verdict);
         let wall = verdict.map_or(Some(cx.wall()), |verdict| agreed_wall(verdict, cx.wall()));
         let is_alone = || self.raft.members().is_some_and(|it| it.voters().members().count() == 1);
         wall.is_some_and(|wall| {
             self.machine.clock(now, wall).is_some()
-                && (!self.machine.tolerates_clock(now, wall) || is_alone())
+                && (!self.machine.tolerates_clock(now, wall) || self.is_stalled() || is_alone())
         })
     }
 

@@ -1,5 +1,6 @@
 //! The behaviour of replicated machines, alone and in every environment.
 
+mod backlog;
 mod campaign;
 mod database;
 mod encoding;
@@ -7,6 +8,7 @@ mod environments;
 mod identity;
 mod leases;
 mod long_steps;
+mod pauses;
 mod queue;
 mod requests;
 mod routing;

@@ -1,0 +1,139 @@
+//! Pauses of log time: a lease must not run out while its request waits behind a long step.
+//!
+//! A command gets its timestamp before it enters the log, and its client learns of the lease much
+//! later if a node is busy in between. Requests that arrived seconds apart would each find the
+//! previous lease expired, and all be granted the lock at one moment.
+//!
+//! | what waits | known from | log time |
+//! |---|---|---|
+//! | replies that this node has not sent, during its own long step | [`Context::busy_time`] | loses the length of the step beyond [`WAIT_COUNTED`] |
+//! | the leader's commands, after a long step of the leader or its quorum | [`Replica::stalled`] | stays within [`WAIT_COUNTED`] of the oldest one, until an entry from after that step is applied |
+//! | a reply, at a follower that is in a long step | its keepalives | stays within [`WAIT_COUNTED`] of that command |
+//!
+//! The second row also covers the followers, which apply a slow command after their leader, and a
+//! backlog of many short commands. The allowance keeps log time from standing still under a load
+//! that never ends: it advances by that much for each passage through the backlog.
+//!
+//! # Invariants
+//!
+//! - A pause never sets the clock below a timestamp that this node has issued.
+//! - The clock continues from the end of a pause, and never makes it up.
+
+use alloc::collections::BTreeMap;
+use core::mem;
+use core::time::Duration;
+
+use raft_core::Index;
+use transport::{Context, NodeId, Process, Time};
+
+use super::{Replica, earlier};
+use crate::Machine;
+
+/// How much of a wait behind long steps counts as log time.
+const WAIT_COUNTED: Duration = Duration::from_millis(100);
+
+#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
+pub(super) struct Pauses {
+    /// The totals of this node's long steps and of its peers', at the previous step.
+    own_busy: Duration,
+    peer_busy: Duration,
+    leader: Waits,
+}
+
+/// What waits at a leader.
+#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
+struct Waits {
+    /// No command that is proposed and not applied has an earlier timestamp.
+    oldest_stamp: Option<Time>,
+    /// The first entry after the latest long step.
+    stalled_to: Index,
+    /// The latest reply to a write of each follower, until that is seen to be idle.
+    replies: BTreeMap<NodeId, Reply>,
+}
+
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+struct Reply {
+    stamp: Time,
+    sent: Time,
+}
+
+impl<M: Machine, W> Replica<M, W> {
+    /// Takes the time that requests have waited off the clock, at the start of each step.
+    #[inline]
+    pub(super) fn pause_clock<P: Process>(&mut self, cx: &Context<'_, P>) {
+        let Some((base, since)) = self.clock else {
+            return;
+        };
+        let own_step = growth(&mut self.pauses.own_busy, cx.busy_time());
+        let peer_step = growth(&mut self.pauses.peer_busy, self.raft.peer_busy_time());
+
+        let limit = if self.leads() {
+            if !own_step.is_zero() || !peer_step.is_zero() {
+                self.pauses.leader.stalled_to = self.raft.log().last().index.next();
+            }
+            self.oldest_waiting(cx.now()).map(|stamp| base.max(stamp + WAIT_COUNTED))
+        } else {
+            self.pauses.leader = Waits::default();
+            None
+        };
+
+        let elapsed = cx.now().since(since);
+        let counted = elapsed.saturating_sub(own_step.saturating_sub(WAIT_COUNTED));
+        let time = (base + counted).min(limit.unwrap_or(Time::MAX));
+        if time < base + elapsed {
+            self.clock = Some((time, cx.now()));
+        }
+    }
+
+    /// The timestamp of the oldest command whose client waits for a long step.
+    fn oldest_waiting(&mut self, now: Time) -> Option<Time> {
+        let is_idle =
+            self.reached >= self.raft.log().last().index && !self.raft.has_buffered_proposals();
+        let is_stalled = self.is_stalled();
+        let waits = &mut self.pauses.leader;
+
+        // Commands are applied in the order of their timestamps.
+        if waits.oldest_stamp.is_some() {
+            waits.oldest_stamp = waits.oldest_stamp.max(self.machine.time()).filter(|_| !is_idle);
+        }
+        let unsent = waits.replies.iter().filter(|(peer, _)| self.raft.is_peer_busy(**peer, now));
+        let oldest_reply = unsent.map(|(_, reply)| reply.stamp).min();
+        earlier(waits.oldest_stamp.filter(|_| is_stalled), oldest_reply)
+    }
+
+    /// Notes that a command with this timestamp is about to be proposed.
+    pub(super) fn note_stamp<P: Process>(&mut self, stamp: Time, cx: &Context<'_, P>) {
+        if self.clock.is_some() {
+            self.clock = Some((stamp, cx.now()));
+            self.pauses.leader.oldest_stamp.get_or_insert(stamp);
+        }
+    }
+
+    /// Notes that a follower is sent the reply to the command that was applied last.
+    pub(crate) fn note_reply(&mut self, follower: NodeId, now: Time) {
+        if let Some(stamp) = self.machine.time() {
+            self.pauses.leader.replies.insert(follower, Reply { stamp, sent: now });
+        }
+    }
+
+    /// Notes a Raft message. A follower that is idle a while after a reply has passed that on.
+    #[inline]
+    pub(crate) fn note_heard(&mut self, follower: NodeId, now: Time) {
+        let replies = &mut self.pauses.leader.replies;
+        if replies.get(&follower).is_some_and(|reply| reply.sent + WAIT_COUNTED <= now)
+            && !self.raft.is_peer_busy(follower, now)
+        {
+            replies.remove(&follower);
+        }
+    }
+
+    /// Whether this leader has applied no entry from after the latest long step.
+    pub(super) fn is_stalled(&self) -> bool {
+        self.reached < self.pauses.leader.stalled_to
+    }
+}
+
+/// Replaces a total, and returns by how much it has grown.
+fn growth(seen: &mut Duration, total: Duration) -> Duration {
+    total.saturating_sub(mem::replace(seen, total))
+}

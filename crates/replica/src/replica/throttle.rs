@@ -1,0 +1,79 @@
+//! Backpressure: a node takes no further entries while its machine is far behind the commit index.
+//!
+//! | the machine | a follower | the leader |
+//! |---|---|---|
+//! | has more than a snapshot interval of committed entries to apply | treats the next append as a heartbeat, and drops later ones | holds requests |
+//! | has a snapshot to load | drops the parts of a newer one | |
+//!
+//! The sender repeats what was not taken. So a slow follower lags behind the leader, a slow leader
+//! delays its clients, and neither fills its memory or its disk.
+//!
+//! Only committed entries count. The node can apply those without any further message, so the
+//! throttle always ends.
+
+use raft_core::{Entries, Index, Message, Position};
+
+use super::Replica;
+use crate::Machine;
+
+/// How much of the committed log may wait for the machine.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(super) struct LagMax {
+    pub(super) entries: u64,
+    pub(super) bytes: usize,
+}
+
+impl<M: Machine, W> Replica<M, W> {
+    /// Returns what Raft may see of a peer's message.
+    #[inline]
+    pub(crate) fn throttle(&self, mut message: Message<M::Command>) -> Option<Message<M::Command>> {
+        let leaves_gap = |previous: &Position| previous.index > self.raft.log().last().index;
+        match &mut message {
+            // A rejection would make the leader send its whole window again, at once and endlessly.
+            // That of its next heartbeat suffices.
+            Message::Append { previous, entries, .. }
+                if !entries.is_empty() && leaves_gap(previous) && self.is_lagging() =>
+            {
+                return None;
+            }
+            Message::AppendMembers { previous, .. }
+                if leaves_gap(previous) && self.is_lagging() =>
+            {
+                return None;
+            }
+            Message::Append { entries, .. } if self.is_lagging() => *entries = Entries::none(),
+            // A probe passes. Its response tells the sender where to resume.
+            Message::InstallSnapshot { commands, is_last, .. }
+                if (*is_last || !commands.is_empty()) && self.reached < self.snapshot_index() =>
+            {
+                return None;
+            }
+            _ => {}
+        }
+        Some(message)
+    }
+
+    /// Whether the committed entries that the machine lacks exceed the limit.
+    #[inline]
+    pub(super) fn is_lagging(&self) -> bool {
+        self.reached < self.raft.commit() && self.exceeds_lag_max()
+    }
+
+    #[cold]
+    fn exceeds_lag_max(&self) -> bool {
+        let (done, commit) = (self.reached.max(self.snapshot_index()), self.raft.commit());
+        if commit.0.saturating_sub(done.0) > self.lag_max.entries {
+            return true;
+        }
+        let mut bytes = 0_usize;
+        self.raft.log().range(done.next(), commit).any(|batch| {
+            bytes = bytes.saturating_add(batch.weight_bytes());
+            bytes > self.lag_max.bytes
+        })
+    }
+
+    /// The last entry that Raft's newest snapshot covers.
+    pub(super) fn snapshot_index(&self) -> Index {
+        self.raft.snapshot().map_or(Index(0), |snapshot| snapshot.position().index)
+    }
+}
