@@ -8,6 +8,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::codec::{self, COMMAND_DEPTH_MAX, STATE_DEPTH_MAX};
+use crate::entry::{ENTRY_VERSION, ENTRY_VERSION_FIRST};
 use crate::error::Halt;
 use crate::{Commit, Context, DiskError, DiskService, MetadataRow, Replicated, Service};
 
@@ -16,6 +17,19 @@ use crate::{Commit, Context, DiskError, DiskService, MetadataRow, Replicated, Se
 pub struct Build {
     pub(crate) version: u32,
     pub(crate) kind: Kind,
+    pub(crate) entry_versions: EntryVersions,
+}
+
+/// The entry version of an empty state, and the newest supported one. Only tests and simulations
+/// deviate from [`CURRENT`](Self::CURRENT).
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct EntryVersions {
+    pub(crate) initial: u32,
+    pub(crate) supported: u32,
+}
+
+impl EntryVersions {
+    const CURRENT: Self = Self { initial: ENTRY_VERSION_FIRST, supported: ENTRY_VERSION };
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -39,12 +53,12 @@ impl Build {
             new: || Box::new(S::default()),
             load: |bytes| Ok(Box::new(codec::decode::<S>(bytes, STATE_DEPTH_MAX)?)),
         };
-        Self { version: S::VERSION, kind }
+        Self { version: S::VERSION, kind, entry_versions: EntryVersions::CURRENT }
     }
 
     pub(crate) fn on_disk<D: DiskService>() -> Self {
         let kind = Kind::Disk(|directory| Ok(Box::new(Opened(D::open(directory)?))));
-        Self { version: D::VERSION, kind }
+        Self { version: D::VERSION, kind, entry_versions: EntryVersions::CURRENT }
     }
 }
 

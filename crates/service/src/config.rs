@@ -136,8 +136,9 @@ impl Config {
 
     /// Sets how long a request is retried. Default: 10 s.
     ///
-    /// An attempt in flight is awaited first, for up to 2 s more. Time that the cluster spends in
-    /// slow commands does not count, up to twice the [`step_limit`](Self::step_limit).
+    /// Time that the cluster spends in slow commands does not count, up to twice the
+    /// [`step_limit`](Self::step_limit). The node's own requests, such as opening its session, do
+    /// not depend on this setting.
     pub const fn timeout(mut self, timeout: Duration) -> Self {
         self.limits.timeout = timeout;
         self
@@ -172,6 +173,8 @@ impl Config {
 
     /// Sets the size of the key table at which this node's writes with a new idempotency key are
     /// rejected. A key counts as its length, its encoded reply and 128 bytes. Default: 256 MiB.
+    ///
+    /// The leader decides, so writes that are in flight when the table fills can exceed the limit.
     pub const fn key_bytes_max(mut self, bytes_max: u64) -> Self {
         self.limits.key_bytes_max = bytes_max;
         self
@@ -179,7 +182,8 @@ impl Config {
 
     /// Sets the number of log entries after which a snapshot is due. Default: 65,536. A snapshot
     /// is also due after 64 MiB of commands, or 16 MiB for a state on disk. For a large state in
-    /// memory, both thresholds grow.
+    /// memory, both thresholds grow. A node with more than that left to apply is throttled: see
+    /// [the size of the log](crate::docs::operations#the-size-of-the-log).
     pub const fn snapshot_entries(mut self, entries: u64) -> Self {
         self.limits.snapshot_entries = entries;
         self

@@ -3,12 +3,29 @@
 //! The crate `runtime` encodes these types with bincode, which identifies variants and fields by
 //! position. Only append variants, and never change a field. The user's values are CBOR inside
 //! [`Bytes`], so these types are the same for all builds of a service.
+//!
+//! # Entry versions
+//!
+//! A new variant, or a new meaning of an entry, needs the next *entry version*. It is independent
+//! of the user's `VERSION`, and `server::entry_version` puts it in force.
+//!
+//! | version | a write with a new idempotency key is rejected |
+//! |---|---|
+//! | 1 | if the key table is full by each replica's own count, which depends on how its build encodes replies |
+//! | 2 | if the leader has logged it as [`Action::WriteIfKnown`] |
 
 use std::time::Duration;
 
 use raft_core::Command;
 use serde::{Deserialize, Serialize};
 use transport::{Bytes, NodeId, Time};
+
+/// The entry version of a new cluster, and the newest one that this crate supports.
+pub(crate) const ENTRY_VERSION_FIRST: u32 = 1;
+pub(crate) const ENTRY_VERSION: u32 = 2;
+
+/// From this entry version on, the leader decides whether the key table is full.
+pub(crate) const LEADER_ADMITS_KEYS: u32 = 2;
 
 /// An upper bound for the encoding of everything besides the byte strings.
 const OVERHEAD_BYTES: usize = 96;
@@ -45,6 +62,11 @@ pub(crate) enum Action {
     Upgrade(u32),
     /// Allocates a node ID above this one, and above all allocated before.
     Reserve(u32),
+    /// Puts this entry version in force.
+    EntryVersion(u32),
+    /// A write with a key, for which the leader found the key table full. It has no command: it
+    /// returns the outcome that its session or its key already has, or is rejected.
+    WriteIfKnown(Write),
 }
 
 #[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
@@ -117,11 +139,16 @@ pub(crate) enum Outcome {
 impl Action {
     fn payload_len(&self) -> usize {
         match self {
-            Self::Write(Write { command, key, .. }) => {
+            Self::Write(Write { command, key, .. })
+            | Self::WriteIfKnown(Write { command, key, .. }) => {
                 command.len() + key.as_ref().map_or(0, |key| key.name.len())
             }
             Self::Open(Open { address, .. }) | Self::Address(_, address) => address.len(),
-            Self::Tick | Self::Forget(_) | Self::Upgrade(_) | Self::Reserve(_) => 0,
+            Self::Tick
+            | Self::Forget(_)
+            | Self::Upgrade(_)
+            | Self::Reserve(_)
+            | Self::EntryVersion(_) => 0,
         }
     }
 }

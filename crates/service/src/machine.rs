@@ -2,7 +2,8 @@
 //!
 //! # Invariants
 //!
-//! - The state and the tables are a function of the log. No configuration influences them.
+//! - The state and the tables are a function of the log. No configuration influences them, and from
+//!   entry version 2 on, the encoding of a reply influences only the stored copies of that reply.
 //! - A machine that meets something it cannot decode halts. It applies nothing further, and writes
 //!   no snapshot.
 //! - A snapshot is installed at once, when its last part has arrived.
@@ -19,6 +20,7 @@ mod tables;
 pub(crate) use tables::Tables;
 
 use std::any::Any;
+use std::cell::Cell;
 use std::collections::VecDeque;
 use std::mem;
 use std::time::Duration;
@@ -30,9 +32,10 @@ use transport::Time;
 use crate::Context;
 use crate::application::{Application, Build, InMemory, Kind, Load};
 use crate::codec::{self, STATE_DEPTH_MAX};
-use crate::entry::{Action, Call, Entry, Outcome};
+use crate::entry::{Action, Call, Entry, Outcome, Write};
 use crate::error::Halt;
 use store::Store;
+use tables::Admission;
 
 const SNAPSHOT_PART_BYTES: usize = 256 << 10;
 
@@ -62,6 +65,9 @@ pub(crate) struct StateMachine {
     snapshot_bytes: usize,
     /// The index and the cause of the last snapshot that could not be taken.
     snapshot_error: Option<(u64, String)>,
+    /// At a leader: the entry version that all members support, if it is not in force. It is
+    /// proposed as an alarm, because a call could be forwarded to a leader that cannot decode it.
+    next_entry_version: Cell<Option<u32>>,
 }
 
 enum State {
@@ -72,7 +78,7 @@ enum State {
 impl StateMachine {
     /// The initial state in memory, or the state in the database at `location`.
     pub(crate) fn open(build: Build, location: &Location, has_log: bool) -> Result<Self, Halt> {
-        let (state, tables, applied) = match build.kind {
+        let (state, mut tables, applied) = match build.kind {
             Kind::Memory { new, load } => (State::Memory(new(), load), Tables::default(), 0),
             Kind::Disk(open) => {
                 let (store, tables) = Store::open(open, location, has_log)?;
@@ -80,8 +86,9 @@ impl StateMachine {
                 (State::Disk(Box::new(store)), tables, applied)
             }
         };
+        tables.raise_entry_version(build.entry_versions.initial);
         Ok(Self {
-            halt: check_version(tables.version(), build.version).err(),
+            halt: check_versions(&tables, build, applied).err(),
             build,
             state,
             tables,
@@ -92,6 +99,7 @@ impl StateMachine {
             outgoing: VecDeque::new(),
             snapshot_bytes: 0,
             snapshot_error: None,
+            next_entry_version: Cell::new(None),
         })
     }
 
@@ -130,6 +138,11 @@ impl StateMachine {
         self.snapshot_error.as_ref()
     }
 
+    /// Sets the entry version that this node proposes once, at its next alarm.
+    pub(crate) fn set_next_entry_version(&self, version: Option<u32>) {
+        self.next_entry_version.set(version);
+    }
+
     /// `Ok(None)`: the action had no effect, and its request waits.
     fn act(&mut self, index: u64, time: Time, action: &Action) -> Result<Option<Outcome>, Halt> {
         self.tables.advance(time);
@@ -142,12 +155,19 @@ impl StateMachine {
             application.fire_timer(context)?;
             self.is_timer_stuck = application.timer().is_some_and(|next| next <= time);
         }
-        self.revision += u64::from(!matches!(action, Action::Write(_) | Action::Tick));
-        Ok(Some(match action {
-            Action::Write(write) => self.tables.write(write, || {
+
+        let is_frequent =
+            matches!(action, Action::Write(_) | Action::WriteIfKnown(_) | Action::Tick);
+        self.revision += u64::from(!is_frequent);
+        let mut apply_write = |write: &Write, admission| {
+            self.tables.write(write, admission, || {
                 let reply = application.execute(&write.command, context)?;
                 Ok(reply.map_or_else(Outcome::Unencodable, |it| Outcome::Reply(it.into())))
-            })?,
+            })
+        };
+        Ok(Some(match action {
+            Action::Write(write) => apply_write(write, Admission::Unopposed)?,
+            Action::WriteIfKnown(write) => apply_write(write, Admission::TableFull)?,
             Action::Tick => Outcome::Done,
             Action::Open(open) => self.tables.open(index, open),
             Action::Address(node, address) => self.tables.set_address(*node, address),
@@ -157,14 +177,15 @@ impl StateMachine {
                 if !self.tables.upgrade(*version) {
                     return Ok(None);
                 }
-                self.check_version(self.tables.version())?;
+                check_versions(&self.tables, self.build, index)?;
+                Outcome::Done
+            }
+            Action::EntryVersion(version) => {
+                self.tables.raise_entry_version(*version);
+                check_entry_version(&self.tables, self.build, index)?;
                 Outcome::Done
             }
         }))
-    }
-
-    const fn check_version(&self, in_force: u32) -> Result<(), Halt> {
-        check_version(in_force, self.build.version)
     }
 
     fn install(&mut self, index: u64) -> Result<(), Halt> {
@@ -174,7 +195,7 @@ impl StateMachine {
             |cause| Halt::Undecodable { index, cause: format!("in its snapshot: {cause}") };
         let tables: Tables =
             codec::decode_lenient(&tables, STATE_DEPTH_MAX).map_err(undecodable)?;
-        self.check_version(tables.version())?;
+        check_versions(&tables, self.build, index)?;
         let State::Memory(application, load) = &mut self.state else {
             return Err(undecodable("it is that of a `Service` in memory".to_owned()));
         };
@@ -199,8 +220,24 @@ impl StateMachine {
     }
 }
 
-const fn check_version(in_force: u32, supported: u32) -> Result<(), Halt> {
-    if in_force > supported { Err(Halt::Version { in_force, supported }) } else { Ok(()) }
+/// Whether a build supports the versions that are in force after the entry `index`.
+fn check_versions(tables: &Tables, build: Build, index: u64) -> Result<(), Halt> {
+    let (in_force, supported) = (tables.version(), build.version);
+    if in_force > supported {
+        return Err(Halt::Version { in_force, supported });
+    }
+    check_entry_version(tables, build, index)
+}
+
+fn check_entry_version(tables: &Tables, build: Build, index: u64) -> Result<(), Halt> {
+    let (in_force, supported) = (tables.entry_version(), build.entry_versions.supported);
+    if in_force <= supported {
+        return Ok(());
+    }
+    let cause = format!(
+        "entry version {in_force} is in force, and this release of Concord supports {supported}"
+    );
+    Err(Halt::Undecodable { index, cause })
 }
 
 impl State {
@@ -309,12 +346,16 @@ impl Machine for StateMachine {
     }
 
     fn due(&self) -> Option<Time> {
+        if self.next_entry_version.get().is_some() {
+            return Some(Time::ZERO);
+        }
         let due = Time::ZERO + self.state.application()?.timer()?;
         Some(due.min(self.tables.time() + TICK_INTERVAL))
     }
 
     fn alarm(&self, now: Time) -> Option<Entry> {
-        Some(Entry::Stamped(now, Action::Tick))
+        let action = self.next_entry_version.take().map_or(Action::Tick, Action::EntryVersion);
+        Some(Entry::Stamped(now, action))
     }
 
     fn known_rules(&self) -> u32 {

@@ -3,7 +3,8 @@
 //! `Node` runs this process in the crate `runtime`, and `simulate` runs it in the simulator.
 //!
 //! A request becomes a *task*: a list of calls to the leader, with one attempt in flight at most.
-//! `replica` forwards an attempt, and repeats it as soon as the leader changes.
+//! `replica` forwards an attempt, and repeats it as soon as the leader changes or its response is
+//! overdue. The response to any copy counts.
 //!
 //! | request | calls |
 //! |---|---|
@@ -15,9 +16,11 @@
 //! | none, at each start | open a session |
 //! | none, at the leader | forget a removed node |
 //!
-//! `tasks` has the life cycle of a task.
+//! `tasks` has the life cycle of a task, and `entry_version` the upgrade of this crate's entries.
 
 mod addresses;
+
+mod entry_version;
 
 mod interface;
 pub(crate) use interface::{Event, Limits, Operation, Query, Request, Settings};
@@ -26,7 +29,6 @@ mod tasks;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem;
-use std::time::Duration;
 
 use raft_core::{Index, Members, Record, Term};
 use replica::{MessageOf, Routed};
@@ -41,10 +43,9 @@ use crate::error::{Halt, Unrecoverable};
 use crate::machine::{StateMachine, TIMER_STUCK};
 use crate::{Member, Reason, Status};
 use addresses::Addresses;
-use tasks::Task;
+use entry_version::Agreement;
+use tasks::{INTERNAL_RESEND_INTERVAL, INTERNAL_TIMEOUT, Task};
 
-/// The longest wait for one attempt. It matters only if a message is lost while the leader stays.
-const ATTEMPT_MAX: Duration = Duration::from_secs(2);
 const SNAPSHOT_LOG_BYTES: usize = 64 << 20;
 /// For a state on disk a snapshot costs only an fsync, and the log is most of the node's memory.
 const DISK_SNAPSHOT_LOG_BYTES: usize = 16 << 20;
@@ -56,6 +57,7 @@ pub(crate) struct Server {
     settings: Settings,
     replica: Inner,
     addresses: Addresses,
+    agreement: Agreement,
     /// The outbox of the replica, empty between steps.
     effects: Effects<Inner>,
     /// By task number, which is also the request ID of its attempts.
@@ -71,6 +73,8 @@ pub(crate) struct Server {
     /// Attempts up to this number were open while a leader was known, and may be in its log.
     exposed_to: u64,
     session: Option<u64>,
+    /// Until when writes with a key wait for the entry version, after a node's very first session.
+    keys_wait_until: Time,
     write_count: u64,
     /// The sequence numbers of the writes that have not ended.
     open_writes: BTreeSet<u64>,
@@ -206,6 +210,7 @@ impl Server {
             leader: raft.leader().map(|leader| leader.0),
             term: raft.term().0,
             version: tables.version(),
+            entry_version: tables.entry_version(),
             members: ids.into_iter().map(member).collect(),
             snapshots_taken,
             snapshots_loaded,
@@ -247,6 +252,7 @@ impl Process for Server {
                 self.open_session(0, cx);
             }
             Input::Message { from, message } => {
+                self.hear_note(from, &message, cx.now());
                 self.step_replica(Input::Message { from, message }, cx);
             }
             Input::Durable(token) => self.step_replica(Input::Durable(token), cx),
@@ -255,12 +261,14 @@ impl Process for Server {
                 if self.resume_at.take_if(|at| *at <= cx.now()).is_some() {
                     self.resume(cx);
                 }
-                if self.replica.deadline().is_some_and(|at| at <= cx.now()) {
+                let is_due = self.replica.deadline().is_some_and(|at| at <= cx.now());
+                if mem::take(&mut self.agreement.wakes_replica) || is_due {
                     self.step_replica(Input::Wake, cx);
                 }
             }
         }
         self.settle(cx);
+        self.agree_on_entry_version(cx);
         if self.machine().is_timer_stuck() && !was_timer_stuck {
             cx.warn(Warning::new("timer-stuck", TIMER_STUCK));
         }
@@ -276,7 +284,8 @@ impl Process for Server {
         if self.is_halted {
             None
         } else if self.finished.is_empty() {
-            self.replica.deadline().into_iter().chain(self.resume_at).min()
+            let deadlines = [self.replica.deadline(), self.resume_at, self.agreement.deadline()];
+            deadlines.into_iter().flatten().min()
         } else {
             Some(Time::ZERO)
         }
@@ -343,7 +352,9 @@ impl Recover for Server {
             Kind::Disk(_) => DISK_SNAPSHOT_LOG_BYTES,
         };
         let config = replica::Config::new(raft, machine.map_err(Unrecoverable::State)?)
-            .patience(ATTEMPT_MAX.min(settings.limits.timeout / 2))
+            // A leader keeps a forwarded call for as long as any task may wait for it.
+            .patience(settings.limits.timeout.max(INTERNAL_TIMEOUT))
+            .resend_interval(INTERNAL_RESEND_INTERVAL)
             .snapshots(settings.limits.snapshot_entries, log_bytes)
             .wait_for_initial_members();
         let mut addresses = Addresses::default();
@@ -351,6 +362,7 @@ impl Recover for Server {
         let replica = Inner::recover_owned(config, &mut records)?;
         Ok(Self {
             addresses,
+            agreement: Agreement::default(),
             settings: settings.clone(),
             replica,
             effects: Effects::new(),
@@ -362,6 +374,7 @@ impl Recover for Server {
             attempt_count: 0,
             exposed_to: 0,
             session: None,
+            keys_wait_until: Time::ZERO,
             write_count: 0,
             open_writes: BTreeSet::new(),
             reported: None,

@@ -80,7 +80,8 @@ pub struct Context {
     pub index: u64,
     /// The log time: how long the cluster has run, by the monotonic clocks of its leaders. It is
     /// not a date. It never decreases and never runs faster than real time, but it can fall behind
-    /// when a leader changes or the cluster is down.
+    /// when a leader changes, the cluster is down, or requests wait behind slow commands for more
+    /// than 100 ms. A client must count a lease from when it sent its request.
     pub time: Duration,
     /// The cluster version in force. Every cluster starts at 1.
     pub version: u32,

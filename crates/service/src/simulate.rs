@@ -9,6 +9,9 @@
 //! | 1 | three fixed members | a fourth node is added, and any node is removed |
 //! | 2 | steps take no time | some steps are slow, also beyond the step limit |
 //!
+//! The limit of the key table varies with the seed too. A run with an upgrade begins at the newest
+//! entry version, as the guide demands; the others agree on it first.
+//!
 //! Comparing replicas limits a step to one entry. So every fifth seed (4, 9, and so on)
 //! compares nothing, and applies entries in batches as in production.
 //!
@@ -226,16 +229,24 @@ impl<S: Simulated> Simulation<S> {
         let builds: Vec<&Candidate<S::Contents>> =
             [Some(&current), self.previous.as_ref()].into_iter().flatten().collect();
         let previous: Option<Build> = self.previous.as_ref().map(|it| it.build);
+        // Both builds begin at the entry version that the previous one had reached.
+        let starting = |mut build: Build| {
+            if let Some(previous) = previous {
+                build.entry_versions.initial = previous.entry_versions.supported;
+            }
+            build
+        };
         let directory = matches!(current.build.kind, Kind::Disk(_)).then(tempfile::tempdir);
         let directory = directory.transpose().map_err(|error| {
             Violation::new(seed, "inconclusive", format!("no temporary directory: {error}"))
         })?;
         let scenario = Scenario {
             directory: directory.as_ref().map(tempfile::TempDir::path),
-            current: current.build,
-            previous,
+            current: starting(current.build),
+            previous: previous.map(starting),
             has_retries,
             changes_members: seed & 2 == 2,
+            key_bytes_max: key_bytes_max(seed),
         };
         let (report, views) = (RefCell::new(Report::default()), RefCell::new(BTreeMap::new()));
         // The part of the state behind a violation, which the simulator cannot name.
@@ -346,6 +357,12 @@ enum Access {
     Write,
 }
 
+/// Room for one to three keys. Consecutive seeds spread over that range, so that some limit falls
+/// between the sizes that two builds give to the same keys.
+const fn key_bytes_max(seed: u64) -> u64 {
+    130 + seed % 300 * 37 % 300
+}
+
 fn empty_directory(directory: &Path) {
     if directory.exists() {
         fs::remove_dir_all(directory).expect("the temporary directory is writable");
@@ -373,3 +390,6 @@ fn outcome(event: Event) -> Option<Ended<u64>> {
         Err(Error::Unknown(_)) => Ended::Unknown,
     })
 }
+
+#[cfg(test)]
+mod tests;

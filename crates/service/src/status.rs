@@ -18,6 +18,9 @@ pub struct Status {
     pub applied: u64,
     /// The cluster version in force.
     pub version: u32,
+    /// The version of this crate's own log entries that is in force: see
+    /// [upgrades](crate::docs::upgrades#upgrading-concord).
+    pub entry_version: u32,
     /// Voters and learners, by ID. Empty at a node that waits to be added.
     pub members: Vec<Member>,
     /// The initial members that this node must reach before the cluster forms.

@@ -10,8 +10,8 @@ use transport::{Bytes, Time};
 
 use crate::entry::Outcome;
 
-/// What a key is charged besides its name and reply. It decides when the table is full, so it is
-/// part of the format.
+/// What a key is charged besides its name and reply. Under entry version 1 every replica decides by
+/// it, so it is part of the format.
 const KEY_OVERHEAD_BYTES: usize = 128;
 
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -52,11 +52,28 @@ impl Keys {
         self.outcomes.keys()
     }
 
-    #[cfg(feature = "simulate")]
-    pub(super) fn len(&self) -> usize {
-        self.outcomes.len()
+    /// Whether the keys that are still valid at `now` cost at least `bytes_max`.
+    pub(super) fn is_full_at(&self, now: Time, bytes_max: u64) -> bool {
+        // Keys leave only when an entry is applied, and a quiet log has none.
+        let mut expired = self.expiries.iter().take_while(|(expiry, _)| *expiry <= now);
+        let mut bytes = self.bytes;
+        while bytes >= bytes_max {
+            let Some((_, name)) = expired.next() else {
+                return true;
+            };
+            bytes -= cost(name, &self.outcomes[name].1);
+        }
+        false
     }
 
+    /// The names with their expiries.
+    #[cfg(feature = "simulate")]
+    pub(super) const fn expiries(&self) -> &BTreeSet<(Time, Bytes)> {
+        &self.expiries
+    }
+
+    /// The cost of all keys. It depends on how this build, and the one that wrote its last
+    /// snapshot, encodes replies.
     pub(super) const fn bytes(&self) -> u64 {
         self.bytes
     }

@@ -2,16 +2,17 @@
 //!
 //! A call may arrive more than once, so each membership step is computed from the leader's newest
 //! members, and changes nothing if it is already done. A write is never rejected here: an earlier
-//! copy may have been executed, and only its session knows.
+//! copy may have been executed, and only its session knows. Its entry says if the key table is full.
 
 use std::time::Duration;
 
 use raft_core::{Members, Peer, Raft};
 use replica::Plan;
-use transport::{NodeId, Time};
+use transport::{Bytes, NodeId, Time};
 
+use super::tables::Admission;
 use super::{StateMachine, Tables};
-use crate::entry::{Action, Call, Entry, Outcome};
+use crate::entry::{Action, Call, Entry, Outcome, Write};
 
 /// A voter counts as down if the leader has heard another peer this much later.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
@@ -35,6 +36,10 @@ pub(super) fn plan(
             Action::Upgrade(version) if !tables.is_supported(*version) => Plan::Wait,
             Action::Address(node, _) if !is_member(*node) => removed(*node),
             Action::Forget(node) if is_member(*node) => Plan::Answer(Outcome::Done),
+            Action::Write(write) if tables.admit(write, now) == Admission::TableFull => {
+                let write = Write { command: Bytes::default(), ..write.clone() };
+                Plan::Write(Entry::Stamped(now, Action::WriteIfKnown(write)))
+            }
             _ => Plan::Write(Entry::Stamped(now, action.clone())),
         },
         Call::AddLearner(node) => {

@@ -14,7 +14,7 @@
 //!
 //! - The user's data, the tables and the log position change in one transaction.
 //! - A machine that has halted commits nothing, because its transaction may hold half a command.
-//! - A build loads no part of a snapshot whose cluster version it does not support.
+//! - A build loads no part of a snapshot whose versions it does not support.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;
@@ -22,8 +22,8 @@ use std::mem;
 use raft_core::{Batch, Entries, Index, Position, Term, ViewId};
 use replica::DatabaseFailed;
 
-use super::{Location, SNAPSHOT_PART_BYTES, State, StateMachine, Tables, check_version};
-use crate::application::{Database, Open, Parts};
+use super::{Location, SNAPSHOT_PART_BYTES, State, StateMachine, Tables, check_versions};
+use crate::application::{Build, Database, Open, Parts};
 use crate::codec::{self, STATE_DEPTH_MAX};
 use crate::entry::Entry;
 use crate::error::Halt;
@@ -200,7 +200,7 @@ impl View {
 
 impl Incoming {
     /// Takes the tables, which are complete once anything else arrives.
-    fn take_tables(&mut self, at: Position, supported: u32) -> Result<Tables, Halt> {
+    fn take_tables(&mut self, at: Position, build: Build) -> Result<Tables, Halt> {
         if let Some(tables) = self.tables.take() {
             return Ok(tables);
         }
@@ -208,7 +208,7 @@ impl Incoming {
         let tables: Tables = codec::decode_lenient(&encoded, STATE_DEPTH_MAX).map_err(|cause| {
             Halt::Undecodable { index: at.index.0, cause: format!("in its snapshot: {cause}") }
         })?;
-        check_version(tables.version(), supported)?;
+        check_versions(&tables, build, at.index.0)?;
         Ok(tables)
     }
 
@@ -248,14 +248,15 @@ impl StateMachine {
     }
 
     fn receive(&mut self, position: Position, entry: &Entry) -> Result<(), Halt> {
-        let (supported, (store, _)) = (self.build.version, self.store()?);
+        let build = self.build;
+        let (store, _) = self.store()?;
         let incoming = store.take_incoming().map_err(failed("receive a snapshot"))?;
         let incoming = store.incoming.insert(incoming);
         match entry {
             Entry::Tables(chunk) => incoming.encoded_tables.extend_from_slice(chunk),
             Entry::State(chunk) => incoming.part.extend_from_slice(chunk),
             Entry::PartEnd(chunk) => {
-                incoming.tables = Some(incoming.take_tables(position, supported)?);
+                incoming.tables = Some(incoming.take_tables(position, build)?);
                 incoming.load(chunk).map_err(failed("load a snapshot"))?;
             }
             Entry::Stamped(..) | Entry::Supports(..) | Entry::NoSnapshot => {}
@@ -265,9 +266,10 @@ impl StateMachine {
 
     fn install_incoming(&mut self, position: Position) -> Result<(), Halt> {
         const ACTION: &str = "install a snapshot";
-        let (supported, (store, own)) = (self.build.version, self.store()?);
+        let build = self.build;
+        let (store, own) = self.store()?;
         let mut incoming = store.take_incoming().map_err(failed(ACTION))?;
-        let mut tables = incoming.take_tables(position, supported)?;
+        let mut tables = incoming.take_tables(position, build)?;
         tables.mark_all();
         let commit = tables.commit(position, true).map_err(failed(ACTION))?;
         store.install(incoming.database, &commit).map_err(failed(ACTION))?;

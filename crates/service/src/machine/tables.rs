@@ -1,4 +1,4 @@
-//! Replicated tables: sessions, addresses, idempotency keys, the cluster version and the log time.
+//! Replicated tables: sessions, addresses, idempotency keys, the versions and the log time.
 //!
 //! Each node has one session, which it replaces at each start (Ongaro's dissertation, §6.3). A
 //! write takes the first row that matches:
@@ -10,7 +10,7 @@
 //! | has an outcome in the session | that outcome | it is already |
 //! | has a key with an outcome | that outcome | yes |
 //! | needs a version that is not in force | `Version` | yes |
-//! | has a key, and the key table is full | `KeyTableFull` | yes |
+//! | has a key, and the key table is full: see [`Admission`] | `KeyTableFull` | yes |
 //! | otherwise | the service applies it | yes, and under its key |
 //!
 //! Rejections are recorded too. Otherwise a delayed copy could execute a write whose caller was
@@ -21,6 +21,7 @@
 //! - A session is replaced only by an `Open` that names it. So a delayed `Open` from an earlier
 //!   start of a node cannot replace the session, or the version, of its present start.
 //! - The cluster version never exceeds the version of an open session.
+//! - From entry version 2 on, no row above depends on the size of a reply.
 
 mod rows;
 
@@ -30,7 +31,7 @@ use serde::{Deserialize, Serialize};
 use transport::{NodeId, Time};
 
 use super::keys::Keys;
-use crate::entry::{Open, Outcome, Write};
+use crate::entry::{ENTRY_VERSION_FIRST, Key, LEADER_ADMITS_KEYS, Open, Outcome, Write};
 use rows::{Changes, Row};
 
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -44,6 +45,9 @@ pub(crate) struct Tables {
     /// The last node ID that was allocated. Zero: none.
     #[serde(default, skip_serializing_if = "is_zero")]
     reserved: u32,
+    /// A build that knows only the first one rejects the field.
+    #[serde(default = "first_entry_version", skip_serializing_if = "is_first_entry_version")]
+    entry_version: u32,
     #[serde(skip)]
     changes: Changes,
 }
@@ -60,10 +64,26 @@ struct Session {
     outcomes: BTreeMap<u64, Outcome>,
 }
 
+/// What the entry of a write says about room in the key table.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Admission {
+    /// The leader has not objected. Under entry version 1, this replica's own count decides.
+    Unopposed,
+    TableFull,
+}
+
 impl Default for Tables {
     fn default() -> Self {
-        let (addresses, sessions, keys, changes) = Default::default();
-        Self { time: Time::ZERO, version: 1, reserved: 0, addresses, sessions, keys, changes }
+        Self {
+            time: Time::ZERO,
+            version: 1,
+            addresses: BTreeMap::new(),
+            sessions: BTreeMap::new(),
+            keys: Keys::default(),
+            reserved: 0,
+            entry_version: ENTRY_VERSION_FIRST,
+            changes: Changes::default(),
+        }
     }
 }
 
@@ -77,6 +97,7 @@ impl Tables {
     pub(super) fn write<E>(
         &mut self,
         write: &Write,
+        admission: Admission,
         execute: impl FnOnce() -> Result<Outcome, E>,
     ) -> Result<Outcome, E> {
         let session = self.sessions.get_mut(&write.node);
@@ -89,12 +110,16 @@ impl Tables {
         if let Some(outcome) = session.outcomes.get(&write.sequence) {
             return Ok(outcome.clone());
         }
+
         let key = write.key.as_ref();
+        let is_full_here = |key: &Key| {
+            self.entry_version < LEADER_ADMITS_KEYS && self.keys.bytes() >= key.table_bytes_max
+        };
         let outcome = if let Some(first) = key.and_then(|key| self.keys.get(&key.name)) {
             first.clone()
         } else if write.required_version > self.version {
             Outcome::Version(self.version)
-        } else if key.is_some_and(|key| self.keys.bytes() >= key.table_bytes_max) {
+        } else if admission == Admission::TableFull || key.is_some_and(is_full_here) {
             Outcome::KeyTableFull
         } else {
             let outcome = execute()?;
@@ -104,6 +129,7 @@ impl Tables {
             }
             outcome
         };
+
         session.outcomes.insert(write.sequence, outcome.clone());
         self.changes.mark(|| Row::Outcome(write.node, write.sequence));
         session.ended_below = session.ended_below.max(write.ended_below);
@@ -164,6 +190,20 @@ impl Tables {
         is_supported
     }
 
+    pub(super) fn raise_entry_version(&mut self, version: u32) {
+        self.entry_version = self.entry_version.max(version);
+    }
+
+    /// The leader's decision on a write that it stamps with `now`.
+    pub(super) fn admit(&self, write: &Write, now: Time) -> Admission {
+        let is_full = |key: &Key| self.keys.is_full_at(now, key.table_bytes_max);
+        if self.entry_version >= LEADER_ADMITS_KEYS && write.key.as_ref().is_some_and(is_full) {
+            Admission::TableFull
+        } else {
+            Admission::Unopposed
+        }
+    }
+
     /// Whether no node has reported an older version at its last start.
     pub(crate) fn is_supported(&self, version: u32) -> bool {
         self.sessions.values().all(|session| session.version >= version)
@@ -175,6 +215,15 @@ impl Tables {
 
     pub(crate) const fn version(&self) -> u32 {
         self.version
+    }
+
+    pub(crate) const fn entry_version(&self) -> u32 {
+        self.entry_version
+    }
+
+    /// The ID of a node's open session.
+    pub(crate) fn session_of(&self, node: NodeId) -> Option<u64> {
+        self.sessions.get(&node).map(|session| session.id)
     }
 
     /// The version that a node reported when it opened its session.
@@ -193,9 +242,16 @@ impl Tables {
         session.outcomes.get(&write.sequence)
     }
 
+    /// The idempotency keys, with their expiries.
     #[cfg(feature = "simulate")]
-    pub(crate) fn keys_len(&self) -> usize {
-        self.keys.len()
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &(Time, transport::Bytes)> {
+        self.keys.expiries().iter()
+    }
+
+    /// The size of the key table, while every replica decides by its own.
+    #[cfg(feature = "simulate")]
+    pub(crate) fn deciding_key_bytes(&self) -> Option<u64> {
+        (self.entry_version < LEADER_ADMITS_KEYS).then(|| self.keys.bytes())
     }
 
     /// The outcomes in all sessions.
@@ -207,4 +263,12 @@ impl Tables {
 
 const fn is_zero(number: &u32) -> bool {
     *number == 0
+}
+
+const fn first_entry_version() -> u32 {
+    ENTRY_VERSION_FIRST
+}
+
+const fn is_first_entry_version(version: &u32) -> bool {
+    *version == ENTRY_VERSION_FIRST
 }

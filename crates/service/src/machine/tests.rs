@@ -1,5 +1,7 @@
 //! Tests of the state machine, entry by entry.
 
+mod release;
+
 use serde::{Deserialize, Serialize};
 use transport::{Bincode, Codec, NodeId};
 
@@ -166,6 +168,44 @@ fn a_full_table_rejects_new_keys_and_keeps_the_old_ones() {
 }
 
 #[test]
+fn from_entry_version_2_only_the_entry_says_whether_the_table_is_full() {
+    let mut log = Log::new();
+    log.apply(Action::EntryVersion(2));
+    let outcomes = [keyed("a", 0), keyed("b", 1), keyed("c", 2)].map(|write| log.write(write));
+    assert_eq!(outcomes, [1, 2, 3].map(reply));
+
+    let mut if_known = |write| log.apply(Action::WriteIfKnown(write)).unwrap();
+    let outcomes = [keyed("c", 2), keyed("a", 3), keyed("d", 4)].map(&mut if_known);
+    assert_eq!(outcomes, [reply(3), reply(1), Outcome::KeyTableFull]);
+    assert_eq!((log.write(keyed("d", 4)), log.sum()), (Outcome::KeyTableFull, 3), "a late copy");
+}
+
+#[test]
+fn a_release_halts_at_a_newer_entry_version_in_the_log_or_in_a_snapshot() {
+    let cause = "entry version 3 is in force, and this release of Concord supports 2";
+    let halt = |index| Halt::Undecodable { index, cause: cause.to_owned() };
+    let mut log = Log::new();
+    log.apply(Action::EntryVersion(3));
+    assert_eq!(log.machine.halt.take(), Some(halt(2)));
+    let mut other = Log::new();
+    other.load(&log.machine.snapshot());
+    assert_eq!(other.machine.halt(), Some(&halt(100)));
+}
+
+/// Data directories and peers have these bytes. Never regenerate them.
+#[test]
+fn entry_version_2_keeps_its_format() {
+    let mut log = Log::new();
+    log.apply(Action::EntryVersion(2));
+    let write = Write { command: transport::Bytes::default(), ..keyed("a", 3) };
+    let actions = [Action::EntryVersion(2), Action::WriteIfKnown(write)];
+    let mut bytes = Vec::new();
+    Bincode.encode(&actions, &mut bytes, 1 << 16).unwrap();
+    assert_eq!(bytes, b"\x07\x02\x08\x01\x01\x03\x00\x01\x01a\n\x00\xc8\x01\x00");
+    assert!(codec::encode(&log.machine.tables).unwrap().ends_with(b"dkeys\x80mentry_version\x02"));
+}
+
+#[test]
 fn a_command_is_rejected_without_decoding_until_its_version_is_in_force() {
     let mut log = Log::new();
     let new = |sequence| Write { required_version: 2, ..add(sequence, 1) };
@@ -216,6 +256,7 @@ fn a_snapshot_restores_sessions_keys_version_and_time() {
     log.time = Time::from_millis(7);
     log.write(keyed("a", 0));
     log.apply(Action::Upgrade(2));
+    log.apply(Action::EntryVersion(2));
     let mut restored = Log::new();
     restored.write(add(0, 9));
     restored.load(&log.machine.snapshot());

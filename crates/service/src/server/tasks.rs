@@ -6,7 +6,11 @@
 //! | paused | its timeout has passed | given up |
 //! | paused | the pause ends, and a write has a session | in flight |
 //! | in flight | the call returns an outcome | the next call, or ended |
-//! | in flight | the attempt fails | paused |
+//! | in flight | no response for the resend interval | in flight, with one more copy |
+//! | in flight | the attempt fails, or the timeout passes | paused |
+//!
+//! A caller's task has the configured timeout. The node's own tasks have constants, so that a short
+//! timeout cannot keep it from becoming ready.
 //!
 //! # Invariants
 //!
@@ -21,12 +25,23 @@ use std::time::Duration;
 
 use transport::{Bytes, Input, RequestId, Time, Token};
 
-use super::{Cx, Event, Operation, Query, Request, Server};
+use super::{Cx, Event, Limits, Operation, Query, Request, Server};
 use crate::entry::{Action, Call, Key, Open, Outcome, Write};
 use crate::error::Halt;
 use crate::{Error, Reason};
 
 const PAUSE: Duration = Duration::from_millis(20);
+
+/// When a caller's call is sent again, or after half of its remaining time. It matters only if a
+/// message is lost while the leader stays.
+const RESEND_INTERVAL_MAX: Duration = Duration::from_secs(2);
+
+/// The timeout of one attempt of the node's own calls, and when that is sent again.
+pub(super) const INTERNAL_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const INTERNAL_RESEND_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The timeout of a leadership transfer, which delays a shutdown.
+const STEP_DOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How far a write may be ahead of the oldest open one, as a multiple of `requests_max`. It bounds
 /// the outcomes in a session.
@@ -50,10 +65,33 @@ pub(super) struct Task {
     version_due: Option<Time>,
     /// The numbers of its first and its latest attempt.
     attempts: Option<(u64, u64)>,
+    /// From when the latest attempt may have a second copy.
+    resend_at: Time,
+}
+
+impl Task {
+    /// The deadline, postponed by the long steps since the task began.
+    fn due(&self, stalled: Duration, cx: &Cx<'_>) -> Time {
+        let allowance = cx.step_limit().saturating_mul(2);
+        self.deadline + stalled.saturating_sub(self.stalled).min(allowance)
+    }
+
+    /// The timeout and the resend interval of an attempt that begins now.
+    fn timeouts(&self, stalled: Duration, cx: &Cx<'_>) -> (Duration, Duration) {
+        if self.caller.is_none() {
+            return (INTERNAL_TIMEOUT, INTERNAL_RESEND_INTERVAL);
+        }
+        let remaining = self.due(stalled, cx).since(cx.now());
+        (remaining, RESEND_INTERVAL_MAX.min(remaining / 2))
+    }
 }
 
 pub(super) fn reject(id: RequestId, reason: Reason, cx: &mut Cx<'_>) {
     cx.emit_early(Event::Ended(id, Err(Error::NotExecuted(reason))));
+}
+
+fn version_wait(limits: &Limits) -> Duration {
+    VERSION_WAIT_MAX.min(limits.timeout / 2)
 }
 
 impl Server {
@@ -141,17 +179,21 @@ impl Server {
     }
 
     fn task(&self, call: Call, cx: &Cx<'_>) -> Task {
-        let (deadline, stalled) =
-            (cx.now() + self.settings.limits.timeout, self.replica.stalled(cx));
+        let timeout = match call {
+            Call::StepDown(_) => STEP_DOWN_TIMEOUT,
+            Call::Propose(Action::Reserve(_)) => INTERNAL_TIMEOUT,
+            _ => self.settings.limits.timeout,
+        };
         Task {
             caller: None,
             call,
             rest: Vec::new(),
             query: None,
-            deadline,
-            stalled,
+            deadline: cx.now() + timeout,
+            stalled: self.replica.stalled(cx),
             version_due: None,
             attempts: None,
+            resend_at: Time::MAX,
         }
     }
 
@@ -167,18 +209,17 @@ impl Server {
     }
 
     pub(super) fn resume(&mut self, cx: &mut Cx<'_>) {
-        let (stalled, allowance) = (self.replica.stalled(cx), cx.step_limit().saturating_mul(2));
+        let stalled = self.replica.stalled(cx);
         for number in mem::take(&mut self.paused) {
             let Some(task) = self.tasks.get(&number) else {
                 continue;
             };
-            let deadline = task.deadline + stalled.saturating_sub(task.stalled).min(allowance);
             // A reply that is too long for a link arrives through the log.
             if let Call::Propose(Action::Write(write)) = &task.call
                 && let Some(outcome) = self.machine().tables().outcome(write)
             {
                 self.finished.push_back((number, Some(outcome.clone()), Token::NONE));
-            } else if task.caller.is_some() && deadline <= cx.now() {
+            } else if task.caller.is_some() && task.due(stalled, cx) <= cx.now() {
                 let reason = match task.call {
                     _ if self.replica.raft().leader().is_none() => Reason::NoLeader,
                     Call::Promote(node) => Reason::NotCaughtUp { node: node.0 },
@@ -193,6 +234,7 @@ impl Server {
 
     fn attempt(&mut self, number: u64, cx: &mut Cx<'_>) {
         let is_member = self.is_member();
+        let keys_wait = self.has_new_entry_version() && cx.now() < self.keys_wait_until;
         let Some(task) = self.tasks.get_mut(&number) else {
             return;
         };
@@ -202,19 +244,23 @@ impl Server {
                 write.session = self.session.unwrap_or(0);
             }
             write.ended_below = self.open_writes.first().copied().unwrap_or(0);
-            is_possible &= write.session != 0;
+            is_possible &= write.session != 0 && !(keys_wait && write.key.is_some());
             let (tables, required) = (self.replica.machine().tables(), write.required_version);
             if is_possible && required > tables.version() && tables.is_supported(required) {
-                let wait = VERSION_WAIT_MAX.min(self.settings.limits.timeout / 2);
+                let wait = version_wait(&self.settings.limits);
                 is_possible = *task.version_due.get_or_insert(cx.now() + wait) <= cx.now();
             }
         }
         if !is_possible {
             return self.pause(number, cx.now() + PAUSE);
         }
+
         self.attempt_count += 1;
         let first = task.attempts.map_or(self.attempt_count, |(first, _)| first);
         task.attempts = Some((first, self.attempt_count));
+        let (timeout, resend_interval) = task.timeouts(self.replica.stalled(cx), cx);
+        task.resend_at = cx.now() + resend_interval;
+        self.replica.set_timeouts(timeout, Some(resend_interval));
         let request = replica::Request { id: RequestId(number), ask: task.call.clone() };
         self.step_replica(Input::Request(request), cx);
     }
@@ -270,10 +316,18 @@ impl Server {
                 Err(Error::Unknown(Reason::SessionExpired))
             }
             Some(Outcome::Invalid(why)) => match task.attempts {
-                Some((first, last)) if first < last => Err(Error::Unknown(Reason::Invalid(why))),
+                // Another copy may have been accepted, or may still be.
+                Some((first, last)) if first < last || task.resend_at <= cx.now() => {
+                    Err(Error::Unknown(Reason::Invalid(why)))
+                }
                 _ => Err(Error::NotExecuted(Reason::Invalid(why))),
             },
             Some(Outcome::Opened(session)) => {
+                // A new cluster reaches the newest entry version within moments. Keys that were
+                // logged before would be admitted by each replica's own count, in every replay.
+                if matches!(task.call, Call::Propose(Action::Open(Open { previous: 0, .. }))) {
+                    self.keys_wait_until = cx.now() + version_wait(&self.settings.limits);
+                }
                 (self.session, self.resume_at) = (Some(session), Some(cx.now()));
                 Ok(Bytes::default())
             }

@@ -1,6 +1,10 @@
 //! Tests of whole clusters in virtual time, with chosen faults.
 
+mod entry_version;
+mod slow_links;
+
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use transport::cluster::Cluster;
@@ -82,7 +86,11 @@ struct Test {
 impl Test {
     /// Node 1 leads, and all sessions are open.
     fn new() -> Self {
-        let mut test = Self::starting::<Old>();
+        Self::led_by_first(settings::<Old>)
+    }
+
+    fn led_by_first(settings: impl Fn(NodeId) -> Settings) -> Self {
+        let mut test = Self::configured(settings);
         test.cluster.wake(IDS[0]).unwrap();
         test.run(SECOND);
         assert!(
@@ -92,7 +100,11 @@ impl Test {
     }
 
     fn starting<S: Service>() -> Self {
-        let cluster = Cluster::<Server>::new(IDS.into_iter().chain([SPARE]), settings::<S>);
+        Self::configured(settings::<S>)
+    }
+
+    fn configured(settings: impl Fn(NodeId) -> Settings) -> Self {
+        let cluster = Cluster::<Server>::new(IDS.into_iter().chain([SPARE]), settings);
         let mut cluster = cluster.start().unwrap();
         // The first wake-up belongs to the session.
         cluster.settle().unwrap();
@@ -146,10 +158,21 @@ impl Test {
     }
 
     fn restart<S: Service>(&mut self, node: NodeId) {
-        self.cluster.crash(node, usize::MAX).unwrap();
-        self.cluster.configure(node, settings::<S>(node)).unwrap();
-        self.cluster.restart(node).unwrap();
+        self.restart_with(settings::<S>(node));
+    }
+
+    fn restart_with(&mut self, settings: Settings) {
+        self.reboot(settings);
         self.run(SECOND);
+    }
+
+    fn reboot(&mut self, settings: Settings) {
+        let node = settings.raft.id();
+        if self.cluster.process(node).is_some() {
+            self.cluster.crash(node, usize::MAX).unwrap();
+        }
+        self.cluster.configure(node, settings).unwrap();
+        self.cluster.restart(node).unwrap();
     }
 
     fn halt(&self, node: NodeId) -> Option<&Halt> {

@@ -2,7 +2,7 @@
 //!
 //! It acts at random while there are faults, and completes its work afterwards. It also watches
 //! for nodes that halt. Two halts are legitimate: one after an injected disk error, and that of an
-//! old build which started too late to hold the new version back, and so has not opened a session.
+//! old build which started too late to hold a new version back.
 
 use std::cell::RefCell;
 use std::path::Path;
@@ -14,6 +14,7 @@ use transport::{NodeId, RequestId};
 use super::{Report, disk, empty_directory};
 use crate::Failure;
 use crate::application::Build;
+use crate::entry::ENTRY_VERSION_FIRST;
 use crate::error::Halt;
 use crate::machine::Location;
 use crate::server::{Event, Limits, Operation, Request, Server, Settings};
@@ -30,6 +31,8 @@ pub(super) struct Scenario<'a> {
     pub(super) previous: Option<Build>,
     pub(super) has_retries: bool,
     pub(super) changes_members: bool,
+    /// The limit of the key table, in a run without retries.
+    pub(super) key_bytes_max: u64,
     /// The parent of the nodes' data directories, for a state on disk.
     pub(super) directory: Option<&'a Path>,
 }
@@ -58,7 +61,8 @@ impl Scenario<'_> {
         let mut limits = Limits { timeout, snapshot_entries: 8, ..Limits::default() };
         // A key that a client repeats must outlast the run.
         if !self.has_retries {
-            (limits.key_window, limits.key_bytes_max) = (Duration::from_millis(500), 400);
+            limits.key_window = Duration::from_millis(500);
+            limits.key_bytes_max = self.key_bytes_max;
         }
         Settings { build, raft, address: address(node), limits, location: self.location(node) }
     }
@@ -85,6 +89,7 @@ pub(super) struct Operator<'a> {
     request_count: u64,
     /// The newest version that any node has reported in force.
     in_force: u32,
+    entry_version: u32,
 }
 
 #[derive(Clone, Default)]
@@ -108,6 +113,7 @@ impl<'a> Operator<'a> {
             removed: None,
             request_count: 0,
             in_force: 1,
+            entry_version: ENTRY_VERSION_FIRST,
         }
     }
 
@@ -131,9 +137,11 @@ impl<'a> Operator<'a> {
 
     fn change_build(&mut self, previous: Build, cx: &mut Cx<'_>) {
         let node = self.any_node(cx);
+        let can_roll_back = self.in_force <= previous.version
+            && self.entry_version <= previous.entry_versions.supported;
         if self.nodes[node.0 as usize].is_old {
             self.restart(node, false, cx);
-        } else if !cx.is_healed() && self.in_force <= previous.version && cx.choose(3) == 1 {
+        } else if !cx.is_healed() && can_roll_back && cx.choose(3) == 1 {
             self.restart(node, true, cx);
         }
     }
@@ -142,6 +150,10 @@ impl<'a> Operator<'a> {
         let was_ready = self.nodes[node.0 as usize].was_ready && self.removed != Some(node);
         match halt {
             Halt::Version { .. } if !was_ready => self.restart(node, false, cx),
+            // No session reports the entry version, so the node may have become ready meanwhile.
+            Halt::Undecodable { cause, .. } if cause.starts_with("entry version") => {
+                self.restart(node, false, cx);
+            }
             Halt::Database(cause) if cause.ends_with(disk::INJECTED) => {
                 self.report.borrow_mut().disk_errors += 1;
                 cx.note(format!("{node} stops: {cause}"));
@@ -207,6 +219,7 @@ impl Workload<Server> for Operator<'_> {
                 state.snapshots_loaded = status.snapshots_loaded;
                 state.was_ready |= status.is_ready;
                 self.in_force = self.in_force.max(status.version);
+                self.entry_version = self.entry_version.max(status.entry_version);
             }
             Event::Halted(halt) => self.on_halt(node, halt, cx),
             Event::Ended(..) | Event::Applied(_) => {}
@@ -225,6 +238,9 @@ impl Workload<Server> for Operator<'_> {
     }
 
     fn is_done(&self) -> bool {
-        self.changes.is_empty() && self.in_force == self.scenario.current.version
+        let current = self.scenario.current;
+        self.changes.is_empty()
+            && self.in_force == current.version
+            && self.entry_version == current.entry_versions.supported
     }
 }

@@ -109,7 +109,11 @@ struct Parts<S, R> {
     replies: Vec<Result<R, String>>,
     time: transport::Time,
     version: u32,
-    keys_len: usize,
+    entry_version: u32,
+    /// The idempotency keys, by expiry.
+    keys: Vec<(transport::Time, transport::Bytes)>,
+    /// Their size, while it decides at each replica whether a write is applied.
+    key_bytes: Option<u64>,
 }
 
 impl<S: Simulated> View<S> {
@@ -135,7 +139,9 @@ impl<S: Simulated> View<S> {
                 replies: tables.outcomes().map(reply).collect::<Result<_, _>>()?,
                 time: tables.time(),
                 version: tables.version(),
-                keys_len: tables.keys_len(),
+                entry_version: tables.entry_version(),
+                keys: tables.keys().cloned().collect(),
+                key_bytes: tables.deciding_key_bytes(),
             })
         })
     }
@@ -190,15 +196,18 @@ impl<S: Simulated> Debug for View<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
             None => f.write_str("Failed"),
-            Some(Ok(Parts { counted, replies, time, version, keys_len })) => f
-                .debug_struct("Replica")
-                .field("state", &counted.state)
-                .field("recent_replies", replies)
-                .field("commands", &counted.count)
-                .field("time", &format_args!("{time}"))
-                .field("version", version)
-                .field("keys", keys_len)
-                .finish(),
+            Some(Ok(Parts { counted, replies, time, version, entry_version, keys, key_bytes })) => {
+                f.debug_struct("Replica")
+                    .field("state", &counted.state)
+                    .field("recent_replies", replies)
+                    .field("commands", &counted.count)
+                    .field("time", &format_args!("{time}"))
+                    .field("version", version)
+                    .field("entry_version", entry_version)
+                    .field("keys", keys)
+                    .field("key_bytes", key_bytes)
+                    .finish()
+            }
             Some(Err(cause)) => {
                 f.debug_struct("Replica").field("cannot_be_decoded", cause).finish()
             }

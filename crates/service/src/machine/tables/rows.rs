@@ -38,6 +38,9 @@ struct Head {
     sessions: BTreeMap<NodeId, (u64, u32, u64)>,
     #[serde(default, skip_serializing_if = "super::is_zero")]
     reserved: u32,
+    #[serde(default = "super::first_entry_version")]
+    #[serde(skip_serializing_if = "super::is_first_entry_version")]
+    entry_version: u32,
 }
 
 /// The rows that have changed since the last commit. `None` for a state in memory.
@@ -70,13 +73,22 @@ impl Tables {
         }
         let head_key = codec::encode(&Row::Head)?;
         let head = rows.iter().find(|(key, _)| *key == head_key).ok_or("the head row is absent")?;
-        let Head { position, time, version, addresses, sessions, reserved } = decode(&head.1)?;
+        let Head { position, time, version, addresses, sessions, reserved, entry_version } =
+            decode(&head.1)?;
         let sessions = sessions.into_iter().map(|(node, (id, version, ended_below))| {
             (node, Session { id, version, ended_below, outcomes: BTreeMap::new() })
         });
         let (sessions, changes) = (sessions.collect(), Changes(Some(BTreeSet::new())));
-        let mut tables =
-            Self { time, version, addresses, sessions, keys: Keys::default(), reserved, changes };
+        let mut tables = Self {
+            time,
+            version,
+            addresses,
+            sessions,
+            keys: Keys::default(),
+            reserved,
+            entry_version,
+            changes,
+        };
         for (key, value) in rows {
             match decode(&key)? {
                 Row::Head => {}
@@ -131,6 +143,7 @@ impl Tables {
                     addresses: self.addresses.clone(),
                     sessions: sessions.collect(),
                     reserved: self.reserved,
+                    entry_version: self.entry_version,
                 })
             }
             Row::Outcome(node, sequence) => {
@@ -147,6 +160,7 @@ mod tests {
 
     use super::*;
     use crate::entry::{Key, Open, Outcome, Write};
+    use crate::machine::tables::Admission;
 
     type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
 
@@ -183,7 +197,8 @@ mod tests {
                     required_version: 1,
                     command: Bytes::default(),
                 };
-                tables.write(&write, || Ok::<_, ()>(Outcome::Opened(sequence))).unwrap();
+                let execute = || Ok::<_, ()>(Outcome::Opened(sequence));
+                tables.write(&write, Admission::Unopposed, execute).unwrap();
                 assert!(commit(&mut tables, rows) <= 5, "a commit has only the changes");
             }
         }
@@ -191,6 +206,7 @@ mod tests {
         commit(&mut tables, &mut Rows::new());
         tables.forget(node);
         tables.reserve(3);
+        tables.raise_entry_version(2);
         commit(&mut tables, rows);
     }
 }

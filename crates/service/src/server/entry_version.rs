@@ -1,0 +1,121 @@
+//! Agreement on the entry version, between nodes that may run different releases of this crate.
+//!
+//! Until the next entry version is in force, the log, the snapshots and the messages hold nothing
+//! that an earlier release cannot decode. So nodes report their support in notes, outside the log.
+//! A note has the form of an `Open` that names the sender's session, and earlier releases drop it.
+//!
+//! | who | when | action |
+//! |---|---|---|
+//! | a follower with a session | it learns of a leader, and then periodically | sends a note |
+//! | the leader | it has a recent note from the current session of every other member | proposes `Action::EntryVersion` |
+//! | every node | it applies that entry | uses the new version, and sends no further note |
+//!
+//! # Invariants
+//!
+//! - A note counts only for the session that sent it. So a node that was rolled back holds the
+//!   version back as soon as it is ready.
+//! - A note expires. So a node that is down, perhaps for a rollback, holds the version back too.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use replica::{Forward, Message, MessageOf};
+use transport::{NodeId, Time};
+
+use super::{Cx, Server};
+use crate::entry::{Action, Call, Open};
+use crate::machine::StateMachine;
+
+const NOTE_INTERVAL: Duration = Duration::from_millis(250);
+const NOTE_LIFETIME: Duration = Duration::from_secs(1);
+
+/// When a proposal is repeated, because Raft may have rejected it.
+const PROPOSAL_INTERVAL: Duration = Duration::from_millis(500);
+
+#[derive(Default)]
+pub(super) struct Agreement {
+    /// The latest note of each member.
+    notes: BTreeMap<NodeId, Note>,
+    /// The leader that this node has sent a note to, and when the next one is due.
+    next_note: Option<(NodeId, Time)>,
+    propose_from: Time,
+    /// Whether the replica must be woken, to see that the machine has a version to propose.
+    pub(super) wakes_replica: bool,
+}
+
+struct Note {
+    session: u64,
+    version: u32,
+    heard: Time,
+}
+
+impl Agreement {
+    pub(super) fn deadline(&self) -> Option<Time> {
+        if self.wakes_replica { Some(Time::ZERO) } else { self.next_note.map(|(_, due)| due) }
+    }
+}
+
+impl Server {
+    /// Whether this release supports an entry version that is not in force.
+    pub(super) const fn has_new_entry_version(&self) -> bool {
+        self.machine().tables().entry_version() < self.settings.build.entry_versions.supported
+    }
+
+    pub(super) fn hear_note(&mut self, from: NodeId, message: &MessageOf<StateMachine>, now: Time) {
+        if let Message::Forward(forward) = message
+            && let Some(Call::Propose(Action::Open(open))) = forward.noted()
+            && self.replica.raft().members().is_some_and(|it| it.ids().contains(&from))
+        {
+            let note = Note { session: open.previous, version: open.version, heard: now };
+            self.agreement.notes.insert(from, note);
+        }
+    }
+
+    /// Takes the next step of the agreement, at the end of each step.
+    pub(super) fn agree_on_entry_version(&mut self, cx: &mut Cx<'_>) {
+        let session = self.session.filter(|_| self.has_new_entry_version());
+        let mut proposal = None;
+        match session.zip(self.replica.raft().leader()) {
+            Some((session, leader)) if leader != self.id() => self.send_note(leader, session, cx),
+            Some(_) => {
+                self.agreement.next_note = None;
+                proposal = self.supported_by_all(cx.now());
+            }
+            None => self.agreement.next_note = None,
+        }
+
+        if proposal.is_none() {
+            self.machine().set_next_entry_version(None);
+        } else if self.agreement.propose_from <= cx.now() {
+            self.machine().set_next_entry_version(proposal);
+            self.agreement.propose_from = cx.now() + PROPOSAL_INTERVAL;
+            self.agreement.wakes_replica = true;
+        }
+    }
+
+    fn send_note(&mut self, leader: NodeId, session: u64, cx: &mut Cx<'_>) {
+        if self.agreement.next_note.is_some_and(|(told, due)| told == leader && cx.now() < due) {
+            return;
+        }
+        self.agreement.next_note = Some((leader, cx.now() + NOTE_INTERVAL));
+
+        let version = self.settings.build.entry_versions.supported;
+        let open = Open { node: self.id(), previous: session, version, address: String::new() };
+        let note = Forward::note(Call::Propose(Action::Open(open)));
+        cx.send_early(leader, Message::Forward(note));
+    }
+
+    /// The next entry version, if every member is known to support it.
+    fn supported_by_all(&self, now: Time) -> Option<u32> {
+        let tables = self.machine().tables();
+        let next = tables.entry_version() + 1;
+        let supports = |node: NodeId| {
+            self.agreement.notes.get(&node).is_some_and(|note| {
+                let is_current = tables.session_of(node) == Some(note.session);
+                note.version >= next && is_current && now <= note.heard + NOTE_LIFETIME
+            })
+        };
+        let members = self.replica.raft().members()?.ids();
+        members.into_iter().all(|node| node == self.id() || supports(node)).then_some(next)
+    }
+}

@@ -1,0 +1,80 @@
+//! Upgrades that fill the key table: with longer replies, and from an earlier entry version.
+
+use serde::{Deserialize, Serialize};
+
+use super::*;
+use crate::Context;
+
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+struct Old(u64);
+
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+struct New(u64);
+
+#[derive(Debug, Deserialize, PartialEq, Serialize)]
+struct OldReceipt {
+    number: u64,
+}
+
+#[derive(Debug, Deserialize, PartialEq, Serialize)]
+struct NewReceipt {
+    number: u64,
+    index_of_the_entry_that_has_placed_the_order: Option<u64>,
+}
+
+impl Service for Old {
+    type Command = ();
+    type Reply = OldReceipt;
+
+    fn apply(&mut self, (): (), _: Context) -> OldReceipt {
+        self.0 += 1;
+        OldReceipt { number: self.0 }
+    }
+}
+
+impl Service for New {
+    const VERSION: u32 = 2;
+    type Command = ();
+    type Reply = NewReceipt;
+
+    fn apply(&mut self, (): (), context: Context) -> NewReceipt {
+        self.0 += 1;
+        let index = (context.version >= 2).then_some(context.index);
+        NewReceipt { number: self.0, index_of_the_entry_that_has_placed_the_order: index }
+    }
+}
+
+/// Runs the even seeds, whose keys fill the table. `CONCORD_SEEDS` lengthens the campaign.
+fn run<S: Simulated<Command = ()>>(simulation: &Simulation<S>) -> Result<Report, Violation> {
+    let seeds = std::env::var("CONCORD_SEEDS").map_or(8, |seeds| seeds.parse().unwrap());
+    let mut report = Report::default();
+    for seed in (0..seeds).step_by(2) {
+        report.add(&simulation.run_seed(seed, &|_| ())?.report);
+    }
+    Ok(report)
+}
+
+/// An upgrade from `Old` on the release that knows only entry version 1.
+fn from_earlier_release<S: Service + Clone + Simulated<Contents = S>>() -> Simulation<S> {
+    let mut previous = Candidate::previous::<Old>();
+    previous.build.entry_versions.supported = 1;
+    Simulation { previous: Some(previous) }
+}
+
+#[test]
+fn a_reply_may_gain_a_field_while_the_key_table_is_full() {
+    let report = run(&Simulation::<New>::new().upgrade_from::<Old>()).unwrap();
+    assert!(report.upgrades >= 12, "{report}");
+}
+
+#[test]
+fn the_entry_version_is_upgraded_under_faults_and_rollbacks() {
+    let report = run(&from_earlier_release::<Old>()).unwrap();
+    assert!(report.upgrades >= 12 && report.rollbacks > 0, "{report}");
+}
+
+#[test]
+fn under_entry_version_1_a_longer_reply_is_a_divergence() {
+    let violation = run(&from_earlier_release::<New>()).unwrap_err();
+    assert!(violation.detail.contains("first difference: `key_bytes"), "{violation}");
+}
