@@ -113,8 +113,11 @@ pub const STREAMS: u32 = 4;
 /// Cluster version 5: commands report their work, transactions are atomic, and settings and blocked clients are replicated.
 pub const METERED: u32 = 5;
 
+/// Cluster version 6: Lua has the global `server`, as in Valkey.
+pub(crate) const VERSION_6: u32 = 6;
+
 /// The newest cluster version that this build knows.
-pub const NEWEST: u32 = METERED;
+pub const NEWEST: u32 = VERSION_6;
 
 /// The error reply to a command that needs a later cluster version than the one in force.
 pub const NOT_BEGUN: Error =

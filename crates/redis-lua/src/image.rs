@@ -67,7 +67,7 @@ struct Loaded {
 impl Image {
     fn build(extra: &'static Library, chunk: &Chunk) -> (Heap, Self) {
         let mut heap = Heap::new(chunk.dialect);
-        let (globals, strings) = setup::install(&mut heap, extra);
+        let (globals, strings) = setup::install(&mut heap, extra, chunk.alias);
         let main = heap.load(&chunk.code);
         heap.seal();
         let bytes = u64::MAX - heap.meter.left.bytes + chunk.bytes();

@@ -45,13 +45,23 @@ pub struct Chunk {
     /// How many constants and functions it has.
     pub(super) constants: usize,
     text_len: usize,
+    /// A second global name for the library of the host.
+    pub(super) alias: Option<&'static str>,
 }
 
 impl Chunk {
     /// Compiles a script. An error begins with `name` and the line.
     pub fn compile(name: &str, text: &[u8], dialect: Dialect) -> Result<Self, String> {
         let code = compiler::compile(name, text, dialect)?;
-        Ok(Self { constants: count_constants(&code), code, dialect, text_len: text.len() })
+        let constants = count_constants(&code);
+        Ok(Self { code, dialect, constants, text_len: text.len(), alias: None })
+    }
+
+    /// Gives the library of the host a second global name. It must precede the first run of the
+    /// chunk, whose heap is cached.
+    #[must_use]
+    pub fn with_alias(self, alias: Option<&'static str>) -> Self {
+        Self { alias, ..self }
     }
 
     /// An estimate of its memory.
@@ -70,7 +80,7 @@ fn count_constants(code: &Code) -> usize {
 }
 
 /// Fills an empty heap with the libraries. Returns the table of globals, and the metatable of strings.
-pub(super) fn install(heap: &mut Heap, extra: &'static Library) -> (Id, Id) {
+pub(super) fn install(heap: &mut Heap, extra: &'static Library, alias: Option<&str>) -> (Id, Id) {
     let globals = heap.table(Table::default());
     let mut strings = globals;
     for (library, number) in LIBRARIES.iter().chain([extra]).zip(0..) {
@@ -92,6 +102,10 @@ pub(super) fn install(heap: &mut Heap, extra: &'static Library) -> (Id, Id) {
                 heap.set_named(table, "gfind", gmatch);
             }
         }
+    }
+    if let Some(alias) = alias {
+        let library = heap.get_named(globals, extra.name);
+        heap.set_named(globals, alias, library);
     }
     heap.set_named(globals, "_G", Value::Table(globals));
     let protection = heap.table(Table::default());

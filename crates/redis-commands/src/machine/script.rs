@@ -23,7 +23,9 @@ use redis_lua::{CHUNK, Chunk, Dialect, Run, Stop, Value, Vm};
 
 use super::keyspace::Keyspace;
 use super::table::{CommandSpec, NONE, write};
-use super::{Args, Done, Error, METERED, OUT_OF_MEMORY, STREAMS, SYNTAX, TYPES, is, number};
+use super::{
+    Args, Done, Error, METERED, OUT_OF_MEMORY, STREAMS, SYNTAX, TYPES, VERSION_6, is, number,
+};
 use crate::Replies;
 use budget::{Budget, Failure};
 use commands::Commands;
@@ -74,6 +76,24 @@ fn eval(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 
 const fn dialect(version: u32) -> Dialect {
     if version >= METERED { Dialect::Current } else { Dialect::Legacy }
+}
+
+/// How many forms a compiled source can have: see [`form`].
+const FORMS: usize = 3;
+
+/// Cluster versions with the same form compile a source alike, and may share its chunk.
+const fn form(version: u32) -> usize {
+    match version {
+        ..METERED => 0,
+        METERED => 1,
+        VERSION_6.. => 2,
+    }
+}
+
+/// Compiles a script or a library as this cluster version does.
+fn compile_chunk(name: &str, text: &[u8], version: u32) -> Result<Chunk, String> {
+    let chunk = Chunk::compile(name, text, dialect(version))?;
+    Ok(chunk.with_alias((version >= VERSION_6).then_some("server")))
 }
 
 /// Splits the keys of a script from its other arguments.

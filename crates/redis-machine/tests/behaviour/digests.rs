@@ -57,6 +57,7 @@ fn enlarge(store: &mut Store) {
 }
 
 // If this fails, nodes of two releases would report each other as diverged: raise the version.
+// A new cluster version alone needs only a new second digest, because it is a part of the state.
 #[test]
 fn the_digest_of_a_state_changes_only_with_the_digest_version() {
     let mut store = store(None);
@@ -65,7 +66,7 @@ fn the_digest_of_a_state_changes_only_with_the_digest_version() {
     // The first is the SHA-1 of eight zero bytes.
     assert_eq!(
         (Digest::VERSION, digests.join(" ").as_str()),
-        (2, "05fe405753166f12 281e0f191d40dc39")
+        (2, "05fe405753166f12 c6a27679fb24fe19")
     );
 }
 

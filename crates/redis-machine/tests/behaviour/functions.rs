@@ -291,3 +291,28 @@ fn a_library_that_runs_again_cannot_write() {
     assert_eq!(store.text(&["FCALL", "f", "0"]), "$5\r\ntable\r\n");
     assert_eq!(store.machine.keys_len(), 0);
 }
+
+// Valkey's name for the library: valkey-io/valkey, issue 136.
+#[test]
+fn scripts_and_functions_have_the_global_server_from_version_6_on() {
+    let script = "return server.call('INCR', 'n')";
+    let calling = "#!lua name=a\nredis.register_function('a', function() return server.call('INCR', 'n') end)";
+    let registering =
+        "#!lua name=b\nserver.register_function('b', function() return server == redis end)";
+    let is_missing = |reply: String| reply.contains("nonexistent global variable 'server'");
+
+    // These calls also fill the caches of chunks and heaps, which must not outlast their version.
+    let mut store = Store::with_version(5);
+    store.text(&["FUNCTION", "LOAD", calling]);
+    assert!(is_missing(store.eval(script)));
+    assert!(is_missing(store.text(&["FCALL", "a", "0"])));
+    assert!(is_missing(store.text(&["FUNCTION", "LOAD", registering])));
+
+    store.text(&["RULES", "6", "1"]);
+    assert_eq!(store.eval(script), ":1\r\n");
+    assert_eq!(store.text(&["FCALL", "a", "0"]), ":2\r\n");
+    assert_eq!(store.text(&["FUNCTION", "LOAD", registering]), "$1\r\nb\r\n");
+    store.restart();
+    assert_eq!(store.text(&["FCALL", "b", "0"]), ":1\r\n");
+    assert!(store.eval("server.call = nil").contains("readonly table"));
+}

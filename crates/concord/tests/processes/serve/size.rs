@@ -63,7 +63,10 @@ fn a_cache_keeps_the_keys_that_are_used() {
     let begin = Instant::now();
     let has_begun = || {
         let info = Client::connect(port)?.ask_bulk(&["INFO", "raft"])?;
-        Some(info.contains("raft_rules:5"))
+        Some(info.contains(&format!(
+            "raft_rules:{}",
+            <redis_machine::Node as transport::Process>::RULES
+        )))
     };
     while has_begun() != Some(true) {
         assert!(begin.elapsed() < PATIENCE, "the rules do not begin");

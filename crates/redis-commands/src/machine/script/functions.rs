@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use redis_lua::{Chunk, Function, Host, Registry, Run, Stop, Vm};
+use redis_lua::{Function, Host, Registry, Run, Stop, Vm};
 
 use super::super::keyspace::Keyspace;
 use super::super::{Args, Done, METERED, SYNTAX, dump, glob, is, number};
@@ -71,7 +71,7 @@ fn compile(version: u32, budget: &mut Budget, text: &[u8]) -> Result<(Box<str>, 
     }
     let before = budget.left;
     budget.compile(text)?;
-    let chunk = Chunk::compile(PLACE, text, super::dialect(version)).map_err(|fault| {
+    let chunk = super::compile_chunk(PLACE, text, version).map_err(|fault| {
         if version < METERED {
             budget.left = before;
         }

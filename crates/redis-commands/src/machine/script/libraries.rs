@@ -30,8 +30,8 @@ type Owner = (Box<str>, usize);
 pub(super) struct Library {
     pub(super) text: Arc<[u8]>,
     pub(super) functions: Vec<Function>,
-    /// The library as compiled before cluster version 5, and from it on. It is compiled at its first use.
-    chunks: [OnceLock<Option<Chunk>>; 2],
+    /// The library in each [form](super::form). It is compiled at its first use.
+    chunks: [OnceLock<Option<Chunk>>; super::FORMS],
 }
 
 impl PartialEq for Library {
@@ -49,13 +49,13 @@ impl Library {
 
     /// The same, with the chunk that this cluster version has compiled.
     pub(super) fn with_chunk(self, chunk: Chunk, version: u32) -> Self {
-        self.chunks[usize::from(version >= METERED)].get_or_init(|| Some(chunk));
+        self.chunks[super::form(version)].get_or_init(|| Some(chunk));
         self
     }
 
     pub(super) fn chunk(&self, version: u32) -> Option<&Chunk> {
-        let compile = || Chunk::compile(PLACE, &self.text, super::dialect(version)).ok();
-        self.chunks[usize::from(version >= METERED)].get_or_init(compile).as_ref()
+        let compile = || super::compile_chunk(PLACE, &self.text, version).ok();
+        self.chunks[super::form(version)].get_or_init(compile).as_ref()
     }
 }
 

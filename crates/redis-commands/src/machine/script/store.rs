@@ -60,8 +60,8 @@ struct Cache {
 #[derive(Debug)]
 struct Source {
     text: Arc<[u8]>,
-    /// The script as compiled before cluster version 5, and from it on. It is compiled at its first use.
-    compiled: [OnceLock<Option<Script>>; 2],
+    /// The script in each [form](super::form). It is compiled at its first use.
+    compiled: [OnceLock<Option<Script>>; super::FORMS],
 }
 
 #[derive(Clone, Debug)]
@@ -254,13 +254,13 @@ impl Source {
     }
 
     fn compiled(&self, version: u32) -> &OnceLock<Option<Script>> {
-        &self.compiled[usize::from(version >= METERED)]
+        &self.compiled[super::form(version)]
     }
 }
 
 fn compile(text: &[u8], version: u32) -> Result<Script, String> {
     let flags = Flags::of_script(text, version)?;
-    let chunk = Chunk::compile(CHUNK, text, super::dialect(version))
+    let chunk = super::compile_chunk(CHUNK, text, version)
         .map_err(|fault| format!("ERR Error compiling script (new function): {fault}"))?;
     Ok(Script { chunk, flags })
 }
