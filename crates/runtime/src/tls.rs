@@ -126,4 +126,14 @@ impl TlsClient {
     pub fn read(authority: impl AsRef<Path>) -> Result<Self, Error> {
         Client::read(authority.as_ref()).map(Self)
     }
+
+    /// As [`read`](Self::read), and also accepts a server whose own certificate is in the file,
+    /// such as a self-signed one. Its names are then not checked, but its dates are.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`read`](Self::read).
+    pub fn read_pinned(file: impl AsRef<Path>) -> Result<Self, Error> {
+        Client::read_pinned(file.as_ref()).map(Self)
+    }
 }

@@ -62,6 +62,11 @@ impl Access {
         Ok(Self { user: None, password, tls: tls.map_err(BadInput::new)?, tls_name: None })
     }
 
+    /// Uses TLS, if there is a file, and trusts its certificates as authorities or as a server's own.
+    pub(super) fn with_pinned(self, file: Option<&Path>) -> Result<Self, BadInput> {
+        Ok(Self { tls: file.map(TlsClient::read_pinned).transpose()?, ..self })
+    }
+
     /// Sets the user, and the password unless a file gave one.
     pub(super) fn with_login(self, user: Option<String>, password: Option<String>) -> Self {
         Self { user, password: self.password.or(password), ..self }

@@ -75,7 +75,7 @@ pub(super) struct Import {
     /// File with the source's password. Other users can see a password in the URL.
     #[arg(long, value_name = "FILE")]
     source_password_file: Option<PathBuf>,
-    /// Connect to the source with TLS, and trust these CA certificates.
+    /// Connect to the source with TLS, and trust these certificates: of CAs, or its own.
     #[arg(long, value_name = "FILE")]
     source_tls_ca: Option<PathBuf>,
     /// Import into a cluster that has keys, and overwrite those with the same names.
@@ -116,8 +116,8 @@ impl Import {
                         such as /etc/ssl/certs/ca-certificates.crt";
             return Err(BadInput::at(name, hint));
         }
-        let access =
-            Access::read(self.source_password_file.as_deref(), self.source_tls_ca.as_deref())?;
+        let access = Access::read(self.source_password_file.as_deref(), None)?;
+        let access = access.with_pinned(self.source_tls_ca.as_deref())?;
         let client = access.with_login(url.user, url.password).connect(&url.address);
         let client = client.map_err(|error| BadInput::at(&name, reply::explain(&error)))?;
         Ok(Source::new(Server::new(client, Some(name))?, url.database)?)

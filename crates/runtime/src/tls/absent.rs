@@ -46,6 +46,10 @@ impl Client {
         Err(absent(authority))
     }
 
+    pub(super) fn read_pinned(file: &Path) -> Result<Self, Error> {
+        Err(absent(file))
+    }
+
     pub(super) const fn dial(&self, _host: &str, _ip: Option<IpAddr>) -> io::Result<Session> {
         match *self {}
     }

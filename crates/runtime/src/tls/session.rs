@@ -14,8 +14,8 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::{
     AlertDescription as Alert, CertificateError, ClientConfig, ClientConnection, Connection,
-    DigitallySignedStruct, InvalidMessage, RootCertStore, ServerConfig, ServerConnection,
-    SignatureScheme,
+    DigitallySignedStruct, InvalidMessage, PeerIncompatible, RootCertStore, ServerConfig,
+    ServerConnection, SignatureScheme,
 };
 
 use crate::Error;
@@ -24,6 +24,8 @@ type Chain = Vec<CertificateDer<'static>>;
 
 /// The first byte of a connection of TLS.
 const HANDSHAKE: u8 = 0x16;
+/// That of a server's response, if it rejects the handshake.
+const ALERT: u8 = 0x15;
 
 /// The first second of the year 10000: the last date of a certificate is before it (RFC 5280, section 4.1.2.5).
 const LATE: Duration = Duration::from_secs(253_402_300_800);
@@ -52,9 +54,17 @@ pub(super) struct Client {
     verifier: Option<Arc<WebPkiServerVerifier>>,
 }
 
-/// Accepts a certificate for the dialled name, or for its IP address.
+/// Accepts the certificates that the standard verifier accepts, and some others.
 #[derive(Debug)]
-struct NameOrIp(Arc<WebPkiServerVerifier>, IpAddr);
+struct Lenient(Arc<WebPkiServerVerifier>, AlsoAccepted);
+
+#[derive(Debug)]
+enum AlsoAccepted {
+    /// One for the IP address of the dialled name.
+    Ip(IpAddr),
+    /// These very certificates, whatever their issuers and names, until they expire.
+    Pinned(Chain),
+}
 
 /// One connection.
 #[derive(Debug)]
@@ -182,6 +192,13 @@ fn explain(error: &rustls::Error) -> String {
             Fault::NotValidYet | Fault::NotValidYetContext { .. } => {
                 "the certificate is not valid yet".into()
             }
+            // rustls passes these on in a type of its own dependency.
+            Fault::Other(other) if format!("{other:?}").contains("CaUsedAsEndEntity") => {
+                "the certificate is that of an authority, as a self-signed one usually is".into()
+            }
+            Fault::Other(other) if format!("{other:?}").contains("UnsupportedCertVersion") => {
+                "the certificate has X.509 version 1: create one with a subjectAltName".into()
+            }
             fault => fault.to_string(),
         },
         rustls::Error::AlertReceived(
@@ -192,6 +209,10 @@ fn explain(error: &rustls::Error) -> String {
             | Alert::DecryptError
             | Alert::UnknownCA),
         ) => format!("it refuses the certificate of this side: {alert:?}"),
+        rustls::Error::AlertReceived(Alert::ProtocolVersion)
+        | rustls::Error::PeerIncompatible(
+            PeerIncompatible::ServerTlsVersionIsDisabledByOurConfig,
+        ) => "it does not support TLS 1.3".into(),
         rustls::Error::AlertReceived(alert) => format!("it ended TLS: {alert:?}"),
         rustls::Error::NoCertificatesPresented => "it has shown no certificate".into(),
         rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
@@ -199,6 +220,17 @@ fn explain(error: &rustls::Error) -> String {
         }
         error => error.to_string(),
     }
+}
+
+/// Whether a certificate is outside its period of validity, which the verifier checks first.
+const fn is_outdated(error: &rustls::Error) -> bool {
+    use CertificateError::{Expired, ExpiredContext, NotValidYet, NotValidYetContext};
+    matches!(
+        error,
+        rustls::Error::InvalidCertificate(
+            Expired | ExpiredContext { .. } | NotValidYet | NotValidYetContext { .. }
+        )
+    )
 }
 
 fn refused(error: &rustls::Error) -> io::Error {
@@ -234,6 +266,17 @@ impl Client {
         Ok(Self::new(builder.with_no_client_auth(), None))
     }
 
+    pub(super) fn read_pinned(file: &Path) -> Result<Self, Error> {
+        let roots = Arc::new(roots(file)?);
+        let standard = WebPkiServerVerifier::builder_with_provider(roots, provider()).build();
+        let standard = standard.map_err(|error| fault(file, error))?;
+        let verifier = Arc::new(Lenient(standard, AlsoAccepted::Pinned(certificates(file)?)));
+
+        let mut client = Self::read(file)?;
+        Arc::make_mut(&mut client.config).dangerous().set_certificate_verifier(verifier);
+        Ok(client)
+    }
+
     fn new(mut config: ClientConfig, verifier: Option<Arc<WebPkiServerVerifier>>) -> Self {
         config.resumption = Resumption::disabled();
         Self { config: Arc::new(config), verifier }
@@ -244,7 +287,7 @@ impl Client {
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
         let mut config = Arc::clone(&self.config);
         if let Some((verifier, ip)) = self.verifier.clone().zip(ip) {
-            let verifier = Arc::new(NameOrIp(verifier, ip));
+            let verifier = Arc::new(Lenient(verifier, AlsoAccepted::Ip(ip)));
             Arc::make_mut(&mut config).dangerous().set_certificate_verifier(verifier);
         }
         let connection = ClientConnection::new(config, name);
@@ -253,7 +296,7 @@ impl Client {
     }
 }
 
-impl ServerCertVerifier for NameOrIp {
+impl ServerCertVerifier for Lenient {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
@@ -264,7 +307,16 @@ impl ServerCertVerifier for NameOrIp {
     ) -> Result<ServerCertVerified, rustls::Error> {
         let verify =
             |name: &ServerName<'_>| self.0.verify_server_cert(certificate, chain, name, ocsp, now);
-        verify(name).or_else(|error| verify(&ServerName::from(self.1)).map_err(|_| error))
+        verify(name).or_else(|error| match &self.1 {
+            AlsoAccepted::Ip(ip) => verify(&ServerName::from(*ip)).map_err(|_| error),
+            // The handshake still proves that the server has the key.
+            AlsoAccepted::Pinned(pinned)
+                if pinned.contains(certificate) && !is_outdated(&error) =>
+            {
+                Ok(ServerCertVerified::assertion())
+            }
+            AlsoAccepted::Pinned(_) => Err(error),
+        })
     }
 
     fn verify_tls12_signature(
@@ -313,7 +365,9 @@ impl Session {
     /// Appends what these bytes contain, all of it: only an unfinished record stays here.
     pub(super) fn take(&mut self, mut bytes: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
         let is_first = !std::mem::replace(&mut self.has_heard, true);
-        if is_first && bytes.first().is_some_and(|&first| first != HANDSHAKE) {
+        let is_client = matches!(self.connection, Connection::Client(_));
+        let is_tls = |first: u8| first == HANDSHAKE || is_client && first == ALERT;
+        if is_first && bytes.first().is_some_and(|&first| !is_tls(first)) {
             // Not InvalidData: the caller can answer in plain text.
             return Err(io::Error::new(ErrorKind::Unsupported, "it does not speak TLS"));
         }

@@ -195,6 +195,14 @@ pub(super) fn quote(name: &[u8]) -> String {
 pub(super) fn explain(error: &io::Error) -> String {
     match error.kind() {
         ErrorKind::WouldBlock => "no reply in time".into(),
+        ErrorKind::InvalidData if is_untrusted(&error.to_string()) => {
+            format!("{error}. To trust exactly this certificate, give it as --source-tls-ca")
+        }
         _ => error.to_string(),
     }
+}
+
+/// Whether a TLS error is about the issuer or the names of a certificate.
+fn is_untrusted(error: &str) -> bool {
+    ["authority", "not valid for"].iter().any(|words| error.contains(words))
 }
