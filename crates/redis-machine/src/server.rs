@@ -87,8 +87,10 @@ pub struct Server {
     event_loop: Option<JoinHandle<()>>,
 }
 
-/// How long a node that stops waits for the next leader.
+/// How long a node that stops waits for the next leader, after any slow step has ended.
 const HANDOVER_MAX: Duration = Duration::from_secs(2);
+/// How long it waits for a busy quorum, before it checks that it still leads.
+const READ_WAIT_MAX: Duration = Duration::from_secs(1);
 /// How long the other nodes may take to learn of the next leader.
 const NEWS_MAX: Duration = Duration::from_millis(100);
 const PAUSE: Duration = Duration::from_millis(5);
@@ -256,17 +258,18 @@ impl Server {
     ///
     /// Returns the node's error if it had already exited.
     pub fn stop(mut self) -> Result<(), Error> {
-        let end = Instant::now() + HANDOVER_MAX;
-        let has_led = self.hand_over(end);
+        let handover_end = self.hand_over();
         self.close_clients();
-        if has_led {
+        if let Some(end) = handover_end {
             self.answer_peers(end);
         }
         self.runtime.stop()
     }
 
-    /// Whether this node has led. Clients go on meanwhile, and their requests go to the next leader.
-    fn hand_over(&self, end: Instant) -> bool {
+    /// Transfers leadership, and returns the deadline of the handover. `None`: this node does not
+    /// lead. Clients continue meanwhile, and their requests go to the next leader.
+    fn hand_over(&self) -> Option<Instant> {
+        let begin = Instant::now();
         let leads = || {
             let leads = |node: &Node| {
                 let raft = node.raft();
@@ -276,14 +279,27 @@ impl Server {
             self.runtime.inspect(leads) == Some(true)
         };
         if !leads() {
-            return false;
+            return None;
         }
+
+        // The followers apply a slow command after the leader, and none can take over meanwhile.
+        // A read succeeds once a quorum responds again. A leader without one soon steps down.
+        let steps_max = self.runtime.step_limit().saturating_mul(2);
+        while begin.elapsed() < steps_max && leads() && self.has_peers() {
+            let read = (Calls::new([&["DBSIZE"][..]]), true);
+            if self.mailbox.errands.run(&self.runtime, read, READ_WAIT_MAX).is_some() {
+                break;
+            }
+            thread::sleep(PAUSE);
+        }
+
+        let end = Instant::now() + HANDOVER_MAX;
         let request = Request { id: RequestId(u64::MAX), calls: Calls::failover(), is_read: false };
         let is_asked = self.runtime.request(request).is_ok();
         while is_asked && Instant::now() < end && leads() && self.has_peers() {
             thread::sleep(PAUSE);
         }
-        true
+        Some(end)
     }
 
     /// Peers wait for answers to what they have sent here, and go on sending until they hear of the next leader.

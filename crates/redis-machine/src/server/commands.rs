@@ -200,7 +200,7 @@ impl Shared {
     fn warn_of_http(&mut self, connection: &Connection) {
         if self.http_warned.is_none_or(|warned| warned.elapsed() > HTTP_WARNING_PAUSE) {
             self.http_warned = Some(Instant::now());
-            let client = connection.stream.socket().peer_addr().ok();
+            let client = connection.peer_address().ok();
             self.mailbox.warn(Warning::HttpRequest { client });
         }
     }

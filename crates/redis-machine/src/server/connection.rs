@@ -12,7 +12,7 @@
 //! the replies. So a client that does not read costs one buffer and delays nobody else.
 
 use std::io::{self, ErrorKind, Write};
-use std::net::Shutdown;
+use std::net::{Shutdown, SocketAddr};
 use std::time::Instant;
 
 use runtime::Stream;
@@ -376,6 +376,16 @@ impl Connection {
         matches!(self.stage, Stage::Waiting(Pending::Pop(_)))
     }
 
+    /// The address of its client.
+    pub(super) fn peer_address(&self) -> io::Result<SocketAddr> {
+        self.stream.socket().peer_addr().map(unmapped)
+    }
+
+    /// The address to which its client has connected.
+    pub(super) fn local_address(&self) -> io::Result<SocketAddr> {
+        self.stream.socket().local_addr().map(unmapped)
+    }
+
     /// Its place in the table.
     pub(super) const fn place(&self) -> usize {
         self.id as usize % CLIENTS_MAX
@@ -394,4 +404,10 @@ impl Connection {
             self.output.shrink_to(BUFFER_BYTES);
         }
     }
+}
+
+/// A socket for both families reports an IPv4 address as `::ffff:10.0.0.1`.
+fn unmapped(mut address: SocketAddr) -> SocketAddr {
+    address.set_ip(address.ip().to_canonical());
+    address
 }

@@ -83,7 +83,8 @@ pub(super) fn respond(
         }
     }
     let line = String::from_utf8_lossy(&request);
-    let path = line.split_whitespace().nth(1).unwrap_or_default();
+    let target = line.split_whitespace().nth(1).unwrap_or_default();
+    let path = target.split_once('?').map_or(target, |(path, _query)| path);
     let (status, body) = route(path);
     let len = body.len();
     write!(

@@ -39,7 +39,7 @@ impl Monitor {
     /// Shows a command. Passwords stay hidden.
     pub(super) fn show(&mut self, call: &[&[u8]], connection: &Connection) {
         if !self.clients.is_empty() && connection.is_authenticated && !call.is_empty() {
-            let client = connection.stream.socket().peer_addr();
+            let client = connection.peer_address();
             self.write(call, &client.map_or("?:0".to_owned(), |address| address.to_string()));
         }
     }

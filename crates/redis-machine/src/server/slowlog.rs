@@ -84,7 +84,7 @@ impl SlowLog {
         if self.slower_than_us < 0 || time_us < self.slower_than_us || self.len_max == 0 {
             return;
         }
-        let address = connection.stream.socket().peer_addr();
+        let address = connection.peer_address();
         self.entries.push_front(Entry {
             id: self.next_id,
             begin_s: now_s(),

@@ -27,15 +27,14 @@ struct Filter {
 
 impl Filter {
     fn fits(&self, connection: &Connection) -> bool {
-        let socket = connection.stream.socket();
         let is = |wanted: &Option<String>, found: std::io::Result<std::net::SocketAddr>| {
             wanted.as_ref().is_none_or(|wanted| found.is_ok_and(|it| it.to_string() == *wanted))
         };
         !self.is_empty
             && self.ids.as_ref().is_none_or(|ids| ids.contains(&connection.id))
             && self.kind.is_none_or(|wanted| wanted == kind(connection))
-            && is(&self.address, socket.peer_addr())
-            && is(&self.own_address, socket.local_addr())
+            && is(&self.address, connection.peer_address())
+            && is(&self.own_address, connection.local_address())
     }
 
     /// Reads one option with its value.
@@ -290,7 +289,7 @@ fn is_blocked(connection: &Connection) -> bool {
 
 /// A connection as `CLIENT LIST` shows it. `command`: it asks for itself.
 fn line(connection: &Connection, command: Option<&str>) -> String {
-    let (socket, activity) = (connection.stream.socket(), &connection.activity);
+    let activity = &connection.activity;
     let address = |found: std::io::Result<std::net::SocketAddr>| {
         found.map_or("?:0".to_owned(), |address| address.to_string())
     };
@@ -316,8 +315,8 @@ fn line(connection: &Connection, command: Option<&str>) -> String {
          qbuf={request} qbuf-free={} argv-mem=0 multi-mem={} rbs={} rbp=0 obl={} oll=0 omem=0 tot-mem={} events=r cmd={} \
          user=default redir=-1 resp={} lib-name={} lib-ver={}",
         connection.id,
-        address(socket.peer_addr()),
-        address(socket.local_addr()),
+        address(connection.peer_address()),
+        address(connection.local_address()),
         // The place in the table tells connections apart as a file descriptor does.
         connection.place(),
         activity.begin.elapsed().as_secs(),

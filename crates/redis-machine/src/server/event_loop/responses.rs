@@ -259,7 +259,7 @@ impl EventLoop {
             }
             if connection.unread_len() > SUBSCRIBER_BYTES_MAX {
                 connection.stage = Stage::Lost;
-                let client = connection.stream.socket().peer_addr().ok();
+                let client = connection.peer_address().ok();
                 self.shared.mailbox.warn(Warning::Subscriber { client });
             }
             self.woken.push(at);
