@@ -15,12 +15,14 @@ RUN apt-get update \
 COPY --from=build /source/target/release/concord-server /usr/local/bin/concord-server
 USER 65532:65532
 ENV CONCORD_DATA=/data
-ENV CONCORD_LISTEN=0.0.0.0
-ENV CONCORD_METRICS_LISTEN=0.0.0.0:9121
+# IPv6 and IPv4, or only IPv4 where the kernel lacks IPv6.
+ENV CONCORD_LISTEN=[::]
+ENV CONCORD_METRICS_LISTEN=[::]:9121
 VOLUME /data
 # Clients, peers, and probes with metrics.
 EXPOSE 6379 7379 9121
-HEALTHCHECK --interval=5s --timeout=5s --start-period=60s \
+# A long command fails the check for up to twice the step limit of 10 s.
+HEALTHCHECK --interval=5s --retries=6 --timeout=5s --start-period=60s \
     CMD ["curl", "--fail", "--silent", "--noproxy", "*", "http://127.0.0.1:9121/ready"]
 ENTRYPOINT ["concord-server"]
 CMD ["serve"]

@@ -1,4 +1,5 @@
-# A cluster of three nodes with TLS. It needs two secrets: see ../docs/containers.md.
+# A cluster of three nodes with TLS. It needs Kubernetes 1.27 or later, and two secrets: see
+# ../docs/containers.md.
 
 # The names of the pods.
 apiVersion: v1
@@ -43,11 +44,13 @@ metadata:
   name: concord
 spec:
   serviceName: concord
+  # Scale here, and not with `kubectl scale`: the next `kubectl apply` would undo that.
   # Before lowering this, remove the nodes with `ctl remove`. Never scale to 0: see `whenScaled`.
   replicas: 3
   # An ordered start would wait for ever, because one pod alone is never ready.
   podManagementPolicy: Parallel
-  # A ready node may still be catching up, so a rollout pauses before it stops the next one.
+  # An extra pause in a rollout. Many versions of Kubernetes ignore it with `Parallel`, which is
+  # safe: a ready node has caught up.
   minReadySeconds: 10
   persistentVolumeClaimRetentionPolicy:
     # A removed node never rejoins, so a later pod with its name needs an empty volume.
@@ -118,11 +121,12 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # A long command fails it on all pods for up to twice the step limit of 10 s.
           readinessProbe:
             httpGet: { path: /ready, port: metrics }
             periodSeconds: 2
             timeoutSeconds: 5
-            failureThreshold: 3
+            failureThreshold: 12
           resources:
             # The process needs more than CONCORD_MEMORY_MAX, which limits only the keys.
             requests: { cpu: 500m, memory: 1Gi }

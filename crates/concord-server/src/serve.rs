@@ -4,6 +4,7 @@ mod advice;
 mod by_name;
 mod file;
 mod join;
+mod listener;
 mod local;
 mod member;
 mod notices;
@@ -108,7 +109,8 @@ pub struct Serve {
     /// --initial-members, the host name in their domain; else --listen, or 127.0.0.1]
     #[arg(long, value_name = "HOST[:PORT]", conflicts_with = "local")]
     advertise: Option<String>,
-    /// The local address for clients and peers, such as 0.0.0.0. [default: the advertised address]
+    /// The local address for clients and peers, such as 0.0.0.0, or [::] for both IPv6 and IPv4.
+    /// [default: the advertised address]
     #[arg(long, value_name = "HOST[:PORT]", conflicts_with = "local")]
     listen: Option<String>,
     /// With --join, an older name for --advertise.
@@ -376,20 +378,22 @@ impl Serve {
         if self.initial_members.is_empty() {
             let topology = self.topology(tls)?;
             let local = self.local(&topology.own, tls)?;
+            local.warn_of_loopback(&topology.own);
             // The client port comes first, so that an error names the port that the operator gave.
-            let clients = topology::listen(local.bound.client_address)?;
+            let clients = listener::listen(local.bound.client_address)?;
             let links = self.listen_for_peers(&local)?;
             return Ok(Some(Prepared { topology, local, clients, links, bootstrap: None }));
         }
         let names = self.names()?;
         let local = self.local(&names.0, tls)?;
+        local.warn_of_loopback(&names.0);
         // A check only: during the wait, a client should be refused instead of left hanging.
-        drop(topology::listen(local.bound.client_address)?);
+        drop(listener::listen(local.bound.client_address)?);
         let links = self.listen_for_peers(&local)?;
         let Some((topology, bootstrap)) = self.bootstrap(names, &links, tls, stop)? else {
             return Ok(None);
         };
-        let clients = topology::listen(local.bound.client_address)?;
+        let clients = listener::listen(local.bound.client_address)?;
         Ok(Some(Prepared { topology, local, clients, links, bootstrap: Some(bootstrap) }))
     }
 

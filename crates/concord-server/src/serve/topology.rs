@@ -6,6 +6,7 @@ use redis_machine::{Endpoint, Member, Naming};
 use runtime::Tls;
 use transport::NodeId;
 
+use super::listener::listen;
 use super::{Serve, join, member, tls};
 use crate::exit::BadInput;
 use crate::say::log;
@@ -27,6 +28,25 @@ pub(super) struct Local {
     pub(super) bound: Member,
     /// Whether the node is known by its name alone.
     pub(super) needs_name: bool,
+}
+
+impl Local {
+    /// Warns if this node's own name means loopback here, and probably something else to its peers.
+    pub(super) fn warn_of_loopback(&self, own: &Endpoint) {
+        if !is_loopback_alias(own, &self.resolved) {
+            return;
+        }
+        let consequence = if self.bound.client_address.ip().is_loopback() {
+            "other machines cannot reach this node: give --listen, or correct /etc/hosts"
+        } else {
+            "clients and peers are told the name instead"
+        };
+        let ip = self.resolved.client_address.ip();
+        log!(
+            "warning: {} resolves to the loopback address {ip} here, so {consequence}",
+            own.host()
+        );
+    }
 }
 
 impl Serve {
@@ -117,7 +137,10 @@ impl Serve {
         let ip = resolved.peer_address.ip();
         tls.map_or(Ok(()), |tls| tls::check(tls, own, ip))?;
         let lacks_ip = tls.is_some_and(|tls| tls.check_host(&ip.to_string()).is_err());
-        let needs_name = own.member().is_none() && (lacks_ip || ip.is_unspecified());
+        let is_ip_misleading =
+            is_loopback_alias(own, &resolved) && !bound.client_address.ip().is_loopback();
+        let needs_name =
+            own.member().is_none() && (lacks_ip || ip.is_unspecified() || is_ip_misleading);
         Ok(Local { resolved, bound, needs_name })
     }
 
@@ -188,6 +211,8 @@ impl Serve {
     }
 }
 
-pub(super) fn listen(address: SocketAddr) -> Result<TcpListener, BadInput> {
-    TcpListener::bind(address).map_err(|error| BadInput::at(address, error))
+/// Whether a machine's name resolves to loopback on that machine, as with Debian's `/etc/hosts`.
+fn is_loopback_alias(own: &Endpoint, resolved: &Member) -> bool {
+    let is_localhost = own.host().trim_end_matches('.').rsplit('.').next() == Some("localhost");
+    own.member().is_none() && !is_localhost && resolved.client_address.ip().is_loopback()
 }

@@ -5,7 +5,7 @@ use std::os::unix::fs::{FileTypeExt, PermissionsExt};
 use std::path::Path;
 use std::process::Command;
 
-use crate::harness::{Client, Node, Outcome, Reply, SERVER, Site, wait_for};
+use crate::harness::{Client, Node, Outcome, SERVER, Site, wait_for};
 
 /// A cluster of one node, at the newest cluster version.
 struct Store {
@@ -31,13 +31,10 @@ impl Store {
         Outcome::of(Command::new("sh").args(["-ec", &script]).current_dir(self.site.path()))
     }
 
-    /// Writes keys of 3,000 bytes until one is rejected, at most `count`.
+    /// Writes keys of 3,000 bytes with the names 0 and up.
     fn fill(&mut self, count: u32) {
         for number in 0..count {
-            let reply = self.client.call(&[b"SET", number.to_string().as_bytes(), &[b'v'; 3_000]]);
-            if matches!(reply.expect("a reply"), Reply::Error(_)) {
-                break;
-            }
+            self.client.ask(&[b"SET", number.to_string().as_bytes(), &[b'v'; 3_000]]);
         }
     }
 
@@ -89,7 +86,10 @@ fn a_backup_streams_to_standard_output_and_through_pipes() {
 #[test]
 fn the_backup_of_a_full_cluster_restores_under_its_limit_also_when_repeated() {
     let mut store = Store::start(&["--memory-max", "1M"]);
-    store.fill(1_000);
+    store.fill(150);
+    // One script takes the keys from below the limit to a fifth above it.
+    let script = "for i = 1, 60 do redis.call('SET', 'late' .. i, string.rep('v', 3000)) end";
+    store.client.ask(&[b"EVAL", script.as_bytes(), b"0"]);
     let restored = format!("full: {} keys", store.keys());
     store.shell("ctl backup full").expect(0, &[]);
 

@@ -99,6 +99,20 @@ impl Scenario<'_> {
         self.settle("forced recovery");
     }
 
+    /// `kubectl apply`: creates the missing pods, and deletes the others with their volumes.
+    fn apply(&mut self, manifest: &Manifest) {
+        let running: Vec<Spec> = self.engine.pods().iter().map(|pod| pod.spec.clone()).collect();
+        let mut wanted = manifest.pods();
+        let has = |pods: &[Spec], pod: &Spec| pods.iter().any(|other| other.host == pod.host);
+
+        for pod in running.iter().filter(|pod| !has(&wanted, pod)) {
+            self.engine.delete(pod);
+            self.engine.delete_volume(pod);
+        }
+        wanted.retain(|pod| !has(&running, pod));
+        self.create(&wanted);
+    }
+
     fn create(&mut self, pods: &[Spec]) {
         pods.iter().for_each(|pod| self.engine.create(pod));
         self.engine.publish();
@@ -167,7 +181,7 @@ fn engine_with_password(directory: &str) -> Engine {
 
 #[test]
 fn the_stateful_set_survives_new_ips_restarts_lost_volumes_and_scaling() {
-    let manifest = Manifest::read();
+    let mut manifest = Manifest::read();
     if !is_inside() {
         return;
     }
@@ -177,18 +191,26 @@ fn the_stateful_set_survives_new_ips_restarts_lost_volumes_and_scaling() {
     certify(&certificates, &[format!("*.{}", manifest.domain()), manifest.client_name()]);
     let authority = TlsClient::read(certificates.join("ca.crt")).expect("a CA");
     let clients = Clients::new(Some((authority, manifest.client_name())));
-    let pods: Vec<Spec> = (0..5).map(|ordinal| manifest.pod(ordinal)).collect();
-    let (initial, added) = pods.split_at(manifest.replicas());
+    let initial = &manifest.pods();
     Scenario::run(engine, &clients, |scenario| {
         scenario.found(initial);
         scenario.move_all(initial);
         scenario.roll(initial);
         initial.iter().for_each(|pod| scenario.lose_volume(pod));
-        scenario.create(added);
+
+        manifest.follow_guide("grow");
+        scenario.apply(&manifest);
         scenario.settle("3 to 5");
+        let pods = manifest.pods();
+        let ids = scenario.ids(&pods);
+        // An upgrade applies the manifest again.
+        scenario.apply(&manifest);
+        assert_eq!(scenario.ids(&pods), ids);
         // All five have joined by now, and two are not in the list of initial members.
         scenario.move_all(&pods);
-        for pod in added.iter().rev() {
+
+        manifest.follow_guide("shrink");
+        for pod in pods[manifest.pods().len()..].iter().rev() {
             let id = scenario.id(pod).to_string();
             ctl(scenario.engine.pod(&pods[0]), &["remove", &id]).expect("a removal");
             // Kubernetes restarts the container until the StatefulSet is scaled down.
@@ -197,11 +219,7 @@ fn the_stateful_set_survives_new_ips_restarts_lost_volumes_and_scaling() {
             removed.start();
             assert_eq!(removed.wait_for_exit(), 2, "a removed node starts");
         }
-        for pod in added {
-            scenario.engine.delete(pod);
-            scenario.engine.delete_volume(pod);
-        }
-        scenario.engine.publish();
+        scenario.apply(&manifest);
         scenario.settle("5 to 3");
     });
 }

@@ -1,6 +1,6 @@
 //! `ctl import` from a real redis-server.
 
-mod migration;
+pub(crate) mod migration;
 
 use std::fs;
 

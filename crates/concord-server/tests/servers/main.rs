@@ -2,10 +2,13 @@
 
 mod addresses;
 mod backups;
+mod certificates;
 mod cluster_identity;
 mod compaction;
 mod containers;
 mod divergence;
+mod handover;
 mod harness;
 mod import;
+mod listeners;
 mod slow_clients;

@@ -7,6 +7,10 @@ use serde_norway::Value;
 const DOCKERFILE: &str = include_str!("../../../deploy/Dockerfile");
 const COMPOSE: &str = include_str!("../../../deploy/compose.yaml");
 const KUBERNETES: &str = include_str!("../../../deploy/kubernetes.yaml");
+const GUIDE: &str = include_str!("../../../docs/containers.md");
+
+/// The default of `--step-limit`.
+const STEP_LIMIT_S: u64 = 10;
 
 pub(super) const NAMESPACE: &str = "shop";
 
@@ -123,10 +127,31 @@ impl Manifest {
         assert_eq!(set["spec"]["podManagementPolicy"], "Parallel");
         assert_eq!(set["spec"]["persistentVolumeClaimRetentionPolicy"]["whenScaled"], "Delete");
         assert_eq!(set["spec"]["template"]["spec"]["enableServiceLinks"], false);
+
+        // A slow command blocks the leader and then the followers. The Service must outlast both.
+        let probe = &set["spec"]["template"]["spec"]["containers"][0]["readinessProbe"];
+        let failing_s = number(&probe["periodSeconds"]) * (number(&probe["failureThreshold"]) - 1);
+        assert!(failing_s > 2 * STEP_LIMIT_S);
         Self { set, client_service }
     }
 
-    pub(super) fn replicas(&self) -> usize {
+    /// Edits the manifest as the guide's row for this task says. A later `kubectl apply` would undo
+    /// any other way to scale, and delete volumes.
+    pub(super) fn follow_guide(&mut self, task: &str) {
+        let row = GUIDE.lines().find(|line| line.starts_with(&format!("| {task} |")));
+        let mut commands = row.expect("a row for the task").split('`').skip(1).step_by(2);
+        let replicas = commands.find_map(|text| text.strip_prefix("replicas: "));
+        let replicas: u64 = replicas.expect("an edit of the manifest").parse().expect("a number");
+        assert_eq!(commands.next(), Some("kubectl apply -f kubernetes.yaml"));
+        self.set["spec"]["replicas"] = replicas.into();
+    }
+
+    /// The pods that the controller keeps once this manifest is applied.
+    pub(super) fn pods(&self) -> Vec<Spec> {
+        (0..self.replicas()).map(|ordinal| self.pod(ordinal)).collect()
+    }
+
+    fn replicas(&self) -> usize {
         number(&self.set["spec"]["replicas"]) as usize
     }
 
@@ -140,7 +165,7 @@ impl Manifest {
         format!("{}.{NAMESPACE}.svc", text(&self.client_service["metadata"]["name"]))
     }
 
-    pub(super) fn pod(&self, ordinal: usize) -> Spec {
+    fn pod(&self, ordinal: usize) -> Spec {
         let pod = &self.set["spec"]["template"]["spec"];
         let container = &pod["containers"][0];
         let ignored = "name image imagePullPolicy resources securityContext";

@@ -6,8 +6,8 @@ use std::process::{Command, Stdio};
 
 use crate::harness::{Client, Node, Outcome, Process, Reply, SERVER, Site, wait_for};
 
-pub(super) struct Migration {
-    pub(super) source: Client,
+pub(crate) struct Migration {
+    pub(crate) source: Client,
     pub(super) target: Client,
     pub(super) source_port: u16,
     pub(super) target_port: u16,
@@ -17,7 +17,7 @@ pub(super) struct Migration {
 
 impl Migration {
     /// `None`: redis-server is absent. `CONCORD_REDIS_SERVER` names another binary, such as Valkey's.
-    pub(super) fn new(options: &[&str]) -> Option<Self> {
+    pub(crate) fn new(options: &[&str]) -> Option<Self> {
         let site = Site::new();
         let binary = std::env::var("CONCORD_REDIS_SERVER").unwrap_or("redis-server".into());
         let [target_port, source_port, _] = site.ports;
@@ -48,7 +48,7 @@ impl Migration {
         self.import_from(&url(self.source_port), options)
     }
 
-    pub(super) fn import_from(&self, url: &str, options: &[&str]) -> Outcome {
+    pub(crate) fn import_from(&self, url: &str, options: &[&str]) -> Outcome {
         self.import_into(self.target_port, url, options)
     }
 
