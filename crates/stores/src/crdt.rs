@@ -35,8 +35,17 @@ pub use ::crdt::{
 #[doc(no_inline)]
 pub use clocks::{ClockError, DriftPolicy, Hlc, HlcStamp};
 
+mod composite;
+
+mod map_update;
+pub use map_update::{MapCrdt, MapUpdate};
+
+mod simple;
+pub use simple::SetUpdate;
+
 mod update;
-pub use update::{ActorId, Crdt, SetUpdate, Writer};
+pub(crate) use update::covers;
+pub use update::{ActorId, Crdt, Writer};
 
 /// A counter that goes up and down.
 pub type Counter<A = ActorId> = ::crdt::Counter<A>;

@@ -77,7 +77,10 @@
 //!
 //! A node whose disk was *wiped* must return under a new ID in a new cluster, because peers still
 //! hold its old dots. If it returns under its old ID, it rejects writes as soon as it receives a
-//! write of its own that it does not know.
+//! write of its own that it does not know, or another value under one of its dots. A peer that sees
+//! one dot with two values warns (`dot-reused`), and sends its value to that node. Writes that the
+//! node accepts before this may be lost, or replace its earlier ones. The loss stays undetected if
+//! the node overwrites all of those before its first exchange.
 //!
 //! # Deletes
 //!
@@ -142,6 +145,8 @@ mod exchange;
 mod fingerprint;
 
 mod fit;
+
+mod forms;
 
 pub mod invariants;
 

@@ -1,11 +1,15 @@
 //! Updates as values, so that a client can send them to the replica that applies them.
-
-use alloc::collections::BTreeMap;
+//!
+//! # One context for all parts
+//!
+//! Each field of a tuple and each value of a `BTreeMap` counts the dots of an actor by itself. A store's
+//! [`Writer`] makes a part continue above the actor's last dot in *any* part. The union of their
+//! read contexts then covers, in each part, exactly the updates that were read.
 
 use clocks::{Actor, ClockError, HlcStamp};
 use transport::NodeId;
 
-use super::{Counter, LwwRegister, Merge, MvRegister, OrSet};
+use super::{Merge, ReadContext};
 
 /// The default actor type, which a store assigns: a node and an incarnation number.
 pub type ActorId = Actor<NodeId>;
@@ -18,27 +22,66 @@ pub struct Writer {
     pub actor: ActorId,
     /// Greater than the timestamp of every update in the state.
     pub stamp: HlcStamp,
+    /// The actor for parts without a reset, which lose their history in a delete. Only a store's
+    /// writer has one.
+    renewed: Option<ActorId>,
+    /// The number of the actor's last dot in any part of the value.
+    pub(super) last: u64,
 }
 
 impl Writer {
     /// A writer with these fields.
     #[must_use]
     pub const fn new(actor: ActorId, stamp: HlcStamp) -> Self {
-        Self { actor, stamp }
+        Self { actor, stamp, renewed: None, last: 0 }
+    }
+
+    /// A writer whose `actor` lasts across resets.
+    #[cfg(feature = "codec")]
+    pub(crate) const fn across_resets(
+        actor: ActorId,
+        renewed: ActorId,
+        last: u64,
+        stamp: HlcStamp,
+    ) -> Self {
+        Self { actor, stamp, renewed: Some(renewed), last }
+    }
+
+    /// The writer for a part of this type.
+    pub(crate) const fn for_part<P: Crdt>(self) -> Self {
+        match self.renewed {
+            Some(renewed) if !P::OBSERVES => Self::new(renewed, self.stamp),
+            _ => self,
+        }
+    }
+
+    /// Runs an update of one part, so that in a store those of further parts get later dots.
+    pub(super) fn write_part<P: Crdt>(
+        &mut self,
+        part: &mut P,
+        write: impl FnOnce(&mut P, Self) -> Result<(), ClockError>,
+    ) -> Result<(), ClockError> {
+        write(part, self.for_part::<P>())?;
+        if self.renewed.is_some() {
+            self.last = self.last.max(part.read_context().last(&self.actor));
+        }
+        Ok(())
     }
 }
 
 /// A CRDT whose updates are values. A store needs this to apply them for its clients.
 ///
-/// | type | update |
-/// |---|---|
-/// | [`Counter`] | the amount to add |
-/// | [`OrSet`] | a [`SetUpdate`] |
-/// | [`LwwRegister`], [`MvRegister`] | the new value |
-/// | `BTreeMap<K, V>` | a key and an update of its value |
-/// | a tuple | an optional update for each field |
+/// | type | update | read contexts and reset |
+/// |---|---|---|
+/// | [`Counter`](super::Counter) | the amount to add | only inside an `OrMap` |
+/// | [`LwwRegister`](super::LwwRegister) | the new value | only inside an `OrMap` |
+/// | [`MvRegister`](super::MvRegister) | the new value | yes |
+/// | [`OrSet`](super::OrSet), [`DeltaSet`](super::DeltaSet) | a [`SetUpdate`](super::SetUpdate) | yes |
+/// | [`OrMap`](super::OrMap) | a [`MapUpdate`](super::MapUpdate) | yes |
+/// | `BTreeMap<K, V>` | a key and an update of its value | if `V` has them |
+/// | a tuple | an optional update for each field | for the fields that have them |
 ///
-/// A type of your own:
+/// A type of your own needs only [`apply`](Self::apply):
 ///
 /// ```
 /// use stores::crdt::{ClockError, Crdt, Merge, Writer};
@@ -63,100 +106,72 @@ impl Writer {
 ///     }
 /// }
 /// ```
+///
+/// To get read contexts and a reset, wrap one of the types above, or a tuple of them, and forward
+/// [`OBSERVES`](Self::OBSERVES) and all methods to it.
 pub trait Crdt: Merge + Default {
     /// One update.
     type Update;
 
-    /// Whether every update replaces the whole visible value. The result then has no causal
-    /// dependency on the old value.
+    /// Whether every update replaces the whole visible value, as far as the client has read it. The
+    /// result then has no causal dependency on the old value.
     const OVERWRITES: bool = false;
 
-    /// Applies an update.
+    /// Whether the type has read contexts and a [`reset`](Self::reset). Otherwise a store deletes a
+    /// value by discarding it.
+    const OBSERVES: bool = false;
+
+    /// Applies an update that has seen the whole state.
     ///
     /// # Errors
     ///
     /// A counter is exhausted. A map or a tuple may then be partly updated; a store discards it.
     fn apply(&mut self, update: &Self::Update, writer: Writer) -> Result<(), ClockError>;
-}
 
-/// An update of an [`OrSet`].
-#[derive(Clone, Debug, Eq, Hash, PartialEq)]
-#[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
-#[non_exhaustive]
-pub enum SetUpdate<T> {
-    /// [`OrSet::insert`].
-    Insert(T),
-    /// [`OrSet::remove`].
-    Remove(T),
-    /// [`OrSet::clear`].
-    Clear,
-}
-
-impl Crdt for Counter {
-    type Update = i64;
-
-    fn apply(&mut self, amount: &i64, writer: Writer) -> Result<(), ClockError> {
-        self.add(&writer.actor, *amount)
+    /// The updates that a reader of this state has seen.
+    fn read_context(&self) -> ReadContext {
+        ReadContext::new()
     }
-}
 
-impl<T: Ord + Clone> Crdt for OrSet<T> {
-    type Update = SetUpdate<T>;
+    /// Applies an update that cancels only what `context` covers. The context may also cover
+    /// updates that the state does not have.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`apply`](Self::apply).
+    fn apply_observed(
+        &mut self,
+        update: &Self::Update,
+        context: &ReadContext,
+        writer: Writer,
+    ) -> Result<(), ClockError> {
+        let _ = context;
+        self.apply(update, writer)
+    }
 
-    fn apply(&mut self, update: &SetUpdate<T>, writer: Writer) -> Result<(), ClockError> {
-        match update {
-            SetUpdate::Insert(element) => _ = self.insert(&writer.actor, element.clone())?,
-            SetUpdate::Remove(element) => _ = self.remove(element),
-            SetUpdate::Clear => self.clear(),
-        }
+    /// Cancels the updates that `context` covers, for a delete.
+    ///
+    /// With [`OBSERVES`](Self::OBSERVES), the state must remember them, so that a merge does not
+    /// restore them, and so that their actors can continue. The default discards the state.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`apply`](Self::apply).
+    fn reset(&mut self, context: &ReadContext, writer: Writer) -> Result<(), ClockError> {
+        let _ = (context, writer);
+        *self = Self::default();
         Ok(())
     }
-}
 
-impl<T: Clone> Crdt for LwwRegister<T> {
-    type Update = T;
-    const OVERWRITES: bool = true;
-
-    fn apply(&mut self, value: &T, writer: Writer) -> Result<(), ClockError> {
-        self.set_at(&writer.actor, value.clone(), writer.stamp);
-        Ok(())
+    /// Cancels again, after a merge, the updates of earlier resets. It matters inside a `BTreeMap`,
+    /// whose reset drops entries together with what they remember.
+    fn repeat_reset(&mut self, cancelled: &ReadContext) {
+        let _ = cancelled;
     }
 }
 
-impl<T: Clone> Crdt for MvRegister<T> {
-    type Update = T;
-    const OVERWRITES: bool = true;
-
-    fn apply(&mut self, value: &T, writer: Writer) -> Result<(), ClockError> {
-        self.set(&writer.actor, value.clone())
-    }
+/// Whether `context` covers every update of `other`. A store replicates whole states, so its
+/// contexts have no gaps.
+pub(crate) fn covers(context: &ReadContext, other: &ReadContext) -> bool {
+    other.actors().all(|actor| other.last(actor) <= context.last(actor))
 }
-
-impl<K: Ord + Clone, V: Crdt + Clone> Crdt for BTreeMap<K, V> {
-    type Update = (K, V::Update);
-
-    fn apply(&mut self, (key, update): &Self::Update, writer: Writer) -> Result<(), ClockError> {
-        self.entry(key.clone()).or_default().apply(update, writer)
-    }
-}
-
-macro_rules! update_fields {
-    ($($field:ident $index:tt),+) => {
-        impl<$($field: Crdt),+> Crdt for ($($field,)+) {
-            type Update = ($(Option<$field::Update>,)+);
-
-            fn apply(&mut self, update: &Self::Update, writer: Writer) -> Result<(), ClockError> {
-                $(if let Some(update) = &update.$index {
-                    self.$index.apply(update, writer)?;
-                })+
-                Ok(())
-            }
-        }
-    };
-}
-
-update_fields!(A 0, B 1);
-update_fields!(A 0, B 1, C 2);
-update_fields!(A 0, B 1, C 2, D 3);
-update_fields!(A 0, B 1, C 2, D 3, E 4);
-update_fields!(A 0, B 1, C 2, D 3, E 4, F 5);

@@ -6,6 +6,7 @@ use core::time::Duration;
 use transport::NodeId;
 
 use super::fit::WriteLimits;
+use super::forms::Values;
 
 /// The maximum cluster size. Every key has a counter for each member.
 const MEMBERS_MAX: usize = 1_024;
@@ -61,6 +62,7 @@ pub struct Config {
     pub(super) checkpoint_changes: usize,
     pub(super) purge_interval_ns: Option<u64>,
     pub(super) allows_empty_deletes: bool,
+    pub(super) values: Values,
     /// The environment's limit on a message or record.
     pub(super) bytes_max: usize,
     /// The limits of local writes, once they are fitted to `bytes_max`.
@@ -138,6 +140,7 @@ impl Config {
             checkpoint_changes: 1_024,
             purge_interval_ns: None,
             allows_empty_deletes: false,
+            values: Values::Opaque,
             bytes_max: usize::MAX,
             fitted: None,
         })
@@ -281,10 +284,15 @@ impl Config {
     /// ```
     #[must_use]
     pub fn frame_bytes_max(&self) -> usize {
+        self.frame_bytes_with(self.write_limits().merged_bytes_max)
+    }
+
+    /// The maximum size of a message if each member contributes this many bytes to a key.
+    pub(super) fn frame_bytes_with(&self, value_bytes: usize) -> usize {
         let members = self.members.len();
         let writes = self.write_limits();
         let siblings = members.saturating_mul(writes.siblings_max).saturating_mul(DOT_BYTES_MAX);
-        let values = members.saturating_mul(writes.value_bytes_max);
+        let values = members.saturating_mul(value_bytes);
         let clock = members.saturating_mul(NUMBER_BYTES_MAX);
         let item = [values, siblings, clock, writes.key_bytes_max, OVERHEAD_BYTES];
         let item = item.into_iter().fold(0, usize::saturating_add);

@@ -8,6 +8,7 @@ use transport::{LimitError, Limits};
 
 use super::config::{DOT_BYTES_MAX, NUMBER_BYTES_MAX, OVERHEAD_BYTES};
 use super::exchange::{COMPARISON_BYTES_MIN, COMPARISON_KEYS_MIN};
+use super::forms::Values;
 use super::{Config, EventualStore};
 
 /// What a local write may store.
@@ -16,15 +17,21 @@ pub(super) struct WriteLimits {
     pub(super) key_bytes_max: usize,
     pub(super) siblings_max: usize,
     pub(super) value_bytes_max: usize,
+    /// The limit of a CRDT that has merged beyond `value_bytes_max`. For opaque values both are equal.
+    pub(super) merged_bytes_max: usize,
 }
 
 impl Config {
     pub(super) fn write_limits(&self) -> WriteLimits {
-        self.fitted.unwrap_or(WriteLimits {
-            key_bytes_max: self.key_bytes_max,
-            siblings_max: self.siblings_max,
-            value_bytes_max: self.value_bytes_max,
-        })
+        let value_bytes_max = self.value_bytes_max;
+        let (siblings_max, merged_bytes_max) = match self.values {
+            Values::Opaque => (self.siblings_max, value_bytes_max),
+            // A write replaces all siblings, and contains what each member has added.
+            Values::Crdts => (1, value_bytes_max.saturating_mul(self.members().len())),
+        };
+        let key_bytes_max = self.key_bytes_max;
+        let limits = WriteLimits { key_bytes_max, siblings_max, value_bytes_max, merged_bytes_max };
+        self.fitted.unwrap_or(limits)
     }
 
     /// This configuration, with limits that keep every message and record within `bytes_max`. A
@@ -53,14 +60,23 @@ impl Config {
         let dots_room = share.saturating_sub(writes.value_bytes_max).max(share / 4);
         writes.siblings_max = writes.siblings_max.min(dots_room / DOT_BYTES_MAX).max(1);
         let value_room = share.saturating_sub(writes.siblings_max * DOT_BYTES_MAX);
-        writes.value_bytes_max = writes.value_bytes_max.min(value_room);
+
+        // A limit that fits stays, even if it leaves less room for merged CRDTs.
+        config.fitted = Some(writes);
+        if config.frame_bytes_with(writes.value_bytes_max) > bytes_max {
+            let merges = if self.values == Values::Crdts { members } else { 1 };
+            writes.value_bytes_max = writes.value_bytes_max.min(value_room / merges);
+        }
+        writes.merged_bytes_max =
+            writes.merged_bytes_max.min(value_room).max(writes.value_bytes_max);
         config.fitted = Some(writes);
         config
     }
 
     /// The name of a limit that the application has set, and that `fitted` has lowered.
     fn overridden_in(&self, fitted: &Self) -> Option<&'static str> {
-        let defaults = Self::new(self.id(), [self.id()]).ok()?;
+        let mut defaults = Self::new(self.id(), [self.id()]).ok()?;
+        defaults.values = self.values;
         let sizes = |config: &Self| {
             let writes = config.write_limits();
             [
@@ -82,7 +98,7 @@ impl EventualStore {
     /// Implements [`transport::Process::fit`].
     pub(super) fn fit_to<R>(&mut self, limits: &Limits<R>) -> Result<(), LimitError> {
         let bytes_max = limits.bytes_max();
-        let bytes = self.config.frame_bytes_max();
+        let bytes = self.config.frame_bytes_with(self.config.value_bytes_max);
         let fitted = self.config.within(bytes_max);
 
         let writes = fitted.write_limits();

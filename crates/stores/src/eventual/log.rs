@@ -35,6 +35,23 @@ impl EventualStore {
         self.newest = cx.persist(record);
     }
 
+    /// Records that the CRDT store's cluster version 1 is in force.
+    #[cfg(feature = "codec")]
+    pub(super) fn upgrade(&mut self, cx: &mut Context<'_, Self>) {
+        if self.newest == Token::NONE {
+            self.write_whole(self.page(None), cx);
+        }
+        self.is_upgraded = true;
+        self.newest = cx.persist(Record::Changed(Vec::new()));
+    }
+
+    /// A checkpoint has no field for the cluster version, so it keeps a record that precedes it.
+    fn repeat_upgrade(&self, cx: &mut Context<'_, Self>) {
+        if self.is_upgraded {
+            cx.persist(Record::Changed(Vec::new()));
+        }
+    }
+
     /// Begins a checkpoint when one is due, or continues it.
     pub(super) fn checkpoint(&mut self, cx: &mut Context<'_, Self>) {
         if let Some(pages) = &self.pages {
@@ -69,8 +86,9 @@ impl EventualStore {
             written: keys.written,
             learned: keys.learned,
         };
-        let itself = cx.last_token().next();
-        self.newest = cx.checkpoint(record, itself);
+        let keep_from = cx.last_token().next();
+        self.repeat_upgrade(cx);
+        self.newest = cx.checkpoint(record, keep_from);
     }
 
     fn write_page(&mut self, first: Token, keys: Keys, cx: &mut Context<'_, Self>) {
@@ -79,6 +97,7 @@ impl EventualStore {
         self.pages = match keys.last {
             Some(last) if keys.has_more => Some(Pages { first, newest, last }),
             _ => {
+                self.repeat_upgrade(cx);
                 cx.checkpoint(self.closing(), first);
                 None
             }

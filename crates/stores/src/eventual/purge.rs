@@ -7,6 +7,9 @@
 //! results from a write after the purge. All other versions predate the purge. A replica that still
 //! holds S has already seen them, and one that has dropped S rejects them.
 //!
+//! In the CRDT store, S may also consist of deleted values, which remember what their resets have
+//! cancelled. Every member held exactly S, so no write that is concurrent with a reset is left.
+//!
 //! # No reuse of dots
 //!
 //! A node persists its *floor*: the highest counter that it used for a purged key. Its first write
@@ -110,7 +113,8 @@ impl EventualStore {
         cx: &mut Context<'_, Self>,
     ) {
         let is_sound = |item: &KeyVersions| {
-            item.versions.is_tombstone() && self.config.allows(&item.key, &item.versions)
+            self.config.values.is_deleted(&item.versions)
+                && self.config.allows(&item.key, &item.versions)
         };
         if self.leader() != Some(from) || purge > NUMBER_MAX || !items.iter().all(is_sound) {
             self.messages_refused = self.messages_refused.saturating_add(1);

@@ -5,6 +5,7 @@ use core::slice;
 
 use transport::{Bytes, NodeId, Stored};
 
+use super::forms::{self, Values};
 use super::table::Table;
 use super::{Config, ConfigError, KeyVersions, Purges, Versions};
 use crate::pages::{self, Role};
@@ -27,7 +28,8 @@ use crate::pages::{self, Role};
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Record {
-    /// New versions of these keys.
+    /// New versions of these keys. Without any, it records that the CRDT store's cluster version 1
+    /// is in force.
     Changed(Vec<KeyVersions>),
     /// New versions of a key, including a dot that this node assigned. The key counts towards this
     /// node's `keys_max`.
@@ -151,12 +153,18 @@ impl Config {
     /// The limit that these versions exceed, if any.
     pub(super) fn exceeded(&self, key: &[u8], versions: &Versions) -> Option<&'static str> {
         let siblings_max = self.siblings_max.saturating_mul(self.members().len());
+        let bytes_max = |value: &[u8]| match self.values {
+            Values::Crdts if forms::needs_upgrade(value) => {
+                self.value_bytes_max.saturating_mul(self.members().len())
+            }
+            _ => self.value_bytes_max,
+        };
         let mut values = versions.values();
         if key.len() > self.key_bytes_max {
             Some("key_bytes_max")
         } else if versions.siblings().len() > siblings_max {
             Some("siblings_max")
-        } else if values.any(|value| value.len() > self.value_bytes_max) {
+        } else if values.any(|value| value.len() > bytes_max(value)) {
             Some("value_bytes_max")
         } else {
             None
@@ -176,11 +184,12 @@ impl Config {
 }
 
 /// The durable state of a replica.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Durable {
     pub(super) table: Table,
     pub(super) purges: Purges<u64>,
     pub(super) is_disk_lost: bool,
+    pub(super) is_upgraded: bool,
     /// The number of records that no checkpoint replaces.
     pub(super) changes: usize,
 }
@@ -190,10 +199,19 @@ pub(super) fn fold(
     config: &Config,
     mut records: Vec<Stored<Record>>,
 ) -> Result<Durable, RecoverError> {
+    let is_upgrade = |record: &Record| matches!(record, Record::Changed(items) if items.is_empty());
+    let is_upgraded =
+        config.values == Values::Crdts && records.iter().any(|stored| is_upgrade(&stored.record));
     let replaced = pages::replaced_len(records.iter().map(|stored| stored.record.role()));
     let replaced: Vec<_> = records.drain(..replaced).collect();
 
-    let mut durable = Durable { changes: records.len(), ..Durable::default() };
+    let mut durable = Durable {
+        table: Table::new(config.values),
+        purges: Purges::default(),
+        is_disk_lost: false,
+        is_upgraded,
+        changes: records.len(),
+    };
     let Durable { table, purges, is_disk_lost, .. } = &mut durable;
     for stored in records {
         match stored.record {

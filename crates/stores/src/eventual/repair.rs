@@ -5,9 +5,10 @@ use alloc::vec::Vec;
 use core::mem;
 
 use clocks::Dot;
-use transport::{Context, NodeId};
+use transport::{Bytes, Context, NodeId, Warning};
 
 use super::exchange::{self, Page, weight_bytes};
+use super::forms::Values;
 use super::partner::Comparison;
 use super::{
     Content, Event, EventualStore, KeyVersions, Message, Part, Record, Span, Versions, fingerprint,
@@ -135,20 +136,54 @@ impl EventualStore {
         }
     }
 
-    /// Detects storage loss: a peer has a write of this node that the node does not know.
+    /// Detects storage loss: a peer has a write of this node that the node does not know, or one dot
+    /// has two values.
     fn notice_lost_disk(&mut self, peer: NodeId, item: &KeyVersions, cx: &mut Context<'_, Self>) {
+        let slot = self.config.slot();
         let held = self.table.get(&item.key);
-        let is_unknown = |dot: Dot<usize>| {
-            dot.actor == self.config.slot()
-                && dot.number() > self.purges.floor
-                && !held.is_some_and(|versions| versions.has_seen(dot))
+        let known = held.map_or(0, |versions| versions.context().get(slot)).max(self.purges.floor);
+        let siblings = item.versions.siblings().iter();
+        let mut is_lost = match self.config.values {
+            // A client's context can claim any write, so only a sibling proves one.
+            Values::Opaque => {
+                siblings.clone().any(|it| it.dot.actor == slot && it.dot.number() > known)
+            }
+            Values::Crdts => item.versions.context().get(slot) > known,
         };
-        let mut siblings = item.versions.siblings().iter();
-        if !self.is_disk_lost && siblings.any(|sibling| is_unknown(sibling.dot)) {
+
+        for theirs in siblings {
+            let ours = held.and_then(|versions| versions.sibling(theirs.dot));
+            if ours.is_some_and(|ours| ours.value != theirs.value) {
+                is_lost |= theirs.dot.actor == slot;
+                self.report_reuse(&item.key, theirs.dot, cx);
+            }
+        }
+
+        if is_lost && !self.is_disk_lost {
             self.is_disk_lost = true;
             self.persist(Record::DiskLost, 1, cx);
             let key = item.key.clone();
             cx.emit_early(Event::DiskLost { peer, key });
+        }
+    }
+
+    /// Warns of a dot with two values, and shows this replica's value to the node that reused the
+    /// dot. The merge keeps only one of them, so that node might never see the conflict.
+    fn report_reuse(&self, key: &Bytes, dot: Dot<usize>, cx: &mut Context<'_, Self>) {
+        let Some((&node, versions)) = self.config.members().get(dot.actor).zip(self.table.get(key))
+        else {
+            return;
+        };
+        let text = format_args!(
+            "write {} of {node} to the key \"{}\" has two values, and one is lost: the storage of {node} was wiped or rolled back",
+            dot.number(),
+            key.escape_ascii()
+        );
+        cx.warn(Warning::new("dot-reused", text));
+
+        if node != self.config.id() {
+            let item = KeyVersions { key: key.clone(), versions: versions.clone() };
+            cx.send_after(node, self.versions_message(vec![item], false), self.newest);
         }
     }
 

@@ -115,9 +115,9 @@ pub enum Event {
         /// One of the keys.
         key: Bytes,
     },
-    /// A warning, emitted once: a peer has a write of this node that the node does not know, so its
-    /// storage was lost or rolled back. The node rejects writes from now on, because it could reuse
-    /// dots.
+    /// A warning, emitted once: a peer has a write of this node that the node does not know, or
+    /// knows with another value, so its storage was lost or rolled back. The node rejects writes
+    /// from now on, because it could reuse dots.
     DiskLost {
         /// The peer.
         peer: NodeId,

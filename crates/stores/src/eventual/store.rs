@@ -45,6 +45,8 @@ pub struct EventualStore {
     pub(super) purge: Purge<KeyVersions>,
     /// This node has detected that it lost its storage.
     pub(super) is_disk_lost: bool,
+    /// The log says that the CRDT store's cluster version 1 is in force.
+    pub(super) is_upgraded: bool,
     /// Keys changed since the last checkpoint.
     pub(super) changes: usize,
     pub(super) pages: Option<Pages>,
@@ -114,7 +116,7 @@ impl EventualStore {
         self.messages_outdated
     }
 
-    /// The number of tombstones that have not been purged.
+    /// The number of deleted keys that have not been purged.
     #[must_use]
     pub fn keys_deleted(&self) -> usize {
         self.table.deleted_len()
@@ -275,9 +277,9 @@ impl EventualStore {
             return Err(Refusal::DiskLost);
         }
         if let Request::Put { value, .. } = request
-            && value.len() > writes.value_bytes_max
+            && value.len() > writes.merged_bytes_max
         {
-            let bytes_max = writes.value_bytes_max;
+            let bytes_max = writes.merged_bytes_max;
             return Err(Refusal::ValueTooLong { bytes_max });
         }
         if let Request::Delete { key, context, .. } = request
@@ -327,7 +329,7 @@ impl EventualStore {
         versions: &Versions,
         context: &CausalContext,
     ) -> Result<(), Refusal> {
-        let WriteLimits { siblings_max, value_bytes_max: bytes_max, .. } =
+        let WriteLimits { siblings_max, merged_bytes_max: bytes_max, .. } =
             self.config.write_limits();
         let siblings = || versions.unseen_by(context.clock());
         if siblings().count() >= siblings_max {
@@ -406,6 +408,7 @@ impl Recover for EventualStore {
             purges: durable.purges,
             purge: Purge::default(),
             is_disk_lost: durable.is_disk_lost,
+            is_upgraded: durable.is_upgraded,
             changes: durable.changes,
             pages: None,
             newest,

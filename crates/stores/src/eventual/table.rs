@@ -9,6 +9,7 @@ use core::ops::Bound;
 
 use transport::Bytes;
 
+use super::forms::Values;
 use super::sums::{Level, Sum, Sums};
 use super::{KeyVersions, Span, Versions, fingerprint};
 
@@ -22,6 +23,7 @@ pub(super) struct Table {
     written: usize,
     /// The deleted keys.
     deleted: BTreeSet<Bytes>,
+    values: Values,
 }
 
 impl Level for BTreeMap<Bytes, Entry> {
@@ -41,6 +43,10 @@ struct Entry {
 }
 
 impl Table {
+    pub(super) fn new(values: Values) -> Self {
+        Self { values, ..Self::default() }
+    }
+
     pub(super) fn get(&self, key: &[u8]) -> Option<&Versions> {
         self.entries.get(key).map(|entry| &entry.versions)
     }
@@ -59,7 +65,7 @@ impl Table {
     /// O(log keys + bytes).
     pub(super) fn set(&mut self, key: Bytes, versions: Versions, has_own_dot: bool) {
         let fingerprint = fingerprint::of(&key, &versions);
-        if versions.is_tombstone() {
+        if self.values.is_deleted(&versions) {
             self.deleted.insert(key.clone());
         } else {
             self.deleted.remove(&key);

@@ -47,6 +47,20 @@
 //! Updates are not deduplicated. If a node crashes before it responds, the update may have been
 //! applied, and a retry may apply it again.
 //!
+//! # Read contexts
+//!
+//! In a session, a remove, a clear, a multi-value write or a delete cancels only what the client
+//! has read. If Alice and Bob read a draft and then both write, the register keeps both edits, even
+//! if they write at the same node. Every response contains the value, so the response to an update
+//! counts as a read too.
+//!
+//! A token keeps the contexts of its latest [`Config::session_contexts_max`] keys; fewer if they
+//! are large, as those of maps with thousands of counters are. **Without a context for its key, an
+//! update cancels whatever its node holds**: a remove may then cancel an insert that the client has
+//! not seen, and without a session it may miss one that the client has seen at another node. So
+//! read a key in the session before you remove from it; [`Session::has_context`] shows whether that
+//! is needed.
+//!
 //! # Sessions
 //!
 //! A [`Session`] names, for each key, the versions in the client's causal past. Sessions get
@@ -57,43 +71,97 @@
 //! 1. A request waits until its node has the versions of its key that the token names. The node
 //!    fetches them from its peers. After [`Config::wait_max`] it rejects the request with
 //!    [`Refusal::Behind`], and the client may try another node.
-//! 2. Each value stores its writer's token, and a reader's token absorbs it. A token is therefore
-//!    transitively closed, and a request need not wait for any other key.
+//! 2. Each value stores its writer's dependencies, and a reader's token absorbs them. A token is
+//!    therefore transitively closed, and a request need not wait for any other key. A register
+//!    stores those of the writers of its values; a counter, set or map those of all its writers.
 //! 3. A write's hybrid timestamp exceeds every timestamp in the token and in the value that it
 //!    replaces, whatever the wall clocks say.
-//! 4. A request is rejected, without effect, if its token would name more than
-//!    [`Config::session_keys_max`] keys. Dependencies are never dropped to make room.
+//! 4. A dependency is dropped once every member has confirmed that it holds it durably, as in COPS
+//!    (Lloyd and others 2011). Nodes ask in the background, in batches of 16 writes, so a token in
+//!    a healthy cluster names a few dozen keys, however long its causal past is.
 //!
-//! A token grows with the keys in its causal past, so sessions suit a bounded working set, such as
-//! one user's or one document's keys. A register stores the token of its last writer. A counter,
-//! set or map accumulates the tokens of all its writers, because its value depends on all of them;
-//! access a key that unrelated clients share without a session.
+//! **While a member is down or cut off, nothing is confirmed**, and a token grows with each key
+//! that it touches. A request whose token would depend on more than [`Config::session_keys_max`]
+//! keys waits for up to `wait_max`, and is then rejected without effect, with
+//! [`Refusal::SessionTooLarge`]. The session can still use keys that add no dependency, and
+//! requests without a session are unaffected. The same token works again when the member returns.
 //!
 //! Tokens are trusted. A forged one can name versions that do not exist, and the readers of its
 //! writes inherit them and time out. Sign a token that leaves your service.
 //!
 //! # Deletes
 //!
-//! A delete removes the value that its node holds. A concurrent update wins, and keeps the whole
-//! state that *its* node had seen: a counter at 10 that is deleted and concurrently incremented
-//! ends at 11. To reset a counter exactly, subtract its value.
+//! An update that is concurrent with a delete keeps the key alive. What else remains depends on
+//! whether the type has a [reset](crate::crdt::Crdt::reset):
+//!
+//! | type | result of a delete and a concurrent update |
+//! |---|---|
+//! | sets, `MvRegister`, `OrMap` | only that update: what the delete saw stays cancelled, and so do earlier removes |
+//! | `Counter`, `LwwRegister`, your own type without a reset | the whole state that the update's node had seen: a counter at 10 that is deleted and concurrently incremented ends at 11 |
+//! | a tuple or `BTreeMap` | each part as its type says; an `OrMap` inside a `BTreeMap` as if it had no reset |
+//!
+//! A deleted key keeps the version vector of its reset until the purge. If updates that the session
+//! has not read survive a delete, the key stays, and the response has its value.
 //!
 //! A session never sees a value again after it has deleted it or seen it deleted, unless a
-//! concurrent update keeps it. A tombstone stores no token, however: a reader that finds a key
-//! deleted does not inherit the deleter's dependencies on other keys. Where that matters, write
-//! `None` to an `LwwRegister<Option<T>>`.
+//! concurrent update keeps it. A deleted key stores no token, however: its reader does not inherit
+//! the deleter's dependencies on other keys. Where that matters, write `None` to an
+//! `LwwRegister<Option<T>>`.
 //!
 //! A purged version satisfies a token, because every member held its deletion. Only the node that
 //! accepted a write can tell a purged version from one that is still in transit, so such a request
-//! takes one round trip to that node.
+//! may take one round trip to that node.
+//!
+//! # Size limits
+//!
+//! An update is rejected if its result exceeds `value_bytes_max`. Concurrent updates can still
+//! merge to members × that. Up to that size, a value accepts the updates that add nothing, such as
+//! removes, until it is within the limit again.
+//!
+//! If all members write such a value at once, a message has members² × `value_bytes_max` bytes.
+//! [`Process::fit`](transport::Process::fit) keeps a `value_bytes_max` of which a message holds one
+//! per member, and allows oversized values up to a member's share of the message; a larger one can
+//! only be cleared or deleted. Otherwise it lowers the limit so that every merged value can shrink:
+//! with three members and 65,000 bytes, to about 7,000.
+//!
+//! # Lost storage
+//!
+//! A node whose storage was wiped or rolled back cannot rejoin. It emits
+//! [`DiskLost`](super::Event::DiskLost) and rejects writes when a peer's versions show
+//!
+//! - more writes of a key by this node than it knows, or
+//! - another value for one of its writes. A peer that sees this first warns (`dot-reused`).
+//!
+//! That usually takes one exchange. Until then the node acknowledges updates that may be lost, or
+//! that replace its earlier ones. Until it has caught up, sessions may read stale values there.
+//!
+//! The loss is **not detected** if every key that the node had written is purged. Nor is it if,
+//! before its first exchange, the node writes each of its former keys more often than
+//! before, or equally often while another write has replaced its last one.
+//!
+//! # Upgrades
+//!
+//! *Cluster version 1* has read contexts, resets, oversized values and the dropping of dependencies.
+//! It takes effect by itself once a node has heard from every member that it supports the
+//! version, which in a new cluster takes one round trip, and stays in force across restarts and
+//! outages. Until then the store writes and sends only what nodes of version 0 can read: updates
+//! have no context, every type is deleted as if it had no reset, and tokens only grow.
+//! [`Process::rules`](transport::Process::rules) reports the version in force.
+//!
+//! In a tuple or `BTreeMap`, a context or a reset may also cancel an update that a node of version
+//! 0 accepted before the upgrade, and that had not been replicated yet.
 
 mod config;
 pub use config::Config;
+
+mod contexts;
 
 mod display;
 
 mod message;
 pub use message::Message;
+
+mod outcome;
 
 mod request;
 pub use request::{Action, Event, Refusal, Request};
@@ -101,8 +169,12 @@ pub use request::{Action, Event, Refusal, Request};
 mod session;
 pub use session::Session;
 
+mod stability;
+
 mod store;
 pub use store::CrdtStore;
+
+mod upgrade;
 
 mod value;
 

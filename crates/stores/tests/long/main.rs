@@ -3,6 +3,8 @@
 #[path = "../behaviour/registers.rs"]
 mod registers;
 
+#[cfg(feature = "codec")]
+mod causal_chain;
 mod eventual {
     #[path = "../../behaviour/eventual/world.rs"]
     mod world;

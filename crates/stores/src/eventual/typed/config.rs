@@ -4,7 +4,15 @@ use core::time::Duration;
 
 use transport::NodeId;
 
+use super::stability::Pace;
+use crate::eventual::forms::Values;
 use crate::eventual::{self, ConfigError};
+
+/// How often a waiting request asks the peers within `wait_max`.
+const ATTEMPTS: u32 = 8;
+/// The number of writes that are worth a round of confirmation. It is about the number of
+/// dependencies in the token of a busy session.
+const BATCH_WRITES: usize = 16;
 
 /// The configuration of one [`CrdtStore`](super::CrdtStore): an [`eventual::Config`], and the
 /// limits of sessions.
@@ -13,7 +21,8 @@ use crate::eventual::{self, ConfigError};
 /// |---|---|---|
 /// | `wait_max` | 2 s | Clients should fail over sooner, or wait through longer partitions. |
 /// | `waiting_max` | 1,024 | More requests wait for missing versions on one node. |
-/// | `session_keys_max` | 256 | Sessions touch more keys. A stored token counts towards `value_bytes_max`. Must be the same on all nodes. |
+/// | `session_keys_max` | 256 | Sessions should last longer while a member is down. A stored token counts towards `value_bytes_max`. Must be the same on all nodes. |
+/// | `session_contexts_max` | 64 | A session touches more keys between a read and the update that is based on it. |
 ///
 /// ```
 /// use core::time::Duration;
@@ -31,6 +40,7 @@ pub struct Config {
     pub(super) wait_max: Duration,
     pub(super) waiting_max: usize,
     pub(super) session_keys_max: usize,
+    pub(super) session_contexts_max: usize,
 }
 
 impl Config {
@@ -43,7 +53,8 @@ impl Config {
         eventual::Config::new(id, members).map(Self::from)
     }
 
-    /// Sets how long a request waits for the versions that its token names.
+    /// Sets how long a request waits for the versions that its token names, or for a token that
+    /// is too large to shrink.
     #[must_use]
     pub const fn wait_max(mut self, wait_max: Duration) -> Self {
         self.wait_max = wait_max;
@@ -58,16 +69,51 @@ impl Config {
         self
     }
 
-    /// Sets how many keys a token may name.
+    /// Sets on how many keys a token may depend.
     #[must_use]
     pub const fn session_keys_max(mut self, keys_max: usize) -> Self {
         self.session_keys_max = keys_max;
         self
     }
+
+    /// Sets for how many of its latest keys a token keeps the [read context](super#read-contexts).
+    #[must_use]
+    pub const fn session_contexts_max(mut self, keys_max: usize) -> Self {
+        self.session_contexts_max = keys_max;
+        self
+    }
+
+    /// The maximum size of a message in bytes of `transport::Bincode`, if every member has written
+    /// an [oversized value](super#size-limits). It matters for an event loop that does not call
+    /// [`Process::fit`](transport::Process::fit).
+    #[must_use]
+    pub fn frame_bytes_max(&self) -> usize {
+        self.store.frame_bytes_max()
+    }
+
+    /// The time after which a waiting request asks again.
+    pub(super) fn retry_interval(&self) -> Duration {
+        (self.wait_max / ATTEMPTS).max(Duration::from_millis(1))
+    }
+
+    pub(super) fn pace(&self) -> Pace {
+        Pace {
+            batch: BATCH_WRITES.min(self.session_keys_max / 2),
+            delay: Duration::from_nanos(self.store.exchange_interval_ns) / ATTEMPTS,
+            retry: self.retry_interval(),
+        }
+    }
 }
 
 impl From<eventual::Config> for Config {
-    fn from(store: eventual::Config) -> Self {
-        Self { store, wait_max: Duration::from_secs(2), waiting_max: 1_024, session_keys_max: 256 }
+    fn from(mut store: eventual::Config) -> Self {
+        store.values = Values::Crdts;
+        Self {
+            store,
+            wait_max: Duration::from_secs(2),
+            waiting_max: 1_024,
+            session_keys_max: 256,
+            session_contexts_max: 64,
+        }
     }
 }

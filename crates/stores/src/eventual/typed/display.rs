@@ -9,6 +9,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transport::{Describe, Summary};
 
+use super::stability::Write;
+use super::upgrade::Statement;
 use super::value::Value;
 use super::{Action, CrdtStore, Event, Message, Request};
 use crate::crdt::Crdt;
@@ -21,6 +23,9 @@ where
     T: Crdt<Update: Debug> + DeserializeOwned + Display + Serialize,
 {
     fn message(message: &Message) -> String {
+        if let Some(statement) = Statement::of(message) {
+            return format!("version   {}", statement.text());
+        }
         match message {
             Message::Store(
                 eventual::Message::Versions { items, .. }
@@ -37,6 +42,11 @@ where
             Message::Purged { key, number } => {
                 format!("purged    {} up to write {number}", key.escape_ascii())
             }
+            Message::Confirm { writes } => format!("confirm   {}?", writes_text(writes.iter())),
+            Message::Confirmed { held, purged } => {
+                format!("confirmed {}", writes_text(held.iter().chain(purged)))
+            }
+            Message::Stable { writes } => format!("stable    {}", writes_text(writes.iter())),
         }
     }
 
@@ -69,11 +79,20 @@ fn keys_text<'a, T>(items: impl Iterator<Item = (&'a [u8], &'a Versions)>) -> St
 where
     T: Crdt + DeserializeOwned + Display + Serialize,
 {
-    let mut items = items.map(|(key, versions)| match Value::<T>::of(Some(versions)) {
-        Ok(Some(value)) => format!("{} = {}", key.escape_ascii(), value.state),
-        Ok(None) => format!("{} = nothing", key.escape_ascii()),
-        Err(_) => format!("{} = undecodable", key.escape_ascii()),
-    });
+    shortened(items.map(|(key, versions)| {
+        match Value::<T>::of(Some(versions)).map(|value| value?.into_visible()) {
+            Ok(Some(state)) => format!("{} = {state}", key.escape_ascii()),
+            Ok(None) => format!("{} = nothing", key.escape_ascii()),
+            Err(_) => format!("{} = undecodable", key.escape_ascii()),
+        }
+    }))
+}
+
+fn writes_text<'a>(writes: impl Iterator<Item = &'a Write>) -> String {
+    shortened(writes.map(|(key, dot)| format!("{}: {dot}", key.escape_ascii())))
+}
+
+fn shortened(mut items: impl Iterator<Item = String>) -> String {
     let shown: Vec<String> = items.by_ref().take(KEYS_SHOWN).collect();
     let more = if items.next().is_some() { "  …" } else { "" };
     shown.join("  ") + more

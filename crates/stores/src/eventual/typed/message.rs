@@ -1,4 +1,5 @@
-//! Messages between replicas: those of the eventual store, and the fetch of missing versions.
+//! Messages between replicas: those of the eventual store, the fetch of missing versions, and the
+//! confirmation of writes.
 
 use alloc::vec::Vec;
 
@@ -6,7 +7,7 @@ use clocks::Dot;
 use serde::{Deserialize, Serialize};
 use transport::{Bytes, NodeId};
 
-use crate::eventual;
+use crate::eventual::{self, KeyVersions, forms};
 
 /// A message between two replicas of a [`CrdtStore`](super::CrdtStore).
 #[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
@@ -15,7 +16,7 @@ pub enum Message {
     /// Replication, repair and purges.
     Store(eventual::Message),
     /// A request waits for these writes. A peer that has seen one of them responds with its
-    /// versions of the key.
+    /// versions of the key. Without writes, it states the sender's cluster version in `key`.
     Fetch {
         /// The key.
         key: Bytes,
@@ -29,4 +30,45 @@ pub enum Message {
         /// The sender's writes of the key up to this number were deleted at every member.
         number: u64,
     },
+    /// Asks which of these writes the receiver holds. This and the following variants need cluster
+    /// version 1.
+    Confirm {
+        /// The writes, each with its key.
+        writes: Vec<(Bytes, Dot<NodeId>)>,
+    },
+    /// The response to [`Confirm`](Self::Confirm).
+    Confirmed {
+        /// The writes that the sender holds durably.
+        held: Vec<(Bytes, Dot<NodeId>)>,
+        /// The sender's own writes that a purge has dropped.
+        purged: Vec<(Bytes, Dot<NodeId>)>,
+    },
+    /// Every member holds these writes durably, so tokens need not name them.
+    Stable {
+        /// The writes, each with its key.
+        writes: Vec<(Bytes, Dot<NodeId>)>,
+    },
+}
+
+impl Message {
+    /// Whether the sender must be at cluster version 1.
+    pub(super) fn needs_upgrade(&self) -> bool {
+        match self {
+            Self::Store(message) => {
+                let mut values = versions(message).iter().flat_map(|item| item.versions.values());
+                values.any(|value| forms::needs_upgrade(value))
+            }
+            Self::Fetch { .. } | Self::Purged { .. } => false,
+            Self::Confirm { .. } | Self::Confirmed { .. } | Self::Stable { .. } => true,
+        }
+    }
+}
+
+/// The versions that a message asks its receiver to merge.
+pub(super) fn versions(message: &eventual::Message) -> &[KeyVersions] {
+    match message {
+        eventual::Message::Versions { items, .. }
+        | eventual::Message::VersionsSince { items, .. } => items,
+        _ => &[],
+    }
 }

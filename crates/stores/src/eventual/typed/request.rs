@@ -25,8 +25,8 @@ pub struct Request<U> {
     pub key: Bytes,
     /// The operation on the key.
     pub action: Action<U>,
-    /// The client's token. Without one the request never waits for another node, and may see stale
-    /// values.
+    /// The client's token. Without one the request never waits for another node, may see stale
+    /// values, and has no [read context](super#read-contexts).
     pub session: Option<Session>,
 }
 
@@ -38,7 +38,7 @@ pub enum Action<U> {
     Get,
     /// Updates the value. An absent key starts from the type's default.
     Update(U),
-    /// Removes the value that the node holds. See [deletes](super#deletes).
+    /// Removes the value, or the part of it that the session has read. See [deletes](super#deletes).
     Delete,
 }
 
@@ -117,8 +117,8 @@ pub enum Refusal {
     /// The underlying store rejected it.
     #[error(transparent)]
     Store(#[from] eventual::Refusal),
-    /// The node did not receive the session's versions of the key in time, or too many requests
-    /// were waiting.
+    /// The node did not receive the session's versions of the key in time, too many requests
+    /// were waiting, or the node has not yet learned of the token's cluster version.
     #[error(
         "this node lacks a write of {origin} that the session depends on: retry, or ask that node"
     )]
@@ -126,8 +126,11 @@ pub enum Refusal {
         /// The node that accepted one of the missing writes.
         origin: NodeId,
     },
-    /// The token, or the one that the response would carry, exceeds the limit.
-    #[error("the session would depend on {keys} keys, and session_keys_max is {keys_max}")]
+    /// The token, or the one that the response would carry, depends on too many keys that some
+    /// member has not confirmed. It becomes usable again when all members are up.
+    #[error(
+        "the session would depend on {keys} keys, and session_keys_max is {keys_max}: is a member down?"
+    )]
     SessionTooLarge {
         /// The number of keys.
         keys: usize,

@@ -1,21 +1,29 @@
-//! The session token: a client's causal past.
+//! The session token: a client's causal past, and what it has read of its latest keys.
+//!
+//! The serde form is a timestamp and a sequence of keys with their version vectors. A dependency
+//! never has an empty vector. So the read contexts, if there are any, are one more entry with an
+//! empty vector, whose key is the byte [`CONTEXTS`] and then the contexts in bincode.
 
 use alloc::collections::BTreeMap;
+use alloc::vec;
 use alloc::vec::Vec;
 
 use clocks::{Dot, HlcStamp, VersionVector};
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use transport::{Bytes, NodeId};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
+use transport::{Bincode, Bytes, Codec, NodeId};
 
+use super::contexts::Contexts;
 use crate::crdt::Merge;
 
+const CONTEXTS: u8 = 1;
+
 /// A session token: for each key, the versions that a client has written or read, or that those
-/// depend on.
+/// depend on; and the read contexts of the client's latest keys.
 ///
 /// Send it with each request, and replace it with the token of each response. It is valid at every
 /// node of the cluster that issued it, and survives restarts. Merge the tokens of concurrent
-/// requests, or those of two clients that communicate outside the store. See the
-/// [module](super#sessions) for the guarantees.
+/// requests, or those of two clients that communicate outside the store; the result has read what
+/// either has read. See the [module](super#sessions) for the guarantees.
 ///
 /// ```
 /// use stores::crdt::Merge;
@@ -31,18 +39,27 @@ use crate::crdt::Merge;
 pub struct Session {
     pub(super) stamp: HlcStamp,
     versions: BTreeMap<Bytes, VersionVector<NodeId>>,
+    pub(super) contexts: Contexts,
 }
 
 impl Session {
     /// A session without a past.
     #[must_use]
     pub const fn new() -> Self {
-        Self { stamp: HlcStamp::MIN, versions: BTreeMap::new() }
+        Self { stamp: HlcStamp::MIN, versions: BTreeMap::new(), contexts: Contexts::new() }
     }
 
-    /// The keys that the token names, in order.
+    /// The keys on which the session depends, in order. A key leaves the token once every member is
+    /// known to hold its versions.
     pub fn keys(&self) -> impl ExactSizeIterator<Item = &Bytes> {
         self.versions.keys()
+    }
+
+    /// Whether the token has the [read context](super#read-contexts) of a key, so that an update
+    /// cancels only what the session has read.
+    #[must_use]
+    pub fn has_context(&self, key: &[u8]) -> bool {
+        self.contexts.get(key).is_some()
     }
 
     /// The greatest timestamp of a write in the session's past.
@@ -50,10 +67,19 @@ impl Session {
         self.stamp
     }
 
+    /// The token without its read contexts, which belong to the client alone.
+    pub(super) fn past(&self) -> Self {
+        Self { stamp: self.stamp, versions: self.versions.clone(), contexts: Contexts::new() }
+    }
+
     /// The last write of each node that the token names for a key.
     pub(super) fn dots(&self, key: &[u8]) -> impl Iterator<Item = Dot<NodeId>> {
-        let entries = self.versions.get(key).into_iter().flatten();
-        entries.filter_map(|(&node, number)| Dot::new(node, number))
+        self.versions.get(key).into_iter().flat_map(dots)
+    }
+
+    /// The same for all keys.
+    pub(super) fn writes(&self) -> impl Iterator<Item = (&Bytes, Dot<NodeId>)> {
+        self.versions.iter().flat_map(|(key, vector)| dots(vector).map(move |dot| (key, dot)))
     }
 
     /// Replaces the versions of a key. An empty vector removes the key.
@@ -64,31 +90,62 @@ impl Session {
             self.versions.insert(key.clone(), versions);
         }
     }
+
+    /// Removes the dependencies that `is_stable` accepts.
+    pub(super) fn drop_stable(&mut self, is_stable: impl Fn(&[u8], &Dot<NodeId>) -> bool) {
+        self.versions.retain(|key, vector| {
+            if dots(vector).any(|dot| is_stable(key, &dot)) {
+                let rest = dots(vector).filter(|dot| !is_stable(key, dot));
+                *vector = rest.map(|dot| (dot.actor, dot.number())).collect();
+            }
+            !vector.is_empty()
+        });
+    }
 }
 
-/// The union of both causal pasts.
+fn dots(vector: &VersionVector<NodeId>) -> impl Iterator<Item = Dot<NodeId>> {
+    vector.iter().filter_map(|(&node, number)| Dot::new(node, number))
+}
+
+/// The union of both causal pasts, and of both read contexts of each key.
 impl Merge for Session {
     fn merge(&mut self, other: &Self) -> bool {
         let is_later = other.stamp > self.stamp;
         self.stamp = self.stamp.max(other.stamp);
-        Merge::merge(&mut self.versions, &other.versions) || is_later
+        let has_read_more = self.contexts.merge(&other.contexts);
+        Merge::merge(&mut self.versions, &other.versions) || is_later || has_read_more
     }
 }
 
 // The keys are written as a sequence, because JSON allows only strings as the keys of a map.
 impl Serialize for Session {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        (self.stamp, Vec::from_iter(&self.versions)).serialize(serializer)
+        let mut contexts = None;
+        if !self.contexts.is_empty() {
+            let mut bytes = vec![CONTEXTS];
+            Bincode.encode(&self.contexts, &mut bytes, usize::MAX).map_err(ser::Error::custom)?;
+            contexts = Some((Bytes::from(bytes), VersionVector::new()));
+        }
+
+        let contexts = contexts.iter().map(|(key, empty)| (key, empty));
+        (self.stamp, Vec::from_iter(self.versions.iter().chain(contexts))).serialize(serializer)
     }
 }
 
 impl<'de> Deserialize<'de> for Session {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let (stamp, entries) = <(_, Vec<(Bytes, _)>)>::deserialize(deserializer)?;
-        let mut versions = BTreeMap::<Bytes, VersionVector<NodeId>>::new();
+        let (stamp, entries) = <(_, Vec<(Bytes, VersionVector<_>)>)>::deserialize(deserializer)?;
+        let mut session = Self { stamp, ..Self::new() };
+        // A client of an earlier release that merges two tokens keeps the entries of both.
+        let mut contexts = Contexts::new();
         for (key, vector) in entries {
-            versions.entry(key).or_default().merge(&vector);
+            if !vector.is_empty() {
+                session.versions.entry(key).or_default().merge(&vector);
+            } else if let Some(bytes) = key.strip_prefix(&[CONTEXTS]) {
+                contexts.append(Bincode.decode(bytes).map_err(de::Error::custom)?);
+            }
         }
-        Ok(Self { stamp, versions })
+        session.contexts.merge(&contexts);
+        Ok(session)
     }
 }

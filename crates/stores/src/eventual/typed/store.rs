@@ -4,11 +4,16 @@
 //! |---|---|---|
 //! | request | the node has every write of the key that the token names | execute it |
 //! | request | some are missing | wait, and send `Fetch` to all peers |
+//! | request | the next token would be too large | wait, and ask which of its writes are stable |
 //! | versions from a peer | | merge; emit `Changed`; execute the requests that miss nothing now |
 //! | `Fetch` | this node has seen one of the writes | send the key's versions |
 //! | `Fetch` | this node accepted one of the writes, and has purged it | send `Purged` |
 //! | `Purged` | | the write is no longer missing |
-//! | wake | a request still waits | fetch again, or reject it at its deadline |
+//! | `Confirmed`, `Stable` | writes have become stable | retry the requests whose tokens were too large |
+//! | wake | a request still waits | ask again, or reject it at its deadline |
+//!
+//! `outcome.rs` has the effect of a request, `stability.rs` the confirmation of writes, and
+//! `upgrade.rs` the negotiation of the cluster version.
 //!
 //! Invariants:
 //! - A write replaces all siblings at its node, so a key has at most one sibling per member.
@@ -16,28 +21,30 @@
 //!   therefore seen those writes.
 //! - A node's own writes are durable before a token names them. If the node does not find one, a
 //!   purge dropped it, and every member had seen its deletion.
-//! - The wrapper has no records of its own. A crash loses only the waiting requests.
+//! - The wrapper has no records of its own. A crash loses only the waiting requests, and the
+//!   knowledge of which writes are stable.
 
 use alloc::vec;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use clocks::{Dot, DriftPolicy, Hlc, VersionVector};
+use clocks::Dot;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transport::{
-    Bytes, Context, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time,
+    Bytes, Context, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Rules, Stored,
+    Time,
 };
 
+use super::outcome::Outcome;
+use super::stability::{self, Stability, TOKEN_WRITES_MAX, Write};
+use super::upgrade::{Negotiation, Statement, VERSION};
 use super::value::Value;
 use super::waiting::{Waiter, Waiting};
 use super::{Action, Config, Event, Message, Refusal, Request, Session};
-use crate::crdt::{Crdt, Merge, Writer};
+use crate::crdt::Crdt;
 use crate::eventual::store::Deletes;
-use crate::eventual::{self, CausalContext, EventualStore, KeyVersions, Record, RecoverError};
-
-/// How often a request fetches its missing writes within `wait_max`.
-const FETCHES: u32 = 8;
+use crate::eventual::{self, EventualStore, KeyVersions, Record, RecoverError, forms};
 
 /// One replica of an eventually consistent store whose values are CRDTs of type `T`. The
 /// [module](super) has the guarantees and an example.
@@ -46,10 +53,13 @@ const FETCHES: u32 = 8;
 /// of the value and token).
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct CrdtStore<T: Crdt> {
-    config: Config,
-    store: EventualStore,
+    pub(super) config: Config,
+    pub(super) store: EventualStore,
     outbox: Effects<EventualStore>,
     waiting: Waiting<T::Update>,
+    pub(super) stability: Stability,
+    /// `None` once cluster version 1 is in force.
+    negotiation: Option<Negotiation>,
 }
 
 impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
@@ -59,7 +69,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
     ///
     /// [`Refusal::Undecodable`].
     pub fn value(&self, key: &[u8]) -> Result<Option<T>, Refusal> {
-        Ok(Value::of(self.store.versions(key))?.map(|value| value.state))
+        Ok(Value::of(self.store.versions(key))?.and_then(Value::into_visible))
     }
 
     /// The underlying store, for its keys and statistics.
@@ -68,20 +78,32 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         &self.store
     }
 
-    /// The number of requests that wait for missing writes. It never exceeds `waiting_max`.
+    /// The number of requests that wait for other nodes. It never exceeds `waiting_max`.
     #[must_use]
     pub fn waiting_len(&self) -> usize {
         self.waiting.len()
     }
 
+    pub(super) const fn is_upgraded(&self) -> bool {
+        self.negotiation.is_none()
+    }
+
+    /// Whether the key has a value.
+    pub(super) fn is_present(&self, key: &[u8]) -> bool {
+        self.store.versions(key).is_some_and(|versions| !forms::is_deleted(versions))
+    }
+}
+
+// Requests.
+impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
     fn on_request(&mut self, request: Request<T::Update>, cx: &mut Context<'_, Self>) {
+        let expires = cx.now() + self.config.wait_max;
         match self.admit(&request) {
             Err(refusal) => cx.emit_early(Event::Refused { request, refusal }),
-            Ok(missing) if missing.is_empty() => self.execute(request, cx),
-            Ok(missing) => {
-                let expires = cx.now() + self.config.wait_max;
-                self.wait(Waiter { request, missing, expires }, cx);
+            Ok(missing) if missing.is_empty() => {
+                self.execute(Waiter { request, missing, expires }, cx)
             }
+            Ok(missing) => self.fetch(Waiter { request, missing, expires }, cx),
         }
     }
 
@@ -95,22 +117,45 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         let Some(session) = &request.session else {
             return Ok(Vec::new());
         };
-        self.check_size(session.keys().len())?;
+        if !self.may_shrink(session) {
+            self.check_size(session)?;
+        }
+
         // The token is stored with the value, so a foreign entry would spread to every reader.
-        let mut dots = session.keys().flat_map(|key| session.dots(key));
-        if let Some(dot) = dots.find(|dot| slot(&self.store, dot.actor).is_none()) {
+        let config = &self.store.config;
+        let is_foreign = |(key, dot): &(&Bytes, Dot<NodeId>)| {
+            config.members().binary_search(&dot.actor).is_err() || key.len() > config.key_bytes_max
+        };
+        if let Some((_, dot)) = session.writes().find(is_foreign) {
             return Err(Refusal::UnknownWrite { origin: dot.actor });
         }
-        let is_missing = |dot: &_| !has_seen(&self.store, key, dot) && !self.has_purged(key, dot);
+
+        // The context shows that version 1 is in force. Until this node has learned that, a delete
+        // would also remove what the client has not read.
+        if let Some(negotiation) = &self.negotiation
+            && matches!(request.action, Action::Delete)
+            && session.has_context(key)
+        {
+            return Err(Refusal::Behind {
+                origin: negotiation.silent_peer().unwrap_or(config.id()),
+            });
+        }
+
+        let is_missing = |dot: &_| {
+            !self.store.has_seen(key, dot)
+                && !self.store.has_purged(key, dot)
+                && !self.stability.contains(key, dot)
+        };
         let missing: Vec<_> = session.dots(key).filter(is_missing).collect();
-        let origin = self.store.config.id();
+        let origin = config.id();
         if missing.iter().any(|dot| dot.actor == origin) {
             return Err(Refusal::UnknownWrite { origin });
         }
         Ok(missing)
     }
 
-    const fn check_size(&self, keys: usize) -> Result<(), Refusal> {
+    fn check_size(&self, session: &Session) -> Result<(), Refusal> {
+        let keys = session.keys().len();
         let keys_max = self.config.session_keys_max;
         if keys > keys_max {
             return Err(Refusal::SessionTooLarge { keys, keys_max });
@@ -118,16 +163,28 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         Ok(())
     }
 
-    /// Whether this node accepted the write and has purged it since.
-    fn has_purged(&self, key: &[u8], dot: &Dot<NodeId>) -> bool {
-        dot.actor == self.store.config.id()
-            && dot.number() <= self.store.purges.floor
-            && !has_seen(&self.store, key, dot)
+    /// Whether the node can find out which dependencies of this token are stable.
+    fn may_shrink(&self, session: &Session) -> bool {
+        self.is_upgraded() && session.keys().len() <= TOKEN_WRITES_MAX
+    }
+
+    fn may_wait(&self, waiter: &Waiter<T::Update>, now: Time) -> bool {
+        now < waiter.expires && self.waiting.len() < self.config.waiting_max
+    }
+
+    fn park(&mut self, waiter: Waiter<T::Update>, now: Time) {
+        let alarm = waiter.expires.min(now + self.config.retry_interval());
+        self.waiting.insert(waiter, alarm);
     }
 
     /// Fetches the missing writes and parks the request, or rejects it.
-    fn wait(&mut self, waiter: Waiter<T::Update>, cx: &mut Context<'_, Self>) {
-        if cx.now() >= waiter.expires || self.waiting.len() >= self.config.waiting_max {
+    fn fetch(&mut self, waiter: Waiter<T::Update>, cx: &mut Context<'_, Self>) {
+        if !self.may_wait(&waiter, cx.now()) {
+            // Purged writes never arrive. Once they are confirmed, a retry need not wait.
+            if let Some(session) = waiter.request.session.as_ref().filter(|it| self.may_shrink(it))
+            {
+                self.stability.want(session, cx.now(), self.config.pace());
+            }
             let origin = waiter.missing.first().map_or(self.store.config.id(), |dot| dot.actor);
             let (request, refusal) = (waiter.request, Refusal::Behind { origin });
             return cx.emit_early(Event::Refused { request, refusal });
@@ -136,23 +193,102 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
             let (key, missing) = (waiter.request.key.clone(), waiter.missing.clone());
             cx.send_early(peer, Message::Fetch { key, missing });
         }
-        let interval = (self.config.wait_max / FETCHES).max(Duration::from_millis(1));
-        let alarm = waiter.expires.min(cx.now() + interval);
-        self.waiting.insert(waiter, alarm);
+        self.park(waiter, cx.now());
     }
 
+    /// Executes a request that misses no write, unless its next token is too large.
+    fn execute(&mut self, waiter: Waiter<T::Update>, cx: &mut Context<'_, Self>) {
+        let outcome = match self.outcome(&waiter.request, cx.wall()) {
+            Ok(outcome) => outcome,
+            Err(refusal) => {
+                return cx.emit_early(Event::Refused { request: waiter.request, refusal });
+            }
+        };
+        let Some(session) = &outcome.session else {
+            return self.commit(waiter.request, outcome, cx);
+        };
+
+        let size = self.check_size(session);
+        let may_shrink = self.may_shrink(session);
+        if may_shrink {
+            let mut pace = self.config.pace();
+            if size.is_err() {
+                pace.delay = Duration::ZERO;
+            }
+            self.stability.want(session, cx.now(), pace);
+        }
+
+        match size {
+            Ok(()) => self.commit(waiter.request, outcome, cx),
+            Err(_) if may_shrink && self.may_wait(&waiter, cx.now()) => self.park(waiter, cx.now()),
+            Err(refusal) => cx.emit_early(Event::Refused { request: waiter.request, refusal }),
+        }
+    }
+
+    fn commit(
+        &mut self,
+        request: Request<T::Update>,
+        Outcome { request: inner, value, session }: Outcome<T>,
+        cx: &mut Context<'_, Self>,
+    ) {
+        let mut refused = None;
+        self.nested(cx, |store, cx| match store.perform(&inner, Deletes::Numbered, cx) {
+            Ok(_) => store.await_disk(inner.id()),
+            Err(refusal) => refused = Some(Refusal::from(refusal)),
+        });
+        if let Some(refusal) = refused {
+            return cx.emit_early(Event::Refused { request, refusal });
+        }
+        cx.emit_after(Event::Done { id: request.id, value, session }, self.store.newest);
+        self.nested(cx, EventualStore::checkpoint);
+    }
+
+    fn retry_due(&mut self, cx: &mut Context<'_, Self>) {
+        while let Some(waiter) = self.waiting.pop_due(cx.now()) {
+            if waiter.missing.is_empty() {
+                self.execute(waiter, cx);
+            } else {
+                self.fetch(waiter, cx);
+            }
+        }
+    }
+}
+
+// Messages.
+impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
     fn on_message(&mut self, from: NodeId, message: Message, cx: &mut Context<'_, Self>) {
+        if !self.store.config.is_peer(from) {
+            self.store.messages_refused = self.store.messages_refused.saturating_add(1);
+            return;
+        }
+        if let Some(statement) = Statement::of(&message) {
+            return self.on_statement(from, statement, cx);
+        }
+        if !self.is_upgraded() && message.needs_upgrade() {
+            self.upgrade(cx);
+        }
+
         match message {
             Message::Store(message) => self.on_store_message(from, message, cx),
-            _ if !self.store.config.is_peer(from) => {
-                self.store.messages_refused = self.store.messages_refused.saturating_add(1);
-            }
             Message::Fetch { key, missing } => self.on_fetch(from, key, &missing, cx),
             Message::Purged { key, number } => {
                 let is_purged = |dot: &Dot<NodeId>| dot.actor == from && dot.number() <= number;
-                for request in self.waiting.release(&key, is_purged) {
-                    self.execute(request, cx);
+                for waiter in self.waiting.release(&key, is_purged) {
+                    self.execute(waiter, cx);
                 }
+            }
+            Message::Confirm { writes } => {
+                if let Some(message) = stability::confirmed(&self.store, writes) {
+                    cx.send_after(from, message, self.store.newest);
+                }
+            }
+            Message::Confirmed { held, purged } => {
+                let stable = self.stability.hear(&self.store, from, held, purged);
+                self.announce(stable, cx);
+            }
+            Message::Stable { writes } => {
+                writes.iter().for_each(|write| self.stability.insert(write));
+                self.retry_too_large(cx);
             }
         }
     }
@@ -163,129 +299,37 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         message: eventual::Message,
         cx: &mut Context<'_, Self>,
     ) {
-        let items = match &message {
-            eventual::Message::Versions { items, .. }
-            | eventual::Message::VersionsSince { items, .. } => items.as_slice(),
-            _ => &[],
-        };
-        let before: Vec<_> =
-            items.iter().map(|item| (item.key.clone(), self.siblings(&item.key))).collect();
+        let items = super::message::versions(&message).iter();
+        let before: Vec<_> = items.map(|it| (it.key.clone(), self.siblings(&it.key))).collect();
         self.nested(cx, |store, cx| store.step(Input::Message { from, message }, cx));
+
         for (key, siblings) in before {
             if self.siblings(&key) != siblings {
                 cx.emit_after(Event::Changed { key: key.clone() }, self.store.newest);
             }
-            for request in self.waiting.release(&key, |dot| has_seen(&self.store, &key, dot)) {
-                self.execute(request, cx);
+            for waiter in self.waiting.release(&key, |dot| self.store.has_seen(&key, dot)) {
+                self.execute(waiter, cx);
             }
         }
     }
 
+    /// The writes that make up the value of a key; none if it is deleted.
     fn siblings(&self, key: &[u8]) -> Vec<Dot<usize>> {
-        let siblings = self.store.versions(key).map_or(&[][..], |versions| versions.siblings());
-        siblings.iter().map(|sibling| sibling.dot).collect()
+        let versions = self.store.versions(key).filter(|_| self.is_present(key));
+        versions.iter().flat_map(|it| it.siblings()).map(|sibling| sibling.dot).collect()
     }
 
     fn on_fetch(&self, to: NodeId, key: Bytes, dots: &[Dot<NodeId>], cx: &mut Context<'_, Self>) {
-        if dots.iter().any(|dot| has_seen(&self.store, &key, dot))
+        if dots.iter().any(|dot| self.store.has_seen(&key, dot))
             && let Some(versions) = self.store.versions(&key)
         {
             let item = KeyVersions { key: key.clone(), versions: versions.clone() };
             let message = self.store.versions_message(vec![item], false);
             cx.send_after(to, Message::Store(message), self.store.newest);
         }
-        if let Some(dot) = dots.iter().find(|dot| self.has_purged(&key, dot)) {
+        if let Some(dot) = dots.iter().find(|dot| self.store.has_purged(&key, dot)) {
             cx.send_after(to, Message::Purged { key, number: dot.number() }, self.store.newest);
         }
-    }
-
-    /// Executes a request that misses no write.
-    fn execute(&mut self, request: Request<T::Update>, cx: &mut Context<'_, Self>) {
-        let result = self.prepare(&request, cx.wall()).and_then(|prepared| {
-            let mut refused = None;
-            self.nested(cx, |store, cx| {
-                match store.perform(&prepared.request, Deletes::Numbered, cx) {
-                    Ok(_) => store.await_disk(request.id),
-                    Err(refusal) => refused = Some(refusal),
-                }
-            });
-            refused.map_or(Ok(prepared), |refusal| Err(refusal.into()))
-        });
-        match result {
-            Ok(Prepared { value, mut session, .. }) => {
-                if let Some(session) = &mut session {
-                    session.set(&request.key, self.seen(&request.key));
-                }
-                cx.emit_after(Event::Done { id: request.id, value, session }, self.store.newest);
-            }
-            Err(refusal) => cx.emit_early(Event::Refused { request, refusal }),
-        }
-        self.nested(cx, EventualStore::checkpoint);
-    }
-
-    /// Computes the outcome of a request without changing the store.
-    fn prepare(&self, request: &Request<T::Update>, wall: Time) -> Result<Prepared<T>, Refusal> {
-        let (id, key) = (request.id, request.key.clone());
-        let held = self.store.versions(&key);
-        let context = |key: &Bytes| match held {
-            Some(versions) => CausalContext::new(key.clone(), versions.context().clone()),
-            None => CausalContext::default(),
-        };
-        let mut session = request.session.clone();
-        let (inner, value) = match &request.action {
-            Action::Delete if !self.siblings(&key).is_empty() => {
-                (eventual::Request::Delete { id, context: context(&key), key }, None)
-            }
-            Action::Get | Action::Delete => (eventual::Request::Get { id, key }, Value::of(held)?),
-            Action::Update(update) => {
-                let updated = self.updated(request, update, wall)?;
-                let value = updated.encode(self.store.config.write_limits().value_bytes_max)?;
-                (eventual::Request::Put { id, context: context(&key), key, value }, Some(updated))
-            }
-        };
-        if let Some(session) = &mut session {
-            if let Some(value) = &value {
-                session.merge(&value.dependencies);
-            }
-            let others = session.keys().filter(|key| **key != request.key).count();
-            self.check_size(others + usize::from(held.is_some() || value.is_some()))?;
-        }
-        Ok(Prepared { request: inner, value: value.map(|value| value.state), session })
-    }
-
-    /// The merged siblings after an update, with the writer's token among the dependencies.
-    fn updated(
-        &self,
-        request: &Request<T::Update>,
-        update: &T::Update,
-        wall: Time,
-    ) -> Result<Value<T>, Refusal> {
-        let (key, config) = (&request.key, &self.store.config);
-        let held = self.store.versions(key);
-        let mut value = Value::<T>::of(held)?.unwrap_or_default();
-
-        let mut past = request.session.clone().unwrap_or_default();
-        let latest = past.stamp.max(value.dependencies.stamp);
-        let stamp = Hlc::new(DriftPolicy::Off).receive(wall.as_nanos() / 1_000_000, latest);
-        past.stamp = stamp.map_err(|_| Refusal::Overflow)?;
-        if !T::OVERWRITES {
-            past.merge(&value.dependencies);
-        }
-        // The clock of the key itself covers these.
-        past.set(key, VersionVector::new());
-
-        let previous = held.map_or(0, |versions| versions.context().get(config.slot()));
-        let number = previous.max(self.store.first_above(key)).saturating_add(1);
-        let writer = Writer::new(value.actor(config.id(), previous, number), past.stamp);
-        value.state.apply(update, writer).map_err(|_| Refusal::Overflow)?;
-        value.dependencies = past;
-        Ok(value)
-    }
-
-    /// The writes of a key that this replica has seen and not purged.
-    fn seen(&self, key: &[u8]) -> VersionVector<NodeId> {
-        let counters = self.store.versions(key).map_or(&[][..], |it| it.context().as_slice());
-        self.store.config.members().iter().copied().zip(counters.iter().copied()).collect()
     }
 
     /// Runs `step` on the underlying store, and forwards its effects.
@@ -301,20 +345,68 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
     }
 }
 
-/// The request to the underlying store, and the response if that succeeds.
-struct Prepared<T> {
-    request: eventual::Request,
-    value: Option<T>,
-    session: Option<Session>,
-}
+// Stable writes, and the cluster version.
+impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
+    fn confirm_if_due(&mut self, cx: &mut Context<'_, Self>) {
+        if self.stability.ask_at.is_some_and(|due| due <= cx.now()) {
+            let asked = self.stability.ask(&self.store, cx.now());
+            self.broadcast(asked.open, |writes| Message::Confirm { writes }, cx);
+            self.announce(asked.stable, cx);
+        }
+    }
 
-fn slot(store: &EventualStore, node: NodeId) -> Option<usize> {
-    store.config.members().binary_search(&node).ok()
-}
+    /// Tells the peers of stable writes, because the session's next request may go to any node.
+    fn announce(&mut self, stable: Vec<Write>, cx: &mut Context<'_, Self>) {
+        if !stable.is_empty() {
+            self.broadcast(stable, |writes| Message::Stable { writes }, cx);
+            self.retry_too_large(cx);
+        }
+    }
 
-fn has_seen(store: &EventualStore, key: &[u8], dot: &Dot<NodeId>) -> bool {
-    let found = store.versions(key).zip(slot(store, dot.actor));
-    found.is_some_and(|(versions, slot)| versions.has_seen(dot.map(|_| slot)))
+    fn broadcast(
+        &self,
+        writes: Vec<Write>,
+        message: fn(Vec<Write>) -> Message,
+        cx: &mut Context<'_, Self>,
+    ) {
+        for batch in stability::batches(writes, self.store.config.bytes_max) {
+            for peer in self.store.config.peers() {
+                cx.send_after(peer, message(batch.clone()), self.store.newest);
+            }
+        }
+    }
+
+    fn retry_too_large(&mut self, cx: &mut Context<'_, Self>) {
+        for waiter in self.waiting.take_too_large() {
+            self.execute(waiter, cx);
+        }
+    }
+
+    fn offer_if_due(&mut self, cx: &mut Context<'_, Self>) {
+        let Some(negotiation) = &mut self.negotiation else {
+            return;
+        };
+        if negotiation.offer_at.is_none_or(|due| due <= cx.now()) {
+            let config = &self.store.config;
+            negotiation.offer_at = Some(cx.now().plus_nanos(config.exchange_interval_ns));
+            config.peers().for_each(|peer| cx.send_early(peer, Statement::Offer.message()));
+        }
+    }
+
+    fn on_statement(&mut self, from: NodeId, statement: Statement, cx: &mut Context<'_, Self>) {
+        if self.negotiation.as_mut().is_some_and(|it| it.hear(from, statement)) {
+            self.upgrade(cx);
+        }
+        if statement == Statement::Offer {
+            let response = if self.is_upgraded() { Statement::InForce } else { Statement::Accept };
+            cx.send_early(from, response.message());
+        }
+    }
+
+    fn upgrade(&mut self, cx: &mut Context<'_, Self>) {
+        self.negotiation = None;
+        self.nested(cx, EventualStore::upgrade);
+    }
 }
 
 impl<T: Crdt + DeserializeOwned + Serialize> Process for CrdtStore<T> {
@@ -323,29 +415,42 @@ impl<T: Crdt + DeserializeOwned + Serialize> Process for CrdtStore<T> {
     type Event = Event<T, T::Update>;
     type Record = Record;
 
+    const RULES: u32 = VERSION;
+
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        let input = match input {
-            Input::Request(request) => return self.on_request(request, cx),
-            Input::Message { from, message } => return self.on_message(from, message, cx),
-            Input::Start => Input::Start,
-            Input::Durable(token) => Input::Durable(token),
-            Input::Wake => {
-                while let Some(waiter) = self.waiting.pop_due(cx.now()) {
-                    self.wait(waiter, cx);
-                }
-                Input::Wake
+        match input {
+            Input::Request(request) => self.on_request(request, cx),
+            Input::Message { from, message } => self.on_message(from, message, cx),
+            Input::Start => {
+                self.nested(cx, |store, cx| store.step(Input::Start, cx));
+                self.offer_if_due(cx);
             }
-        };
-        self.nested(cx, |store, cx| store.step(input, cx));
+            Input::Durable(token) => {
+                self.nested(cx, |store, cx| store.step(Input::Durable(token), cx));
+            }
+            Input::Wake => {
+                self.retry_due(cx);
+                self.nested(cx, |store, cx| store.step(Input::Wake, cx));
+                self.offer_if_due(cx);
+            }
+        }
+        self.confirm_if_due(cx);
     }
 
     fn deadline(&self) -> Option<Time> {
-        [self.store.deadline(), self.waiting.next_alarm()].into_iter().flatten().min()
+        let offer_at = self.negotiation.as_ref().and_then(|it| it.offer_at);
+        let times =
+            [self.store.deadline(), self.waiting.next_alarm(), self.stability.ask_at, offer_at];
+        times.into_iter().flatten().min()
     }
 
     fn fit(&mut self, limits: Limits<Record>) -> Result<(), LimitError> {
-        // The tag of `Message::Store` takes one byte of the slack in the store's estimates.
+        // The store's estimates leave room for the tag of `Message::Store`.
         self.store.fit(limits)
+    }
+
+    fn rules(&self) -> Rules {
+        Rules { stated: VERSION, begun: if self.is_upgraded() { VERSION } else { 0 } }
     }
 }
 
@@ -355,6 +460,14 @@ impl<T: Crdt + DeserializeOwned + Serialize> Recover for CrdtStore<T> {
 
     fn recover(config: &Config, records: Vec<Stored<Record>>) -> Result<Self, RecoverError> {
         let store = EventualStore::recover(&config.store, records)?;
-        Ok(Self { config: config.clone(), store, outbox: Effects::new(), waiting: Waiting::new() })
+        let must_negotiate = !store.is_upgraded && config.store.members().len() > 1;
+        Ok(Self {
+            config: config.clone(),
+            store,
+            outbox: Effects::new(),
+            waiting: Waiting::new(),
+            stability: Stability::default(),
+            negotiation: must_negotiate.then(|| Negotiation::new(&config.store)),
+        })
     }
 }

@@ -1,7 +1,13 @@
 //! The stored form of a value: the CRDT, its causal dependencies, and the actor of each node.
 //!
-//! The bytes of a sibling are the byte [`FORMAT`], then [`Value`] in bincode's standard
-//! configuration.
+//! | bytes of a sibling | meaning |
+//! |---|---|
+//! | 1, then the body | a value |
+//! | 2, 0, then the body and [`Resets`] | a value that descends from a reset, or exceeds `value_bytes_max` |
+//! | 2, 1, then the same | a deleted value, which keeps what its reset has seen until the purge |
+//!
+//! The body is the authors, the dependencies and the state. Everything after the leading bytes is
+//! in bincode's standard configuration. The last two forms need cluster version 1.
 //!
 //! # Actors
 //!
@@ -10,33 +16,84 @@
 //! node keeps its actor only if the merged value descends from the node's latest write of the key.
 //! Otherwise it starts a new incarnation, named after the number of the new write, which the store
 //! never assigns twice.
+//!
+//! A reset does not break it, so the parts of a value that have one keep their actors. Otherwise
+//! their version vectors would grow with every delete.
 
 use alloc::collections::BTreeMap;
-use alloc::vec;
+use alloc::vec::Vec;
 
+use clocks::{Dot, HlcStamp, VersionVector};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use transport::{Bincode, Bytes, Codec, FrameError, NodeId};
 
 use super::{Refusal, Session};
-use crate::crdt::{ActorId, Crdt, Merge};
+use crate::crdt::{ActorId, Crdt, Merge, ReadContext, Writer, covers};
+use crate::eventual::forms::{DELETED, EXTENDED, PLAIN};
 use crate::eventual::{self, Versions};
 
-const FORMAT: u8 = 1;
-
-#[derive(Default, Deserialize, Serialize)]
+#[derive(Default)]
 pub(super) struct Value<T> {
-    authors: BTreeMap<NodeId, Author>,
+    /// For the parts of the state that start again after a delete.
+    authors: Authors,
     /// The causal past of the value in other keys, with the timestamp of its latest update.
     pub(super) dependencies: Session,
     pub(super) state: T,
+    resets: Resets,
+    pub(super) is_deleted: bool,
 }
 
+/// What a value keeps across resets.
+#[derive(Default, Deserialize, Serialize)]
+struct Resets {
+    authors: Authors,
+    /// The updates that the resets have cancelled. A state may lack the part that had them.
+    cancelled: VersionVector<ActorId>,
+}
+
+#[derive(Clone, Default, Deserialize, PartialEq, Serialize)]
+struct Authors(BTreeMap<NodeId, Author>);
+
 /// The latest write of one node that a value descends from.
-#[derive(Clone, Copy, Deserialize, Serialize)]
+#[derive(Clone, Copy, Deserialize, PartialEq, Serialize)]
 struct Author {
     number: u64,
     incarnation: u64,
+}
+
+/// A write that a node is about to accept.
+#[derive(Clone, Copy)]
+pub(super) struct Next {
+    pub(super) node: NodeId,
+    pub(super) number: u64,
+    /// The number of the node's previous write of the key.
+    pub(super) previous: u64,
+}
+
+/// The size of a state, without the dependencies and the authors.
+#[derive(Clone, Copy)]
+pub(super) struct Size {
+    bytes: u64,
+    context: usize,
+}
+
+impl Size {
+    /// A map that loses a counter is a few bytes larger until the next updates of the nodes that
+    /// added to it. Its context is smaller at once.
+    pub(super) const fn has_grown_from(self, before: Self) -> bool {
+        self.bytes > before.bytes && self.context >= before.context
+    }
+}
+
+impl Authors {
+    /// Records a write, and returns its actor.
+    fn actor(&mut self, Next { node, number, previous }: Next) -> ActorId {
+        let continued = self.0.get(&node).filter(|author| author.number == previous);
+        let incarnation = continued.map_or(number, |author| author.incarnation);
+        self.0.insert(node, Author { number, incarnation });
+        ActorId::new(node, incarnation)
+    }
 }
 
 impl Merge for Author {
@@ -52,44 +109,116 @@ impl Merge for Author {
 impl<T: Crdt + DeserializeOwned + Serialize> Value<T> {
     /// The merge of all siblings; `None` if there are none.
     pub(super) fn of(versions: Option<&Versions>) -> Result<Option<Self>, Refusal> {
-        let mut siblings = versions.into_iter().flat_map(Versions::values);
+        let mut siblings = versions.into_iter().flat_map(Versions::values).peekable();
         let Some(first) = siblings.next() else {
             return Ok(None);
         };
         let mut merged = Self::decode(first)?;
+        if siblings.peek().is_none() {
+            return Ok(Some(merged));
+        }
+
         for bytes in siblings {
             let sibling = Self::decode(bytes)?;
-            Merge::merge(&mut merged.authors, &sibling.authors);
+            Merge::merge(&mut merged.authors.0, &sibling.authors.0);
             merged.dependencies.merge(&sibling.dependencies);
             merged.state.merge(&sibling.state);
+            Merge::merge(&mut merged.resets.authors.0, &sibling.resets.authors.0);
+            merged.resets.cancelled.merge(&sibling.resets.cancelled);
+            merged.is_deleted &= sibling.is_deleted;
+        }
+        if !merged.resets.cancelled.is_empty() {
+            merged.state.repeat_reset(&ReadContext::from(&merged.resets.cancelled));
         }
         Ok(Some(merged))
     }
 
-    /// Records the write `number` of `node`, whose previous write of the key was `previous`, and
-    /// returns its actor.
-    pub(super) fn actor(&mut self, node: NodeId, previous: u64, number: u64) -> ActorId {
-        let continued = self.authors.get(&node).filter(|author| author.number == previous);
-        let incarnation = continued.map_or(number, |author| author.incarnation);
-        self.authors.insert(node, Author { number, incarnation });
-        ActorId::new(node, incarnation)
+    /// The state, unless the key is deleted.
+    pub(super) fn into_visible(self) -> Option<T> {
+        (!self.is_deleted).then_some(self.state)
     }
 
-    pub(super) fn encode(&self, bytes_max: usize) -> Result<Bytes, Refusal> {
-        let mut bytes = vec![FORMAT];
-        match Bincode.encode(self, &mut bytes, bytes_max) {
+    /// Records a write, and returns its writer.
+    pub(super) fn writer(&mut self, next: Next, stamp: HlcStamp) -> Writer {
+        let renewed = self.authors.actor(next);
+        let lasting = self.resets.authors.actor(next);
+        let last = self.state.read_context().last(&lasting);
+        let last = last.max(self.resets.cancelled.get(&lasting));
+        Writer::across_resets(lasting, renewed, last, stamp).for_part::<T>()
+    }
+
+    /// Cancels the updates that a context covers. If it covers all, the key is deleted.
+    pub(super) fn reset(&mut self, context: &ReadContext, writer: Writer) -> Result<(), Refusal> {
+        let held = self.state.read_context();
+        self.is_deleted = covers(context, &held);
+
+        // A token may name updates from before a purge, or forged ones.
+        let context = context.restricted_to(&held);
+        self.state.reset(&context, writer).map_err(|_| Refusal::Overflow)?;
+        for dot in context.actors().filter_map(|actor| Dot::new(*actor, context.last(actor))) {
+            self.resets.cancelled.witness(dot);
+        }
+        self.authors = Authors::default();
+        Ok(())
+    }
+
+    pub(super) fn size(&self) -> Size {
+        let bytes = match Bincode.encode(&self.state, &mut Vec::new(), 0) {
+            Err(FrameError::Oversized { len, .. }) => len,
+            _ => 0,
+        };
+        Size { bytes, context: self.state.read_context().size() }
+    }
+
+    /// Encodes a value of at most `bytes_max` bytes. Above `plain_bytes_max`, it gets the form that
+    /// peers accept beyond their limit.
+    pub(super) fn encode(
+        &self,
+        plain_bytes_max: usize,
+        bytes_max: usize,
+    ) -> Result<Bytes, Refusal> {
+        let body = (&self.authors, &self.dependencies, &self.state);
+        let is_plain = !self.is_deleted
+            && self.resets.cancelled.is_empty()
+            && self.resets.authors == self.authors;
+        let prefix: &[u8] = match (is_plain, self.is_deleted) {
+            (true, _) => &PLAIN,
+            (false, false) => &EXTENDED,
+            (false, true) => &DELETED,
+        };
+
+        let mut bytes = prefix.to_vec();
+        let mut result = Bincode.encode(&body, &mut bytes, bytes_max);
+        if result.is_ok() && (!is_plain || bytes.len() > plain_bytes_max) {
+            if is_plain {
+                bytes.splice(..PLAIN.len(), EXTENDED);
+            }
+            result = Bincode.encode(&self.resets, &mut bytes, bytes_max);
+        }
+
+        let too_long = eventual::Refusal::ValueTooLong { bytes_max }.into();
+        match result {
+            Ok(()) if bytes.len() > bytes_max => Err(too_long),
             // Some serde attributes encode without an error and then fail to decode, which would
             // make the key unreadable.
             Ok(()) if Self::decode(&bytes).is_ok() => Ok(bytes.into()),
-            Err(FrameError::Oversized { .. }) => {
-                Err(eventual::Refusal::ValueTooLong { bytes_max }.into())
-            }
+            Err(FrameError::Oversized { .. }) => Err(too_long),
             _ => Err(Refusal::Unencodable),
         }
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, Refusal> {
-        let body = bytes.strip_prefix(&[FORMAT]).ok_or(Refusal::Undecodable)?;
-        Bincode.decode(body).map_err(|_| Refusal::Undecodable)
+        let undecodable = |_| Refusal::Undecodable;
+        if let Some(body) = bytes.strip_prefix(&PLAIN) {
+            let (authors, dependencies, state) = Bincode.decode(body).map_err(undecodable)?;
+            let resets = Resets { authors: Authors::clone(&authors), ..Resets::default() };
+            return Ok(Self { authors, dependencies, state, resets, is_deleted: false });
+        }
+
+        let is_deleted = bytes.starts_with(&DELETED);
+        let body = bytes.strip_prefix(if is_deleted { &DELETED } else { &EXTENDED });
+        let body = Bincode.decode(body.ok_or(Refusal::Undecodable)?);
+        let (authors, dependencies, state, resets) = body.map_err(undecodable)?;
+        Ok(Self { authors, dependencies, state, resets, is_deleted })
     }
 }

@@ -1,9 +1,11 @@
-//! Requests that wait for missing writes, indexed by key and by time.
+//! Requests that wait for other nodes, indexed by time and by what they wait for.
 //!
-//! Invariant: each waiter has one entry in each index, and misses at least one write.
+//! Invariant: each waiter has one alarm. It is listed under its key if it misses a write, and
+//! otherwise among those whose tokens are too large.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
+use core::mem;
 
 use clocks::Dot;
 use transport::{Bytes, NodeId, RequestId, Time};
@@ -22,17 +24,27 @@ pub(super) struct Waiting<U> {
     /// Each with the time of its alarm.
     waiters: BTreeMap<RequestId, (Waiter<U>, Time)>,
     keys: BTreeSet<(Bytes, RequestId)>,
+    too_large: BTreeSet<RequestId>,
     alarms: BTreeSet<(Time, RequestId)>,
 }
 
 impl<U> Waiting<U> {
     pub(super) const fn new() -> Self {
-        Self { waiters: BTreeMap::new(), keys: BTreeSet::new(), alarms: BTreeSet::new() }
+        Self {
+            waiters: BTreeMap::new(),
+            keys: BTreeSet::new(),
+            too_large: BTreeSet::new(),
+            alarms: BTreeSet::new(),
+        }
     }
 
     pub(super) fn insert(&mut self, waiter: Waiter<U>, alarm: Time) {
         let id = waiter.request.id;
-        self.keys.insert((waiter.request.key.clone(), id));
+        if waiter.missing.is_empty() {
+            self.too_large.insert(id);
+        } else {
+            self.keys.insert((waiter.request.key.clone(), id));
+        }
         self.alarms.insert((alarm, id));
         self.waiters.insert(id, (waiter, alarm));
         debug_assert_eq!(self.waiters.len(), self.alarms.len(), "one alarm each");
@@ -44,7 +56,7 @@ impl<U> Waiting<U> {
         &mut self,
         key: &Bytes,
         has_arrived: impl Fn(&Dot<NodeId>) -> bool,
-    ) -> Vec<Request<U>> {
+    ) -> Vec<Waiter<U>> {
         let range = (key.clone(), RequestId(0))..=(key.clone(), RequestId(u64::MAX));
         let mut ready = Vec::new();
         for (_, id) in self.keys.range(range) {
@@ -55,7 +67,12 @@ impl<U> Waiting<U> {
                 }
             }
         }
-        ready.into_iter().filter_map(|id| Some(self.remove(id)?.request)).collect()
+        ready.into_iter().filter_map(|id| self.remove(id)).collect()
+    }
+
+    /// Removes the requests that wait for their tokens to shrink.
+    pub(super) fn take_too_large(&mut self) -> Vec<Waiter<U>> {
+        mem::take(&mut self.too_large).into_iter().filter_map(|id| self.remove(id)).collect()
     }
 
     /// Removes a waiter whose alarm is due.
@@ -67,6 +84,7 @@ impl<U> Waiting<U> {
     fn remove(&mut self, id: RequestId) -> Option<Waiter<U>> {
         let (waiter, alarm) = self.waiters.remove(&id)?;
         self.keys.remove(&(waiter.request.key.clone(), id));
+        self.too_large.remove(&id);
         self.alarms.remove(&(alarm, id));
         Some(waiter)
     }

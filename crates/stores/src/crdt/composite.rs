@@ -1,0 +1,96 @@
+//! The updates of tuples and of `BTreeMap`, whose parts are independent CRDTs.
+
+use alloc::collections::BTreeMap;
+
+use clocks::ClockError;
+
+use super::{Crdt, Merge, ReadContext, Writer, covers};
+
+impl<K: Ord + Clone, V: Crdt + Clone> Crdt for BTreeMap<K, V> {
+    type Update = (K, V::Update);
+    const OBSERVES: bool = V::OBSERVES;
+
+    fn apply(&mut self, (key, update): &Self::Update, writer: Writer) -> Result<(), ClockError> {
+        self.entry(key.clone()).or_default().apply(update, writer)
+    }
+
+    fn read_context(&self) -> ReadContext {
+        let mut context = ReadContext::new();
+        if V::OBSERVES {
+            self.values().for_each(|value| _ = context.merge(&value.read_context()));
+        }
+        context
+    }
+
+    fn apply_observed(
+        &mut self,
+        (key, update): &Self::Update,
+        context: &ReadContext,
+        writer: Writer,
+    ) -> Result<(), ClockError> {
+        self.entry(key.clone()).or_default().apply_observed(update, context, writer)
+    }
+
+    fn reset(&mut self, context: &ReadContext, mut writer: Writer) -> Result<(), ClockError> {
+        // Empty entries would stay visible for ever. `repeat_reset` does their work.
+        self.retain(|_, value| !covers(context, &value.read_context()));
+        self.values_mut().try_for_each(|value| {
+            writer.write_part(value, |value, writer| value.reset(context, writer))
+        })
+    }
+
+    fn repeat_reset(&mut self, cancelled: &ReadContext) {
+        self.values_mut().for_each(|value| value.repeat_reset(cancelled));
+    }
+}
+
+macro_rules! update_fields {
+    ($($field:ident $index:tt),+) => {
+        impl<$($field: Crdt),+> Crdt for ($($field,)+) {
+            type Update = ($(Option<$field::Update>,)+);
+            const OBSERVES: bool = $($field::OBSERVES)||+;
+
+            fn apply(&mut self, update: &Self::Update, mut writer: Writer) -> Result<(), ClockError> {
+                $(if let Some(update) = &update.$index {
+                    writer.write_part(&mut self.$index, |field, writer| field.apply(update, writer))?;
+                })+
+                Ok(())
+            }
+
+            fn read_context(&self) -> ReadContext {
+                let mut context = ReadContext::new();
+                $(context.merge(&self.$index.read_context());)+
+                context
+            }
+
+            fn apply_observed(
+                &mut self,
+                update: &Self::Update,
+                context: &ReadContext,
+                mut writer: Writer,
+            ) -> Result<(), ClockError> {
+                $(if let Some(update) = &update.$index {
+                    writer.write_part(&mut self.$index, |field, writer| {
+                        field.apply_observed(update, context, writer)
+                    })?;
+                })+
+                Ok(())
+            }
+
+            fn reset(&mut self, context: &ReadContext, mut writer: Writer) -> Result<(), ClockError> {
+                $(writer.write_part(&mut self.$index, |field, writer| field.reset(context, writer))?;)+
+                Ok(())
+            }
+
+            fn repeat_reset(&mut self, cancelled: &ReadContext) {
+                $(self.$index.repeat_reset(cancelled);)+
+            }
+        }
+    };
+}
+
+update_fields!(A 0, B 1);
+update_fields!(A 0, B 1, C 2);
+update_fields!(A 0, B 1, C 2, D 3);
+update_fields!(A 0, B 1, C 2, D 3, E 4);
+update_fields!(A 0, B 1, C 2, D 3, E 4, F 5);

@@ -1,0 +1,133 @@
+//! The updates of the observed-remove map, and of its values.
+
+use clocks::{ClockError, HlcStamp};
+
+use super::map::{Change, Edit, MapValue};
+use super::simple::applied;
+use super::{
+    ActorId, Counter, Crdt, DeltaSet, LwwRegister, MvRegister, OrMap, ReadContext, SetUpdate,
+    UpdateError, Writer,
+};
+
+/// An update of an [`OrMap`] whose values have updates of type `U`.
+///
+/// ```
+/// use stores::crdt::{ActorId, Counter, Crdt, HlcStamp, MapUpdate, OrMap, Writer};
+/// use stores::transport::NodeId;
+///
+/// let writer = Writer::new(ActorId::new(NodeId(0), 1), HlcStamp::MIN);
+/// let mut cart = OrMap::<&str, Counter>::new();
+/// cart.apply(&MapUpdate::Update("milk", 2), writer)?;
+/// cart.apply(&MapUpdate::Remove("milk"), writer)?;
+/// cart.apply(&MapUpdate::Update("milk", 1), writer)?;
+/// assert_eq!(cart.to_string(), "{milk: 1}");
+/// # Ok::<(), stores::crdt::ClockError>(())
+/// ```
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
+#[non_exhaustive]
+pub enum MapUpdate<K, U> {
+    /// Updates the value of a key. An absent key starts from an empty value.
+    Update(K, U),
+    /// Removes a key. Updates of its value that the removal has not seen remain.
+    Remove(K),
+    /// Removes all keys.
+    Clear,
+}
+
+/// A value of an [`OrMap`] that takes the same updates as the stand-alone type. Every [`MapValue`]
+/// with the default actor implements it.
+pub trait MapCrdt: Crdt + MapValue<Actor = ActorId> + Sized {
+    /// Applies an update to a value in a map.
+    ///
+    /// # Errors
+    ///
+    /// A counter is exhausted.
+    fn edit(
+        value: Edit<'_, Self>,
+        update: &Self::Update,
+        stamp: HlcStamp,
+    ) -> Result<Change<Self>, UpdateError>;
+}
+
+impl<K: Ord + Clone, V: MapCrdt> Crdt for OrMap<K, V> {
+    type Update = MapUpdate<K, V::Update>;
+    const OBSERVES: bool = true;
+
+    fn apply(&mut self, update: &Self::Update, writer: Writer) -> Result<(), ClockError> {
+        self.apply_observed(update, &self.context(), writer)
+    }
+
+    fn read_context(&self) -> ReadContext {
+        self.context()
+    }
+
+    fn apply_observed(
+        &mut self,
+        update: &Self::Update,
+        context: &ReadContext,
+        writer: Writer,
+    ) -> Result<(), ClockError> {
+        let actor = &writer.actor;
+        let context = context.restricted_to(&self.context());
+        self.skip_to(actor, writer.last);
+        applied(match update {
+            MapUpdate::Update(key, update) => {
+                let edit = |value: Edit<'_, V>| V::edit(value, update, writer.stamp);
+                self.update_observed(actor, key.clone(), &context, edit)
+            }
+            MapUpdate::Remove(key) => self.remove_observed(actor, key, &context),
+            MapUpdate::Clear => self.clear_observed(actor, &context),
+        })?;
+
+        // The state has all updates of this actor, so the markers of its removed counters can go.
+        self.compact(actor);
+        Ok(())
+    }
+
+    fn reset(&mut self, context: &ReadContext, writer: Writer) -> Result<(), ClockError> {
+        self.apply_observed(&MapUpdate::Clear, context, writer)
+    }
+}
+
+type Edited<V> = Result<Change<V>, UpdateError>;
+
+impl MapCrdt for Counter {
+    fn edit(counter: Edit<'_, Self>, amount: &i64, _: HlcStamp) -> Edited<Self> {
+        counter.add(*amount)
+    }
+}
+
+impl<T: Clone + PartialEq> MapCrdt for LwwRegister<T> {
+    fn edit(register: Edit<'_, Self>, value: &T, stamp: HlcStamp) -> Edited<Self> {
+        register.set_at(value.clone(), stamp)
+    }
+}
+
+impl<T: Clone + PartialEq> MapCrdt for MvRegister<T> {
+    fn edit(register: Edit<'_, Self>, value: &T, _: HlcStamp) -> Edited<Self> {
+        register.set(value.clone())
+    }
+}
+
+impl<T: Ord + Clone> MapCrdt for DeltaSet<T> {
+    fn edit(set: Edit<'_, Self>, update: &SetUpdate<T>, _: HlcStamp) -> Edited<Self> {
+        match update {
+            SetUpdate::Insert(element) => set.insert(element.clone()),
+            SetUpdate::Remove(element) => set.remove(element),
+            SetUpdate::Clear => set.clear(),
+        }
+    }
+}
+
+impl<K: Ord + Clone, V: MapCrdt> MapCrdt for OrMap<K, V> {
+    fn edit(map: Edit<'_, Self>, update: &Self::Update, stamp: HlcStamp) -> Edited<Self> {
+        match update {
+            MapUpdate::Update(key, update) => {
+                map.update(key.clone(), |value| V::edit(value, update, stamp))
+            }
+            MapUpdate::Remove(key) => map.remove(key),
+            MapUpdate::Clear => map.clear(),
+        }
+    }
+}

@@ -1,0 +1,42 @@
+//! The leading bytes of the CRDT store's values, which decide their limit and their purge.
+//!
+//! `typed/value.rs` describes the forms. They have no meaning in a store of opaque values.
+
+use super::Versions;
+
+/// A value that every release can read.
+#[cfg(feature = "codec")]
+pub(super) const PLAIN: [u8; 1] = [1];
+/// A value of cluster version 1. It may be as large as the siblings of all members.
+pub(super) const EXTENDED: [u8; 2] = [2, 0];
+/// A deleted value of cluster version 1.
+pub(super) const DELETED: [u8; 2] = [2, 1];
+
+/// Whether the value has a form of cluster version 1.
+pub(super) fn needs_upgrade(value: &[u8]) -> bool {
+    value.starts_with(&EXTENDED) || value.starts_with(&DELETED)
+}
+
+/// Whether the key has been written, and has no sibling but deleted values.
+pub(super) fn is_deleted(versions: &Versions) -> bool {
+    !versions.is_unwritten() && versions.values().all(|value| value.starts_with(&DELETED))
+}
+
+/// What the values of a store are.
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+pub(super) enum Values {
+    #[default]
+    Opaque,
+    #[cfg_attr(not(feature = "codec"), expect(dead_code, reason = "only `typed` has them"))]
+    Crdts,
+}
+
+impl Values {
+    /// Whether a purge may drop these versions.
+    pub(super) fn is_deleted(self, versions: &Versions) -> bool {
+        match self {
+            Self::Opaque => versions.is_tombstone(),
+            Self::Crdts => is_deleted(versions),
+        }
+    }
+}

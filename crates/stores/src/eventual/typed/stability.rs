@@ -1,0 +1,230 @@
+//! Stable writes: those that every member holds durably. No request can have to wait for one, so a
+//! token need not name it (Lloyd and others, COPS, SOSP 2011).
+//!
+//! A node asks only about the writes in the tokens that it handles, so a store without sessions
+//! pays nothing.
+//!
+//! | state of a write | input | next state |
+//! |---|---|---|
+//! | unknown, or asked long ago | a response names it | wanted |
+//! | wanted | a batch is full, the delay has passed, or a request waits | asked: `Confirm` goes to all peers |
+//! | asked | this node has it, and all peers have sent `Confirmed` | stable: `Stable` goes to all peers |
+//! | asked | the node that accepted it has purged it | the same |
+//! | any | `Stable` | stable |
+//!
+//! Invariants:
+//! - Each message states facts that stay true, so loss, duplication and restarts are harmless.
+//! - A message or response that relies on this node's replica waits for its newest record.
+//! - All state is a bounded cache. What it forgets is asked again.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::mem;
+use core::time::Duration;
+
+use clocks::{Dot, VersionVector};
+use transport::{Bytes, NodeId, Time};
+
+use super::{Message, Session};
+use crate::eventual::EventualStore;
+
+/// The capacity of each collection, in writes or keys.
+const CAPACITY: usize = 16_384;
+/// The most writes of one token that are asked about at once.
+pub(super) const TOKEN_WRITES_MAX: usize = CAPACITY / 2;
+
+/// Upper bounds on the encoded size of a write without its key, and of a message without writes.
+const WRITE_BYTES_MAX: usize = 20;
+const HEADER_BYTES_MAX: usize = 16;
+const MESSAGE_BYTES_MAX: usize = 32 << 10;
+
+/// A write of a key.
+pub(super) type Write = (Bytes, Dot<NodeId>);
+
+/// When a node asks.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Pace {
+    /// This many wanted writes are asked about at once.
+    pub(super) batch: usize,
+    /// Fewer wait this long.
+    pub(super) delay: Duration,
+    /// A question without all responses may be repeated after this time.
+    pub(super) retry: Duration,
+}
+
+#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
+pub(super) struct Stability {
+    /// The stable writes, in two generations. The older one is dropped when the newer one is full.
+    recent: BTreeMap<Bytes, VersionVector<NodeId>>,
+    older: BTreeMap<Bytes, VersionVector<NodeId>>,
+    wanted: BTreeSet<Write>,
+    asked: BTreeMap<Write, Question>,
+    /// The time at which the wanted writes are asked about.
+    pub(super) ask_at: Option<Time>,
+}
+
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+struct Question {
+    /// The peers that have not confirmed the write.
+    missing: Vec<NodeId>,
+    at: Time,
+}
+
+/// The result of asking.
+#[derive(Debug, Default)]
+pub(super) struct Asked {
+    /// The writes for `Confirm`.
+    pub(super) open: Vec<Write>,
+    /// The writes that are stable without a further response.
+    pub(super) stable: Vec<Write>,
+}
+
+impl Stability {
+    /// Notes the writes of a token, from which the stable ones are removed.
+    pub(super) fn want(&mut self, session: &Session, now: Time, pace: Pace) {
+        for (key, dot) in session.writes().take(TOKEN_WRITES_MAX) {
+            let write = (key.clone(), dot);
+            let is_due = self.asked.get(&write).is_none_or(|it| it.at + pace.retry <= now);
+            if is_due && self.wanted.len() < CAPACITY {
+                self.wanted.insert(write);
+            }
+        }
+
+        if !self.wanted.is_empty() {
+            let at = if self.wanted.len() >= pace.batch { now } else { now + pace.delay };
+            self.ask_at = Some(self.ask_at.map_or(at, |earlier| earlier.min(at)));
+        }
+    }
+
+    /// Turns the wanted writes into questions.
+    pub(super) fn ask(&mut self, store: &EventualStore, now: Time) -> Asked {
+        self.ask_at = None;
+        if self.asked.len() + self.wanted.len() > CAPACITY {
+            self.asked.clear();
+        }
+
+        let mut result = Asked::default();
+        for write in mem::take(&mut self.wanted) {
+            let (key, dot) = &write;
+            if self.contains(key, dot) {
+                continue;
+            }
+            let new = || Question { missing: store.config.peers().collect(), at: now };
+            let question = self.asked.entry(write.clone()).or_insert_with(new);
+            question.at = now;
+            if question.is_answered(store, &write) || store.has_purged(key, dot) {
+                self.insert(&write);
+                result.stable.push(write);
+            } else {
+                result.open.push(write);
+            }
+        }
+        result
+    }
+
+    /// Counts a peer's `Confirmed`, and returns the writes that have become stable.
+    pub(super) fn hear(
+        &mut self,
+        store: &EventualStore,
+        from: NodeId,
+        held: Vec<Write>,
+        purged: Vec<Write>,
+    ) -> Vec<Write> {
+        let mut stable = purged;
+        stable.retain(|write| write.1.actor == from && self.asked.contains_key(write));
+        for write in held {
+            if let Some(question) = self.asked.get_mut(&write) {
+                question.missing.retain(|peer| *peer != from);
+                if question.is_answered(store, &write) {
+                    stable.push(write);
+                }
+            }
+        }
+        stable.iter().for_each(|write| self.insert(write));
+        stable
+    }
+
+    /// Records that a write is stable, and with it the earlier ones of its key and node.
+    pub(super) fn insert(&mut self, write: &Write) {
+        self.asked.remove(write);
+        if self.recent.len() >= CAPACITY {
+            self.older = mem::take(&mut self.recent);
+        }
+        let (key, dot) = write;
+        self.recent.entry(key.clone()).or_default().witness(*dot);
+    }
+
+    /// Whether the write is known to be stable.
+    pub(super) fn contains(&self, key: &[u8], dot: &Dot<NodeId>) -> bool {
+        let mut generations = [&self.recent, &self.older].into_iter();
+        generations.any(|stable| stable.get(key).is_some_and(|writes| writes.contains(dot)))
+    }
+}
+
+impl Question {
+    fn is_answered(&self, store: &EventualStore, (key, dot): &Write) -> bool {
+        self.missing.is_empty() && store.has_seen(key, dot)
+    }
+}
+
+/// The response to `Confirm`; `None` if it would be empty.
+pub(super) fn confirmed(store: &EventualStore, writes: Vec<Write>) -> Option<Message> {
+    let (held, mut purged): (Vec<_>, Vec<_>) =
+        writes.into_iter().partition(|(key, dot)| store.has_seen(key, dot));
+    purged.retain(|(key, dot)| store.has_purged(key, dot));
+    (!held.is_empty() || !purged.is_empty()).then_some(Message::Confirmed { held, purged })
+}
+
+/// Divides writes into messages within the environment's limit.
+pub(super) fn batches(writes: Vec<Write>, bytes_max: usize) -> Vec<Vec<Write>> {
+    let room = bytes_max.min(MESSAGE_BYTES_MAX).saturating_sub(HEADER_BYTES_MAX);
+    let mut batches: Vec<Vec<Write>> = Vec::new();
+    let mut used = 0;
+    for write in writes {
+        let bytes = write.0.len() + WRITE_BYTES_MAX;
+        match batches.last_mut() {
+            Some(batch) if used + bytes <= room => batch.push(write),
+            _ => {
+                used = 0;
+                batches.push(Vec::from([write]));
+            }
+        }
+        used += bytes;
+    }
+    batches
+}
+
+/// What a replica knows about a write that a token names.
+impl EventualStore {
+    pub(super) fn has_seen(&self, key: &[u8], dot: &Dot<NodeId>) -> bool {
+        let slot = self.config.members().binary_search(&dot.actor).ok();
+        let found = self.versions(key).zip(slot);
+        found.is_some_and(|(versions, slot)| versions.has_seen(dot.map(|_| slot)))
+    }
+
+    /// Whether this node accepted the write and has purged it since.
+    pub(super) fn has_purged(&self, key: &[u8], dot: &Dot<NodeId>) -> bool {
+        dot.actor == self.config.id()
+            && dot.number() <= self.first_above(key)
+            && !self.has_seen(key, dot)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::string::ToString;
+
+    use super::*;
+
+    #[test]
+    fn the_latest_stable_writes_are_kept_within_a_bound() {
+        let dot = Dot::new(NodeId(0), 1).unwrap();
+        let mut stability = Stability::default();
+        let count = 3 * CAPACITY + 5;
+        (0..count).for_each(|key| stability.insert(&(key.to_string().into(), dot)));
+
+        assert!(stability.recent.len() + stability.older.len() <= 2 * CAPACITY);
+        let contains = |key: usize| stability.contains(key.to_string().as_bytes(), &dot);
+        assert!((count - CAPACITY..count).all(contains) && !contains(0));
+    }
+}

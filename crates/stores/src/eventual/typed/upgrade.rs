@@ -1,0 +1,85 @@
+//! Negotiation of cluster version 1, which adds read contexts, observed deletes, oversized values
+//! and the confirmation of dependencies.
+//!
+//! A node of version 0 cannot decode the new values and messages, so nobody uses them until every
+//! member has stated its support. The statements are fetches that name no write, which such a node
+//! ignores and never sends.
+//!
+//! | state | input | effect |
+//! |---|---|---|
+//! | version 0 | start, and every exchange interval | send `Offer` to all peers |
+//! | version 0 | `Offer` | respond with `Accept`; count the sender |
+//! | version 0 | `Accept` | count the sender |
+//! | version 0 | all peers are counted; `InForce`; a value or message of version 1 | record version 1 in the log |
+//! | version 1 | `Offer` | respond with `InForce` |
+//!
+//! Invariant: a node is at version 1 only if every member has run a build that supports it. Members
+//! are never downgraded, so the statements need not be durable.
+
+use alloc::vec::Vec;
+
+use transport::{NodeId, Time};
+
+use super::Message;
+use crate::eventual::Config;
+
+/// The highest cluster version of this build.
+pub(super) const VERSION: u32 = 1;
+
+/// A statement that the sender supports [`VERSION`].
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Statement {
+    /// It asks for the receiver's statement.
+    Offer,
+    Accept,
+    /// Every member supports the version.
+    InForce,
+}
+
+impl Statement {
+    pub(super) fn of(message: &Message) -> Option<Self> {
+        let Message::Fetch { key, missing } = message else {
+            return None;
+        };
+        let mut all = [Self::Offer, Self::Accept, Self::InForce].into_iter();
+        all.find(|statement| missing.is_empty() && statement.text().as_bytes() == &**key)
+    }
+
+    pub(super) fn message(self) -> Message {
+        Message::Fetch { key: self.text().into(), missing: Vec::new() }
+    }
+
+    /// The form on the wire.
+    pub(super) const fn text(self) -> &'static str {
+        match self {
+            Self::Offer => "offer 1",
+            Self::Accept => "accept 1",
+            Self::InForce => "in force 1",
+        }
+    }
+}
+
+/// The progress of a negotiation since the node started.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub(super) struct Negotiation {
+    /// The peers that have made no statement.
+    silent: Vec<NodeId>,
+    /// The time of the next offer; `None` before the start.
+    pub(super) offer_at: Option<Time>,
+}
+
+impl Negotiation {
+    pub(super) fn new(config: &Config) -> Self {
+        Self { silent: config.peers().collect(), offer_at: None }
+    }
+
+    /// Counts a statement, and returns whether every member supports the version.
+    pub(super) fn hear(&mut self, from: NodeId, statement: Statement) -> bool {
+        self.silent.retain(|peer| *peer != from);
+        self.silent.is_empty() || statement == Statement::InForce
+    }
+
+    pub(super) fn silent_peer(&self) -> Option<NodeId> {
+        self.silent.first().copied()
+    }
+}

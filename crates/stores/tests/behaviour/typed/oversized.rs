@@ -1,0 +1,107 @@
+//! Values that merge beyond `value_bytes_max`.
+
+use std::fmt::Debug;
+use std::time::Duration;
+
+use stores::crdt::{Counter, MapUpdate, OrMap, OrSet, SetUpdate};
+use stores::eventual::typed::{Config, CrdtStore, Event, Refusal, Request, Session};
+use stores::eventual::{self, Refusal::ValueTooLong};
+use transport::{Ends, NodeId};
+
+use super::world::{ID, Storable, World};
+use crate::event_loop::{self, NODES, Network};
+
+fn is_too_long<V: Debug>(outcome: Option<Result<V, Refusal>>) -> bool {
+    match outcome.unwrap() {
+        Ok(_) => false,
+        Err(Refusal::Store(ValueTooLong { .. })) => true,
+        Err(refusal) => panic!("{refusal}"),
+    }
+}
+
+/// This many nodes add to `x` up to the limit, and then all receive each other's values.
+fn overfilled<T: Storable>(nodes: u32, add: impl Fn(u32) -> T::Update) -> World<T> {
+    let mut world = World::with(|it| it.value_bytes_max(200).unwrap().into());
+    world.0.settle().unwrap();
+    for node in 0..nodes {
+        let mut numbers = node * 1_000..;
+        while !is_too_long(world.send(node, Request::update(ID, "x", add(numbers.next().unwrap()))))
+        {
+        }
+    }
+    world.0.settle().unwrap();
+    world
+}
+
+#[test]
+fn an_oversized_set_shrinks_replicates_and_survives_a_restart() {
+    let mut world = overfilled::<OrSet<u32>>(3, SetUpdate::Insert);
+    let elements: Vec<u32> = world.converged("x").unwrap().iter().copied().collect();
+    assert!(is_too_long(world.send(0, Request::update(ID, "x", SetUpdate::Insert(9_999)))));
+
+    // All nodes write an oversized value at once.
+    for node in 0..3 {
+        world.update(node, "x", SetUpdate::Remove(elements[node as usize]));
+    }
+    world.0.settle().unwrap();
+    for node in NODES {
+        world.0.crash(node, 0).unwrap();
+        world.0.restart(node).unwrap();
+    }
+    assert!(world.converged("x").unwrap().iter().eq(&elements[3..]));
+    assert!(is_too_long(world.send(0, Request::update(ID, "x", SetUpdate::Insert(9_999)))));
+
+    elements[4..].iter().for_each(|element| world.update(1, "x", SetUpdate::Remove(*element)));
+    world.update(1, "x", SetUpdate::Insert(9_999));
+    assert!(world.converged("x").unwrap().iter().eq(&[elements[3], 9_999]));
+    assert_eq!([0, 1, 2].map(|node| world.store(node).store().messages_refused()), [0; 3]);
+}
+
+#[test]
+fn an_oversized_map_can_lose_the_counters_of_other_nodes() {
+    let mut world = overfilled::<OrMap<u8, Counter>>(2, |number| {
+        MapUpdate::Update((number / 1_000 * 80 + number % 1_000) as u8, 1)
+    });
+    let keys: Vec<u8> = world.converged("x").unwrap().keys().copied().collect();
+    world.update(0, "x", MapUpdate::Remove(80));
+    assert_eq!(world.converged("x").unwrap().len(), keys.len() - 1);
+
+    world.delete(0, "x");
+    assert_eq!(world.converged("x"), None);
+}
+
+type Set = CrdtStore<OrSet<u32>>;
+
+/// Whether the node accepts the request.
+fn is_done(cluster: &mut Network<Set>, node: NodeId, request: Request<SetUpdate<u32>>) -> bool {
+    cluster.request(node, request).unwrap();
+    let event = cluster.take_events(node).into_iter().find(|event| event.ends().is_some());
+    matches!(event, Some(Event::Done { .. }))
+}
+
+#[test]
+fn under_the_limit_of_a_transport_every_merged_set_can_shrink() {
+    let mut cluster = event_loop::start::<Set>(|id| Config::new(id, NODES).unwrap());
+    cluster.settle().unwrap();
+    let update = |update| Request::update(ID, "x", update);
+    for node in NODES {
+        let mut elements = node.0 * 1_000..;
+        while is_done(&mut cluster, node, update(SetUpdate::Insert(elements.next().unwrap()))) {}
+    }
+    cluster.settle().unwrap();
+
+    for node in NODES {
+        assert!(is_done(&mut cluster, node, update(SetUpdate::Remove(node.0 * 1_000))));
+    }
+    // The questions about these writes need several messages.
+    for key in 0..40 {
+        let request = Request::update(ID, format!("{key:0200}"), SetUpdate::Insert(1));
+        assert!(is_done(&mut cluster, NODES[0], request.in_session(Session::new())));
+    }
+    cluster.run(Duration::from_secs(5)).unwrap();
+
+    let stores = NODES.map(|node| cluster.process(node).unwrap().0.store());
+    eventual::invariants::converged(stores).unwrap();
+    let set = cluster.process(NODES[0]).unwrap().0.value(b"x").unwrap().unwrap();
+    assert!(set.len() > 30 && !set.contains(&1_000), "{set}");
+}
