@@ -37,10 +37,10 @@ use crate::share::Share;
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
 Examples:
-  concord sim                   six protocols, 5 nodes, all faults
+  concord sim                   all protocols, 5 nodes, all faults
   concord sim --seeds 10000     a longer campaign, which finds rarer bugs
   concord sim --protocol redis  the node of `concord serve`
-  concord sim --protocol all    also CRDT counters and causal sessions
+  concord sim --protocol core   the five core protocols
   concord sim --list            the protocols, their guarantees and checks
   concord sim --nodes 3 --seeds 500 --faults crash,partition
   concord sim --protocol raft --seed 7 --history run.jsonl
@@ -71,7 +71,7 @@ results.
 
 Exit codes: 0 everything holds, 1 a violation, 2 bad usage, 3 unknown.")]
 pub(crate) struct Sim {
-    /// The protocol to run. `core` is the first five, and `default` adds redis.
+    /// The protocol to run. `core` is the first five; `default` and `all` are all of them.
     #[arg(long, value_name = "NAME", default_value = "default", value_parser = protocols_named())]
     protocol: Protocols,
     /// Cluster size.
@@ -85,7 +85,8 @@ pub(crate) struct Sim {
     /// response.
     #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     ops: u64,
-    /// Number of seeds per protocol, starting at 0. Default: 3000, and 500 for redis.
+    /// Number of seeds per protocol, starting at 0. Default: 3000 for the core protocols, 500 for
+    /// redis, and 1000 for the others.
     #[arg(long, value_name = "K", value_parser = clap::value_parser!(u64).range(1..=1_000_000_000_000))]
     seeds: Option<u64>,
     /// Run only shard I of N of the seeds; `concord merge` combines the results. Requires --json.

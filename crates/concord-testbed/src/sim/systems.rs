@@ -37,6 +37,12 @@ pub enum Protocol {
     Counter,
     /// Causally consistent sessions in the eventual store.
     Causal,
+    /// Observed-remove sets in the eventual store.
+    Set,
+    /// Multi-value registers in the eventual store.
+    MvRegister,
+    /// Observed-remove maps in the eventual store.
+    Map,
 }
 
 /// One entry for each variant of [`Protocol`], in order. As a `static`, it makes this crate compile
@@ -50,11 +56,14 @@ static ENTRIES: [Entry; Protocol::ALL.len()] = [
     Entry::of::<redis::Redis>(),
     Entry::of::<typed::Counters>(),
     Entry::of::<typed::Causal>(),
+    Entry::of::<typed::Sets>(),
+    Entry::of::<typed::Registers>(),
+    Entry::of::<typed::Maps>(),
 ];
 
 impl Protocol {
     /// All protocols, in the order of a campaign.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 11] = [
         Self::Raft,
         Self::Paxos,
         Self::Strong,
@@ -63,15 +72,17 @@ impl Protocol {
         Self::Redis,
         Self::Counter,
         Self::Causal,
+        Self::Set,
+        Self::MvRegister,
+        Self::Map,
     ];
 
     /// The protocols of `--protocol core`.
     pub const CORE: [Self; 5] =
         [Self::Raft, Self::Paxos, Self::Strong, Self::Eventual, Self::Snapshot];
 
-    /// The protocols of a default campaign. The others are further workloads of the eventual store.
-    pub const DEFAULT: [Self; 6] =
-        [Self::Raft, Self::Paxos, Self::Strong, Self::Eventual, Self::Snapshot, Self::Redis];
+    /// The protocols of a default campaign.
+    pub const DEFAULT: [Self; 11] = Self::ALL;
 
     /// The protocol's description and campaign defaults.
     pub fn entry(self) -> &'static Entry {

@@ -24,7 +24,7 @@ fn a_campaign_that_misses_a_situation_is_unknown() {
 fn it_is_part_of_the_default_and_has_a_trace() {
     let here = folder("redis-default");
     let ran = concord(&here, &["sim", "--seed", "7", "--json"]);
-    assert_eq!(ran.json().last().map(|object| &object["protocol"]), Some(&"redis".into()));
+    assert_eq!(ran.json().get(5).map(|object| &object["protocol"]), Some(&"redis".into()));
     let ran =
         concord(&here, &["sim", "--protocol", "redis", "--seed", "7", "--ops", "5", "--trace"]);
     assert_eq!(ran.code, 0, "{ran:?}");

@@ -86,7 +86,8 @@ fn a_client_that_asks_for_the_decision_in_a_loop_is_counted() {
 fn the_list_tells_what_each_protocol_promises_and_how_that_is_checked() {
     let ran = concord(&folder("list"), &["sim", "--list"]);
     assert_eq!(ran.code, 0, "{ran:?}");
-    let protocols = [&PROTOCOLS[..], &["redis", "counter", "causal"]].concat();
+    let protocols =
+        [&PROTOCOLS[..], &["redis", "counter", "causal", "set", "mv-register", "map"]].concat();
     for protocol in &protocols {
         assert!(ran.out.contains(&format!("{protocol}: ")), "{}", ran.out);
     }

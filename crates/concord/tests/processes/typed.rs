@@ -1,6 +1,8 @@
-//! `concord sim` with the store of CRDTs: counters and causal sessions.
+//! `concord sim` with the store of CRDTs: counters, causal sessions, sets, registers and maps.
 
 use crate::common::{concord, folder};
+
+const PROTOCOLS: [&str; 5] = ["counter", "causal", "set", "mv-register", "map"];
 
 #[test]
 fn counters_and_sessions_hold_under_every_fault() {
@@ -8,6 +10,9 @@ fn counters_and_sessions_hold_under_every_fault() {
     for (protocol, situations) in [
         ("counter", &["counter with an unacknowledged update"][..]),
         ("causal", &["node behind a session", "token at its limit"]),
+        ("set", &["key deleted", "update survives a delete", "token at its limit"]),
+        ("mv-register", &["key deleted", "update survives a delete"]),
+        ("map", &["key deleted", "update survives a delete"]),
     ] {
         let ran = concord(&here, &["sim", "--protocol", protocol, "--seeds", "200", "--json"]);
         assert_eq!(ran.code, 0, "{ran:?}");
@@ -23,7 +28,7 @@ fn counters_and_sessions_hold_under_every_fault() {
 #[test]
 fn counters_and_sessions_hold_on_clusters_of_every_small_size() {
     let here = folder("typed-sizes");
-    for protocol in ["counter", "causal"] {
+    for protocol in PROTOCOLS {
         for nodes in ["1", "2", "3", "4", "7"] {
             let ran =
                 concord(&here, &["sim", "--protocol", protocol, "--seeds", "12", "--nodes", nodes]);
@@ -33,11 +38,13 @@ fn counters_and_sessions_hold_on_clusters_of_every_small_size() {
 }
 
 #[test]
-fn all_runs_both_after_the_core_protocols() {
-    let ran = concord(&folder("typed-all"), &["sim", "--protocol", "all", "--seed", "7", "--json"]);
-    let [_, _, _, _, _, _, counter, causal] = &ran.json()[..] else { panic!("{ran:?}") };
-    assert_eq!(counter["protocol"], "counter");
-    assert_eq!(causal["protocol"], "causal");
+fn the_default_runs_them_after_the_other_protocols() {
+    for selection in [&[][..], &["--protocol", "all"]] {
+        let arguments = [&["sim", "--seed", "7", "--json"], selection].concat();
+        let ran = concord(&folder("typed-all"), &arguments);
+        let names: Vec<_> = ran.json().iter().map(|object| object["protocol"].clone()).collect();
+        assert_eq!(names[6..], PROTOCOLS, "{ran:?}");
+    }
 }
 
 #[test]

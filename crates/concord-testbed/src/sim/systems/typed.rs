@@ -1,9 +1,13 @@
-//! Simulated systems for the CRDT store: counters, and registers with causal sessions.
+//! Simulated systems for the CRDT store: counters, registers with causal sessions, and the types
+//! with observed removal.
 //!
-//! Both check that the replicas are equal at the end. The workloads have no deletes; the tests of `stores` cover those.
+//! All check that the replicas are equal at the end.
 
 mod causal;
 mod counter;
+mod document;
+mod ledger;
+mod observed;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,12 +23,15 @@ use transport::NodeId;
 
 pub(crate) use self::causal::Causal;
 pub(crate) use self::counter::Counters;
+pub(crate) use self::observed::{Maps, Registers, Sets};
 use super::eventual::{Eventual, Limits};
 use crate::error::TestbedError;
 use crate::sim::system::System;
 
 /// Few keys, so that clients conflict; one more than the small limits allow.
 const KEYS: [&str; 4] = ["k0", "k1", "k2", "k3"];
+/// The campaign `eventual` covers the replication that all of these share.
+const SEEDS: u64 = 1_000;
 /// Replicas become equal after the last write: more than ten times the longest exchange interval.
 const SETTLING: Duration = Duration::from_secs(4);
 

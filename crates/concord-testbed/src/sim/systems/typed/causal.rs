@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use simulator::{Outcome, Violation, WorkloadContext};
 use transport::{Choose, NodeId, RequestId, Time};
 
-use super::{Convergence, Eventual, KEYS, SETTLING, check_refusal, store};
+use super::{Convergence, Eventual, KEYS, SEEDS, SETTLING, check_refusal, store};
 use crate::error::TestbedError;
 use crate::sim::case::Case;
 use crate::sim::clients::{Answer, Clients, Dialogue, Repetition};
@@ -57,6 +57,7 @@ impl System for Causal {
         assumes: "",
         gives_up: None,
     };
+    const SEEDS: u64 = SEEDS;
 
     fn limits(choices: &mut impl Choose) -> Limits {
         Limits {

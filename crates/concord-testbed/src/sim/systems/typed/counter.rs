@@ -11,7 +11,7 @@ use consistency::eventual::typed::{Config, CrdtStore, Event, Request};
 use simulator::{Outcome, Violation, WorkloadContext};
 use transport::{Choose, NodeId, RequestId, Time};
 
-use super::{Convergence, Eventual, KEYS, Limits, SETTLING, check_refusal, store};
+use super::{Convergence, Eventual, KEYS, Limits, SEEDS, SETTLING, check_refusal, store};
 use crate::error::TestbedError;
 use crate::sim::case::Case;
 use crate::sim::clients::{Answer, Clients, Dialogue, Repetition};
@@ -41,6 +41,7 @@ impl System for Counters {
         assumes: "",
         gives_up: None,
     };
+    const SEEDS: u64 = SEEDS;
 
     fn limits(choices: &mut impl Choose) -> Limits {
         Eventual::limits(choices)
