@@ -5,7 +5,7 @@
 use stores::crdt::Counter;
 use stores::eventual;
 use stores::eventual::typed::{Event, Request};
-use transport::NodeId;
+use transport::{Context, Effects, Input, NodeId, Process, Seeded, Time};
 
 use super::contexts::upgraded;
 use super::world::{ID, World};
@@ -56,4 +56,17 @@ fn a_node_that_had_never_written_continues() {
 fn a_node_that_overwrites_all_evidence_is_not_detected() {
     assert!(!is_detected(with_updates(&[(0, 5)]), &[1, 1]));
     assert!(!is_detected(with_updates(&[(0, 5), (1, 1)]), &[1]));
+}
+
+#[test]
+fn a_peer_warns_of_one_dot_with_two_values() {
+    let mut wiped = with_updates(&[]);
+    wiped.update(0, "x", 1);
+    let message = wiped.0.take(NodeId(0), NodeId(1)).pop().unwrap();
+
+    let mut peer = with_updates(&[(0, 5)]).store(1).clone();
+    let (mut choices, mut effects, mut warnings) = (Seeded::new(1), Effects::new(), Vec::new());
+    let cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut effects);
+    peer.step(Input::Message { from: NodeId(0), message }, &mut cx.with_warnings(&mut warnings));
+    assert_eq!(warnings.iter().map(|warning| warning.kind).collect::<Vec<_>>(), ["dot-reused"]);
 }
