@@ -73,9 +73,11 @@ pub fn replay_source<M: Model>(
                 .ok_or(Error::WitnessIllegal { operation: id })?;
         }
     }
+
     for (place, _) in is_placed.iter().enumerate().filter(|(_, it)| !**it) {
-        let operation = history.operation(place);
-        if operation.is_some_and(|it| matches!(it.completion, Completion::Ok { .. })) {
+        let operation =
+            history.operation(place).ok_or(Error::WitnessUnverified { index: place })?;
+        if matches!(operation.completion, Completion::Ok { .. }) {
             let operation = OperationId(place);
             return Err(Error::WitnessMisses { operation });
         }

@@ -2,9 +2,11 @@
 
 use alloc::vec;
 
+use consistency_history::table::Table as _;
+
 use crate::{
     Error, OperationId, Value,
-    transactions::{Ending, MicroOperation, Transactions},
+    transactions::{Ending, MicroOperation, Transaction, Transactions},
 };
 
 /// Verifies against the definition that an order of the operations of `key` is k-atomic. No
@@ -32,58 +34,65 @@ pub fn verify_staleness(
     let mut versions = vec![Value::Nil];
     let mut latest_call = 0;
     for &operation in order {
-        let Some((ending, step)) = of_key(history, key, operation) else {
+        let Some(transaction) = history.get(operation) else {
             return Err(Error::WitnessStranger { operation });
         };
-        if is_placed.get(operation.0) == Some(&true) {
+        let Some(step) = step_of_key(operation, &transaction, key)? else {
+            return Err(Error::WitnessStranger { operation });
+        };
+        if core::mem::replace(is_placed.at_mut(operation.0)?, true) {
             return Err(Error::WitnessRepeats { operation });
         }
-        if let Some(placed) = is_placed.get_mut(operation.0) {
-            *placed = true;
-        }
-        if ending == Ending::Aborted {
+        if transaction.ending == Ending::Aborted {
             return Err(Error::WitnessFailed { operation });
         }
-        let moments = history.headers().get(operation.0);
-        let (call, end) = moments.map_or((0, 0), |it| (it.call.position, it.end_position));
-        if end < latest_call {
+
+        if transaction.end.is_some_and(|end| end.position < latest_call) {
             return Err(Error::WitnessOrder { operation });
         }
-        latest_call = latest_call.max(call);
+        latest_call = latest_call.max(transaction.call.position);
+
         match step {
-            MicroOperation::Write { value, .. } => versions.push(value),
-            MicroOperation::Read { value, .. } if ending == Ending::Committed => {
+            Step::Write(value) => versions.push(value.clone()),
+            Step::Read(value) => {
                 let mut latest = versions.iter().rev().take(k);
-                if value.is_some_and(|value| latest.all(|version| *version != value)) {
+                if transaction.ending == Ending::Committed && !latest.any(|it| it == value) {
                     return Err(Error::WitnessIllegal { operation });
                 }
             }
-            _ => {}
         }
     }
-    let must_be_there = |id: &OperationId| {
-        let ending = of_key(history, key, *id).map(|(ending, _)| ending);
-        is_placed.get(id.0) != Some(&true) && ending == Some(Ending::Committed)
-    };
-    match (0..history.len()).map(OperationId).find(must_be_there) {
-        Some(operation) => Err(Error::WitnessMisses { operation }),
-        None => Ok(()),
+
+    for (index, _) in is_placed.iter().enumerate().filter(|(_, is_placed)| !**is_placed) {
+        let operation = OperationId(index);
+        let transaction = history.get(operation).ok_or(Error::WitnessUnverified { index })?;
+        if transaction.ending == Ending::Committed
+            && step_of_key(operation, &transaction, key)?.is_some()
+        {
+            return Err(Error::WitnessMisses { operation });
+        }
     }
+    Ok(())
 }
 
-/// The ending of an operation and its steps, if it read or wrote this key.
-fn of_key(
-    history: &Transactions,
-    key: &Value,
+enum Step<'a> {
+    Read(&'a Value),
+    Write(&'a Value),
+}
+
+/// The read or the write of an operation; `None` if it shows nothing of this key.
+///
+/// # Errors
+/// The operation accesses the key in another way, for which k-atomicity is not defined.
+fn step_of_key<'a>(
     operation: OperationId,
-) -> Option<(Ending, MicroOperation)> {
-    let transaction = history.get(operation)?;
+    transaction: &'a Transaction,
+    key: &Value,
+) -> Result<Option<Step<'a>>, Error> {
     match transaction.steps.as_slice() {
-        [step @ (MicroOperation::Read { value: Some(_), .. } | MicroOperation::Write { .. })]
-            if step.key() == key =>
-        {
-            Some((transaction.ending, step.clone()))
-        }
-        _ => None,
+        steps if steps.iter().all(|step| step.key() != key || step.is_unrecorded()) => Ok(None),
+        [MicroOperation::Read { value: Some(value), .. }] => Ok(Some(Step::Read(value))),
+        [MicroOperation::Write { value, .. }] => Ok(Some(Step::Write(value))),
+        _ => Err(Error::WitnessStranger { operation }),
     }
 }
