@@ -65,7 +65,8 @@ pub enum NotCheckable {
     /// Two writes wrote one value to one key, so a read of it does not identify its writer. (Causal consistency with
     /// repeated values is NP-complete: Bouajjani and others 2017.)
     #[error(
-        "the value {value} is written to {key} more than once, so a read of it has no unique writer"
+        "the value {value} is written to {key} more than once{}, so a read of it has no unique writer",
+        about_nil(.value)
     )]
     WrittenTwice {
         /// The key.
@@ -129,6 +130,14 @@ pub enum NotCheckable {
         /// The model.
         level: Consistency,
     },
+}
+
+/// Explains writes of nil, which a history seldom spells out.
+const fn about_nil(value: &Value) -> &'static str {
+    match value {
+        Value::Nil => " (the initial state and each delete count as writes)",
+        _ => "",
+    }
 }
 
 /// A violated rule, by its name in the literature.

@@ -19,6 +19,7 @@ mod replay;
 mod schedule;
 mod search;
 mod shrink;
+mod timely;
 mod tree;
 
 use alloc::vec::Vec;
@@ -27,7 +28,7 @@ pub use replay::replay_sequential;
 
 use crate::order::Arrange;
 use crate::{
-    Anomaly, Judgement, Limits, Model, Operation, OperationId, UnknownReason, Verdict,
+    Anomaly, Judgement, Limits, Model, Operation, OperationId, Shape, UnknownReason, Verdict,
     check_linearizable, linearizable::Outcome,
 };
 use problem::{Problem, by_process};
@@ -37,6 +38,11 @@ use search::Search;
 /// The bound on the effort for checking one object alone.
 const STEPS_PER_OPERATION: u64 = 64;
 const STEPS_MIN: u64 = 20_000;
+
+/// The bound on the general search after the searches for registers have failed. It then seldom
+/// ends, unless the history is short or has few processes.
+const FALLBACK_STEPS_PER_OPERATION: u64 = 16;
+const FALLBACK_STEPS_MIN: u64 = 4_000_000;
 
 /// Decides whether `history` is sequentially consistent (Lamport 1979) on all its objects together.
 ///
@@ -54,6 +60,10 @@ const STEPS_MIN: u64 = 20_000;
 /// It derives the write order that the reads force, tries the real-time order of the writes first,
 /// and learns from conflicts. It typically takes O(n log n) time and about 1 KiB per operation, and
 /// is exponential in the worst case.
+///
+/// With deletes or repeated values, a read may have several possible writes. Real time then guides
+/// their choice, which can prove that the history holds, and the other reads can prove a violation.
+/// If neither does, the general search is bounded, and may end in [`UnknownReason::AmbiguousReads`].
 ///
 /// The result is [`Judgement::NotCheckable`] if a process has two operations open at once, because
 /// it then has no program order.
@@ -90,18 +100,55 @@ pub fn check_sequential<M: Model>(
         Ok(processes) => processes,
         Err(reason) => return Judgement::NotCheckable(reason),
     };
-    match by_real_time(model, history, limits, keep_going) {
+
+    // For registers, the searches below are faster than a long search for a linearization.
+    let count = history.len() as u64;
+    let steps_max = match model.shape() {
+        Some(Shape::Register) => count.saturating_mul(STEPS_PER_OPERATION).max(STEPS_MIN),
+        _ => u64::MAX,
+    };
+    let is_cut_short = match by_real_time(model, history, limits, steps_max, keep_going) {
         Ok(Some(order)) => return Judgement::Holds(order),
-        Ok(None) => {}
+        Ok(None) => false,
+        Err(UnknownReason::StepBound) => true,
         Err(reason) => return Judgement::Unknown(reason),
-    }
+    };
+
+    let mut obstacle = None;
     if let Some(registers) = Registers::new(model, history, &processes) {
         match registers.decide(model, history, limits, keep_going) {
             // The general search needs less memory for a long history of few processes.
-            Judgement::Unknown(UnknownReason::MemoryBound) => {}
+            Judgement::Unknown(
+                reason @ (UnknownReason::MemoryBound | UnknownReason::AmbiguousReads),
+            ) => obstacle = Some(reason),
             judgement => return judgement,
         }
     }
+    drop(processes);
+
+    if is_cut_short {
+        match by_real_time(model, history, limits, u64::MAX, keep_going) {
+            Ok(Some(order)) => return Judgement::Holds(order),
+            Ok(None) => {}
+            Err(reason) => return Judgement::Unknown(reason),
+        }
+    }
+    let fallback_steps = count.saturating_mul(FALLBACK_STEPS_PER_OPERATION).max(FALLBACK_STEPS_MIN);
+    let steps_max = obstacle.map(|_| fallback_steps);
+    match (by_search(model, history, limits, steps_max, keep_going), obstacle) {
+        (Judgement::Unknown(UnknownReason::StepBound), Some(reason)) => Judgement::Unknown(reason),
+        (judgement, _) => judgement,
+    }
+}
+
+/// The general search: of each object alone, and then of all together.
+fn by_search<M: Model>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    limits: &Limits,
+    steps_max: Option<u64>,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Judgement<Vec<OperationId>> {
     let problem = match Problem::new(model, history, None, None) {
         Ok(problem) => problem,
         Err(reason) => return Judgement::NotCheckable(reason),
@@ -113,7 +160,8 @@ pub fn check_sequential<M: Model>(
             Err(reason) => return Judgement::Unknown(reason),
         }
     }
-    match Search::new(model, &problem, limits, None).run(keep_going) {
+    let outcome = Search::new(model, &problem, limits, steps_max).run(keep_going);
+    match outcome {
         Outcome::Holds(order) => Judgement::Holds(order),
         Outcome::Unknown(reason) => Judgement::Unknown(reason),
         Outcome::Violated(_) => {
@@ -130,14 +178,21 @@ fn by_real_time<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
     limits: &Limits,
+    steps_max: u64,
     keep_going: &mut dyn FnMut() -> bool,
 ) -> Result<Option<Vec<OperationId>>, UnknownReason> {
     let limits = Limits { shrink_steps_max: 0, ..*limits };
-    let orders = match check_linearizable(model, history, &limits, keep_going) {
-        Verdict::Holds(linearization) => linearization.orders,
-        Verdict::Unknown { reason: UnknownReason::Interrupted, .. } => {
-            return Err(UnknownReason::Interrupted);
+    let mut questions = 0..steps_max / u64::from(limits.steps_per_question.max(1));
+    let mut stop = UnknownReason::StepBound;
+    let verdict = check_linearizable(model, history, &limits, &mut || {
+        if !keep_going() {
+            stop = UnknownReason::Interrupted;
         }
+        stop != UnknownReason::Interrupted && questions.next().is_some()
+    });
+    let orders = match verdict {
+        Verdict::Holds(linearization) => linearization.orders,
+        Verdict::Unknown { reason: UnknownReason::Interrupted, .. } => return Err(stop),
         Verdict::Unknown { .. } | Verdict::Violated(_) => return Ok(None),
     };
     let mut points = Vec::new();

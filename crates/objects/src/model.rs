@@ -136,6 +136,13 @@ pub trait Model {
         None
     }
 
+    /// Whether this is a delete of a [`Shape::Register`]: it writes [`Value::Nil`], and its output shows nothing of the
+    /// state. The check of sequential consistency uses it. `false` is always safe, and slower.
+    fn erases(&self, input: &Self::Input, output: Option<&Self::Output>) -> bool {
+        let _ = (input, output);
+        false
+    }
+
     /// This operation as bounds on integers and additions to them, for an object such as a counter or a bank. In every
     /// reachable state, [`Model::step`] must allow the output exactly when the bounds hold, and make exactly these changes.
     /// Without an output it must do the same where the bounds hold, and change nothing elsewhere. The changes must not depend

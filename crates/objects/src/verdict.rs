@@ -144,6 +144,9 @@ pub enum UnknownReason {
     /// [`check_every_order`](crate::check_every_order) only: the history has more than
     /// [`OPERATIONS_MAX`](crate::OPERATIONS_MAX) operations.
     TooManyOperations,
+    /// Sequential consistency of registers only: a value that was read has several possible writes,
+    /// and the bounded searches for their assignment ended without a result.
+    AmbiguousReads,
 }
 
 impl core::fmt::Display for UnknownReason {
@@ -155,6 +158,10 @@ impl core::fmt::Display for UnknownReason {
             Self::OutputDecides => "a result that determines the next state arrived too late",
             Self::NoOrderFound => "no valid version order was found, but one may exist",
             Self::BeginningOpen => "no read determines the initial state of the objects involved",
+            Self::AmbiguousReads => {
+                "a read has several possible writes (a repeated value, or null after a delete), and a bounded search \
+                 found no order"
+            }
             Self::TooManyOperations => "too many operations to try every order",
         })
     }

@@ -267,6 +267,10 @@ impl Model for KeyValue {
         }
     }
 
+    fn erases(&self, input: &KvInput, output: Option<&KvOutput>) -> bool {
+        matches!((input, output), (KvInput::Delete { .. }, None | Some(KvOutput::Done)))
+    }
+
     fn grows(&self, input: &KvInput) -> bool {
         matches!(input, KvInput::Append { .. })
     }

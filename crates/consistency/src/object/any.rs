@@ -220,6 +220,16 @@ macro_rules! objects {
                 }
             }
 
+            fn erases(&self, input: &ObjectInput, output: Option<&ObjectOutput>) -> bool {
+                match (self, input, output) {
+                    $((Self::$name(model), ObjectInput::$name(input), None) => model.erases(input, None),
+                    (Self::$name(model), ObjectInput::$name(input), Some(ObjectOutput::$name(output))) => {
+                        model.erases(input, Some(output))
+                    })*
+                    _ => false,
+                }
+            }
+
             fn tally(&self, input: &ObjectInput, output: Option<&ObjectOutput>) -> Option<Tally> {
                 match (self, input, output) {
                     $((Self::$name(model), ObjectInput::$name(input), None) => model.tally(input, None),

@@ -298,3 +298,49 @@ fn a_read_of_a_value_with_two_writes_may_see_either() {
         assert!(judge(&model, &recorded(&[&stale, steps].concat())));
     }
 }
+
+#[test]
+fn deletes_and_repeated_values_agree_with_the_general_search() {
+    distinct::agree_when_blurred(600);
+}
+
+#[test]
+fn stale_reads_with_deletes_or_repeated_values_are_decided_in_few_steps() {
+    let model = KeyValue::new(Value::Nil);
+    let settings =
+        Settings { operations: 2_000, clients: 10, unknown_per_mille: 10, ..Settings::default() };
+    for (deletes_one_in, values) in [(500, i64::MAX), (10, i64::MAX), (10, 7)] {
+        let mut history = generate::stale_store(&settings, 3, 3);
+        distinct::blur(&mut history, deletes_one_in, values);
+
+        let mut questions = 0..20_000;
+        let keep_going = &mut || questions.next().is_some();
+        let judgement = check_sequential(&model, &history, &Limits::default(), keep_going);
+        let Judgement::Holds(order) = judgement else {
+            panic!("one delete in {deletes_one_in}, {values} values: {judgement:?}");
+        };
+        assert_eq!(replay_sequential(&model, &history, &order), Ok(()));
+    }
+}
+
+#[test]
+fn a_delete_does_not_hide_a_violation_among_the_other_reads() {
+    let delete = (0, KvInput::Delete { key: "z".into() }, KvOutput::Done);
+    let mut steps = vec![delete, get(1, "z", Value::Nil)];
+    steps.extend((0..100).map(|value| put(2 + value as u64 % 8, "z", value)));
+    // Each key alone is sequentially consistent.
+    steps.extend([
+        put(0, "x", 1),
+        get(0, "y", Value::Nil),
+        put(1, "y", 1),
+        get(1, "x", Value::Nil),
+    ]);
+    let history = recorded(&steps);
+
+    let mut questions = 0..40_000;
+    let keep_going = &mut || questions.next().is_some();
+    let judgement =
+        check_sequential(&KeyValue::new(Value::Nil), &history, &Limits::default(), keep_going);
+    let anomaly = judgement.anomaly().expect("violated");
+    assert_eq!(anomaly.operations, [102, 103, 104, 105].map(OperationId));
+}

@@ -82,6 +82,11 @@ fn random_stores_of_distinct_values_agree_with_the_definition_and_the_general_se
     distinct::agree_with_the_general_search(times(10_000));
 }
 
+#[test]
+fn random_stores_with_deletes_and_repeated_values_agree_with_the_general_search() {
+    distinct::agree_when_blurred(times(6_000));
+}
+
 /// Also with the clocks of the clients so far apart that the order of the returns misleads.
 #[test]
 fn large_histories_with_stale_reads_are_decided() {

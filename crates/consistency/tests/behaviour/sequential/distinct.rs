@@ -83,6 +83,52 @@ pub(crate) fn agree_with_the_definition(rounds: u64) {
     assert!(held > rounds / 10 && held < rounds - rounds / 50, "{held}");
 }
 
+/// Makes some writes deletes, and lets the others repeat their values. A history that held still holds.
+pub(crate) fn blur(history: &mut Operations<KeyValue>, deletes_one_in: i64, values: i64) {
+    let blurred = |value: &Value| match value {
+        Value::Int(number) if number % deletes_one_in == 0 => Value::Nil,
+        Value::Int(number) => Value::Int(number % values),
+        other => other.clone(),
+    };
+    for operation in history {
+        operation.input = match &operation.input {
+            KvInput::Put { key, value } if blurred(value) == Value::Nil => {
+                KvInput::Delete { key: key.clone() }
+            }
+            KvInput::Put { key, value } => KvInput::put(key.clone(), blurred(value)),
+            KvInput::Cas { key, expected, new } => {
+                KvInput::cas(key.clone(), blurred(expected), blurred(new))
+            }
+            other => other.clone(),
+        };
+        if let Completion::Ok { output: KvOutput::Value(value), .. } = &mut operation.completion {
+            *value = blurred(value);
+        }
+    }
+}
+
+/// Compares histories with deletes and repeated values with the general search.
+pub(crate) fn agree_when_blurred(rounds: u64) {
+    let mut g = Gen::from_size_and_seed(64, 23);
+    let model = Shapeless(KeyValue::new(Value::Nil));
+    let limits = consistency::Limits { shrink_steps_max: 0, ..Default::default() };
+    let mut held = 0;
+    for round in 0..rounds {
+        let mut history = random(&mut g, 6 + round % 20);
+        blur(&mut history, 3 + round as i64 % 5, [3, 7, 99][round as usize % 3]);
+        let expected = consistency::check_sequential(&model, &history, &limits, &mut || true);
+        match check(&model.0, &history) {
+            Judgement::Holds(order) => {
+                assert_eq!(replay_sequential(&model, &history, &order), Ok(()), "{history:#?}");
+                held += 1;
+            }
+            Judgement::Violated(_) => assert!(expected.anomaly().is_some(), "{history:#?}"),
+            other => panic!("{other:?}: {history:#?}"),
+        }
+    }
+    assert!(held > rounds / 10 && held < rounds, "{held}");
+}
+
 /// Compares histories of up to 40 operations, and the cores of their violations, with the general search.
 pub(crate) fn agree_with_the_general_search(rounds: u64) {
     let mut g = Gen::from_size_and_seed(64, 22);
