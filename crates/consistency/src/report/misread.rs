@@ -9,11 +9,14 @@
 //!   timeout that was recorded as a `fail`.
 //! - *Overwritten*: every write of the value had returned before another write was called, and that one had returned before
 //!   the read was called. This is a proof by itself, also for values that repeat.
+//!
+//! A compare-and-set that succeeded counts as a read of its expected value.
 
 mod append;
 mod counter;
 mod given;
 mod lock;
+mod swap;
 
 use alloc::{format, string::String, vec::Vec};
 
@@ -60,7 +63,10 @@ pub(super) fn found<M: Notation>(
         return None;
     }
     let steps = members.iter().map(|id| Step::of(view, *id));
-    let steps: Vec<Step> = steps.collect::<Option<Vec<_>>>()?.into_iter().flatten().collect();
+    let Some(steps) = steps.collect::<Option<Vec<_>>>() else {
+        return append::out_of_order(view, violation, &members);
+    };
+    let steps: Vec<Step> = steps.into_iter().flatten().collect();
     let nothing = view.model.initial(&violation.key);
     let is_initial = |step: &Step| {
         let operation = view.history.operation(step.id.0);
@@ -73,6 +79,7 @@ pub(super) fn found<M: Notation>(
         violation.operations.len() > SHORT_MAX || violation.operations.contains(&id)
     };
     overwritten(view, &steps, &is_initial, &is_wanted)
+        .or_else(|| swap::found(view, &violation.operations, &steps, &is_initial))
 }
 
 /// Two operations of the evidence that returned one identifier.

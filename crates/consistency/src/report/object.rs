@@ -445,7 +445,7 @@ impl<M: Notation> View<'_, M> {
 /// The most letters of a value. Of a longer one, such as a set of thousands, both ends are shown.
 const VALUE_LETTERS_MAX: usize = 400;
 
-fn shortened(value: String) -> String {
+pub(super) fn shortened(value: String) -> String {
     if value.len() <= VALUE_LETTERS_MAX {
         return value;
     }

@@ -1,18 +1,22 @@
-//! Diagnosis for appended strings: a read contains a piece that only a failed operation wrote.
+//! Diagnosis for appended strings: a read has a piece that no operation wrote, lacks one, has one
+//! twice, or has two in an impossible order.
 //!
 //! Each value of a key is a concatenation of pieces, each written by an operation that may have
 //! happened. If a string has no such decomposition, but has one with the piece of a failed
 //! operation, that operation took effect.
 
-use alloc::{collections::BTreeSet, vec, vec::Vec};
+use alloc::{collections::BTreeSet, format, string::String, sync::Arc, vec, vec::Vec};
 
-use super::{Misread, only_a_failed_one};
-use crate::report::object::View;
-use crate::{Completion, Function, Notation, OperationId, Value, order::set_of, value::in_words};
+use super::{Misread, SHORT_MAX, capitalized, only_a_failed_one};
+use crate::order::Arrange;
+use crate::report::object::{View, shortened};
+use crate::{
+    Completion, Function, Notation, OperationId, Value, Violation, order::set_of, value::in_words,
+};
 
 /// The most pairs of a place in a text and a length of a piece.
 const WORK_MAX: usize = 1 << 20;
-/// The most failed operations that are tried.
+/// The most operations that are tried as the cause.
 const FAILED_MAX: usize = 64;
 
 pub(super) fn found<M: Notation>(
@@ -47,7 +51,7 @@ pub(super) fn found<M: Notation>(
             return None;
         }
         let candidates = failed.iter().filter(|(piece, _)| text.contains(piece.as_ref()));
-        candidates.take(FAILED_MAX).find_map(|(piece, id)| {
+        let blamed = candidates.take(FAILED_MAX).find_map(|(piece, id)| {
             let mut more = pieces.clone();
             more.insert(piece);
             let id = OperationId(*id);
@@ -59,8 +63,147 @@ pub(super) fn found<M: Notation>(
                 ),
                 operations: [id, *reader].into(),
             })
+        });
+        blamed.or_else(|| {
+            let sentence = format!("No sequence of the written pieces gives {}.", quoted(text));
+            Some(Misread { sentence, operations: [*reader].into() })
         })
     })
+}
+
+/// An operation with a text: its piece, or what it read.
+struct Timed {
+    id: OperationId,
+    call: u64,
+    end: u64,
+    text: Arc<str>,
+}
+
+/// The contradiction among the appends of a key and the reads of the evidence.
+pub(super) fn out_of_order<M: Notation>(
+    view: &View<'_, M>,
+    violation: &Violation<M::Key>,
+    members: &[usize],
+) -> Option<Misread> {
+    let (mut appends, mut reads, mut resets) = (Vec::new(), Vec::new(), Vec::new());
+    for id in members.iter().copied().map(OperationId) {
+        let operation = view.history.operation(id.0)?;
+        let (call, end) = (operation.call.position, operation.return_position());
+        let timed = |value: Value| match value {
+            Value::Text(text) => Some(Timed { id, call, end, text }),
+            Value::Nil => Some(Timed { id, call, end, text: "".into() }),
+            _ => None,
+        };
+        match (view.model.write_call(&operation.input), &operation.completion) {
+            (_, Completion::Fail { .. }) => {}
+            ((Function::Append, _, piece), _) => appends.push(timed(piece)?),
+            ((Function::Get, ..), Completion::Ok { output, .. }) => {
+                if reads.len() < SHORT_MAX && violation.operations.contains(&id) {
+                    reads.push(timed(view.model.write_output(&operation.input, output).1)?);
+                }
+            }
+            ((Function::Get, ..), _) => {}
+            _ => resets.push((call, end)),
+        }
+    }
+
+    // Whether the text can only have grown from the call of one operation to the return of another.
+    let has_only_grown = |one: &Timed, other: &Timed| {
+        let (from, to) = (one.call.min(other.call), one.end.max(other.end));
+        resets.iter().all(|(call, end)| *end < from || *call > to)
+    };
+    let said = |sentence: String, operations: &[OperationId]| {
+        Some(Misread { sentence: capitalized(&sentence), operations: operations.into() })
+    };
+
+    for read in &reads {
+        let place = view.place(read.id);
+        let mut earlier = appends.iter().rev().filter(|it| it.end < read.call).take(FAILED_MAX);
+        if let Some(lost) =
+            earlier.find(|it| !read.text.contains(&*it.text) && has_only_grown(it, read))
+        {
+            let (piece, append) = (quoted(&lost.text), view.place(lost.id));
+            let sentence =
+                format!("{place} lacks {piece}, although {append} had returned before it.");
+            return said(sentence, &[lost.id, read.id]);
+        }
+
+        for other in reads.iter().filter(|other| other.id != read.id && has_only_grown(read, other))
+        {
+            let is_extended = other.text.starts_with(&*read.text);
+            if !is_extended && (read.end < other.call || !read.text.starts_with(&*other.text)) {
+                let sentence = format!(
+                    "{place} saw {}, and {} saw {}, which does not continue it.",
+                    quoted(&read.text),
+                    view.place(other.id),
+                    quoted(&other.text)
+                );
+                return said(sentence, &[read.id, other.id]);
+            }
+        }
+
+        let is_empty = matches!(
+            view.model.write_state(&view.model.initial(&violation.key)).as_str(),
+            "null" | "\"\""
+        );
+        if is_empty
+            && resets.is_empty()
+            && let Some((sentence, mut operations)) = misplaced(view, read, &appends)
+        {
+            operations.push(read.id);
+            return said(format!("{place} has {sentence}."), &operations);
+        }
+    }
+    None
+}
+
+/// A piece of a text that stands twice, before its append, or against real time, and its appends.
+/// `None` unless the text can be cut in only one way, because no piece begins another.
+fn misplaced<M: Notation>(
+    view: &View<'_, M>,
+    read: &Timed,
+    appends: &[Timed],
+) -> Option<(String, Vec<OperationId>)> {
+    let mut sorted: Vec<&Timed> = appends.iter().collect();
+    sorted.arrange_by(|one, other| one.text.cmp(&other.text));
+    if sorted.windows(2).any(|pair| pair[1].text.starts_with(&*pair[0].text)) {
+        return None;
+    }
+
+    let mut seen = BTreeSet::new();
+    let mut last_called: Option<&Timed> = None;
+    let mut rest = &*read.text;
+    while !rest.is_empty() {
+        let append = *sorted[..sorted.partition_point(|it| *it.text <= *rest)].last()?;
+        rest = rest.strip_prefix(&*append.text).filter(|_| !append.text.is_empty())?;
+        let (piece, place) = (quoted(&append.text), || view.place(append.id));
+
+        if !seen.insert(append.id) {
+            return Some((
+                format!("{piece} twice, which only {} wrote", place()),
+                [append.id].into(),
+            ));
+        }
+        if read.end < append.call {
+            let sentence = format!("{piece}, and had returned before {} was called", place());
+            return Some((sentence, [append.id].into()));
+        }
+        if let Some(earlier) = last_called.filter(|earlier| append.end < earlier.call) {
+            let sentence = format!(
+                "{} before {piece}, although {} had returned before {} was called",
+                quoted(&earlier.text),
+                place(),
+                view.place(earlier.id)
+            );
+            return Some((sentence, [append.id, earlier.id].into()));
+        }
+        last_called = last_called.filter(|earlier| earlier.call > append.call).or(Some(append));
+    }
+    None
+}
+
+fn quoted(text: &str) -> String {
+    shortened(in_words(&Value::from(text)))
 }
 
 /// Whether this text is a row of such pieces. `None` where that takes too long.

@@ -1,0 +1,40 @@
+//! Diagnosis for compare-and-sets that succeeded more often than their expected value was there.
+
+use alloc::{format, vec::Vec};
+
+use super::{Misread, Step, capitalized};
+use crate::report::object::View;
+use crate::{Notation, OperationId, value::in_words};
+
+/// `steps` are all operations of the key, and `is_initial` says whether one saw the initial value.
+pub(super) fn found<M: Notation>(
+    view: &View<'_, M>,
+    evidence: &[OperationId],
+    steps: &[Step],
+    is_initial: &dyn Fn(&Step) -> bool,
+) -> Option<Misread> {
+    let is_swap =
+        |step: &&Step| step.saw.is_some() && step.wrote.is_some() && step.saw != step.wrote;
+    let swaps = steps.iter().filter(is_swap).filter(|step| evidence.contains(&step.id));
+    let swaps: Vec<&Step> = swaps.take(super::SHORT_MAX).collect();
+
+    swaps.iter().find_map(|swap| {
+        let writes = steps.iter().filter(|step| step.wrote == swap.saw).count();
+        let other = swaps.iter().find(|other| other.id != swap.id && other.saw == swap.saw);
+        let (place, value) = (view.place(swap.id), in_words(swap.saw.as_ref()?));
+        match (writes + usize::from(is_initial(swap)), other) {
+            (0, _) => Some(Misread {
+                sentence: capitalized(&format!("{place} found {value}, which no operation wrote.")),
+                operations: [swap.id].into(),
+            }),
+            (1, Some(other)) => Some(Misread {
+                sentence: format!(
+                    "Both {place} and {} replaced {value}, which was there only once.",
+                    view.place(other.id)
+                ),
+                operations: [swap.id, other.id].into(),
+            }),
+            _ => None,
+        }
+    })
+}
