@@ -241,7 +241,8 @@ impl fmt::Display for SimulationReport {
         let Self { seeds, operations, faults, unknown, failure } = self;
         let Some(failure) = failure else {
             let verdict = if self.holds() { "holds" } else { "unknown" };
-            write!(f, "{verdict}: {operations} operations in {seeds} seeds, faults: {faults}")?;
+            let noun = if *seeds == 1 { "seed" } else { "seeds" };
+            write!(f, "{verdict}: {operations} operations in {seeds} {noun}, faults: {faults}")?;
             return unknown.iter().try_for_each(|(seed, why)| write!(f, "\nseed {seed}: {why}"));
         };
         write!(f, "seed {} breaks {}", failure.seed, failure.violation)?;

@@ -110,7 +110,11 @@ where
             SnapshotEvent::Process(event) => P::event(event),
             SnapshotEvent::Taken { id, snapshot } => {
                 let moving = snapshot.messages().count();
-                Some(format!("answers {id}: snapshot {}, {moving} messages on links", snapshot.id))
+                let messages = if moving == 1 { "message" } else { "messages" };
+                Some(format!(
+                    "answers {id}: snapshot {}, {moving} {messages} on links",
+                    snapshot.id
+                ))
             }
             SnapshotEvent::Aborted { id, reason, .. } => Some(format!("refuses {id}: {reason}")),
         }
@@ -144,9 +148,12 @@ where
     fn event(event: &Self::Event) -> Option<String> {
         match event {
             FifoEvent::Process(event) => P::event(event),
-            FifoEvent::SessionEnded { peer, messages_dropped, .. } => Some(format!(
-                "begins its link to {peer} again, {messages_dropped} messages dropped"
-            )),
+            FifoEvent::SessionEnded { peer, messages_dropped, .. } => {
+                let messages = if *messages_dropped == 1 { "message" } else { "messages" };
+                Some(format!(
+                    "begins its link to {peer} again, {messages_dropped} {messages} dropped"
+                ))
+            }
             FifoEvent::LinkStalled { peer, messages_waiting } => {
                 Some(format!("has {messages_waiting} messages waiting for {peer}"))
             }

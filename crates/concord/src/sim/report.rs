@@ -271,9 +271,10 @@ impl Report {
         };
         match &campaign.given_up {
             Some((seed, operations)) => {
-                let seeds = campaign.seeds_given_up;
+                let count = campaign.seeds_given_up;
+                let seeds = if count == 1 { "seed" } else { "seeds" };
                 say!(
-                    "{name}: not {model}, by design, in {seeds} seeds; for example in seed {seed}:"
+                    "{name}: not {model}, by design, in {count} {seeds}; for example in seed {seed}:"
                 );
                 operations.iter().for_each(|line| say!("  {line}"));
             }

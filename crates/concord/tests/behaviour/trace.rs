@@ -138,7 +138,7 @@ fn the_second_paxos_proposer_adopts_the_value_of_the_first() {
 fn a_snapshot_has_a_marker_on_each_channel_and_one_message_in_transit() {
     let text = scenario("snapshot");
     assert_eq!(count(&text, "marker    of snapshot"), 6);
-    assert_eq!(count(&text, ", 1 messages on links"), 1);
+    assert_eq!(count(&text, ", 1 message on links"), 1);
 }
 
 #[test]

@@ -49,7 +49,10 @@ impl ModelMap {
         if let Some(convergence) = &self.convergence {
             let [answer, how] = answer(convergence, Source::Check, named, &|found| {
                 let reads: usize = found.keys.iter().map(|key| key.reads.len()).sum();
-                format!("{} after the last write agree", counted(reads, "read"))
+                match reads {
+                    1 => "only 1 read follows the last write".into(),
+                    _ => format!("{reads} reads after the last write agree"),
+                }
             });
             lines.push(["convergence".into(), answer, how]);
         }

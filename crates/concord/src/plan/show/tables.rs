@@ -67,8 +67,11 @@ pub(super) fn survived(outcomes: &[Outcome]) -> Vec<String> {
         })
     };
     let fresh = each().map(|outcome| {
-        let word = outcome.facts.fresh_reads.split([',', ';']).next();
-        word.map(str::to_owned)
+        match outcome.facts.fresh_reads.as_str() {
+            // The summary of the candidate has the condition.
+            fresh if fresh.contains(", unless") => Some("conditional".to_owned()),
+            fresh => fresh.split([',', ';']).next().map(str::to_owned),
+        }
     });
     let name = each().map(|outcome| Some(outcome.name.clone()));
     lines(&[
